@@ -6,8 +6,10 @@ from typing import NamedTuple
 
 import polars as pl
 
+from foundation_lab.analytics.metrics.end_to_end import DerivedWork, derived_work
 from foundation_lab.analytics.metrics.ledger import Ledger, ledger_of
 from foundation_lab.analytics.replays.comparison import Pair, compare
+from foundation_lab.analytics.replays.end_to_end import EndToEnd, pair_end_to_end
 from foundation_lab.analytics.replays.episodes import Episode, Occurrence, episode_of, episodes_of
 from foundation_lab.analytics.replays.periods import episodes_within
 from foundation_lab.analytics.replays.reactions import (
@@ -25,13 +27,15 @@ from foundation_lab.telemetry.events import agent, fault
 class Counterfactual(NamedTuple):
     """What is kept of a repeat: its work, its reactions, and the plans that it left out.
 
-    `edits` names what had changed in the model between the run and this repeat.
+    `edits` names what had changed in the model between the run and this repeat. `derived` has its
+    end-to-end streams, unless only one kind of work was asked for.
     """
 
     ledger: Ledger
     reactions: dict[str, pl.DataFrame]
     left_out: tuple[str, ...]
     edits: tuple[str, ...] = ()
+    derived: DerivedWork | None = None
 
 
 class _FindingPlaces(NamedTuple):
@@ -58,24 +62,30 @@ class FaultEffects:
         self.faults = [Occurrence(*row) for row in spans.iter_rows()]
         self.ledger = ledger_of(run, only)
         self._run = run
+        self._derived = derived_work(run) if only is None and self.faults else None
         self._reactions = reactions_of(run)
         self._strikes = run.frame(fault.Struck, ["time"])["time"]
         self._agents = set(run.frame(agent.Registered, ["agent_id"])["agent_id"])
 
     def jointly(self, counterfactual: Counterfactual) -> list[Finding]:
         """Return the episodes, given the counterfactual without any fault."""
-        episodes = episodes_of(self._pairs(counterfactual), self.faults)
+        end_to_end = self._end_to_end(counterfactual.derived)
+        episodes = episodes_of(self._pairs(counterfactual), self.faults, end_to_end)
         return [self._finding(each, counterfactual.reactions, each.end) for each in episodes]
 
     def added(self, counterfactual: Counterfactual) -> Finding:
         """Return what the faults that a counterfactual left out added to the others."""
-        episode = episode_of(self._pairs(counterfactual), self._left_out(counterfactual))
+        episode = episode_of(
+            self._pairs(counterfactual),
+            self._left_out(counterfactual),
+            end_to_end=self._end_to_end(counterfactual.derived),
+        )
         return self._finding(episode, counterfactual.reactions, episode.end)
 
     def without_counterfactual(self) -> list[Finding]:
         """Return the episodes as the run alone shows them."""
         findings = []
-        for episode in episodes_within(self.ledger, self.faults):
+        for episode in episodes_within(self.ledger, self.faults, self._end_to_end(self._derived)):
             end = max(each.end for each in episode.faults)
             # The equally long time just before the faults stands in for the counterfactual.
             shifted = pl.col("time") + (end - episode.period.start)
@@ -93,6 +103,9 @@ class FaultEffects:
 
     def _pairs(self, counterfactual: Counterfactual) -> list[Pair]:
         return compare(counterfactual.ledger, self.ledger)
+
+    def _end_to_end(self, baseline: DerivedWork | None) -> list[EndToEnd]:
+        return pair_end_to_end(baseline, self._derived) if baseline and self._derived else []
 
     def _left_out(self, counterfactual: Counterfactual) -> list[Occurrence]:
         plans = set(counterfactual.left_out)

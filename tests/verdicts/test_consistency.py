@@ -20,6 +20,8 @@ from foundation_lab.formatting import duration_text, number_text, share_text
 from foundation_lab.recording.work.kinds import end_to_end_name, work_named
 from tests.verdicts.case import FAMILIES, Case, words
 from tests.verdicts.oracle import EVENTS
+from tests.verdicts.tiles import check_tiles
+from tests.verdicts.unfinished import check_unfinished
 
 FIRST, LAST = map(int, os.environ.get("RANDOM_SYSTEMS", "0:10").split(":"))
 SYSTEMS = [(family, number) for family in FAMILIES for number in range(FIRST // 10, LAST // 10)]
@@ -159,3 +161,12 @@ def test_every_output_displays_the_periods_of_the_frame(run, tmp_path):
     assert metrics_in([printed.headings, *printed.rows])[:20] == texts[:20]
     lines = terminal.render(run.answer.card, recording, run.summary).plain.splitlines()
     assert [line for line in lines if len(line) > 100 or line.endswith(" ")] == []
+
+
+def test_tiles_agree_with_the_analyses(run):
+    check_tiles(run.recording)
+
+
+def test_analyses_agree_on_unfinished_work(run):
+    check_unfinished(run.case)
+    assert run.case.wrong == []

@@ -150,15 +150,18 @@ def _terms(sides: Populations) -> dict[Measure, tuple[np.ndarray, ...]]:
     if sides.strata.width:
         stratum = _numbered([_codes(column) for column in sides.strata.iter_columns()])[1]
     terms: dict[Measure, tuple[np.ndarray, ...]] = {"traffic": (everything,)}
+    is_shared = everything > 0 if sides.is_shared is None else sides.is_shared
     if sides.failed is not None:
-        terms["errors"] = _of_events(sides.failed, everything, stratum, sides.side)
+        failed = sides.failed & is_shared
+        terms["errors"] = _of_events(failed, everything * is_shared, stratum, sides.side)
     excess, slow_from = _against_usual_durations(sides, stratum)
-    is_timed = np.isfinite(excess)
+    is_timed = np.isfinite(excess) & is_shared
     if is_timed[sides.side == AFTER].any():
         excess = np.where(is_timed, excess, 0.0)
         terms["latency"] = (is_timed, excess, excess**2)
     if (has_tail := is_timed & np.isfinite(slow_from))[sides.side == AFTER].any():
-        terms["tail"] = _of_events(sides.duration > slow_from, has_tail, stratum, sides.side)
+        is_slow = (sides.duration > slow_from) & is_shared
+        terms["tail"] = _of_events(is_slow, has_tail, stratum, sides.side)
     return terms
 
 

@@ -6,9 +6,10 @@ import math
 from dataclasses import dataclass, field, replace
 from typing import TYPE_CHECKING, Final
 
-from foundation_lab.analytics.changes.effects import LATENCIES, has_changed
+from foundation_lab.analytics.changes.effects import LATENCIES, exceeds_tolerance, has_changed
 from foundation_lab.analytics.changes.replicates import ratio
 from foundation_lab.analytics.metrics.significance import change_size
+from foundation_lab.analytics.metrics.table import KEY_TAILS
 from foundation_lab.analytics.outcomes import Outcome
 from foundation_lab.analytics.replays.comparison import MUCH_SLOWER
 
@@ -44,6 +45,7 @@ class Row:
         period: The period, if it is not the whole run.
         weight: The fraction of the run that the period covers.
         stream: The whole stream; ``None`` for a slice.
+        completions: The period's completion rates, if one differs materially from its throughput.
     """
 
     name: str
@@ -53,6 +55,13 @@ class Row:
     period: tuple[float, float] | None = None
     weight: float = 1
     stream: Contrast | None = field(default=None, repr=False)
+    completions: tuple[float, float] | None = field(default=None, repr=False)
+
+    @property
+    def presence(self) -> str:
+        """``new`` or ``gone`` if only one side has the stream, otherwise an empty string."""
+        before, after = self.stream.values("started") if self.stream else (0, 0)
+        return "" if bool(before) == bool(after) else "new" if after else "gone"
 
     @classmethod
     def of(cls, stream: Contrast) -> Row:
@@ -80,7 +89,7 @@ class Move:
     def showing(cls, row: Row, measure: str, *, rose: bool) -> Move:
         """Show a tested measure as its standard metric, unless that would hide the change."""
         shown = cls(row, _SHOWN_AS.get(measure, measure))
-        return shown if shown.went(up=rose) else cls(row, measure)
+        return shown if shown.went(up=rose) or math.isnan(sum(shown.values)) else cls(row, measure)
 
     @classmethod
     def of_slice(cls, change: Change) -> Move:
@@ -107,6 +116,12 @@ class Move:
         if self.metric in _LOAD:
             return self.went(up=False) if self.is_lost_work else None
         return self.went(up=True) or math.isnan(self.values[0])
+
+    @property
+    def exceeds_tolerance(self) -> bool:
+        """Whether the change is large enough to be one side of a trade-off."""
+        is_share = self.metric in {"error_rate", "errors"}
+        return math.isnan(sum(self.values)) or exceeds_tolerance(*self.values, is_share=is_share)
 
     @property
     def topic(self) -> str:
@@ -142,6 +157,7 @@ class Overview:
         edits: A phrase that describes what was changed for a replay.
         scope: A phrase that describes which runs were compared.
         declared: The streams that a SimPy model declares as its entities.
+        ignored_failures: The second run's failed calls by service, if no stream shows their rise.
     """
 
     rows: Sequence[Row]
@@ -153,6 +169,7 @@ class Overview:
     edits: str = ""
     scope: str = ""
     declared: Collection[str] = ()
+    ignored_failures: Mapping[str, int] | None = None
 
     @classmethod
     def of(
@@ -169,7 +186,7 @@ class Overview:
         doubts, biased, is_inconclusive = [], [], False
         for effect in effects:
             move = move_of(effect, rows)
-            if move.gist in stated:
+            if move.gist in stated and not (effect.is_survivor_bias and move.exceeds_tolerance):
                 continue
             is_inconclusive |= effect.outcome is Outcome.UNDECIDED
             is_large = move.size > math.log(MUCH_SLOWER) and effect.metric not in {
@@ -199,20 +216,29 @@ class Overview:
     def leading(self) -> list[Move]:
         """The most important change and, if there is a trade-off, its other side.
 
-        The other side may be one of the `doubts`, if it is in the same stream and is larger.
+        Both sides of a trade-off must exceed the tolerance; if only one does, it stands alone. The
+        other side may be one of the `doubts`, if it is in the same stream and is larger.
         """
         if not self.moves or self.moves[0].is_harm is None:
             return list(self.moves[:1])
         first = self.moves[0]
-        rivals = [move for move in self.moves if move.row.setting == first.row.setting]
+        rivals = [
+            move
+            for move in self.moves
+            if move.row.setting == first.row.setting and move.exceeds_tolerance
+        ]
+        if not first.exceeds_tolerance:
+            if not any(move.is_harm is (not first.is_harm) for move in rivals):
+                return [first]
+            first = rivals[0]
         opposite = [move for move in rivals if move.is_harm is (not first.is_harm)]
         if first.metric in _FAILURES:  # the p99 of the side with more failures may be its timeout
-            opposite.sort(key=lambda move: move.metric == "p99")
+            opposite.sort(key=lambda move: move.metric in KEY_TAILS)
         opposite += [
             move
             for move in self.doubts
             if move.is_harm is (not first.is_harm) and move.row.stream is first.row.stream
-            if move.size > first.size
+            if move.size > first.size and move.exceeds_tolerance
         ]
         return [first, *opposite[:1]]
 
@@ -236,10 +262,10 @@ class Overview:
         return [
             row
             for row in self.rows
-            if any(
-                row.values["backlog"][side] == row.values["in_flight"][side] > 0
-                and row.values["p99"][side] > row.values["wait"][side]
-                for side in (0, 1)
+            if row.stream
+            and any(
+                left.is_growing and row.values["p99"][side] > row.values["wait"][side]
+                for side, left in enumerate(row.stream.unfinished)
             )
         ]
 

@@ -114,6 +114,9 @@ def what_changed(
         1% is a finding, and a degradation of at least 20% is a regression. `undecided` stays empty,
         because seeds often differ widely.
 
+        An end-to-end stream gets a row if it shows a change that the other streams do not. A stream
+        that only one run has is marked as new or gone, and its latency is not compared.
+
         Work does not count as faster if its slow part failed instead. A slower route mix is a
         regression if a cache, fallback or fault diverted the requests. A change in p99 is reported
         as `tail`, with a different outlier threshold if the one above misses it. Simulations can
@@ -181,7 +184,7 @@ def _of_runs(
             (), (), (), (len(main.before), len(main.after)), (), (), (), main.kind.noun
         )
     else:  # the search takes its baseline from the first side, which must be the calmer run
-        sides = populations_of(before, after, by)
+        sides = populations_of(before, after, by, has_streams=True)
         searched = _searched(sides, measures, confidence, mirror=sides.calmer == AFTER)
     return runs.result(searched, by_stream=by is None)
 
@@ -295,6 +298,8 @@ class _Comparison:
 
     def _note_new_routes(self) -> None:
         is_timed = np.isfinite(self._sides.duration) & (self._sides.side == AFTER)
+        if self._sides.is_shared is not None:
+            is_timed &= self._sides.is_shared
         share = 1 - self._cells.is_timed[is_timed].mean()
         if share > _UNCOMPARED:
             own, other = ("earlier", "later") if self._mirror else ("later", "earlier")

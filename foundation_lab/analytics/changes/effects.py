@@ -11,6 +11,7 @@ from foundation_lab.analytics.changes.cells import BLOCKS
 from foundation_lab.analytics.changes.replicates import ratio, values_in
 from foundation_lab.analytics.metrics.definitions import percentiles_of
 from foundation_lab.analytics.metrics.significance import change_size, mean_effect
+from foundation_lab.analytics.metrics.table import KEY_PERCENTILES, KEY_TAILS, QUANTILES
 from foundation_lab.analytics.outcomes import Outcome, is_large_change, is_large_change_of_share
 from foundation_lab.analytics.replays.degradation import TOLERANCE
 from foundation_lab.recording.aggregates.intervals import Interval, holm
@@ -21,12 +22,12 @@ if TYPE_CHECKING:
     from foundation_lab.analytics.changes.replicates import Contrast
     from foundation_lab.analytics.floats import Numbers
 
-LATENCIES: Final = ("p50", "p99", "mean")
+LATENCIES: Final = (*KEY_PERCENTILES, "mean")
 
 PART_OF: Final = {
     **dict.fromkeys(("unfinished", "errors"), "errors"),
     **dict.fromkeys(("latency", "p50"), "latency"),
-    **dict.fromkeys(("tail", "p99"), "tail"),
+    **dict.fromkeys(("tail", *KEY_TAILS), "tail"),
     **dict.fromkeys(("wait", "mean", "backlog"), "latency"),
     "rate": "traffic",
 }
@@ -52,7 +53,7 @@ class Effect(NamedTuple):
         before, after: The values over the whole runs.
         outcome: Whether the change is significant, or at least large enough to be inconclusive.
         level: The confidence level of the test, corrected for multiple comparisons.
-        is_survivor_bias: Whether latency differs, but perhaps only because slow work failed.
+        is_survivor_bias: Whether latency differs, but perhaps mostly because slow work failed.
     """
 
     stream: Contrast
@@ -71,8 +72,13 @@ class Effect(NamedTuple):
     @property
     def exceeds_tolerance(self) -> bool:
         """Whether the change is large enough for a regression between two single runs."""
-        low, high = sorted([self.before, self.after])
-        return high - low > TOLERANCE * (min(low, 1 - low) if self.metric == "errors" else low)
+        return exceeds_tolerance(self.before, self.after, is_share=self.metric == "errors")
+
+
+def exceeds_tolerance(before: float, after: float, *, is_share: bool) -> bool:
+    """Return whether two values differ materially. A share near 1 is judged by its complement."""
+    low, high = sorted([before, after])
+    return high - low > TOLERANCE * (min(low, 1 - low) if is_share else low)
 
 
 def effects_of(
@@ -102,14 +108,24 @@ def effects_of(
         size = abs(change_size(metric, before, after))
         is_significant = bool(passes) and size >= _SMALLEST
         is_notable = is_significant or size > math.log1p(TOLERANCE)
-        is_bias = is_notable and metric in LATENCIES and _is_survivor_bias(stream, metric)
+        remainder = None
+        if is_notable and metric in LATENCIES:
+            remainder = _beyond_survivor_bias(stream, metric)
+        is_bias = remainder is not None
+        is_spurious = remainder is not None and remainder <= math.log1p(TOLERANCE)
         is_large = is_large_change_of_share if PART_OF[metric] == "errors" else is_large_change
         outcome = Outcome.of(
-            is_significant=is_significant and not is_bias,
-            is_large=is_large(before, after) and not is_bias and metric != "backlog",
+            is_significant=is_significant and not is_spurious,
+            is_large=is_large(before, after) and not is_spurious and metric != "backlog",
         )
         effects.append(Effect(stream, metric, before, after, outcome, level, is_bias))
     return effects
+
+
+def reported_metrics(effects: Sequence[Effect], stream: Contrast) -> set[str]:
+    """Return the metrics of a stream whose change is significant or inconclusive."""
+    own = (effect for effect in effects if effect.stream is stream)
+    return {effect.metric for effect in own if effect.outcome is not Outcome.NOT_FOUND}
 
 
 def has_changed(stream: Contrast, metric: str) -> bool:
@@ -141,12 +157,12 @@ def _p_value(stream: Contrast, metric: str, changes: Numbers) -> float | None:
     return interval_of(stream, known).p_value if known.mean() * (after - before) > 0 else 1.0
 
 
-def _is_survivor_bias(stream: Contrast, metric: str) -> bool:
-    """Return whether one side only looks slower because more of its work succeeded.
+def _beyond_survivor_bias(stream: Contrast, metric: str) -> float | None:
+    """Return the proven rest of a latency change that failures mostly explain, or else ``None``.
 
     A timeout removes the slowest work without making any work faster. To compensate, the same
-    fraction of the slowest work is trimmed from the slower side (Lee, 2009). A real change must
-    survive that trimming.
+    fraction of the slowest work is trimmed from the slower side (Lee, 2009). If that removes half
+    of the change, the figures mislead. What remains is a log ratio, or 0 if it may be chance.
     """
     before, after = stream.values(metric)
     pairs = [
@@ -155,11 +171,11 @@ def _is_survivor_bias(stream: Contrast, metric: str) -> bool:
         if all(side.values["succeeded"] for side in pair)
     ]
     if not pairs:
-        return False
+        return None
     fast, slow = (values_in(pairs, "succeeded") / values_in(pairs, "total")).T
     excess = slow - fast
     if excess.sum() <= 0:
-        return False
+        return None
     # Background errors hit either side, so only the net excess is trimmed, where it occurred.
     kept = 1 - excess.clip(0) * excess.sum() / excess.clip(0).sum() / slow
     trimmed = [
@@ -169,10 +185,12 @@ def _is_survivor_bias(stream: Contrast, metric: str) -> bool:
     remaining = interval_of(stream, differences(metric, np.array(trimmed)))
     untrimmed = float(np.mean(differences(metric, values_in(pairs, metric))))
     is_proven = remaining.low is not None and remaining.low > _SMALLEST
-    return not is_proven and (remaining.estimate or 0) < untrimmed / 2
+    estimate = remaining.estimate or 0.0
+    return estimate * is_proven if estimate < untrimmed / 2 else None
 
 
 def _of_fastest(latencies: Numbers, share: float, metric: str) -> float:
     kept = latencies[: round(share * len(latencies))]
-    p50, p99 = percentiles_of(kept, (0.5, 0.99))
-    return {"p50": p50, "p99": p99, "mean": ratio(kept.sum(), len(kept))}[metric]
+    if metric == "mean":
+        return ratio(kept.sum(), len(kept))
+    return percentiles_of(kept, [QUANTILES[metric]])[0]

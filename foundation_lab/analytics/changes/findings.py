@@ -14,6 +14,7 @@ from foundation_lab.analytics.changes.populations import NAMES
 from foundation_lab.analytics.changes.replicates import paired_means, ratio, values_in
 from foundation_lab.analytics.changes.result import Change
 from foundation_lab.analytics.metrics.significance import change_size
+from foundation_lab.analytics.metrics.table import KEY_TAILS
 from foundation_lab.analytics.replays.comparison import DELAYS
 from foundation_lab.recording.aggregates import intervals
 
@@ -26,7 +27,7 @@ if TYPE_CHECKING:
 
 _MEASURES: Final[dict[str, Any]] = {
     "p50": "latency",
-    "p99": "tail",
+    **dict.fromkeys(KEY_TAILS, "tail"),
     "mean": "wait",
     "backlog": "wait",
 }
@@ -121,7 +122,7 @@ def _reader(effect: Effect) -> tuple[str, Callable[[Summary], float]]:
     A `tail` is the fraction of slow outliers. If the default outlier threshold does not reveal the
     change in p99, the lower of the two p99 values is used as the threshold.
     """
-    if effect.metric != "p99":
+    if effect.metric not in KEY_TAILS:
         name = "wait" if effect.metric == "backlog" else effect.metric
         return name, lambda summary: summary.values[name]
     earlier = [before.sample for before, _ in effect.stream.wholes]

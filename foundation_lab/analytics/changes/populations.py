@@ -78,6 +78,8 @@ class Populations:
         sample_rates: The share of all requests that each side has.
         noun: What a row is: a request, or other work such as a message or a vote.
         in_model_time: Whether the times are those of a SimPy model, and not seconds.
+        is_shared: Whether both sides have the stream of each request, or ``None`` if they share
+            all. The other requests count only as traffic.
     """
 
     side: np.ndarray
@@ -91,6 +93,7 @@ class Populations:
     sample_rates: tuple[float, float]
     noun: str = "request"
     in_model_time: bool = False
+    is_shared: np.ndarray | None = None
 
     @property
     def calmer(self) -> int:
@@ -116,11 +119,17 @@ class Populations:
             times=self.times and self.times[::-1],
             shared_times=self.shared_times and self.shared_times[::-1],
             sample_rates=self.sample_rates[::-1],
+            is_shared=None if self.is_shared is None else self.is_shared[order],
         )
 
 
-def populations_of(before: Any, after: Any, by: str | Sequence[str] | None) -> Populations:
+def populations_of(
+    before: Any, after: Any, by: str | Sequence[str] | None, *, has_streams: bool = False
+) -> Populations:
     """Return the requests of two recordings or frames.
+
+    In telemetry, a new service is often an old one renamed, so it borrows its baseline. With
+    `has_streams`, it is a different client, queue or protocol, and has none.
 
     Raises:
         ValueError: A side has no requests, or a column is missing or has unknown values.
@@ -144,6 +153,9 @@ def populations_of(before: Any, after: Any, by: str | Sequence[str] | None) -> P
         names = group_columns(rows, by)
     strata: list[str] = [name for name in ("service", "route") if name in rows.columns]
     strata += ["protocol"] * are_sessions(rows)
+    is_shared = _of_shared_streams(rows, side) if has_streams else None
+    kept = np.arange(len(rows)) if is_shared is None else np.flatnonzero(is_shared)
+    strata = [name for name in strata if not _is_renamed(rows[name].gather(kept), side[kept])]
     times = None
     if all("time" in each.columns for each in (first, second)):
         times = first["time"].to_numpy(), second["time"].to_numpy()
@@ -159,12 +171,13 @@ def populations_of(before: Any, after: Any, by: str | Sequence[str] | None) -> P
         failed=failed,
         labels=pl.DataFrame([rows[name].cast(pl.String) for name in names]),
         private=_private(names, before, after) if by is None else (),
-        strata=rows.select(name for name in strata if not _is_renamed(rows[name], side)),
+        strata=rows.select(strata),
         times=times if is_sampled_alike and not are_simultaneous else None,
         shared_times=times if times is not None and _overlap(*times) else None,
         sample_rates=sample_rates,
         noun=(kind_of_rows(rows) or REQUESTS).noun,
         in_model_time=in_model_time(before, first),
+        is_shared=is_shared,
     )
 
 
@@ -256,6 +269,15 @@ def _is_renamed(column: pl.Series, side: np.ndarray) -> bool:
     earlier = int(np.searchsorted(side, AFTER))
     is_known = column[earlier:].is_in(column[:earlier].unique().implode(), nulls_equal=True)
     return bool(is_known.sum() < len(is_known) / 2)
+
+
+def _of_shared_streams(rows: pl.DataFrame, side: np.ndarray) -> np.ndarray | None:
+    """Return whether each row's stream is on both sides, or ``None`` if all or none are."""
+    column = (kind_of_rows(rows) or REQUESTS).group
+    stream = rows[column if column in rows.columns else "service"].cast(pl.String)
+    sides = pl.DataFrame({"stream": stream, "side": side})
+    is_shared = sides.select(pl.col("side").n_unique().over("stream") > 1).to_series().to_numpy()
+    return is_shared if is_shared.any() and not is_shared.all() else None
 
 
 def _second_names(first: pl.DataFrame, second: pl.DataFrame) -> set[str]:

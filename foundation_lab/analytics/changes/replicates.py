@@ -12,6 +12,8 @@ import numpy as np
 
 from foundation_lab.analytics.changes.cells import BLOCKS
 from foundation_lab.analytics.metrics.definitions import measure, started_in
+from foundation_lab.analytics.metrics.table import KEY_PERCENTILES, QUANTILES
+from foundation_lab.analytics.metrics.unfinished import Unfinished, unfinished_in
 from foundation_lab.analytics.replays.backlog import ends_with_backlog
 from foundation_lab.recording.aggregates import intervals
 from foundation_lab.recording.aggregates.sketch import Sample, numbers_at
@@ -22,7 +24,7 @@ if TYPE_CHECKING:
     from foundation_lab.analytics.floats import Numbers
     from foundation_lab.analytics.metrics.ledger import Pieces
 
-_QUANTILES: Final = {"p50": 0.5, "p99": 0.99}
+_QUANTILES: Final = {name: QUANTILES[name] for name in KEY_PERCENTILES}
 _WEIGHTS: Final = {"error_rate": "total", "errors": "ended", "mean": "succeeded"}
 
 
@@ -69,6 +71,7 @@ class Profile(NamedTuple):
     whole: Summary
     sections: list[Summary]
     times: Numbers
+    unfinished: Unfinished = Unfinished()
 
     @classmethod
     def of(cls, work: Pieces, horizon: tuple[float, float]) -> Profile:
@@ -76,7 +79,7 @@ class Profile(NamedTuple):
         edges = np.linspace(*horizon, BLOCKS + 1)
         sections = [Summary.of(work, horizon, *section) for section in pairwise(edges)]
         whole = Summary.of(work, horizon, -math.inf, math.inf)
-        return cls(whole, sections, (edges[:-1] + edges[1:]) / 2)
+        return cls(whole, sections, (edges[:-1] + edges[1:]) / 2, unfinished_in(work, horizon))
 
 
 @dataclass(frozen=True, eq=False, kw_only=True)
@@ -109,6 +112,12 @@ class Contrast:
         before, after = self.runs[0]
         sections = zip(before.sections, after.sections, strict=True)
         return self.wholes if self.is_sweep else list(sections)
+
+    @property
+    def unfinished(self) -> list[Unfinished]:
+        """The work that was left in flight before and after, over all seeds."""
+        sides = zip(*self.runs, strict=True)
+        return [Unfinished.pooled([run.unfinished for run in side]) for side in sides]
 
     def values(self, metric: str) -> tuple[float, float]:
         """Return a metric before and after, averaged over the seeds."""

@@ -256,7 +256,8 @@ class Changes(Redirecting):
         found = self._overview.with_slices(self.of_streams.slices if self.of_streams else ())
         is_identical = self.replay is not None and not self.replay.differs
         headline = wording.headline(found, is_identical=is_identical)
-        return Card(headline, wording.table(found), wording.footer(found), self.cautions)
+        details = wording.on_ignored_failures(found.ignored_failures or {})
+        return Card(headline, wording.table(found), wording.footer(found), self.cautions, details)
 
     @property
     def regressions(self) -> tuple[Change, ...]:

@@ -9,7 +9,7 @@ affect the verdict on whole streams.
 from __future__ import annotations
 
 import math
-from collections.abc import Collection, Iterator, Sequence
+from collections.abc import Collection, Iterator, Mapping, Sequence
 from dataclasses import replace
 from typing import Final
 
@@ -19,19 +19,40 @@ import polars as pl
 from foundation_lab.analytics.autocorrelation import BATCHES
 from foundation_lab.analytics.changes.cells import BLOCKS, NO_VALUE
 from foundation_lab.analytics.changes.changed_metrics import Move, Overview, move_of
-from foundation_lab.analytics.changes.effects import LATENCIES, PART_OF, Effect, effects_of
+from foundation_lab.analytics.changes.effects import (
+    LATENCIES,
+    PART_OF,
+    Effect,
+    effects_of,
+    reported_metrics,
+)
 from foundation_lab.analytics.changes.findings import finding_of, without_repeats
 from foundation_lab.analytics.changes.populations import NAMES
+from foundation_lab.analytics.changes.replicates import Contrast
 from foundation_lab.analytics.changes.result import Change, Changes, OfStreams
 from foundation_lab.analytics.changes.search import LEAST_MOVE
 from foundation_lab.analytics.changes.settings import changed_settings, is_same_model, replay_of
-from foundation_lab.analytics.changes.stream_table import StreamTable, slice_of
-from foundation_lab.analytics.metrics.end_to_end import leading_streams
+from foundation_lab.analytics.changes.stream_table import StreamTable, contrast_of, slice_of
+from foundation_lab.analytics.metrics.end_to_end import (
+    derived_name,
+    derived_work,
+    is_derived,
+    leading_streams,
+)
 from foundation_lab.analytics.metrics.ledger import Pieces, ledger_of
+from foundation_lab.analytics.metrics.table import KEY_PERCENTILES
 from foundation_lab.analytics.outcomes import Outcome
+from foundation_lab.analytics.replays.arrivals import rate_noise
 from foundation_lab.analytics.replays.comparison import DELAYS, Measure, Pair, compare
-from foundation_lab.analytics.replays.degradation import DEVIATIONS
+from foundation_lab.analytics.replays.degradation import DEVIATIONS, WHOLE_RUN, is_due_to_mix
+from foundation_lab.analytics.replays.end_to_end import (
+    Account,
+    additions,
+    pair_end_to_end,
+    topic_of,
+)
 from foundation_lab.analytics.replays.episodes import Occurrence
+from foundation_lab.analytics.replays.ignored_failures import clearly_more, failed_calls
 from foundation_lab.analytics.replays.shifts import Shift, are_equal_until, shifts_of
 from foundation_lab.analytics.replays.spans import fault_spans
 from foundation_lab.analytics.wording import changes as wording
@@ -74,19 +95,53 @@ class TwoRuns:
         self._is_replay = self._has_seeds and before.facts.seed == after.facts.seed
         self._table = StreamTable(self.pairs, before, after)
         risk = (1 - confidence) * (_REPLAY_RISK if self._is_replay else _OTHER_SEED_RISK)
-        self._effects = effects_of(list(self._table.pairs), measures, 1 - risk)
-        shifts = shifts_of(
-            self.pairs,
-            *self._own_faults,
-            is_replay=self._is_replay,
-            strictness=self._strictness,
-        )
+        self._confidence = 1 - risk
+        self._effects = self._tested(self._table.pairs)
+        shifts = self._shifts_of(self.pairs)
+        end_to_end = pair_end_to_end(derived_work(before), derived_work(after))
+        self._end_to_end = [stream.pair for stream in end_to_end if stream.pair.differs]
+        self._has_end_to_end = bool(end_to_end)
+        if self._end_to_end:
+            shifts += self._add_end_to_end(shifts)
         self._delays = [shift for shift in shifts if shift.measure in DELAYS]
         self.shifts = [
             shift._replace(period=shift.period and _rounded_outwards(*shift.period))
             for shift in shifts
             if PART_OF[shift.measure] in measures
         ]
+
+    def _tested(self, streams: Mapping[Contrast, Pair]) -> list[Effect]:
+        effects = effects_of(list(streams), self._measures, self._confidence)
+        return [effect for effect in effects if not _is_of_mix(effect, streams[effect.stream])]
+
+    def _shifts_of(self, pairs: Sequence[Pair]) -> list[Shift]:
+        return shifts_of(
+            pairs, *self._own_faults, is_replay=self._is_replay, strictness=self._strictness
+        )
+
+    def _add_end_to_end(self, ordinary: Sequence[Shift]) -> list[Shift]:
+        """Add the rows and effects of the journeys that reveal more, and return their shifts."""
+        taken = {pair.group for pair in self._table.pairs.values() if pair.group}
+        streams = {
+            contrast_of(derived_name(pair.kind, pair.group, taken), pair): pair
+            for pair in self._end_to_end
+        }
+        # Their tests are corrected for all streams, while the others keep their own verdicts.
+        effects = self._tested(self._table.pairs | streams)
+        shifts = [shift for pair in streams.values() for shift in self._shifts_of([pair])]
+        wanted = [shift for shift in shifts if PART_OF[shift.measure] in self._measures]
+        found = additions(
+            _accounts(streams, effects, wanted),
+            _accounts(self._table.pairs, self._effects, ordinary),
+        )
+        added = []
+        for (stream, pair), topics in zip(streams.items(), found, strict=True):
+            if topics:
+                self._table.add(stream, pair)
+            own = (effect for effect in effects if effect.stream is stream)
+            self._effects += [effect for effect in own if topic_of(effect.metric) in topics]
+            added += [one for one in shifts if one.pair is pair and topic_of(one.measure) in topics]
+        return added
 
     @property
     def has_total_loss(self) -> bool:
@@ -138,13 +193,20 @@ class TwoRuns:
         findings += tuple(without_repeats(further, findings))
         overview = self._overview(shifts, lasting)
         can_be_compared = {"latency", "errors"} & {*searched.measures} or not findings
+        derived = {pair.kind.noun for pair in self._end_to_end}
+        ranked = sorted(findings, key=lambda one: (not one.is_regression, one.noun in derived))
+        differs = any(pair.differs for pair in (*self.pairs, *self._end_to_end))
+        is_worse = any(change.is_regression or change.measure == "errors" for change in findings)
+        if self._has_end_to_end and "errors" in self._measures and not is_worse:
+            usual, failed = map(failed_calls, self._runs)
+            overview = replace(overview, ignored_failures=clearly_more(failed, usual))
         return replace(
             searched,
-            findings=tuple(sorted(findings, key=lambda change: not change.is_regression)),
+            findings=tuple(ranked),
             undecided=(),
             measures=searched.measures if can_be_compared else tuple(self._measures),
             notes=(*notes, *searched.notes),
-            replay=replay_of(*self._runs, differs=any(pair.differs for pair in self.pairs)),
+            replay=replay_of(*self._runs, differs=differs),
             of_streams=self._of_streams(overview, shifts, slices),
             _overview=overview,
         )
@@ -156,7 +218,11 @@ class TwoRuns:
         effect of added faults is judged here: the search and the rule of `impact` do that.
         """
         onset = min((fault.start for faults in self._own_faults for fault in faults), default=0)
-        is_of_faults = self._is_replay and onset > 0 and are_equal_until(self.pairs, onset)
+        is_of_faults = (
+            self._is_replay
+            and onset > 0
+            and are_equal_until([*self.pairs, *self._end_to_end], onset)
+        )
 
         def is_tolerated(effect: Effect) -> bool:
             return (
@@ -204,7 +270,9 @@ class TwoRuns:
         is_quiet = not (largest or slices)
         doubts = overview.doubts[: is_quiet and overview.is_inconclusive]
         rows = [move.row for move in doubts] or overview.rows[:is_quiet]
-        defaults = [Move(row, metric) for row in rows for metric in ("p50", "p99", "error_rate")]
+        defaults = [
+            Move(row, metric) for row in rows for metric in (*KEY_PERCENTILES, "error_rate")
+        ]
         panels = [
             self._table.statement(move, plain(wording.clause(move, overview.write)))
             for move in largest.values() or defaults
@@ -278,6 +346,9 @@ class TwoRuns:
         if shift.pair.group is not None or shift.measure in {"rate", "unfinished"}:
             return False
         groups = self._groups_of(shift.pair)
+        if shift.measure == "errors" and any(one.is_new and shift.shows_in(one) for one in groups):
+            return False  # a new stream has no error rate to compare with, but its failures count
+        groups = [group for group in groups if group.shares_streams]
         if groups and not any(map(shift.shows_in, groups)):  # a few long jobs can move a mean
             return True
         changed = sum(other.pair in groups for other in _alike(self.shifts, shift))
@@ -288,7 +359,8 @@ class TwoRuns:
         order = list(PART_OF)
         for shift in sorted(shifts, key=lambda shift: order.index(shift.measure)):
             has_total = any(other.pair.group is None for other in _alike(shifts, shift))
-            if shift.pair.group is None or (by_stream and not has_total):
+            is_wanted = by_stream or is_derived(shift.pair.kind)
+            if shift.pair.group is None or (is_wanted and not has_total):
                 yield self._change(shift)
 
     def _diverts(self, searched: Changes) -> bool:
@@ -317,6 +389,8 @@ class TwoRuns:
         # Where a run has no such work, its usual value stands in, as it does in the rule.
         usual = np.nan_to_num(pair.overall(measure))
         before, after, noise = np.where(np.isnan(found), usual, found).ravel().tolist()
+        if measure == "rate" and not found.is_clear(DEVIATIONS).item():
+            noise = min(noise, rate_noise(pair if shift.is_harm else pair.swapped, start, end))
         margins = self._strictness * DEVIATIONS * noise * np.array([-1, 0, 1])
         if measure == "latency":
             ratios = np.exp(after - before + margins)
@@ -358,6 +432,28 @@ def merged(of_streams: Sequence[Change], slices: Sequence[Change]) -> tuple[Chan
         if not any(_already_covers(each, change) for each in (*slices, *wider)):
             findings.append(change)
     return tuple(sorted(findings, key=lambda each: (not each.is_regression, -_size(each))))
+
+
+def _accounts(
+    streams: Mapping[Contrast, Pair], effects: Sequence[Effect], shifts: Sequence[Shift]
+) -> list[Account]:
+    accounts = []
+    for stream, pair in streams.items():
+        reported = reported_metrics(effects, stream)
+        for shift in shifts:
+            is_pooled = shift.pair.group is None and shift.pair.kind == pair.kind
+            is_own = (shift.pair.kind, shift.pair.group) == (pair.kind, pair.group)
+            if is_own or (is_pooled and shift.shows_in(pair)):
+                reported.add(shift.measure)
+        accounts.append(Account.of(pair, reported))
+    return accounts
+
+
+def _is_of_mix(effect: Effect, pair: Pair) -> bool:
+    """Return whether the latency of pooled streams changed only with their mix."""
+    if effect.metric not in LATENCIES:
+        return False
+    return bool(is_due_to_mix(pair if effect.rose else pair.swapped, "wait", *WHOLE_RUN).item())
 
 
 def _without_refusals(slices: Sequence[Change], shifts: Sequence[Shift]) -> list[Change]:

@@ -13,7 +13,9 @@ from foundation_lab.analytics.changes.changed_metrics import Move, Row
 from foundation_lab.analytics.changes.effects import LATENCIES
 from foundation_lab.analytics.changes.populations import NAMES
 from foundation_lab.analytics.changes.replicates import Contrast, Profile, Summary, ratio
+from foundation_lab.analytics.metrics.completions import completion_rates, differing_completion_rate
 from foundation_lab.analytics.metrics.definitions import percentiles_of
+from foundation_lab.analytics.metrics.end_to_end import derived_name, is_derived
 from foundation_lab.analytics.metrics.streams import streams_of
 from foundation_lab.analytics.replays.comparison import DELAYS, MOST_GROUPS, Pair
 from foundation_lab.analytics.replays.degradation import TOLERANCE
@@ -72,10 +74,22 @@ class StreamTable:
     def __init__(self, pairs: Sequence[Pair], before: Recording, after: Recording) -> None:
         self.pairs = dict(_streams(pairs, before, after))
         self.rows = [Row.of(stream) for stream in self.pairs]
+        # If one stream replaced another, only their pooled work has a value on both sides.
+        self._replaced = {
+            contrast_of(f"all {pair.kind.plural}", pair): pair
+            for pair in pairs
+            if pair.is_pooled and not pair.shares_streams
+        }
+
+    def add(self, stream: Contrast, pair: Pair) -> None:
+        """Add a row for an end-to-end stream."""
+        self.pairs[stream] = pair
+        self.rows.append(Row.of(stream))
 
     def pair_of(self, row: Row) -> Pair:
         """Return the work of a row's stream."""
-        return next(pair for stream, pair in self.pairs.items() if stream is row.stream)
+        every = self.pairs | self._replaced
+        return next(pair for stream, pair in every.items() if stream is row.stream)
 
     def frame(self) -> pl.DataFrame:
         """Return the table as `Changes.streams` describes it."""
@@ -96,9 +110,12 @@ class StreamTable:
             for row, pair in zip(self.rows, self.pairs.values(), strict=True)
             if pair.kind.name == shift.pair.kind.name and shift.pair.group in {None, pair.group}
         ]
+        if shift.measure in DELAYS:
+            pooled = [Row.of(one) for one, pair in self._replaced.items() if pair is shift.pair]
+            rows = pooled or [row for row in rows if not row.presence] or rows
         rose = shift.is_harm != (shift.measure == "rate")
         for whole in [row for row in rows if shift.shows_in(self.pair_of(row))] or rows:
-            row = self._during(whole, *shift.period) if shift.period else whole
+            row = self._row_of_period(whole, *shift.period) if shift.period else whole
             if shift.measure in DELAYS:
                 moves = _delays(row, rose=rose)
                 if whole.values["backlog"][rose] and not whole.values["backlog"][not rose]:
@@ -121,13 +138,24 @@ class StreamTable:
         width = nice_width(last - first, _WINDOWS)
         starts = first + width * np.arange(max(round((last - first) / width), 1))
         ends = np.append(starts[1:], last)
-        windows = [self._during(move.row, *window) for window in zip(starts, ends, strict=True)]
-        curves = np.array([window.values[metric] for window in windows]).T
+        if metric == "throughput":
+            curves = _completions(pair, np.append(starts, last))
+        else:
+            windows = [self._during(move.row, *window) for window in zip(starts, ends, strict=True)]
+            curves = np.array([window.values[metric] for window in windows]).T
         columns = {"time": ends if metric == "in_flight" else (starts + ends) / 2}
         for name, curve, (_, until) in zip(NAMES, curves, pair.horizons, strict=True):
             values = 1 - curve if figure == "success" else curve
             columns[name] = np.where(starts < until, values, np.nan)
         return Statement(text, figure, move.is_harm, move.row.period, pl.DataFrame(columns))
+
+    def _row_of_period(self, whole: Row, start: float, end: float) -> Row:
+        row, pair = self._during(whole, start, end), self.pair_of(whole)
+        sides = zip(pair.runs, pair.horizons, strict=True)
+        if all(differing_completion_rate(*side, start, end) is None for side in sides):
+            return row
+        before, after = _completions(pair, np.array([start, end])).ravel().tolist()
+        return replace(row, completions=(before, after))
 
     def _during(self, row: Row, start: float, end: float) -> Row:
         pair = self.pair_of(row)
@@ -144,7 +172,15 @@ def slice_of(pair: Pair) -> tuple[str, dict[str, str]]:
     """Return `Change.slice` and `Change.conditions` for some work."""
     if pair.group is None:
         return f"all {pair.kind.plural}", {}
-    return f"{pair.kind.group_noun} = {pair.group}", {pair.kind.group_noun: pair.group}
+    label = f"{pair.kind.group_noun} = {pair.group}"
+    if is_derived(pair.kind):  # "client = web" already means its requests
+        label = derived_name(pair.kind, label, taken=())
+    return label, {pair.kind.group_noun: pair.group}
+
+
+def _completions(pair: Pair, edges: np.ndarray) -> np.ndarray:
+    sides = zip(pair.runs, pair.horizons, strict=True)
+    return np.array([completion_rates(*side, edges) for side in sides])
 
 
 def _streams(pairs: Sequence[Pair], *runs: Recording) -> Iterator[tuple[Contrast, Pair]]:
@@ -154,15 +190,15 @@ def _streams(pairs: Sequence[Pair], *runs: Recording) -> Iterator[tuple[Contrast
             own.name: own.group for own in streams.values() if own.kind.name == whole.kind.name
         }
         if len(groups) > MOST_GROUPS:
-            yield _contrast(f"all {whole.kind.plural}", whole), whole
+            yield contrast_of(f"all {whole.kind.plural}", whole), whole
             continue
         for name, group in sorted(groups.items()):
-            before, after = (run.of_group(group) for run in whole.runs)
-            pair = Pair(whole.kind, group, before, after, whole.horizons)
-            yield _contrast(name, pair if len(groups) > 1 else whole), pair
+            pair = whole.of_group(group)
+            yield contrast_of(name, pair if len(groups) > 1 else whole), pair
 
 
-def _contrast(name: str, pair: Pair) -> Contrast:
+def contrast_of(name: str, pair: Pair) -> Contrast:
+    """Return the summaries of a pair, for the test over sections."""
     before, after = map(Profile.of, pair.runs, pair.horizons)
     label, conditions = slice_of(pair)
     return Contrast(

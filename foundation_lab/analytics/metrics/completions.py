@@ -36,8 +36,8 @@ def differing_completion_rate(
     edges = np.array([start, end])
     by_start = int(started_in(work, horizon, start, end).is_ok.sum())
     fewer, more = sorted([by_start, _completions(work, horizon, edges).item()])
-    # A few items cross the edges of any interval. The square root is a count's ordinary noise.
-    if more - fewer <= max(_MATERIAL * more, math.sqrt(more)):
+    # A few items cross the edges of any interval. Allow for three standard deviations of a count.
+    if more - fewer <= max(_MATERIAL * more, 3 * math.sqrt(more)):
         return None
     return float(completion_rates(work, horizon, edges).item())
 

@@ -1,13 +1,13 @@
-"""Selects the streams that the `lab` analyses show: those from `streams_of`, plus journeys."""
+"""Selects the streams of analyses and comparisons: those from `streams_of`, plus journeys."""
 
 from __future__ import annotations
 
 from dataclasses import replace
-from typing import TYPE_CHECKING, Final
+from typing import TYPE_CHECKING, Final, NamedTuple
 
 import polars as pl
 
-from foundation_lab.analytics.metrics.ledger import ROUNDING, pieces_of
+from foundation_lab.analytics.metrics.ledger import ROUNDING, Ledger, pieces_of
 from foundation_lab.analytics.metrics.streams import Stream, by_group, streams_of
 from foundation_lab.recording.entities.processes import entity_kinds
 from foundation_lab.recording.excerpt import whole_run
@@ -26,6 +26,18 @@ _UNTIL_DONE: Final = {
 }
 
 
+class DerivedWork(NamedTuple):
+    """The journeys and SimPy entities of a run, as a comparison needs them.
+
+    Attributes:
+        ledger: All of them, since any can be the baseline for a stream of the other run.
+        shown: The kind's name and the group of those that are among the `explored_streams`.
+    """
+
+    ledger: Ledger
+    shown: frozenset[tuple[str, str]]
+
+
 def explored_streams(run: Recording, named: Collection[str] = ()) -> list[Stream]:
     """Return the streams of a run, including its SimPy entities and its `longer_journeys`.
 
@@ -34,6 +46,35 @@ def explored_streams(run: Recording, named: Collection[str] = ()) -> list[Stream
     usual = [until_done(stream) for stream in streams_of(run)]
     journeys = [one for one in journey_streams(run) if one.name in named or _outlasts_response(one)]
     return [*process_streams(run, named), *usual, *journeys]
+
+
+def derived_work(run: Recording) -> DerivedWork:
+    """Return the work that `explored_streams` adds to `streams_of`, the widest kind first."""
+    possible = [JOURNEYS] if run.facts.entities is None else kinds.DERIVED.values()
+    every = {kind.name: work for kind in possible if (work := _derived(run, kind))}
+    ledger = Ledger(
+        {name: work.kind for name, work in every.items()},
+        {name: pieces_of(work) for name, work in every.items()},
+        run.horizon,
+    )
+    shown = (stream for stream in explored_streams(run) if is_derived(stream.kind))
+    return DerivedWork(ledger, frozenset((stream.kind.name, stream.group) for stream in shown))
+
+
+def is_derived(kind: Kind) -> bool:
+    """Return whether a kind regroups other work, as journeys do."""
+    return kind in kinds.DERIVED.values()
+
+
+def derived_name(kind: Kind, group: str | None, taken: Collection[str]) -> str:
+    """Return the name of a derived stream, given the groups of the ordinary ones."""
+    if group is None:
+        return f"all {kind.plural}"
+    if kind == JOURNEYS:
+        return kinds.end_to_end_name(group)
+    if kind == PROCESSES:
+        return f"{group} ({kind.plural})" if group in taken else group
+    return f"{group} (until done)"
 
 
 def leading_streams(run: Recording) -> list[Stream]:
@@ -61,7 +102,7 @@ def process_streams(run: Recording, named: Collection[str] = ()) -> list[Stream]
     shown = entity_kinds(whole_run(run)) if kinds.has_entities(run) else []
     taken = {stream.group for stream in streams_of(run)}
     streams = [
-        replace(stream, name=f"{group} ({PROCESSES.plural})") if group in taken else stream
+        replace(stream, name=derived_name(PROCESSES, group, taken))
         for group, stream in _streams_of_kind(run, PROCESSES).items()
     ]
     return [stream for stream in streams if stream.group in shown or stream.name in named]
@@ -88,11 +129,15 @@ def with_all_journeys(run: Recording, names: Sequence[str]) -> tuple[str, ...]:
 
 def _streams_of_kind(run: Recording, kind: Kind) -> dict[str, Stream]:
     """Return the streams of a derived kind of work, or none if it cannot be derived."""
-    work = kinds.work_named(run, kind.name)
-    if work.kind != kind or kinds.obstacle_to_derived_work(run, kind):
+    if (work := _derived(run, kind)) is None:
         return {}
     groups = by_group(pieces_of(work))
     return {group: Stream(group, kind, group, pieces, run) for group, pieces in groups}
+
+
+def _derived(run: Recording, kind: Kind) -> kinds.Work | None:
+    work = kinds.work_named(run, kind.name)
+    return None if work.kind != kind or kinds.obstacle_to_derived_work(run, kind) else work
 
 
 def _outlasts_response(journeys: Stream) -> bool:

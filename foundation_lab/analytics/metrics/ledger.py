@@ -154,6 +154,11 @@ class Ledger(NamedTuple):
     pieces: dict[str, Pieces]
     horizon: tuple[float, float]
 
+    def cut_to(self, horizon: tuple[float, float]) -> Ledger:
+        """Return the ledger as it stood at an earlier end of the run."""
+        pieces = {name: work.between(*horizon) for name, work in self.pieces.items()}
+        return self._replace(pieces=pieces, horizon=horizon)
+
 
 _PIECES: Final[WeakKeyDictionary[Recording, dict[str, Pieces]]] = WeakKeyDictionary()
 

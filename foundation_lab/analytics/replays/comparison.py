@@ -102,6 +102,28 @@ class Pair:
         """The pieces of the first and of the second run."""
         return self.before, self.after
 
+    @property
+    def is_pooled(self) -> bool:
+        """Whether it combines several streams."""
+        return self.group is None and len({*self.before.groups, *self.after.groups}) > 1
+
+    @property
+    def shares_streams(self) -> bool:
+        """Whether the stream, or any of the pooled streams, exists in both runs."""
+        if self.group is not None:
+            return all(map(len, self.whole.runs))
+        return not {*self.before.groups}.isdisjoint(self.after.groups)
+
+    @property
+    def is_new(self) -> bool:
+        """Whether only the second run has this stream, while both have work of its kind."""
+        return self.group is not None and self.group not in self.before.groups
+
+    def of_group(self, group: str) -> Pair:
+        """Return one of the pooled streams, in the whole runs."""
+        before, after = (run.of_group(group) for run in self.whole.runs)
+        return Pair(self.kind, group, before, after, self.horizons)
+
     @cached_property
     def spell(self) -> float:
         """How many successive pieces of the calmer run wait alike; 1 if there is no queue."""
@@ -139,7 +161,7 @@ class Pair:
     def within(self, measure: Measure, starts: np.ndarray, ends: np.ndarray) -> Difference:
         """Return the differences of the work that began in each of several periods."""
         sides = [self.values(measure, each) for each in (self.before, self.after)]
-        counts, sums = np.stack([_totals(*each, starts, ends) for each in sides], axis=1)
+        counts, sums = np.stack([totals(*each, starts, ends) for each in sides], axis=1)
         if measure == "rate":
             seconds = [ends.clip(*horizon) - starts.clip(*horizon) for horizon in self.horizons]
             return self._of_rates(counts, np.stack(seconds))
@@ -153,6 +175,12 @@ class Pair:
 
     def values(self, measure: Measure, pieces: Pieces) -> tuple[np.ndarray, np.ndarray]:
         """Return the starts of the pieces that a measure counts, and its value for each."""
+        counts, values = self.per_item(measure, pieces)
+        return pieces.start[counts], values[counts].astype(float)
+
+    def per_item(self, measure: Measure, pieces: Pieces) -> tuple[np.ndarray, np.ndarray]:
+        """Return for every item whether a measure counts it, and its value."""
+        counts = np.ones(len(pieces), dtype=bool)
         match measure:
             case "errors":
                 counts, values = ~pieces.is_open, pieces.is_failed
@@ -164,10 +192,10 @@ class Pair:
             case "tail":
                 counts, values = pieces.is_ok, pieces.wait > MUCH_SLOWER * self.whole._usual_p99
             case "unfinished":
-                return pieces.start, pieces.is_overdue.astype(float)
+                values = pieces.is_overdue
             case "rate":
-                return pieces.start, np.ones(len(pieces))
-        return pieces.start[counts], values[counts].astype(float)
+                values = counts
+        return counts, values
 
     def _of_rates(self, counts: np.ndarray, seconds: np.ndarray) -> Difference:
         seconds = np.maximum(seconds, ROUNDING)
@@ -287,7 +315,7 @@ class Pair:
 
 
 def compare(before: Ledger, after: Ledger) -> list[Pair]:
-    """Pair each kind of work in two runs, and also each of its clients, queues or protocols.
+    """Pair each kind of work in two runs, and each client, queue or protocol of either run.
 
     A small client can suffer without a trace in the figures of all requests.
     """
@@ -295,17 +323,14 @@ def compare(before: Ledger, after: Ledger) -> list[Pair]:
     for name, kind in (before.kinds | after.kinds).items():
         nothing = (before.pieces | after.pieces)[name][:0]
         first, second = before.pieces.get(name, nothing), after.pieces.get(name, nothing)
-        pairs.append(Pair(kind, None, first, second, horizons))
-        groups = sorted({*first.groups} & {*second.groups})
-        if 1 < len({*first.groups, *second.groups}) <= MOST_GROUPS:
-            pairs += [
-                Pair(kind, group, first.of_group(group), second.of_group(group), horizons)
-                for group in groups
-            ]
+        pairs.append(whole := Pair(kind, None, first, second, horizons))
+        groups = sorted({*first.groups, *second.groups})
+        if 1 < len(groups) <= MOST_GROUPS:
+            pairs += map(whole.of_group, groups)
     return pairs
 
 
-def _totals(
+def totals(
     times: np.ndarray, values: np.ndarray, starts: np.ndarray, ends: np.ndarray
 ) -> np.ndarray:
     """Return the number and the sum of the values in each period."""

@@ -13,7 +13,15 @@ from typing import Final
 import numpy as np
 
 from foundation_lab.analytics.metrics.ledger import Pieces
-from foundation_lab.analytics.replays.comparison import DELAYS, MUCH_SLOWER, TAIL, Measure, Pair
+from foundation_lab.analytics.replays.comparison import (
+    DELAYS,
+    MUCH_SLOWER,
+    TAIL,
+    Difference,
+    Measure,
+    Pair,
+)
+from foundation_lab.analytics.replays.mix import change_from_mix, is_mostly_mix
 from foundation_lab.analytics.replays.reactions import is_clearly_more
 
 DEVIATIONS: Final = 5.0
@@ -52,6 +60,12 @@ def is_worse(
     if len(reference) >= FEW:  # its usual value stands in where it happens to have no work
         usual = pair.whole.overall(measure).before
         found = found._replace(before=np.where(np.isnan(found.before), usual, found.before))
+    return _is_clear_and_large(found, measure, deviations)
+
+
+def _is_clear_and_large(
+    found: Difference, measure: Measure, deviations: float | np.ndarray
+) -> np.ndarray:
     rise = found.after - found.before
     match measure:
         case "rate":
@@ -75,16 +89,27 @@ def is_harmed(
     ends: np.ndarray,
     deviations: float | np.ndarray = DEVIATIONS,
 ) -> np.ndarray:
-    """Return `is_worse`, but without the delays that only come from which work has failed."""
+    """Return `is_worse`, but ignore delays that come from the mix or from which work failed."""
     found = is_worse(pair, measure, starts, ends, deviations)
     if measure not in DELAYS or not found.any():
         return found
+    found &= ~is_due_to_mix(pair, measure, starts, ends)
     found &= is_worse(pair.survivors, measure, starts, ends, deviations=0)
     if not pair.whole.moves_one_way:  # with other draws, a partner says nothing of the duration
         needed = min(float(np.min(deviations)), DEVIATIONS)
         for place in np.flatnonzero(found & is_worse(pair.swapped, "errors", starts, ends)):
             found[place] = _is_slower_anyway(pair, measure, starts[place], ends[place], needed)
     return found
+
+
+def is_due_to_mix(pair: Pair, measure: Measure, starts: np.ndarray, ends: np.ndarray) -> np.ndarray:
+    """Return for each period whether pooled work only looks slower because its mix changed."""
+    if not pair.is_pooled:
+        return np.zeros(len(starts), dtype=bool)
+    found = pair.within(measure, starts, ends)
+    expected = found.before + change_from_mix(pair, measure, starts, ends)
+    is_slower_anyway = _is_clear_and_large(found._replace(before=expected), measure, DEVIATIONS)
+    return np.asarray(is_mostly_mix(pair, measure, starts, ends) & ~is_slower_anyway)
 
 
 def looks_worse(pair: Pair, measure: Measure, period: tuple[float, float] | None) -> bool:

@@ -7,17 +7,20 @@ recovered. So its faults are one cause, and the comparison shows their joint eff
 from __future__ import annotations
 
 import math
-from collections.abc import Iterable, Sequence
+from collections.abc import Callable, Iterable, Sequence
 from dataclasses import replace
-from itertools import groupby, pairwise
+from functools import partial
+from itertools import compress, groupby, pairwise
 from statistics import median
 from typing import Any, Final, NamedTuple, Self
 
 import numpy as np
 
 from foundation_lab.analytics.metrics.ledger import Pieces
+from foundation_lab.analytics.replays.arrivals import has_lost_traffic, is_same_sequence
 from foundation_lab.analytics.replays.comparison import Measure, Pair
 from foundation_lab.analytics.replays.degradation import DEVIATIONS, TOLERANCE, is_much_slower
+from foundation_lab.analytics.replays.end_to_end import Account, EndToEnd, additions
 from foundation_lab.analytics.replays.recovery import (
     MEASURES,
     Period,
@@ -170,11 +173,13 @@ class _EpisodePlaces(NamedTuple):
 class Episode(_EpisodePlaces):
     """Some faults, and their `effects` on each kind of work, the worst first.
 
-    `of_pairs` has the effect on each pair that was compared, and so also on each client. It is no
-    place of the tuple, which programs unpack into three names.
+    `of_pairs` has the effect on each pair that was compared, and so also on each client.
+    `end_to_end` has that on each end-to-end stream; `effects` includes those that reveal more harm.
+    Neither is an item of the tuple, which programs unpack into three names.
     """
 
     of_pairs: tuple[Effect, ...] = ()
+    end_to_end: tuple[Effect, ...] = ()
 
     @property
     def harms(self) -> list[Effect]:
@@ -212,29 +217,34 @@ class Episode(_EpisodePlaces):
         return self.recovered
 
 
-def episodes_of(pairs: Sequence[Pair], faults: Iterable[Occurrence]) -> list[Episode]:
+def episodes_of(
+    pairs: Sequence[Pair], faults: Iterable[Occurrence], end_to_end: Sequence[EndToEnd] = ()
+) -> list[Episode]:
     """Return the episodes in order of time, given the comparison with a run without any fault.
 
     Successive episodes of the same recurring faults count as one, and so do many harmless ones.
     """
-    groups = overlapping(faults)
+    groups, examine = overlapping(faults), partial(episode_of, pairs, end_to_end=end_to_end)
     found: list[Episode] = []
     pending: list[Occurrence] = []
     next_starts = [*(each[0].start for each in groups[1:]), math.inf]
     for group, next_start in zip(groups, next_starts, strict=True):
         pending += group
-        episode = episode_of(pairs, pending, next_start)
+        episode = examine(pending, next_start)
         if episode.recovered is not None or group is groups[-1]:
             found.append(episode)
             pending = []
-    found = _joined(pairs, found, [{fault.plan for fault in each.faults} for each in found])
+    found = _joined(examine, found, [{fault.plan for fault in each.faults} for each in found])
     if sum(not each.harms for each in found) <= _MOST_HARMLESS:
         return found
-    return _joined(pairs, found, [each.period if each.harms else None for each in found])
+    return _joined(examine, found, [each.period if each.harms else None for each in found])
 
 
 def episode_of(
-    pairs: Sequence[Pair], faults: Sequence[Occurrence], next_start: float = math.inf
+    pairs: Sequence[Pair],
+    faults: Sequence[Occurrence],
+    next_start: float = math.inf,
+    end_to_end: Sequence[EndToEnd] = (),
 ) -> Episode:
     """Return what some faults did, up to the start of the next episode."""
     period = period_of(faults, min(next_start, pairs[0].horizons[1][1]))
@@ -242,7 +252,44 @@ def episode_of(
     effects = [_effect(each.between(period.start, next_start), period) for each in pairs]
     episode = Episode(tuple(faults), period, by_kind(effects, period))
     episode.of_pairs = tuple(effects)
-    return episode
+    further = [
+        _effect(pair.between(period.start, next_start), period).changed(of_kind=of_kind)
+        for pair, of_kind in end_to_end
+    ]
+    ends = (lateness(effect)[1] for effect in (*effects, *further) if effect.harmed)
+    end = max(ends, default=math.inf)
+    return with_end_to_end(episode, further, lambda effect: effect.pair.begun_in(-math.inf, end))
+
+
+def with_end_to_end(
+    episode: Episode, further: Sequence[Effect], work_of: Callable[[Effect], Pair]
+) -> Episode:
+    """Add the effects on end-to-end streams. `work_of` returns the work to account for."""
+    harms = [effect.changed(group=effect.pair.group) for effect in further if effect.harmed]
+    ordinary = []
+    for _, own in groupby(episode.of_pairs if harms else (), lambda each: each.pair.kind):
+        whole, *streams = own
+        is_pooled = not streams or (whole.harmed and not any(each.harmed for each in streams))
+        ordinary += [Account.of(work_of(e), e.harmed) for e in ([whole] if is_pooled else streams)]
+    topics = additions((Account.of(work_of(each), each.harmed) for each in harms), ordinary)
+    effects = list(episode.effects)
+    for _, own in groupby(compress(harms, topics), lambda each: each.pair.kind):
+        streams = sorted(own, key=lateness)
+        effects.append(streams[-1].changed(of_streams=tuple(streams)))
+    effects.sort(key=lambda each: (each.is_trouble, bool(each.harmed)), reverse=True)
+    extended = episode._replace(effects=tuple(effects))
+    extended.of_pairs, extended.end_to_end = episode.of_pairs, tuple(further)
+    return extended
+
+
+def recovery_from_lost_traffic(pair: Pair, period: Period) -> Recovery | None:
+    """Return when the traffic was back, or ``None`` if `arrivals` finds no loss."""
+    end = period.until if period.is_open else period.last_change
+    if not has_lost_traffic(pair, period.start, end):
+        return None
+    if period.is_open or has_lost_traffic(pair, (end + period.until) / 2, period.until):
+        return Recovery(None, is_lasting=True)
+    return Recovery(end) if is_same_sequence(pair.whole) else recovery_of(pair, period, ("rate",))
 
 
 def by_kind(effects: Sequence[Effect], period: Period) -> tuple[Effect, ...]:
@@ -299,13 +346,15 @@ def _effect(pair: Pair, period: Period) -> Effect:
     def until(recovery: Recovery, harmed: tuple[Measure, ...] = ()) -> Effect:
         return Effect(pair, harmed, recovery, *_until_recovery(pair, period, recovery), pair.whole)
 
-    if harmed := harmed_measures(pair, period):
+    if not pair.is_new and (harmed := harmed_measures(pair, period)):
         effect = until(recovery_of(pair, period, harmed), harmed)
         if "unfinished" in harmed:
             return effect.changed(served_from=_recovery_of_the_rest(pair, period, harmed))
         # Without noise, a few early pieces can show a delay that comes to nothing.
         if harmed != ("wait",) or not effect.is_negligible:
             return effect
+    if recovery := recovery_from_lost_traffic(pair, period):
+        return until(recovery, ("rate",))
     if period.is_open and not (unending := until(Recovery(None))).is_negligible:
         return unending  # a fault that is still on may do harm that is too small to be seen
     return until(Recovery(period.last_change))
@@ -372,7 +421,9 @@ def _of_kind(period: Period, whole: Effect, *groups: Effect) -> Effect:
 
 
 def _joined(
-    pairs: Sequence[Pair], episodes: list[Episode], keys: Sequence[object]
+    examine: Callable[[Sequence[Occurrence], float], Episode],
+    episodes: list[Episode],
+    keys: Sequence[object],
 ) -> list[Episode]:
     """Return the episodes after joining the neighbours that have equal keys."""
     joined = []
@@ -381,7 +432,7 @@ def _joined(
         if len(alike) > 1:
             next_start = math.inf if alike[-1] is episodes[-1] else alike[-1].period.until
             faults = [fault for each in alike for fault in each.faults]
-            one = episode_of(pairs, faults, next_start)
+            one = examine(faults, next_start)
             # The calm times between short harms must not dilute them until they seem harmless.
             if _degree(one) >= max(map(_degree, alike)):
                 alike = [one]

@@ -9,17 +9,25 @@ from __future__ import annotations
 import math
 from collections import Counter
 from collections.abc import Iterator, Sequence
-from dataclasses import dataclass, field, replace
-from typing import Final, Literal, TypeAlias
+from dataclasses import dataclass, field
+from typing import Literal, TypeAlias
 
 from foundation_lab.analytics.metrics.definitions import Metrics, measure
+from foundation_lab.analytics.metrics.end_to_end import derived_name, is_derived
 from foundation_lab.analytics.metrics.ledger import ROUNDING
 from foundation_lab.analytics.metrics.significance import change_size
+from foundation_lab.analytics.metrics.table import KEY_PERCENTILES
 from foundation_lab.analytics.replays.comparison import MUCH_SLOWER, Pair
 from foundation_lab.analytics.replays.degradation import TOLERANCE
-from foundation_lab.analytics.replays.episodes import Effect, Episode, Occurrence, lateness
+from foundation_lab.analytics.replays.episodes import (
+    Effect,
+    Episode,
+    Occurrence,
+    lateness,
+    recovery_from_lost_traffic,
+)
 from foundation_lab.analytics.replays.periods import grossly_worse, observed_spans
-from foundation_lab.analytics.replays.recovery import Recovery
+from foundation_lab.analytics.replays.recovery import Period, Recovery
 from foundation_lab.recording.sessions.labels import noun_for
 from foundation_lab.recording.work.kinds import SESSIONS, Kind
 
@@ -27,8 +35,6 @@ Baseline: TypeAlias = Literal["no faults", "other faults", "before"]
 """A rerun without any fault, a rerun with all faults but one, or the time before the first."""
 
 Outcome: TypeAlias = Literal["recovered", "left stuck work", "not recovered", "unknown", "no harm"]
-
-_PERCENTILES: Final = ("p50", "p99")
 
 
 @dataclass(frozen=True)
@@ -69,7 +75,9 @@ class FaultRow:
     @property
     def is_trouble(self) -> bool:
         """Whether the degradation is more than a slight delay."""
-        is_slower = any(self.worsening(metric) > math.log(MUCH_SLOWER) for metric in _PERCENTILES)
+        is_slower = any(
+            self.worsening(metric) > math.log(MUCH_SLOWER) for metric in KEY_PERCENTILES
+        )
         return self.effect.is_trouble or (self.is_harmed and is_slower)
 
     @property
@@ -100,7 +108,7 @@ class FaultRow:
         if "errors" in harmed or "unfinished" in harmed:
             found += worse("error_rate", by=0)
         if "wait" in harmed:  # a few victims show only in the mean
-            found += worse(*_PERCENTILES) or worse("mean")
+            found += worse(*KEY_PERCENTILES) or worse("mean")
         found.sort(key=self.worsening, reverse=True)
         if "rate" in harmed or (harmed and not found):  # prefer failures and delays if any
             found += worse("throughput")
@@ -109,7 +117,7 @@ class FaultRow:
     @property
     def size(self) -> float:
         """The largest change, weighted so that 9 failures in 10 rank below 500 in 1,000."""
-        change = max(map(self.worsening, self.degraded[:1] or ("error_rate", *_PERCENTILES)))
+        change = max(map(self.worsening, self.degraded[:1] or ("error_rate", *KEY_PERCENTILES)))
         return change * math.log1p(max(self.metrics.total, 1))
 
     def worsening(self, metric: str) -> float:
@@ -123,21 +131,36 @@ class FaultRow:
 def fault_rows(episodes: Sequence[Episode], compared_with: Baseline) -> list[FaultRow]:
     """Return the rows for consecutive episodes, grouped by episode, worst first.
 
-    A harmless episode gets a single row, for the stream that changed most.
+    If no ordinary stream was harmed, the one that changed most gets a row. End-to-end rows follow
+    the others, unless only they show harm, or more than a slight delay.
     """
     groups, since = [], -math.inf
     for episode in episodes:
-        harms = [harm for of_kind in episode.effects for harm in _harms(episode, of_kind)]
-        effects = harms or [effect for effect in episode.of_pairs if _group_of(effect.pair)]
-        rows = [
-            _row(effect, episode, compared_with, since, episodes[0].period.start)
-            for effect in effects or episode.effects
-        ]
-        rows.sort(key=_rank, reverse=True)
-        groups.append(rows if harms else rows[:1])
+        ordinary = [effect for effect in episode.effects if not is_derived(effect.pair.kind)]
+        harms = [harm for of_kind in ordinary for harm in _harms(episode, of_kind)]
+        streams = [e for e in episode.of_pairs if _group_of(e.pair) and not e.pair.is_new]
+        further = [effect for effect in episode.harmed_streams if is_derived(effect.pair.kind)]
+        context = episode, compared_with, since, episodes[0].period.start
+        rows, end_to_end = (
+            sorted([_row(effect, *context) for effect in effects], key=_rank, reverse=True)
+            for effects in (harms or streams or ordinary, further)
+        )
+        rows = (rows if harms else rows[:1]) + end_to_end
+        groups.append(sorted(rows, key=lambda row: (row.is_harmed, row.is_trouble), reverse=True))
         since = max((row.end for row in rows if row.is_harmed), default=since)
     groups = sorted(filter(None, groups), key=lambda rows: _rank(rows[0]), reverse=True)
     return [row for rows in groups for row in rows]
+
+
+def new_streams(episodes: Sequence[Episode]) -> list[tuple[Kind, str, int]]:
+    """Return the streams that exist only with the faults, each with its number of items."""
+    kinds = (each.of_kind for episode in episodes[:1] for each in episode.effects)
+    return [
+        (work.kind, group, len(work.after.of_group(group)))
+        for work in kinds
+        for group in work.after.groups
+        if not is_derived(work.kind) and not len(work.before.of_group(group))
+    ]
 
 
 def _rank(row: FaultRow) -> tuple[bool, bool, bool, float, int]:
@@ -154,20 +177,23 @@ def _harms(episode: Episode, of_kind: Effect) -> list[Effect]:
         victims.append(whole)
     if victims:  # together, the streams may show a later recovery than any of them alone
         victims[-1] = victims[-1].changed(recovery=of_kind.recovery)
-    return [*victims, *_harms_to_untested_streams(whole, tested)]
+    return [*victims, *_harms_to_untested_streams(whole, tested, episode.period)]
 
 
-def _harms_to_untested_streams(whole: Effect, tested: list[Effect]) -> Iterator[Effect]:
-    """Yield severe degradation in the streams that `compare` pooled because of their number."""
+def _harms_to_untested_streams(
+    whole: Effect, tested: list[Effect], period: Period
+) -> Iterator[Effect]:
+    """Yield severe degradation in new streams, and in those too numerous to be paired."""
     pooled = whole.pair.whole
-    known = {_group_of(effect.pair) for effect in (whole, *tested)}
-    for group in sorted({*pooled.after.groups} - known):
+    known = {_group_of(effect.pair) for effect in (whole, *tested) if not effect.pair.is_new}
+    for group in sorted({*pooled.before.groups, *pooled.after.groups} - known):
+        pair = pooled.of_group(group)
         usual, affected = whole.usual.of_group(group), whole.affected.of_group(group)
         if harmed := grossly_worse(pooled, usual, affected):
-            before, after = (run.of_group(group) for run in pooled.runs)
-            pair = replace(pooled, group=group, before=before, after=after)
             recovery = Recovery(whole.recovery.time if whole.harmed else None)
             yield Effect(pair, harmed, recovery, usual, affected, pooled)
+        elif not whole.harmed and (back := recovery_from_lost_traffic(pair, period)):
+            yield Effect(pair, ("rate",), back, usual, affected, pooled)
 
 
 def _row(
@@ -182,13 +208,20 @@ def _row(
         calm = horizon[0], _start_with_interrupted_work(effect, first_fault, -math.inf)
     if group is not None and kind.name == SESSIONS.name:
         kind = kind._replace(noun=noun_for([group]))
-    uses = Counter(name for other in episode.effects for name in other.of_kind.after.groups)
-    name = f"all {kind.plural}" if group is None else group
-    name += f" ({kind.plural})" if uses[name] > 1 else ""
+    name = _name(kind, group, episode)
     sides = measure(pair.before, horizon, *calm), measure(pair.after, horizon, start, end)
     return FaultRow(
         episode.faults, kind, group, name, start, end, compared_with, calm[1], *sides, effect
     )
+
+
+def _name(kind: Kind, group: str | None, episode: Episode) -> str:
+    ordinary = (each.of_kind for each in episode.effects if not is_derived(each.pair.kind))
+    uses = Counter(name for work in ordinary for name in work.after.groups)
+    if is_derived(kind):
+        return derived_name(kind, group, uses)
+    name = f"all {kind.plural}" if group is None else group
+    return f"{name} ({kind.plural})" if uses[name] > 1 else name
 
 
 def _group_of(pair: Pair) -> str | None:

@@ -3,22 +3,25 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
+from dataclasses import replace
 from itertools import groupby
 from typing import Final
 
 import numpy as np
 
 from foundation_lab.analytics.metrics.ledger import ROUNDING, Ledger, Pieces
-from foundation_lab.analytics.replays.comparison import TAIL, Measure, Pair, compare
+from foundation_lab.analytics.replays.comparison import DELAYS, TAIL, Measure, Pair, compare
 from foundation_lab.analytics.replays.degradation import (
     DEVIATIONS,
     FEW,
     NO_BAD_LUCK,
     TOLERANCE,
     WHOLE_RUN,
+    is_due_to_mix,
     is_much_slower,
     is_worse,
 )
+from foundation_lab.analytics.replays.end_to_end import EndToEnd
 from foundation_lab.analytics.replays.episodes import (
     Effect,
     Episode,
@@ -26,6 +29,7 @@ from foundation_lab.analytics.replays.episodes import (
     by_kind,
     overlapping,
     period_of,
+    with_end_to_end,
 )
 from foundation_lab.analytics.replays.recovery import Period, Recovery
 
@@ -40,7 +44,9 @@ _ENDING: Final = 0.1
 """The last share of a run, by which it is judged whether harm lasted."""
 
 
-def episodes_within(ledger: Ledger, faults: Sequence[Occurrence]) -> list[Episode]:
+def episodes_within(
+    ledger: Ledger, faults: Sequence[Occurrence], end_to_end: Sequence[EndToEnd] = ()
+) -> list[Episode]:
     """Return the episodes as one run shows them.
 
     The `usual` work of each effect is that which ended before the first fault, since all later work
@@ -57,8 +63,13 @@ def episodes_within(ledger: Ledger, faults: Sequence[Occurrence]) -> list[Episod
         if all(effect.harmed in {(), ("rate",)} for effect in effects):
             # Load varies by itself, so a drop counts only beside other harm.
             effects = [effect.changed(harmed=(), recovery=Recovery(None)) for effect in effects]
-        episodes.append(Episode(own, period, by_kind(effects, period)))
-        episodes[-1].of_pairs = tuple(effects)
+        episode = Episode(own, period, by_kind(effects, period))
+        episode.of_pairs = tuple(effects)
+        further = [
+            _effect(pair, period, spans, first).changed(of_kind=of_kind)
+            for pair, of_kind in end_to_end
+        ]
+        episodes.append(with_end_to_end(episode, further, _before_and_during))
     return episodes
 
 
@@ -84,6 +95,10 @@ def grossly_worse(whole: Pair, usual: Pieces, later: Pieces) -> tuple[Measure, .
     are_stray = later.is_failed.sum() < max(_FEWEST, NO_BAD_LUCK * len(later))
     found = _worse_measures(whole, usual, later)
     return tuple(measure for measure in found if not (measure == "errors" and are_stray))
+
+
+def _before_and_during(effect: Effect) -> Pair:
+    return replace(effect.pair, before=effect.usual, after=effect.affected)
 
 
 def _effect(
@@ -180,6 +195,8 @@ def _worse_measures(whole: Pair, usual: Pieces, later: Pieces) -> tuple[Measure,
         values = (pair.values(measure, work)[1] for work in pair.runs)
         before, after = (own.mean() if len(own) else 0.0 for own in values)
         if after <= before + by:  # the noise costs far more to estimate than these means
+            return False
+        if measure in DELAYS and is_due_to_mix(pair, measure, *WHOLE_RUN).item():
             return False
         is_new = before == 0 and measure not in {"tail", "latency"}
         return is_new or bool(pair.overall(measure).is_clear(DEVIATIONS))

@@ -16,6 +16,7 @@ import numpy as np
 
 from foundation_lab.analytics.autocorrelation import BATCHES
 from foundation_lab.analytics.metrics.ledger import ROUNDING
+from foundation_lab.analytics.replays.arrivals import has_lost_traffic
 from foundation_lab.analytics.replays.comparison import DELAYS, Measure, Pair
 from foundation_lab.analytics.replays.degradation import (
     DEVIATIONS,
@@ -98,9 +99,11 @@ def shifts_of(
             effects = [(episode.period.start, episode.of_pairs[place]) for episode in episodes]
             of_faults = dict(_harms_of_faults(seen_pair, effects))
             others = {}
-            if pair.differs and not (faults and faults_explain_all):
+            if pair.differs and not seen_pair.is_new and not (faults and faults_explain_all):
                 in_parts = is_replay and first_fault is None
                 others = dict(_other_harms(seen_pair, strictness * DEVIATIONS, in_parts=in_parts))
+                if in_parts and "rate" not in others:
+                    others |= _lost_traffic(seen_pair)
             shifts += [
                 Shift(pair, measure, is_harm, period, measure in of_faults)
                 for measure, period in (others | of_faults).items()
@@ -182,13 +185,9 @@ def _other_harms(pair: Pair, deviations: float, *, in_parts: bool) -> _Harms:
 
 def _harmed_part(pair: Pair, measure: Measure, least: float) -> tuple[float, float] | None:
     """Return the longest stretch of the parts of a run in which a measure is worse."""
-    first = max(start for start, _ in pair.horizons)
-    last = min(end for _, end in pair.horizons)
-    if last <= first:
+    starts, ends = _parts(pair)
+    if not len(starts):
         return None
-    width = nice_width(last - first, BATCHES)
-    starts = first + width * np.arange(max(math.floor((last - first) / width), 1))
-    ends = np.append(starts[1:], last)
     deviations = least * _margins(pair, measure, starts, ends)
     # Nothing points at one part, so the few failures of sparse work may be bad luck here.
     is_clear = pair.within(measure, starts, ends).is_clear(deviations)
@@ -199,6 +198,36 @@ def _harmed_part(pair: Pair, measure: Measure, least: float) -> tuple[float, flo
     if measure == "errors":
         parts = (pair.begun_in(starts[place], ends[place]) for place in places)
         places = places[[_extra(part, "errors") > least for part in parts]]
+    return _longest_stretch(starts, ends, places)
+
+
+def _lost_traffic(pair: Pair) -> _Harms:
+    """Yield the traffic that a replay lost in the whole run, or else in its longest stretch."""
+    starts, ends = _parts(pair)
+    if not len(starts):
+        return
+    if looks_worse(pair, "rate", None) and has_lost_traffic(pair, starts[0], ends[-1]):
+        yield "rate", None
+        return
+    is_lost = [has_lost_traffic(pair, *part) for part in zip(starts, ends, strict=True)]
+    if period := _longest_stretch(starts, ends, np.flatnonzero(is_lost)):
+        yield "rate", period
+
+
+def _parts(pair: Pair) -> tuple[np.ndarray, np.ndarray]:
+    """Return the starts and ends of about `BATCHES` parts of the time that both runs cover."""
+    first = max(start for start, _ in pair.horizons)
+    last = min(end for _, end in pair.horizons)
+    if not first < last < math.inf:
+        return np.empty(0), np.empty(0)
+    width = nice_width(last - first, BATCHES)
+    starts = first + width * np.arange(max(math.floor((last - first) / width), 1))
+    return starts, np.append(starts[1:], last)
+
+
+def _longest_stretch(
+    starts: np.ndarray, ends: np.ndarray, places: np.ndarray
+) -> tuple[float, float] | None:
     if not len(places):
         return None
     longest = max(np.split(places, np.flatnonzero(np.diff(places) > 1) + 1), key=len)

@@ -6,17 +6,21 @@ import math
 from typing import TYPE_CHECKING, Final
 
 from foundation_lab.analytics.metrics.definitions import UNITS
+from foundation_lab.analytics.metrics.table import KEY_LATENCIES
 from foundation_lab.analytics.wording import phrases
-from foundation_lab.formatting import first_few
+from foundation_lab.analytics.wording.unfinished import Leftover, on_cut_off_work
+from foundation_lab.formatting import count_text, first_few
 from foundation_lab.presentation.prose import Note, code, sentence
 from foundation_lab.presentation.table import Strong, TextTable
 from foundation_lab.presentation.values import COUNT, NUMBER, PER_SECOND, SECONDS, SHARE
 
 if TYPE_CHECKING:
+    from collections.abc import Mapping, Sequence
+
     from foundation_lab.analytics.changes.changed_metrics import Move, Overview, Row
     from foundation_lab.presentation.values import Formatter
 
-_COLUMNS: Final = ("error_rate", "p50", "mean", "p99", "throughput")
+_COLUMNS: Final = ("error_rate", *KEY_LATENCIES, "throughput")
 
 _MOST_ROWS: Final = 30
 
@@ -52,6 +56,9 @@ def headline(found: Overview, *, is_identical: bool) -> str:
             if is_identical
             else "no metric changed significantly"
         )
+    setting = (named[0].row if named else found.rows[0]).setting if found.rows else ""
+    if named or len({row.setting for row in found.rows}) == 1:
+        text = "; ".join([text, *_new_and_gone(found, setting, named)])
     text = phrases.with_variant(found.edits and f"with {found.edits}", text)
     return sentence(_with_setting(named[0].row, text) if named else text)
 
@@ -62,6 +69,9 @@ def clause(move: Move, write: Formatter, *, is_named: bool = True) -> str:
     name = phrases.metric_name(move.metric, "" if row.noun == "value" else "latency")
     if move.metric in _OTHERS:
         name = f"stuck {row.noun}s" if move.metric == "stuck" else _OTHERS[move.metric][0]
+    if row.presence and move.metric in {"throughput", "rate"}:
+        value = write.value(max(before, after), unit)
+        return f"{code(row.name)} is {row.presence} ({name} {'was ' * (before > after)}{value})"
     if math.isnan(after):
         change = f"was {write.value(before, unit)} in the first run"
     elif math.isnan(before) or before == after:
@@ -88,7 +98,8 @@ def table(found: Overview) -> TextTable:
 
     def keys(row: Row) -> list[str]:
         period = f", {found.write.span(*row.period)}" if row.period else ""
-        return [row.setting] * any(settings) + [row.name + period]
+        presence = f" ({row.presence})" if row.presence else ""
+        return [row.setting] * any(settings) + [row.name + presence + period]
 
     numeric = [_OTHERS[name][0] if name in _OTHERS else name.replace("_", " ") for name in metrics]
     cells = [[*keys(row), *(cell(row, metric) for metric in metrics)] for row in rows]
@@ -99,13 +110,35 @@ def footer(found: Overview) -> list[str]:
     """Return the legend of the table and the scope of the comparison."""
     rows = len(found.table_rows)
     has_failures = any(any(row.values["failed"]) for row in found.rows)
+    completions = [
+        (row.name, row.period, found.write.change(*row.completions, PER_SECOND))
+        for row in found.table_rows[:_MOST_ROWS]
+        if row.period and row.completions
+    ]
     return [
         "before → after" + "; * marks a significant change" * bool(found.moves),
         found.scope,
         f"showing {_MOST_ROWS} of {rows:,} rows" * (rows > _MOST_ROWS),
         "latency and throughput exclude failures" * has_failures,
         "times are in the model's unit" * found.write.in_model_time,
+        *on_completions(completions, found.write),
     ]
+
+
+def on_completions(
+    rates: Sequence[tuple[str, tuple[float, float], str]], write: Formatter
+) -> list[str]:
+    """Return a footer clause for the given streams, periods and formatted completion rates."""
+    texts = [f"{code(name)} {rate} in {write.span(*period)}" for name, period, rate in rates]
+    listed = first_few(dict.fromkeys(texts), 3) if texts else ""
+    return [f"throughput is by start time; by completion time: {listed}"] if texts else []
+
+
+def on_ignored_failures(counts: Mapping[str, int]) -> list[str]:
+    """Return the clause, if any, for failed calls that no stream counts."""
+    texts = [count_text(count, f"{code(service)} call") for service, count in counts.items()]
+    reason = "handled and background failures do not count towards a stream's error rate"
+    return [f"{first_few(texts, 3)} failed, but {reason}"] if texts else []
 
 
 def cautions(found: Overview, *, is_sweep: bool) -> list[str]:
@@ -121,7 +154,28 @@ def cautions(found: Overview, *, is_sweep: bool) -> list[str]:
         notes.append(Note(doubt, f"to decide, {advice}"))
     if names := dict.fromkeys(code(row.name) for row in found.overloaded):
         notes.append(f"a backlog in {first_few(names, 3)} makes latency depend on the run's length")
-    return notes
+    leftovers = [
+        Leftover(row.name, row.noun, work, side)
+        for row in found.rows
+        if row.stream
+        for work, side in zip(row.stream.unfinished, _sides(row), strict=True)
+    ]
+    return notes + on_cut_off_work(list(dict.fromkeys(leftovers)))
+
+
+def _sides(row: Row) -> tuple[str, str]:
+    return "in the baseline", f"with {code(row.setting)}" if row.setting else "after the change"
+
+
+def _new_and_gone(found: Overview, setting: str, named: Sequence[Move]) -> list[str]:
+    """Return clauses on the streams that only one side has, unless the headline states that."""
+    stated = {move.row.name for move in named if move.metric in {"throughput", "rate"}}
+    rows = [row for row in found.rows if row.setting == setting and row.name not in stated]
+    return [
+        f"{first_few(names, 3)} {'is' if len(names) == 1 else 'are'} {presence}"
+        for presence in ("new", "gone")
+        if (names := [code(row.name) for row in rows if row.presence == presence])
+    ]
 
 
 def _doubt(move: Move, write: Formatter) -> str:

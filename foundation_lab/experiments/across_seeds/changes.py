@@ -6,43 +6,67 @@ has far less noise than either of them.
 
 from __future__ import annotations
 
-from collections.abc import Collection, Sequence
+from collections.abc import Collection, Iterator, Mapping, Sequence
 from dataclasses import replace
 from functools import partial
-from typing import TYPE_CHECKING, Any, NamedTuple
+from typing import TYPE_CHECKING, Any, Final, NamedTuple, TypeAlias
 
 import numpy as np
 
 from foundation_lab.analytics.changes.changed_metrics import Overview, Row, move_of
-from foundation_lab.analytics.changes.effects import PART_OF, effects_of
+from foundation_lab.analytics.changes.effects import PART_OF, Effect, effects_of, reported_metrics
 from foundation_lab.analytics.changes.findings import finding_of, without_repeats
 from foundation_lab.analytics.changes.populations import NAMES
 from foundation_lab.analytics.changes.replicates import Contrast, Profile
 from foundation_lab.analytics.changes.result import Changes
 from foundation_lab.analytics.display import About
+from foundation_lab.analytics.metrics.end_to_end import derived_name, derived_work
 from foundation_lab.analytics.metrics.ledger import ROUNDING, Pieces
+from foundation_lab.analytics.metrics.streams import by_group, streams_of
 from foundation_lab.analytics.outcomes import Outcome
+from foundation_lab.analytics.replays.end_to_end import Account, Topic, additions, topic_of
 from foundation_lab.experiments.across_seeds import result_frames
 from foundation_lab.experiments.across_seeds.reruns import Repeats, Run, repeat
-from foundation_lab.experiments.across_seeds.work import Part, Subject, work_in
+from foundation_lab.experiments.across_seeds.work import STREAM, Part, Subject, work_in
 from foundation_lab.presentation.prose import code, plain, prefixed
 from foundation_lab.presentation.values import Formatter
 from foundation_lab.recording.aggregates import intervals
 from foundation_lab.recording.recording import Recording
+from foundation_lab.recording.work.kinds import Kind, words_for
 
 if TYPE_CHECKING:
     from foundation_lab.experiments.results import Results
 
 
+_NO_WORK: Final = Pieces(
+    start=np.empty(0),
+    wait=np.empty(0),
+    is_failed=np.empty(0, bool),
+    is_open=np.empty(0, bool),
+    is_overdue=np.empty(0, bool),
+    group=np.empty(0, int),
+)
+
+
 class _Stream(NamedTuple):
+    """A stream in one run, with its kind and group, and whether the analyses show it."""
+
     words: str
     noun: str
     profile: Profile
+    source: tuple[Kind, str] | None = None
+    is_shown: bool = True
 
 
 class _OfRun(NamedTuple):
     subject: Subject
     streams: dict[tuple[Any, ...], _Stream]
+    end_to_end: dict[tuple[Any, ...], _Stream]
+    no_work: Profile
+
+
+_Pairs: TypeAlias = Sequence[tuple[_OfRun, _OfRun]]
+_Contrasts: TypeAlias = dict[Contrast, _Stream]
 
 
 def what_changed(
@@ -67,18 +91,66 @@ def what_changed(
             for text in result_frames.cautions_on_runs(side)
         ]
 
-    contrasts, seeds = [], set()
+    ordinary: _Contrasts = {}
+    end_to_end: _Contrasts = {}
+    one_sided, seeds = [], set()
     for first, second in places:
         pairs = _paired(earlier.by_setting[first], later.by_setting[second])
         seeds.add(len(pairs))
-        for key, streams in _streams_of(pairs).items():
+        contrast = partial(_contrast, subject, setting=result_frames.label(later, second))
+        for key, streams in _by_stream([(old.streams, new.streams) for old, new in pairs]).items():
             both = [(old, new) for old, new in streams if old and new]
+            is_one_sided = not all(map(any, zip(*streams, strict=True)))
             if len(both) < len(streams):
                 cautions.append(result_frames.with_setting(later, second, _on_missing(streams)))
             if both:
-                contrasts.append(_contrast(subject, key, both, result_frames.label(later, second)))
+                ordinary[contrast(key, both)] = both[0][0]
+            elif is_one_sided:
+                one_sided.append(contrast(key, _with_empty_side(pairs, key)))
+        derived = _by_stream([(old.end_to_end, new.end_to_end) for old, new in pairs])
+        for key, streams in derived.items():
+            both = [(old, new) for old, new in streams if old and new]
+            if any(stream.is_shown for pair in both for stream in pair):
+                end_to_end[contrast(key, both)] = both[0][0]
+
+    effects = effects_of(list(ordinary), measures, confidence)
+    further = []
+    if effects and (end_to_end or one_sided):
+        # These tests are corrected for all streams, while the others keep their own verdicts.
+        tested = effects_of([*ordinary, *end_to_end, *one_sided], measures, confidence)
+        further = [each for each in tested if each.stream in one_sided and each.metric == "rate"]
+        further += _revealing(tested, end_to_end, _accounts(ordinary, effects))
     basis = _basis(earlier, later, seeds)
-    return _result(contrasts, subject, basis, cautions, measures=measures, confidence=confidence)
+    return _result(list(ordinary), subject, basis, cautions, effects=effects, further=further)
+
+
+def _revealing(
+    effects: Sequence[Effect], streams: _Contrasts, ordinary: Mapping[Contrast, Account]
+) -> list[Effect]:
+    """Return the effects on end-to-end streams that no other stream of their setting shows."""
+    accounts, topics = _accounts(streams, effects), dict[Contrast, set[Topic]]()
+    for setting in {stream.setting for stream in streams}:
+        own = [stream for stream in streams if stream.setting == setting]
+        others = [account for stream, account in ordinary.items() if stream.setting == setting]
+        topics.update(zip(own, additions([accounts[each] for each in own], others), strict=True))
+    return [each for each in effects if topic_of(each.metric) in topics.get(each.stream, ())]
+
+
+def _accounts(streams: _Contrasts, effects: Sequence[Effect]) -> dict[Contrast, Account]:
+    def per_item(stream: Contrast) -> dict[Topic, float]:
+        delay, failures = np.diff([stream.values("wait"), stream.values("error_rate")]).ravel()
+        return {"delay": delay, "failures": failures}
+
+    return {
+        stream: Account(
+            *own.source,
+            stream.values("started")[1],
+            per_item(stream),
+            reported_metrics(effects, stream),
+        )
+        for stream, own in streams.items()
+        if own.source
+    }
 
 
 def _result(
@@ -87,15 +159,17 @@ def _result(
     basis: str,
     cautions: Sequence[str],
     *,
-    measures: Collection[str],
-    confidence: float,
+    effects: Sequence[Effect],
+    further: Sequence[Effect],
 ) -> Changes:
-    effects = effects_of(streams, measures, confidence)
+    """Return the result. `further` has the effects on end-to-end, new and vanished streams."""
+    effects = [*effects, *further]
     found = [effect for effect in effects if effect.outcome is Outcome.FOUND]
     doubtful = [effect for effect in effects if effect.outcome is Outcome.UNDECIDED]
     record = partial(finding_of, in_model_time=not subject.is_seconds)
     findings = without_repeats(map(record, found))
-    rows = [Row.of(stream) for stream in streams]
+    shown = dict.fromkeys([*streams, *(effect.stream for effect in further)])
+    rows = [Row.of(stream) for stream in shown]
     write = Formatter(in_model_time=not subject.is_seconds)
     moves = (move_of(effect, rows) for effect in found)
     overview = Overview.of(rows, effects, moves, write, subject.declared)
@@ -148,19 +222,29 @@ def _paired(before: dict[int, _OfRun], after: dict[int, _OfRun]) -> list[tuple[_
     return pairs if len(pairs) >= intervals.LEAST_RUNS else [*pairs, *zip(old, new, strict=False)]
 
 
-def _streams_of(
-    pairs: Sequence[tuple[_OfRun, _OfRun]],
+def _by_stream(
+    pairs: Sequence[tuple[dict[tuple[Any, ...], _Stream], ...]],
 ) -> dict[tuple[Any, ...], list[tuple[_Stream | None, _Stream | None]]]:
     """Return each stream in each pair of runs; ``None`` where a run lacks it."""
-    keys = dict.fromkeys(key for pair in pairs for run in pair for key in run.streams)
-    return {
-        key: [(old.streams.get(key), new.streams.get(key)) for old, new in pairs] for key in keys
-    }
+    keys = dict.fromkeys(key for pair in pairs for run in pair for key in run)
+    return {key: [(old.get(key), new.get(key)) for old, new in pairs] for key in keys}
+
+
+def _with_empty_side(pairs: _Pairs, key: tuple[Any, ...]) -> list[tuple[_Stream, _Stream]]:
+    """Return a stream in each pair of runs, without any work where a run lacks it."""
+    known = next(run.streams[key] for pair in pairs for run in pair if key in run.streams)
+
+    def of_run(run: _OfRun) -> _Stream:
+        return run.streams.get(key) or known._replace(profile=run.no_work)
+
+    return [(of_run(old), of_run(new)) for old, new in pairs]
 
 
 def _on_missing(streams: Sequence[tuple[_Stream | None, _Stream | None]]) -> str:
     words = next(stream.words for pair in streams for stream in pair if stream)
     before, after = (sum(pair[side] is not None for pair in streams) for side in (0, 1))
+    if not (before and after):
+        return f"there are no {words} {'before' if after else 'after'} the change to compare with"
     return (
         f"there are {words} {result_frames.in_seeds(before, len(streams))} before, "
         f"and in {after:,} after; only seeds that have them on both sides are compared"
@@ -199,7 +283,26 @@ def _of_run(run: Run, by: str | Sequence[str] | None) -> _OfRun:
     for part in work.parts:
         pieces = _pieces(part, *work.period, are_durations=isinstance(run, Recording))
         streams[part.key] = _Stream(part.words, part.noun, Profile.of(pieces, work.period))
-    return _OfRun(work.subject, streams)
+    end_to_end = {}
+    if isinstance(run, Recording) and work.subject.groups == (STREAM,):
+        for stream in streams_of(run):
+            key = (stream.name,)
+            streams[key] = streams[key]._replace(source=(stream.kind, stream.group))
+        end_to_end = dict(_end_to_end(run, work.period))
+    return _OfRun(work.subject, streams, end_to_end, Profile.of(_NO_WORK, work.period))
+
+
+def _end_to_end(
+    run: Recording, period: tuple[float, float]
+) -> Iterator[tuple[tuple[Any, ...], _Stream]]:
+    ledger, shown = derived_work(run)
+    taken = {stream.group for stream in streams_of(run)}
+    for name, kind in ledger.kinds.items():
+        for group, pieces in by_group(ledger.pieces[name]):
+            profile = Profile.of(_after_warm_up(pieces, period[0]), period)
+            is_shown = (name, group) in shown
+            stream = _Stream(words_for(kind, group), kind.noun, profile, (kind, group), is_shown)
+            yield (derived_name(kind, group, taken),), stream
 
 
 def _pieces(part: Part, first: float, last: float, *, are_durations: bool) -> Pieces:
@@ -215,4 +318,8 @@ def _pieces(part: Part, first: float, last: float, *, are_durations: bool) -> Pi
         is_overdue=(rank >= 0) & (rank < part.overdue),
         group=np.zeros(len(starts), int),
     )[np.argsort(starts, kind="stable")]
+    return _after_warm_up(pieces, first)
+
+
+def _after_warm_up(pieces: Pieces, first: float) -> Pieces:
     return pieces[pieces.is_open | (pieces.start >= first - ROUNDING)]

@@ -6,6 +6,7 @@ import warnings
 from typing import Final
 from weakref import WeakKeyDictionary
 
+from foundation_lab.analytics.metrics.end_to_end import derived_work
 from foundation_lab.analytics.metrics.ledger import ledger_of
 from foundation_lab.analytics.replays.reactions import reactions_of
 from foundation_lab.errors import InvalidRecording
@@ -73,11 +74,11 @@ def counterfactual_without(
     edits = model.edits()
     repeat, left_out = _repeat(model, plan, plans)
 
-    ledger = ledger_of(repeat, work)
+    ledger, derived = ledger_of(repeat, work), derived_work(repeat) if work is None else None
     if repeat.horizon[1] > run.horizon[1]:  # the run was cut short
-        pieces = {name: each.between(*run.horizon) for name, each in ledger.pieces.items()}
-        ledger = ledger._replace(pieces=pieces, horizon=run.horizon)
-    counterfactual = Counterfactual(ledger, reactions_of(repeat), left_out, edits)
+        ledger = ledger.cut_to(run.horizon)
+        derived = derived and derived._replace(ledger=derived.ledger.cut_to(run.horizon))
+    counterfactual = Counterfactual(ledger, reactions_of(repeat), left_out, edits, derived)
     if not edits:
         known[plan, work] = counterfactual
         if len(left_out) == len(plans):

@@ -37,7 +37,7 @@ def impact(
         run: The recording of a scenario or model function, or the directory where it is saved.
         model: The model function that produced a saved recording. See `lab.load`.
         work: Kind of work to measure, such as ``"requests"`` or ``"sessions"``. Defaults to all
-            kinds. Journeys are not supported.
+            kinds, including end-to-end streams, which cannot be selected on their own.
 
     Returns:
         An `Impact` that compares each affected stream with and without the fault.
@@ -73,8 +73,8 @@ def impact(
         work = work_named(run, work).kind.name  # refuses an unknown name
         if work in DERIVED:
             raise ValueError(
-                f"impact cannot measure {work}; rerun the model without its faults and compare "
-                "the two runs with lab.percentiles, which includes end-to-end latency"
+                f"impact cannot measure {work} on their own. Omit `work`, and they get a row "
+                "wherever they show harm that the other streams do not."
             )
     model_for_counterfactuals(run)  # refuses a run that cannot be repeated
     measured = FaultEffects(run, work)

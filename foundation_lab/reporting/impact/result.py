@@ -74,7 +74,8 @@ class Impact(Redirecting):
         """One row per fault and affected stream, worst first, with times in seconds.
 
         - `fault`, `stream`: faults that overlap, or that start before the system has recovered,
-          share their rows. A harmless fault has one row, for the stream that changed most.
+          share their rows. A harmless fault has one row, for the stream that changed most. An
+          end-to-end stream gets a row if it shows harm that the other streams do not.
         - `start`, `end`: the metrics cover work that started in this interval, which begins with
           the fault or with the earliest work that the fault interrupted.
         - `count`, `failed`, `stuck`, `error_rate`, `p50`, `p99`, `throughput`: metrics with the
@@ -115,6 +116,8 @@ class Impact(Redirecting):
         texts = []
         for findings in [list(self.episodes)] if len(own) == 1 else own:
             rows = fault_rows([finding.episode for finding in findings], "other faults")
+            harmful = {row.faults for row in rows if row.is_harmed}
+            rows = [row for row in rows if row.is_harmed or row.faults not in harmful]
             is_alone = findings[0].episode.faults in self._joint_faults
             prefix = "" if is_alone else "on top of the other faults, "
             clauses = [prefix + wording.headline(row, findings, write) for row in rows]

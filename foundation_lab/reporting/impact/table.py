@@ -2,12 +2,20 @@
 
 from __future__ import annotations
 
+from collections import Counter
 from typing import TYPE_CHECKING, Any, Final
 
 import polars as pl
 
+from foundation_lab.analytics.metrics.completions import differing_completion_rate
 from foundation_lab.analytics.metrics.definitions import UNITS
-from foundation_lab.analytics.replays.reactions import is_clearly_more
+from foundation_lab.analytics.metrics.ledger import ROUNDING
+from foundation_lab.analytics.metrics.table import KEY_PERCENTILES
+from foundation_lab.analytics.metrics.unfinished import unfinished_in
+from foundation_lab.analytics.replays.fault_table import new_streams
+from foundation_lab.analytics.replays.ignored_failures import clearly_more, failed_calls
+from foundation_lab.analytics.wording.changes import on_completions, on_ignored_failures
+from foundation_lab.analytics.wording.unfinished import Leftover, on_cut_off_work
 from foundation_lab.presentation.card import Card
 from foundation_lab.presentation.prose import plain, sentence
 from foundation_lab.presentation.table import Strong, TextTable
@@ -22,7 +30,7 @@ if TYPE_CHECKING:
     from foundation_lab.recording.recording import Recording
     from foundation_lab.summary.faults import Finding
 
-_SHOWN: Final = ("error_rate", "p50", "p99")
+_SHOWN: Final = ("error_rate", *KEY_PERCENTILES)
 
 _MOST_ROWS: Final = 12
 """Beyond this many rows, a row is shown only if no earlier one has the same faults and stream."""
@@ -61,17 +69,21 @@ def fault_card(run: Recording, findings: Sequence[Finding], rows: Sequence[Fault
     cautions = []
     if stuck := [row for row in joint if row.metrics.stuck]:
         cautions.append(wording.on_stuck_work(stuck))
-    if cut_off := [row for row in joint if _leaves_unfinished_work(row, run.horizon[1])]:
-        cautions.append(wording.on_unfinished_work(cut_off))
+    cautions += on_cut_off_work([_leftover(row) for row in joint])
     # These rows would look harmless, since the table has no column for the mean.
     unseen = [row for row in joint if row.degraded[:1] == ["mean"] and row is not rows[0]]
+    lines = [wording.headline(row, findings, write) for row in unseen]
+    if new := new_streams([finding.episode for finding in findings]):
+        lines.append(wording.on_new_streams(new))
+    lines += on_ignored_failures(_ignored_failures(run, findings))
     shown = _without_repetitions(rows)
+    completions = _completions(shown, write) if _shows_throughput(shown) else []
     return Card(
         sentence(wording.headline(rows[0], findings, write)),
         text_table(shown, write),
-        [*wording.scope(shown, len(rows) - len(shown)), f"seed {run.facts.seed}"],
+        [*wording.scope(shown, len(rows) - len(shown)), *completions, f"seed {run.facts.seed}"],
         cautions,
-        findings=[wording.headline(row, findings, write) for row in unseen],
+        findings=lines,
     )
 
 
@@ -80,8 +92,7 @@ def text_table(rows: Sequence[FaultRow], write: Formatter) -> TextTable:
 
     Throughput gets a column only if it degraded, since it otherwise mirrors the error rate.
     """
-    has_lost_work = any("throughput" in row.degraded for row in rows)
-    metrics = [*_SHOWN, "throughput"] if has_lost_work else _SHOWN
+    metrics = [*_SHOWN, "throughput"] if _shows_throughput(rows) else _SHOWN
     numeric = [*(metric.replace("_", " ") for metric in metrics), "recovered at"]
     cells, previous = [], None
     for row in rows:
@@ -111,6 +122,33 @@ def reaction_lines(findings: Sequence[Finding], write: Formatter) -> list[str]:
     return lines
 
 
+def _ignored_failures(run: Recording, findings: Sequence[Finding]) -> Counter[str]:
+    """Return the failed calls to the targets of harmless faults, in a run with journeys."""
+    found = Counter[str]()
+    for episode, _, has_struck in findings:
+        if has_struck and episode.end_to_end and not episode.harms:
+            start, end = episode.period.start, max(fault.end for fault in episode.faults)
+            # A service that failed as often just before the fault is not worth mentioning.
+            usual = failed_calls(run, start - (end - start), start - ROUNDING)
+            more = clearly_more(failed_calls(run, start, end), usual)
+            found += Counter({fault.target: more.get(fault.target, 0) for fault in episode.faults})
+    return found
+
+
+def _shows_throughput(rows: Sequence[FaultRow]) -> bool:
+    return any("throughput" in row.degraded for row in rows)
+
+
+def _completions(rows: Sequence[FaultRow], write: Formatter) -> list[str]:
+    rates = []
+    for row in rows:
+        pair, period = row.effect.pair.whole, (row.start, row.end)
+        rate = differing_completion_rate(pair.after, pair.horizons[1], *period)
+        if rate is not None:
+            rates.append((row.stream, period, write.value(rate, UNITS["throughput"])))
+    return on_completions(rates, write)
+
+
 def _without_repetitions(rows: Sequence[FaultRow]) -> list[FaultRow]:
     shown, seen = [], set()
     for place, row in enumerate(rows):
@@ -133,6 +171,7 @@ def _values(row: FaultRow) -> list[Any]:
     return [*keys, *metrics, row.recovered_at, row.outcome, row.compared_with]
 
 
-def _leaves_unfinished_work(row: FaultRow, end_of_run: float) -> bool:
-    waiting = row.metrics.in_flight - row.metrics.stuck
-    return row.end >= end_of_run and is_clearly_more(waiting, row.baseline.in_flight)
+def _leftover(row: FaultRow) -> Leftover:
+    pair = row.effect.pair.whole
+    work = unfinished_in(pair.after, pair.horizons[1], row.start, row.end)
+    return Leftover(row.stream, row.kind.noun, work)

@@ -6,6 +6,7 @@ from collections import Counter
 from typing import TYPE_CHECKING, Final
 
 from foundation_lab.analytics.metrics.definitions import UNITS
+from foundation_lab.analytics.metrics.end_to_end import is_derived
 from foundation_lab.analytics.replays.episodes import overlapping
 from foundation_lab.analytics.replays.reactions import FALLBACKS, OPENINGS
 from foundation_lab.analytics.wording.phrases import LATENCY_EXCLUDES_FAILURES, metric_name, moved
@@ -116,15 +117,15 @@ def on_stuck_work(rows: Sequence[FaultRow]) -> str:
     return f"stuck work counts as failed: {first_few(texts, 3)}"
 
 
-def on_unfinished_work(rows: Sequence[FaultRow]) -> str:
-    """Return the caveat for rows that end with a backlog."""
-    texts = (count_text(row.metrics.in_flight, noun_of(row.kind, row.group)) for row in rows)
-    return f"latency omits the work still in flight at the end: {first_few(texts, 3)}"
+def on_new_streams(streams: Sequence[tuple[Kind, str, int]]) -> str:
+    """Return the clause for streams that exist only with the faults."""
+    texts = (count_text(count, noun_of(kind, group)) for kind, group, count in streams)
+    return f"new with the faults: {first_few(texts, 3)}"
 
 
 def noun_of(kind: Kind, group: str | None) -> str:
     """Return the words for one item of a stream, such as "`web` request"."""
-    if kind.name not in KINDS and group in {None, kind.name}:
+    if kind.name not in KINDS and not is_derived(kind) and group in {None, kind.name}:
         return f"{code(kind.name)} event"
     is_unnamed = group in {None, kind.name, kind.noun, kind.plural}
     return kind.noun if is_unnamed else f"{code(group)} {kind.noun}"
@@ -187,9 +188,9 @@ def _harmless(row: FaultRow, finding: Finding, fault: str) -> str:
         if row.outcome == "unknown":
             return f"no work precedes the {fault}, so only a rerun can show the effect"
         return f"this run alone shows no clear harm from the {fault}"
-    if effects[0].is_clear:
+    if any(effect.is_clear for effect in (effects[0], *finding.episode.end_to_end)):
         return f"{fault} had a measurable effect, but none that counts as harm"
-    if any(effect.pair.differs for effect in effects):
+    if any(effect.pair.differs for effect in (*effects, *finding.episode.end_to_end)):
         return f"{fault} did no significant harm"
     return f"{fault} {_without_effect(finding)}"
 

@@ -15,6 +15,7 @@ from foundation_lab.analytics.changes.changed_metrics import Move, Overview
 from foundation_lab.analytics.changes.findings import blocks_of
 from foundation_lab.analytics.changes.redaction import for_pages
 from foundation_lab.analytics.changes.stream_table import Statement
+from foundation_lab.analytics.metrics.table import KEY_TAILS
 from foundation_lab.analytics.wording.changes import clause
 from foundation_lab.formatting import unit_of
 from foundation_lab.presentation.prose import plain
@@ -118,8 +119,8 @@ def _headline_panels(
     """Return a panel for the metric in the headline of a sweep, unless a finding draws it."""
     if overview is None or not overview.moves:
         return []
-    move = overview.moves[0]
-    if move.metric not in {"p99", "mean"} or not (stream := move.row.stream):
+    move = overview.leading[0]
+    if move.metric not in {*KEY_TAILS, "mean"} or not (stream := move.row.stream):
         return []
     key = stream.setting, stream.slice, move.is_harm
     own = [one for one in changed if (one.setting, one.slice, one.is_regression) == key]

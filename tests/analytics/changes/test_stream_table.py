@@ -1,5 +1,6 @@
 """The verdict on two simulations, the table under it, and their cell, page and plot."""
 
+import re
 from functools import cache, partial
 
 import pytest
@@ -73,9 +74,9 @@ def test_the_headline_has_the_metric_that_moved_most_and_both_sides(before, afte
 def test_a_backlog_gets_a_column_and_a_caution():
     found = replayed(slots=2)
     assert [row[-1] for row in found._card.table.rows] == ["11 → 136*", "2 → 63*"]
-    assert found.cautions == (
-        "a backlog in `free`, `paid` makes latency depend on the run's length",
-    )
+    backlog, understated = found.cautions
+    assert "`free`, `paid`" in backlog
+    assert re.findall(r"\d+ `\w+`", understated) == ["136 `free`", "63 `paid`"]
 
 
 def desk(seed=1, *, slots=2, seconds=0.1, lifo=False, limit=100, slow_for=0):

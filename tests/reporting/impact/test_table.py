@@ -80,9 +80,11 @@ def test_stuck_unfinished_and_missing_work_are_visible():
     stuck = card_of(steady(hung=DURING))
     assert stuck.cautions == ["stuck work counts as failed: 50 `c0` requests"]
     assert stuck.table.rows[0][-1] == "100 s, partly"
-    assert card_of(steady(range(50, UNTIL), 20, waiting=range(280, UNTIL))).cautions == [
-        "latency omits the work still in flight at the end: 20 `c0` requests"
-    ]
+    late = range(240, UNTIL)
+    (caution,) = card_of(
+        steady(late, range(60, 0, -1), waiting=late, failed=range(50, 240))
+    ).cautions
+    assert "60 `c0` requests" in caution
     assert card_of(THINNED).table.rows[0][-2] == "1/s → 0/s"
     assert not card_of(steady(failed=DURING)).cautions
 

@@ -1,0 +1,16 @@
+"""A headline joins two changes only if both are large."""
+
+import pytest
+
+from foundation_lab.analytics.changes.changed_metrics import Move, Overview, Row
+from foundation_lab.presentation.values import Formatter
+
+
+@pytest.mark.parametrize(
+    ("slower", "faster", "named"),
+    [(2, 2, ["web", "mail"]), (2, 1.1, ["web"]), (1.1, 2, ["mail"]), (1.1, 1.1, ["web"])],
+)
+def test_each_side_must_exceed_the_tolerance(slower, faster, named):
+    rows = Row("web", "request", {"p50": (1, slower)}), Row("mail", "message", {"p50": (faster, 1)})
+    found = Overview.of(rows, [], [Move(row, "p50") for row in rows], Formatter())
+    assert [move.row.name for move in found.leading] == named

@@ -1,0 +1,119 @@
+"""An end-to-end stream gets a row exactly if the other streams do not show its change."""
+
+import pytest
+
+from foundation_lab import analytics, lab
+from foundation_lab.analytics.replays.end_to_end import Account, additions
+from foundation_lab.recording.work.kinds import JOURNEYS, MESSAGES, PROCESSES, REQUESTS
+from foundation_lab.reporting.impact.report_data import faults_of
+from tests.analytics.replays.models import archive, archive_run, surgery
+
+JOURNEY = "upload (end to end)"
+ORDINARY = ["read", "upload", "step0"]
+
+
+def account(kind, group, items, delay, *reported, failures=0):
+    return Account(kind, group, items, {"delay": delay, "failures": failures}, reported)
+
+
+@pytest.mark.parametrize(
+    ("other", "is_added"),
+    [
+        (account(MESSAGES, "jobs", 100, 5.1, "wait"), False),
+        (account(MESSAGES, "jobs", 100, 4.9, "wait"), True),
+        (account(MESSAGES, "jobs", 1000, 1, "wait"), False),
+        (account(MESSAGES, "jobs", 1000, 1), True),
+        (account(MESSAGES, "jobs", 100, 8.1), False),
+        (account(MESSAGES, "jobs", 100, 7.9), True),
+        (account(MESSAGES, "jobs", 100, -10, "wait"), True),
+        (account(MESSAGES, "new", 100, float("nan"), "rate"), True),
+        (account(REQUESTS, "web", 100, 10, "wait"), False),
+        (account(REQUESTS, None, 100, 10, "wait"), False),
+        (account(REQUESTS, "other", 100, 10, "wait"), True),
+    ],
+)
+def test_which_streams_account_for_a_delay(other, is_added):
+    own = account(JOURNEYS, "web", 100, 10, "wait", "rate")
+    assert additions([own], [other]) == [{"delay"} if is_added else set()]
+
+
+def test_each_topic_is_added_once():
+    found = [
+        account(kind, "web", 100, 10, "wait", "errors", failures=0.5)
+        for kind in (JOURNEYS, PROCESSES)
+    ]
+    assert additions(found, [account(MESSAGES, "jobs", 100, 10, "wait")]) == [{"failures"}, set()]
+
+
+@pytest.mark.parametrize("change", [{"scan": 1}, {"stages": 6}])
+def test_slower_journeys_are_a_regression_and_the_reverse_is_a_gain(change):
+    runs = archive_run(), archive_run(**change)
+    medians = [run.work(JOURNEY)["duration"].median() for run in runs]
+    found, reverse = analytics.what_changed(*runs), analytics.what_changed(*runs[::-1])
+    (slower,) = found.regressions
+    assert (slower.noun, slower.conditions) == ("journey", {"client": "upload"})
+    assert [slower.before, slower.after] == pytest.approx(medians)
+    assert found.streams.tail(2)["stream"].to_list() == [JOURNEY] * 2
+    assert found.replay.differs
+    assert not reverse.regressions
+    assert [each.ratio < 1 for each in reverse.findings if each.noun == "journey"] == [True]
+    assert JOURNEY not in analytics.what_changed(*runs, measures="errors").streams["stream"]
+
+
+def test_a_slower_queue_needs_no_further_row():
+    found = analytics.what_changed(archive_run(), archive_run(stage_time=1))
+    assert found.streams["stream"][::2].to_list() == ORDINARY
+    assert [each.noun for each in found.findings] == ["message"]
+    paused = archive_run(faults=(("pause", "encoder", 40, 30),))
+    assert lab.impact(paused).table["stream"].to_list() == ["step0"]
+
+
+def test_delayed_background_work_is_harm_with_and_without_a_rerun():
+    run = archive_run(faults=(("pause", "scanner", 40, 30),))
+    alone, impact = faults_of(run, may_call_function=False).rows[0], lab.impact(run)
+    assert (alone.stream, alone.outcome, alone.compared_with) == (JOURNEY, "recovered", "before")
+    assert impact.table.select("stream", "outcome").rows() == [
+        (JOURNEY, "recovered"),
+        ("read", "no harm"),
+    ]
+    assert impact.table["p99"][0] == pytest.approx(30, abs=1)
+    assert impact.frame.select("work", "is_clear").row(0) == ("journeys", True)
+    assert 70 <= impact.frame["recovered"].item() < 75
+    assert impact.sentences == [impact.headline]
+    assert impact.effects[0].other.kind == JOURNEYS
+    assert JOURNEY not in lab.impact(run, work="requests").table["stream"]
+
+
+def test_a_further_row_follows_the_harmed_streams():
+    run = archive_run(faults=(("pause", "scanner", 40, 30), ("pause", "index", 40, 5)))
+    rows = lab.impact(run).table.filter(compared_with="no faults")
+    assert rows["stream"].to_list() == ["read", JOURNEY]
+
+
+def test_failed_background_calls_are_mentioned():
+    run = archive_run(faults=(("outage", "scanner", 40, 30),))
+    failed = (run.calls["outcome"] != "ok").sum()
+    for result in (lab.impact(run), analytics.what_changed(archive_run(), run)):
+        assert f"{failed} `scanner` calls" in repr(result)
+    assert "`scanner`" not in repr(analytics.what_changed(run, run))
+
+
+@pytest.mark.parametrize(
+    ("change", "streams"), [({"walk": 4}, ["doctor", "patient"]), ({"treatment": 2}, ["doctor"])]
+)
+def test_simpy_entities_follow_the_same_rule(change, streams):
+    runs = (lab.run(surgery, until=300, overrides=each) for each in ({}, change))
+    found = analytics.what_changed(*runs)
+    assert found.streams["stream"][::2].to_list() == streams
+    assert len(found.regressions) == 1
+
+
+def test_sweeps_follow_the_same_rule():
+    settings = [{}, {"scan": 1, "stages": 2}, {"stage_time": 1}]
+    found = analytics.what_changed(lab.sweep(archive, settings, seeds=4, until=40, workers=0))
+    assert [(each.conditions["stream"], each.measure) for each in found.findings] == [
+        ("step0", "latency"),
+        (JOURNEY, "latency"),
+        ("step1", "rate"),
+    ]
+    assert [row.name for row in found._overview.rows if row.presence == "new"] == ["step1"]

@@ -1,0 +1,92 @@
+"""On random systems, comparisons and tiles show the streams and numbers of `lab.percentiles`.
+
+The systems have background work, queue stages, cyclic or bursty load, clients that come and go, and
+slow work that outlasts the run. ``RANDOM_SYSTEMS=0:1000`` tries 300 of them.
+"""
+
+import os
+from random import Random
+
+import pytest
+
+from foundation_lab import analytics, lab
+from foundation_lab.analytics.replays.comparison import DELAYS
+from tests.analytics.replays.models import LOADS, archive
+from tests.verdicts.tiles import check_tiles
+
+FIRST, LAST = (3 * int(end) // 10 for end in os.environ.get("RANDOM_SYSTEMS", "0:10").split(":"))
+UNTIL = 120
+METRICS = ["error_rate", "p50", "p99", "throughput"]
+
+pytestmark = pytest.mark.filterwarnings("ignore::UserWarning")  # unfinished work gets cautions
+
+
+@pytest.fixture(scope="module", params=range(FIRST, LAST))
+def usual(request):
+    draw = Random(request.param)
+    options = {
+        "load": list(LOADS)[request.param % len(LOADS)],
+        "scale": draw.uniform(0.7, 1.5),
+        "scan": draw.uniform(0.05, 0.5),
+        "stages": draw.randint(1, 3),
+    }
+    return lab.run(archive, seed=request.param, until=UNTIL, overrides=options)
+
+
+def measured(run, stream, **period):
+    row = lab.percentiles(run, stream=stream, **period).frame.select(METRICS).fill_nan(None).row(0)
+    return pytest.approx(row)
+
+
+def checked_fault_table(usual, *fault):
+    run = lab.run(usual, overrides={"faults": [fault]})
+    table = lab.impact(run).table
+    for row in table.to_dicts():
+        for side, prefix in ((usual, "baseline_"), (run, "")):
+            shown = tuple(row[prefix + metric] for metric in METRICS)
+            assert shown == measured(side, row["stream"], start=row["start"], end=row["end"])
+    return run, set(table.filter(table["outcome"] != "no harm")["stream"])
+
+
+def checked_changes(*runs):
+    found = analytics.what_changed(*runs)
+    for row in found._overview.rows:
+        for side, absence in enumerate(["new", "gone"]):
+            if row.presence != absence:
+                shown = tuple(row.values[metric][side] for metric in METRICS)
+                assert shown == measured(runs[side], row.name)
+    return found
+
+
+@pytest.mark.parametrize(
+    ("fault", "stream", "is_drained"),
+    [
+        (("pause", "scanner", 40, 25), "upload (end to end)", False),
+        (("slow", "disk", 105, 5), "upload", True),
+    ],
+)
+def test_a_fault_shows_in_the_stream_that_it_delays(usual, fault, stream, is_drained):
+    run, harmed = checked_fault_table(usual, *fault)
+    assert run.facts.later_work or not is_drained
+    assert stream in harmed
+    assert "read" not in harmed
+    assert checked_changes(usual, run).regressions
+    assert measured(run, stream).expected[2] > 15
+    check_tiles(run)
+
+
+def test_a_stopped_client_loses_traffic_and_slows_nobody(usual):
+    starts = usual.requests.filter(client="read")["start"]
+    peak = max(range(10, 90, 5), key=lambda start: starts.is_between(start, start + 15).sum())
+    run, harmed = checked_fault_table(usual, "stop", "read", peak, 15)
+    assert harmed == {"read"}
+    assert not {each.measure for each in checked_changes(usual, run).regressions} & {*DELAYS}
+
+
+def test_clients_that_come_and_go_change_no_latency(usual):
+    run = lab.run(usual, overrides={"clients": ["upload", "mirror"]})
+    found = checked_changes(usual, run)
+    one_sided = {row.name: row.presence for row in found._overview.rows if row.presence}
+    assert one_sided == {"read": "gone", "mirror": "new"}
+    assert all(each.is_tolerated for each in found.findings if each.measure in DELAYS)
+    check_tiles(run)
