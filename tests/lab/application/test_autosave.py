@@ -9,6 +9,7 @@ import threading
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import chdir, suppress
 from pathlib import Path
+from types import SimpleNamespace
 
 import pytest
 import simpy
@@ -153,6 +154,7 @@ def test_checkpoints_leave_a_model_unchanged(environment, tmp_path):
         bank(environment())
     with lab.record(out=tmp_path) as runs:
         bank(env := environment(), checkpoint)
+        assert ("step" in vars(env)) is (environment is simpy.Environment)  # keeps the fast loop
         checkpoint()
         assert lab.load(tmp_path).facts.until == 4
     assert plain[0].digest == runs[0].digest == lab.load(tmp_path).digest
@@ -246,10 +248,38 @@ def test_signal_takes_effect_although_a_handler_is_stuck(tmp_path, at_sigterm, m
     assert list(map(len, at_sigterm)) == [0]
 
 
+@pytest.mark.usefixtures("at_sigterm")
+def test_first_process_of_a_container_survives_and_keeps_recording(tmp_path, monkeypatch):
+    monkeypatch.setattr(termination, "os", SimpleNamespace(getpid=lambda: 1))
+    monkeypatch.setattr(signal, "raise_signal", int)
+    signal.signal(signal.SIGTERM, signal.SIG_DFL)
+    with lab.record(out=tmp_path):
+        for events in (1, 2):
+            pay()
+            signal.getsignal(signal.SIGTERM)(signal.SIGTERM, None)
+            assert saved(tmp_path) == (events, "incomplete")
+
+
 def test_signal_saves_a_running_model(tmp_path, at_sigterm):
     with lab.record(out=tmp_path):
         bank(simpy.Environment(), terminate)
     assert [run.work("resource_uses").height for run in at_sigterm] == [1, 2, 3, 4]
+
+
+def test_signal_waits_for_a_change_to_a_resource_and_keeps_the_profiler(tmp_path, at_sigterm):
+    def is_wanted(_item):
+        terminate()
+        return not at_sigterm
+
+    sys.setprofile(profiler := lambda *_: None)
+    try:
+        with lab.record(out=tmp_path):
+            store = simpy.FilterStore(simpy.Environment())
+            store.put("pear")
+            assert store.get(is_wanted).triggered
+        assert (len(at_sigterm), sys.getprofile()) == (1, profiler)
+    finally:
+        sys.setprofile(None)
 
 
 PROGRAM = """
