@@ -246,6 +246,14 @@ class Pair:
         return replace(self, before=before, after=after, part_of=self.whole)
 
     @cached_property
+    def changed_starts(self) -> np.ndarray:
+        """The start times in the second run, except of items that fared the same in the first."""
+        own, other = self._partners
+        before, after = self.before[own], self.after[other]
+        is_same = np.abs(after.wait - before.wait) <= ROUNDING
+        return np.delete(self.after.start, other[is_same & (after.is_failed == before.is_failed)])
+
+    @cached_property
     def moves_one_way(self) -> bool:
         """Whether the same pieces began, and all that changed became slower, or all faster.
 

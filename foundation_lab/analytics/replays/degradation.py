@@ -93,6 +93,8 @@ def is_harmed(
     found = is_worse(pair, measure, starts, ends, deviations)
     if measure not in DELAYS or not found.any():
         return found
+    # While a client is paused, only its work in flight remains, which is slower than average.
+    found &= pair.changed_starts.searchsorted(ends) > pair.changed_starts.searchsorted(starts)
     found &= ~is_due_to_mix(pair, measure, starts, ends)
     found &= is_worse(pair.survivors, measure, starts, ends, deviations=0)
     if not pair.whole.moves_one_way:  # with other draws, a partner says nothing of the duration

@@ -57,3 +57,10 @@ def test_runs_without_a_common_client_are_compared_as_a_whole():
 def test_a_client_that_never_starts_gets_a_row():
     table = lab.impact(archive_run(faults=(("stop", "read", 0, 500),))).table
     assert table.select("stream", "count", "outcome").rows() == [("read", 0, "not recovered")]
+
+
+def test_the_slow_item_in_flight_at_a_pause_is_no_delay():
+    usual = pieces_of([0.1] * 49 + [3] + [0.1] * 250)
+    run = usual[(usual.start < 50) | (usual.start >= 100)]
+    (row,) = with_rerun(as_ledger(usual), as_ledger(run))
+    assert row.effect.harmed == ("rate",)
