@@ -310,7 +310,7 @@ def test_page_shows_objectives_first() -> None:
 
 
 def test_picture_has_the_percentiles_of_the_successes_and_the_rates_of_all() -> None:
-    times = [n / 10 + 0.05 + (0.2, 9)[n % 2] for n in range(400)]  # the starts are evenly spaced
+    times = [n / 10 + 0.05 for n in range(400)]  # the completions are evenly spaced
     ended = pl.DataFrame(
         {"time": times, "outcome": ["ok", "timeout"] * 200, "duration": [0.2, 9] * 200},
         strict=False,

@@ -150,48 +150,61 @@ def overview(recording: Recording, streams: Sequence[Shown]) -> Chart:
         for mark in marks:
             canvas.add(replace(mark, panel=place))
     canvas.notes.append(f"in windows of {duration_text(width)}")
+    if any(stream.has_outcomes and len(_stuck(stream, recording)) for stream in shown):
+        canvas.notes.append("stuck work is drawn as an error at its start")
     if others:
         canvas.notes.append(f"not drawn: {some_names(stream.words for stream in others)}")
     return canvas.finish(has_joint_tooltip=True)
 
 
-def _at_start(stream: Shown, timeline: Timeline) -> pl.DataFrame:
-    """Return the work at the `time` of its start, as in the tables. Stuck work has no outcome."""
-    work = work_named(timeline.recording, stream.kind.name)
+def _latencies(stream: Shown, timeline: Timeline) -> pl.DataFrame:
+    """Return the `duration` of each success, drained or not, at its start `time`, as in tables."""
+    rows = stream.ended.select("time", "outcome", "duration").filter(outcome="ok")
+    if timeline.recording.facts.files:  # the incidents of an import are timed by the ends
+        return rows
+    late = work_named(timeline.recording, stream.kind.name).late
+    if stream.group is not None:
+        late = late.filter(group=stream.group)
+    start = (pl.col("time") - pl.col("duration").fill_null(0)).clip(timeline.begin)
+    parts = [rows.select("duration", time=start), late.select("duration", time="start")]
+    return pl.concat(parts, how="vertical_relaxed").sort("time")
+
+
+def _outcomes(stream: Shown, recording: Recording) -> pl.DataFrame:
+    """Return each `outcome` at its completion `time`, and stuck work at its start.
+
+    By start time, throughput would seem to fall to zero under a backlog, because the newest work
+    has not finished yet.
+    """
+    parts = [stream.ended.select("time", "outcome"), _stuck(stream, recording)]
+    return pl.concat(parts, how="diagonal_relaxed").sort("time")
+
+
+def _stuck(stream: Shown, recording: Recording) -> pl.DataFrame:
+    """Return the start `time` of each stuck item. An import shows only finished work."""
+    if recording.facts.files:
+        return stream.ended.select("time").clear()
+    work = work_named(recording, stream.kind.name)
     stuck = work.overdue
     if stream.group is not None:
         stuck = stuck.filter(work.groups_of(stuck) == stream.group)
-    start = pl.col("time") - pl.col("duration").fill_null(0)
-    ended = stream.ended.select("outcome", "duration", time=start.clip(timeline.begin))
-    return pl.concat([ended, stuck.select(time="start")], how="diagonal_relaxed").sort("time")
-
-
-def _drained(stream: Shown, timeline: Timeline) -> pl.DataFrame:
-    """Return the start `time` and `duration` of slow work that succeeded in the drain phase."""
-    late = work_named(timeline.recording, stream.kind.name).late
-    own = late if stream.group is None else late.filter(group=stream.group)
-    return own.select("duration", time="start")
+    return stuck.select(time="start")
 
 
 def _panels(
     stream: Shown, timeline: Timeline, width: float, *, is_named: bool
 ) -> list[tuple[str, Sequence[Mark]]]:
     """Return the heading and the marks of each panel of a stream."""
-    rows, verb = stream.ended.select("time", "outcome", "duration"), "ended"
-    if not timeline.recording.facts.files:  # the incidents of an import are timed by the ends
-        rows, verb = _at_start(stream, timeline), "started"
+    rows = _outcomes(stream, timeline.recording)
     panels: list[tuple[str, Sequence[Mark]]] = []
     if stream.has_latency:
-        timed = pl.concat(
-            [rows.filter(outcome="ok"), _drained(stream, timeline)], how="diagonal_relaxed"
-        )
-        successful = windows_of(timed.sort("time"), timeline, width, "duration")
+        successful = windows_of(_latencies(stream, timeline), timeline, width, "duration")
         if lines := percentile_lines(successful, timeline, _PERCENTILES):
             measure = "latency" if (rows["outcome"] == "ok").all() else "latency excluding failures"
             whose = f"{stream.words}: " if is_named else ""
             panels.append((f"{whose}{measure} ({lines[0].unit})", lines))
     if stream.has_outcomes or not panels:
         bars = list(outcome_bars(rows, timeline.recording.facts, timeline, width))
-        heading = f"{stream.words}: {verb}" if is_named else stream.kind.plural
+        heading = f"{stream.words}: ended" if is_named else stream.kind.plural
         panels.append((f"{heading} per second", bars))
     return panels

@@ -6,7 +6,7 @@ import pytest
 import foundation_lab as fl
 from foundation_lab import lab
 from foundation_lab.formatting import window_for
-from foundation_lab.recording.work.kinds import MESSAGES
+from foundation_lab.recording.work.kinds import MESSAGES, REQUESTS
 from foundation_lab.reporting.recording_charts.overview import Shown, overview
 from foundation_lab.reporting.report import _picture
 from foundation_lab.reporting.views.evidence import Evidence
@@ -73,7 +73,7 @@ def test_each_harmed_stream_has_panels_and_the_others_do_not_lower_its_latency()
     drawn, headings = first_picture(run)
     assert headings == [
         "orders requests: latency excluding failures (s)",
-        "orders requests: started per second",
+        "orders requests: ended per second",
         "dispatch_jobs messages: latency (s)",
         "contract_net tenders: latency (s)",
     ]
@@ -97,7 +97,7 @@ def test_clients_of_a_run_without_faults_are_not_pooled_either():
     drawn, headings = first_picture(lab.run(shop, until=20))
     assert headings == [
         "reads requests: latency (ms)",
-        "reads requests: started per second",
+        "reads requests: ended per second",
         "writes requests: latency (ms)",
     ]
     medians = [drawn.shapes("p50", panel)[0][0][1] for panel in (0, 2)]
@@ -110,3 +110,16 @@ def test_clients_of_a_run_without_faults_are_not_pooled_either():
 )
 def test_window_has_ten_rows_and_a_chart_from_20_to_120_windows(rows, span, width):
     assert window_for(rows, span) == width
+
+
+def test_throughput_under_a_backlog_is_drawn_by_completion():
+    def overloaded(seed=1):
+        sim = fl.Simulation(seed)
+        db = fl.Backend(sim, "db", service_time=0.25, concurrency=1)
+        fl.Workload(sim, "web", fl.constant_rate(8), db.request)
+        return sim
+
+    run = lab.run(overloaded, until=20)
+    median, _, successes = overview(run, [Shown(REQUESTS, None, run.requests)]).marks
+    assert list(successes.lengths[1:]) == [4] * 19
+    assert median.y[5] == pytest.approx(5.5, abs=0.2)  # by start; it would be half that by end
