@@ -4,14 +4,13 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Final, NamedTuple
 
-from foundation_lab.analytics.metrics.unfinished import Unfinished, unfinished_in
+from foundation_lab.analytics.metrics.unfinished import Unfinished
 from foundation_lab.formatting import count_text, first_few
 from foundation_lab.presentation.prose import code
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
 
-    from foundation_lab.analytics.metrics.streams import Stream
 
 UNDERSTATED: Final = "tail latency is understated, as slow work is still in flight"
 STUCK: Final = "stuck work counts as failed"
@@ -28,12 +27,6 @@ class Leftover(NamedTuple):
     noun: str
     work: Unfinished
     variant: str = ""
-
-
-def caution_on_stream(stream: Stream, variant: str = "") -> str | None:
-    """Return the caveat for a stream whose tail latency is understated over the whole run."""
-    work = unfinished_in(stream.pieces, stream.recording.horizon)
-    return next(iter(on_cut_off_work([Leftover(stream.name, stream.noun, work, variant)])), None)
 
 
 def on_cut_off_work(streams: Sequence[Leftover]) -> list[str]:

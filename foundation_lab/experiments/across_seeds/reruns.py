@@ -6,7 +6,6 @@ the process that created it, so each worker has only one in memory at a time.
 
 from __future__ import annotations
 
-import warnings
 from collections.abc import Callable, Iterator, Mapping
 from contextlib import closing, nullcontext
 from dataclasses import dataclass, replace
@@ -16,7 +15,7 @@ from typing import TYPE_CHECKING, Any, Final, Generic, TypeAlias, TypeVar
 import numpy as np
 import polars as pl
 
-from foundation_lab.errors import EventsNotKept, InvalidRecording
+from foundation_lab.errors import EventsNotKept, InvalidRecording, ignoring_warnings
 from foundation_lab.experiments.failures import WithDefects
 from foundation_lab.experiments.models.function import FunctionModel
 from foundation_lab.experiments.models.scenario import ScenarioModel
@@ -188,7 +187,7 @@ def _examined(
     seed: int,
 ) -> _Answer:
     # The sweep has given the warnings of the model, and those of an analysis are in its caption.
-    with warnings.catch_warnings(action="ignore"):
+    with ignoring_warnings():
         try:
             run = _made_again(model, seed, expected[seed], warm_up)
         except (EventsNotKept, InvalidRecording) as error:

@@ -114,6 +114,21 @@ def test_a_growing_backlog_is_not_flat(options):
     assert result.outcome != "not found"
 
 
+def test_a_growing_backlog_is_not_explained_away():
+    assert "backlog" in lab.trends(help_desk(5)).headline
+    assert analytics.conclusion(analytics.trend(help_desk(5))).outcome != "not found"
+    assert "backlog is growing" in str(lab.anomalies(help_desk(5, seed=4), stream="first"))
+
+
+def test_an_interval_without_work_has_no_anomalies():
+    assert (
+        search_work(
+            calls_of(Pieces(*np.zeros((2, 0)), *np.zeros((4, 0), bool))), (0, 10)
+        ).findings.anomalies
+        == []
+    )
+
+
 def test_a_steady_service_does_not_deny_the_backlog_of_a_stream():
     assert lab.trends(run_of(overload), by="service", stream="dns").outcome == "undecided"
     assert lab.trends(run_of(overload), by="outcome", stream="ping").outcome == "not found"
@@ -122,6 +137,7 @@ def test_a_steady_service_does_not_deny_the_backlog_of_a_stream():
 def test_long_work_in_a_healthy_run_gets_no_caution():
     results = [analyse(help_desk(10, staff=20)) for analyse in ALL]
     assert not any(result.cautions for result in results)
+    assert results[1].footer.count("left out") == 1
     assert all("1 `ticket` process" in result.footer for result in results)
 
 
