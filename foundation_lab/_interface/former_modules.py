@@ -28,6 +28,7 @@ MOVED: Final = {
     "analytics.named_series.of_frames": "analytics.named_series.frame_series",
     "analytics.named_series.of_services": "analytics.named_series.service_series",
     "analytics.named_series.of_work": "analytics.named_series.stream_series",
+    "analytics.replays.backlog": "analytics.metrics.backlog",
     "analytics.replays.rule": "analytics.replays.degradation",
     "analytics.series.anomalies": "analytics.detection.anomalies",
     "analytics.series.change_points": "analytics.detection.change_points",

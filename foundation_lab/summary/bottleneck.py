@@ -9,7 +9,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Final
 
-from foundation_lab.analytics.replays.backlog import is_backlog_in_queue
+from foundation_lab.analytics.metrics.backlog import is_backlog_in_queue
 from foundation_lab.analytics.usage.bottleneck import Bottleneck
 from foundation_lab.formatting import count_text, duration_text, number_text, share_text
 from foundation_lab.summary.simpy_models import OWN_UNIT, ModelResource

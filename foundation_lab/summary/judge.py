@@ -10,7 +10,7 @@ import math
 from collections.abc import Sequence
 from typing import Final, NamedTuple
 
-from foundation_lab.analytics.replays.backlog import is_backlog_in_flight
+from foundation_lab.analytics.metrics.backlog import is_backlog_in_flight
 from foundation_lab.formatting import number_text, share_text
 from foundation_lab.instants import equal
 from foundation_lab.recording.schema import Defect

@@ -11,10 +11,10 @@ from typing import TYPE_CHECKING, Final, NamedTuple
 import numpy as np
 
 from foundation_lab.analytics.changes.cells import BLOCKS
+from foundation_lab.analytics.metrics.backlog import ends_with_backlog
 from foundation_lab.analytics.metrics.definitions import measure, started_in
 from foundation_lab.analytics.metrics.table import KEY_PERCENTILES, QUANTILES
 from foundation_lab.analytics.metrics.unfinished import Unfinished, unfinished_in
-from foundation_lab.analytics.replays.backlog import ends_with_backlog
 from foundation_lab.recording.aggregates import intervals
 from foundation_lab.recording.aggregates.sketch import Sample, numbers_at
 

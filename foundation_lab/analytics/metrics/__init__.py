@@ -6,6 +6,8 @@ Start with `definitions`.
 - `ledger`: stores all the work in a run as arrays.
 - `streams`: splits that work by client, queue and protocol.
 - `end_to_end`: adds whole journeys to the streams.
+- `completions`: measures throughput by completion time, for plots and footers.
+- `unfinished`, `backlog`: decide whether work in flight distorts the metrics.
 - `totals`: pools all streams of one kind, for the tiles of a report.
 - `significance`: ranks the changes in a metric and tests them for significance.
 """

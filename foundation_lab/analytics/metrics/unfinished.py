@@ -17,8 +17,8 @@ from typing import TYPE_CHECKING, Final, NamedTuple
 
 import numpy as np
 
+from foundation_lab.analytics.metrics.backlog import has_growing_backlog, is_backlog
 from foundation_lab.analytics.metrics.definitions import percentiles_of, started_in
-from foundation_lab.analytics.replays.backlog import has_growing_backlog, is_backlog
 
 if TYPE_CHECKING:
     from collections.abc import Sequence

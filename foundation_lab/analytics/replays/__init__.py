@@ -11,7 +11,6 @@ noise level of the less variable run.
 - `ignored_failures`: finds failed calls that no stream counts.
 - `episodes`, `recovery`: apply that rule to find the effect of faults, and when it ended.
 - `shifts`: applies it to any other change.
-- `backlog`: decides whether work is piling up.
 - `fault_table`: builds a row for each fault episode and each stream that it degraded.
 
 To test their sensitivity, the thresholds were halved and doubled on 135 replays. The `degradation`

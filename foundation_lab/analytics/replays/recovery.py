@@ -9,8 +9,8 @@ from typing import Final, NamedTuple
 
 import numpy as np
 
+from foundation_lab.analytics.metrics.backlog import is_backlog
 from foundation_lab.analytics.metrics.ledger import ROUNDING
-from foundation_lab.analytics.replays.backlog import is_backlog
 from foundation_lab.analytics.replays.comparison import DELAYS, Measure, Pair
 from foundation_lab.analytics.replays.degradation import (
     FEW,

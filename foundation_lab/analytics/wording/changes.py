@@ -101,7 +101,9 @@ def table(found: Overview) -> TextTable:
         presence = f" ({row.presence})" if row.presence else ""
         return [row.setting] * any(settings) + [row.name + presence + period]
 
-    numeric = [_OTHERS[name][0] if name in _OTHERS else name.replace("_", " ") for name in metrics]
+    numeric = [
+        _OTHERS[name][0] if name in _OTHERS else phrases.column_label(name) for name in metrics
+    ]
     cells = [[*keys(row), *(cell(row, metric) for metric in metrics)] for row in rows]
     return TextTable(["setting"] * any(settings) + ["stream", *numeric], cells, numeric)
 

@@ -2,14 +2,13 @@
 
 from __future__ import annotations
 
-import warnings
 from typing import Final
 from weakref import WeakKeyDictionary
 
 from foundation_lab.analytics.metrics.end_to_end import derived_work
 from foundation_lab.analytics.metrics.ledger import ledger_of
 from foundation_lab.analytics.replays.reactions import reactions_of
-from foundation_lab.errors import InvalidRecording
+from foundation_lab.errors import InvalidRecording, ignoring_warnings
 from foundation_lab.experiments.models.source import repeatable
 from foundation_lab.recording.origin import Repeatable
 from foundation_lab.recording.recording import Recording
@@ -99,8 +98,7 @@ def _repeat(
             sim.faults.leave_out(plan)
         simulations.append(sim)
 
-    with warnings.catch_warnings():  # the user has had the warnings of the model already
-        warnings.simplefilter("ignore")
+    with ignoring_warnings():  # the user has had the warnings of the model already
         repeat = model.repeat(leave_out)
     left_out = tuple(filter(simulations[0].faults.is_left_out, plans))
     if begun := sorted(set(left_out) & set(fault_spans(repeat)["plan"])):

@@ -15,6 +15,7 @@ from foundation_lab.analytics.metrics.unfinished import unfinished_in
 from foundation_lab.analytics.replays.fault_table import new_streams
 from foundation_lab.analytics.replays.ignored_failures import clearly_more, failed_calls
 from foundation_lab.analytics.wording.changes import on_completions, on_ignored_failures
+from foundation_lab.analytics.wording.phrases import column_label
 from foundation_lab.analytics.wording.unfinished import Leftover, on_cut_off_work
 from foundation_lab.presentation.card import Card
 from foundation_lab.presentation.prose import plain, sentence
@@ -93,7 +94,7 @@ def text_table(rows: Sequence[FaultRow], write: Formatter) -> TextTable:
     Throughput gets a column only if it degraded, since it otherwise mirrors the error rate.
     """
     metrics = [*_SHOWN, "throughput"] if _shows_throughput(rows) else _SHOWN
-    numeric = [*(metric.replace("_", " ") for metric in metrics), "recovered at"]
+    numeric = [*map(column_label, metrics), "recovered at"]
     cells, previous = [], None
     for row in rows:
         group = row.faults, row.compared_with

@@ -7,10 +7,10 @@ from typing import TYPE_CHECKING, Final, Literal, NamedTuple, TypeAlias
 
 import numpy as np
 
+from foundation_lab.analytics.metrics.backlog import ends_with_backlog, is_backlog_in_queue
 from foundation_lab.analytics.metrics.definitions import Metrics, measure
 from foundation_lab.analytics.metrics.ledger import ROUNDING
 from foundation_lab.analytics.metrics.streams import streams_of
-from foundation_lab.analytics.replays.backlog import ends_with_backlog, is_backlog_in_queue
 from foundation_lab.recording.work.custom_events import outermost_work
 from foundation_lab.recording.work.kinds import (
     AGENT_MESSAGES,

@@ -2,7 +2,7 @@
 
 import pytest
 
-from foundation_lab.analytics.replays.backlog import (
+from foundation_lab.analytics.metrics.backlog import (
     ends_with_backlog,
     has_growing_backlog,
     is_backlog_in_queue,
