@@ -195,7 +195,7 @@ def test_each_model_and_the_application_get_a_folder(tmp_path):
 def test_application_in_virtual_time_is_saved_once(tmp_path):
     with testing.virtual_time(Simulation()), lab.record(out=tmp_path) as runs:
         pay()
-        threading.Event().wait(5)
+        threading.Event().wait(5)  # lab: allow-sleep in virtual time
     assert lab.load(tmp_path).digest == runs[0].digest
     assert not (tmp_path / "application").exists()
 
