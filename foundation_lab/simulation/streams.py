@@ -21,7 +21,7 @@ from typing import Any, Final
 import msgspec
 
 from foundation_lab._core import accelerated
-from foundation_lab.simulation.concurrency.turns import private, replaced, turn
+from foundation_lab.simulation.concurrency.turns import RESEEDERS, private, replaced, turn
 from foundation_lab.telemetry.application.ownership import Scope, scopes
 
 _TELEMETRY: Final = (
@@ -369,5 +369,6 @@ def _after_fork() -> None:
     _OS_OF_UUID._streams.clear()
 
 
+RESEEDERS.append(random.seed)
 if hasattr(os, "register_at_fork"):
     os.register_at_fork(after_in_child=_after_fork)

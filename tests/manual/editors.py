@@ -20,6 +20,7 @@ from tests.manual.blocks import PAGES, README, RECIPES, blocks_of
 LEFT_OUT = {
     "agent_frameworks": "it would check the types of large frameworks, and not ours",
     "app.py": "it uses only Flask, which is not installed",
+    "dashboard.py": "it needs Streamlit, which is not installed",
     "extending": "its blocks are excerpts of our source, and not programs",
 }
 """The pages and files that are not checked, each with the reason."""

@@ -10,7 +10,7 @@ import pytest
 import simpy
 
 from foundation_lab import Simulation, Workload, lab, poisson, telemetry
-from foundation_lab.telemetry.application import listeners, receiving
+from foundation_lab.telemetry.application import listeners, ownership, receiving
 from tests.threads.programs import PATIENCE, crossed, function, plain_simpy, started
 
 job = partial(telemetry.emit, "job.done")
@@ -192,3 +192,21 @@ def test_block_records_a_strangers_bare_model_with_a_warning():
     stranger = started(lambda: go.wait(PATIENCE) and simpy.Environment().run(until=1))
     with pytest.warns(RuntimeWarning):
         assert record() == 1
+
+
+def test_fast_path_closes_before_a_helper_can_use_it():
+    sim = Simulation()
+    run_with(tuple, sim)
+    assert sim.telemetry._plain
+    run_with(lambda: started(int).result(), sim)
+    assert not sim.telemetry._plain
+
+
+def test_hooks_cover_queues_once_the_first_thread_starts(monkeypatch):
+    monkeypatch.setattr(ownership, "_THREADS", {})
+    plain = queue.Queue._put
+    with ownership.Scope("model"):
+        assert queue.Queue._put is plain
+        started(int).result()
+        assert queue.Queue._put is not plain
+    assert queue.Queue._put is plain

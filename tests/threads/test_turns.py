@@ -118,6 +118,7 @@ def test_model_waits_for_a_thread_that_runs_a_model(outer, wait):
         future = started(function, 2) if wait == "join" else pool.submit(function, 2)
         if wait == "join":
             future.thread.join(PATIENCE)
+        # lab: allow-sleep this thread must stay busy
         while wait == "spin" and not future.done():
             pass
         inner.append(future.result(PATIENCE))
@@ -131,6 +132,7 @@ def test_model_waits_for_a_thread_that_runs_a_model(outer, wait):
 
 def test_busy_process_does_not_prevent_borrowing():
     def spin():
+        # lab: allow-sleep this thread must stay busy
         while not done:
             pass
 
@@ -152,6 +154,7 @@ def test_paused_run_draws_nothing_on_the_line_in_which_it_wakes():
 
     def wake_the_other():
         wake.put(None)
+        # lab: allow-sleep this thread must stay busy
         while not (turns.WAITING_FOR_A_TURN or len(drawn) > 1):
             pass
 
@@ -265,3 +268,16 @@ def test_overlap_warns_and_restores_the_hooks_if_threads_cannot_be_paused(monkey
     with pytest.warns(RuntimeWarning):
         crossed(function, function)
     assert hooks() == before
+
+
+def test_idle_pool_of_a_lender_gives_no_warning():
+    def with_a_pool(seed, midway):
+        with ThreadPoolExecutor(1) as pool:
+            return function(seed, lambda: (pool.submit(int).result(), midway()))
+
+    assert crossed(with_a_pool, function) == (function(1), function(2))
+
+
+def test_helper_borrows_from_a_blocked_model_at_once(monkeypatch):
+    monkeypatch.setattr(turns, "BRIEF", 10**9)
+    assert function(1, lambda: started(function, 2).result(PATIENCE)) == function(1)

@@ -13,7 +13,6 @@ time limits below decide who runs when, but not what a run draws.
 
 from __future__ import annotations
 
-import random
 import sys
 from contextlib import contextmanager
 from functools import partial
@@ -49,6 +48,9 @@ BRIEF: Final = 10
 
 LONGEST_TURN: Final = 3000
 """After this many looks even a busy holder lends its turn, because it may be polling."""
+
+RESEEDERS: Final[list[Callable[[], object]]] = []
+"""Called in a forked process if a swap has brought back the random state of its parent."""
 
 _SWITCHING: Final = process_lock()
 
@@ -280,7 +282,8 @@ def _forget_other_threads() -> None:
     kept = [each for each in _LOADED if each.scope in related]
     if kept != _LOADED:
         _load(kept)
-        random.seed()  # as Python does in a fork; the swap has brought back the parent's state
+        for reseed in RESEEDERS:
+            reseed()
     for other in [each for each in _TURNS.values() if each.thread != this_thread()]:
         other.pause.cancel()
         del _TURNS[other.thread]
