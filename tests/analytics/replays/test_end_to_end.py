@@ -108,6 +108,12 @@ def test_simpy_entities_follow_the_same_rule(change, streams):
     assert len(found.regressions) == 1
 
 
+def test_a_brief_delay_of_requests_accounts_for_that_of_their_journeys():
+    found = analytics.what_changed(archive_run(), archive_run(faults=(("pause", "disk", 40, 9),)))
+    assert found.regressions
+    assert JOURNEY not in found.streams["stream"]
+
+
 def test_sweeps_follow_the_same_rule():
     settings = [{}, {"scan": 1, "stages": 2}, {"stage_time": 1}]
     found = analytics.what_changed(lab.sweep(archive, settings, seeds=4, until=40, workers=0))

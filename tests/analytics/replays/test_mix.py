@@ -39,6 +39,8 @@ def test_a_new_or_vanished_client_changes_only_the_traffic():
         assert [(move.row.name, move.row.presence) for move in found._overview.leading] == [
             ("mirror", presence)
         ]
+        assert presence in found.headline
+        assert found._card.table.rows[0][0] == f"mirror ({presence})"
 
 
 def test_failures_of_a_new_client_count_towards_all_requests():
