@@ -108,6 +108,8 @@ def receiver_of_an_event() -> Telemetry | None:
     listeners = SIMULATIONS.copy()
     if not listeners:
         return None
+    if listeners[-1].scope.thread == this_thread():  # the usual case
+        return listeners[-1].bus
     listener = _known_listener(listeners) or _waiting_listener(listeners)
     return None if listener is None else listener.bus
 
