@@ -21,6 +21,9 @@ FORMAT_VERSION = 1
 STAMPS = ("sequence", "time", "node", "process", "correlation_id", "cause")
 """The spine columns at the start of each typed frame, before the event's own fields."""
 
+CHECKPOINT_FORMAT: Final = 2
+"""The `format_version` of a folder that is still growing. A finished one has `FORMAT_VERSION`."""
+
 INCOMPLETE: Final = "incomplete"
 """The status of a checkpoint: the process may have emitted later events, which were not saved."""
 

@@ -3,7 +3,7 @@
 Parquet files cannot be appended to, so an unfinished folder holds consecutive parts:
 
 ```
-manifest.json           as usual, but with a list of parts in place of the digest
+manifest.json           format 2: as usual, but with a list of parts in place of the digest
 checkpoint-parts/7/     spine.parquet and events/*.parquet as usual, and their tables.json
 ```
 
@@ -26,7 +26,7 @@ from foundation_lab.errors import InvalidRecording
 from foundation_lab.output.ownership import CHECKPOINT_PARTS, MANIFEST
 from foundation_lab.output.reservation import rename_with_retries, require_valid_name
 from foundation_lab.output.scratch import disk_named
-from foundation_lab.recording.schema import FORMAT_VERSION, Manifest, TableFacts
+from foundation_lab.recording.schema import CHECKPOINT_FORMAT, Manifest, TableFacts
 from foundation_lab.recording.storage.batches import ROWS, batches_of, written
 from foundation_lab.recording.storage.dtypes import SPINE
 from foundation_lab.recording.storage.forks import require_threads
@@ -82,7 +82,7 @@ class CheckpointFolder:
                 _write_part(recording, saved, folder)
                 parts[number] = new
             manifest = Manifest(
-                format_version=FORMAT_VERSION,
+                format_version=CHECKPOINT_FORMAT,
                 digest="",
                 events=len(recording),
                 facts=recording.facts,

@@ -28,7 +28,7 @@ import polars as pl
 from foundation_lab.errors import InvalidRecording, too_deep
 from foundation_lab.output.ownership import MANIFEST, is_experiment
 from foundation_lab.output.scratch import remove_abandoned
-from foundation_lab.recording.schema import FORMAT_VERSION, Manifest
+from foundation_lab.recording.schema import CHECKPOINT_FORMAT, FORMAT_VERSION, Manifest
 from foundation_lab.recording.storage.batches import written
 from foundation_lab.recording.storage.dtypes import SPINE
 from foundation_lab.recording.storage.forks import require_threads
@@ -128,7 +128,7 @@ def read_manifest(folder: Path) -> Manifest:
         raise InvalidRecording(message)
     try:
         text = path.read_bytes().removeprefix(codecs.BOM_UTF8)  # some editors add it
-        require_version(path, text, FORMAT_VERSION)
+        require_version(path, text, CHECKPOINT_FORMAT)
         manifest = msgspec.json.decode(text, type=Manifest)
     except RecursionError:
         raise InvalidRecording(f"{path}: not a readable manifest: {too_deep()}") from None
