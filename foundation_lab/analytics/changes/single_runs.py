@@ -193,8 +193,7 @@ class TwoRuns:
         findings += tuple(without_repeats(further, findings))
         overview = self._overview(shifts, lasting)
         can_be_compared = {"latency", "errors"} & {*searched.measures} or not findings
-        derived = {pair.kind.noun for pair in self._end_to_end}
-        ranked = sorted(findings, key=lambda one: (not one.is_regression, one.noun in derived))
+        ranked = sorted(findings, key=lambda one: (not one.is_regression, self._comes_last(one)))
         differs = any(pair.differs for pair in (*self.pairs, *self._end_to_end))
         is_worse = any(change.is_regression or change.measure == "errors" for change in findings)
         if self._has_end_to_end and "errors" in self._measures and not is_worse:
@@ -210,6 +209,13 @@ class TwoRuns:
             of_streams=self._of_streams(overview, shifts, slices),
             _overview=overview,
         )
+
+    def _comes_last(self, change: Change) -> bool:
+        """Return whether a finding is about an end-to-end, new or vanished stream."""
+        one_sided = (pair for pair in self.pairs if pair.group and not pair.shares_streams)
+        if change.measure == "rate":
+            return any(slice_of(pair)[0] == change.slice for pair in one_sided)
+        return any(pair.kind.noun == change.noun for pair in self._end_to_end)
 
     def _lasting_effects(self, remixed: str | None) -> list[tuple[Effect, bool]]:
         """Return each significant effect and whether it is tolerated; those that are come last.

@@ -118,6 +118,8 @@ class StreamTable:
             row = self._row_of_period(whole, *shift.period) if shift.period else whole
             if shift.measure in DELAYS:
                 moves = _delays(row, rose=rose)
+                if not shift.is_of_faults:
+                    moves = _unless_throughout(moves, whole, rose=rose)
                 if whole.values["backlog"][rose] and not whole.values["backlog"][not rose]:
                     moves.append(Move(whole, "in_flight"))
             else:
@@ -204,6 +206,16 @@ def contrast_of(name: str, pair: Pair) -> Contrast:
     return Contrast(
         name=name, noun=pair.kind.noun, slice=label, conditions=conditions, runs=[(before, after)]
     )
+
+
+def _unless_throughout(moves: list[Move], whole: Row, *, rose: bool) -> list[Move]:
+    """Show the whole run instead of a period whose largest change is about the same overall."""
+    if not moves:
+        return moves
+    largest = max(moves, key=lambda move: move.size)
+    overall = Move(whole, largest.metric)
+    is_alike = overall.went(up=rose) and overall.size > largest.size - math.log1p(TOLERANCE)
+    return _delays(whole, rose=rose) if is_alike else moves
 
 
 def _delays(row: Row, *, rose: bool) -> list[Move]:

@@ -10,6 +10,7 @@ from typing import TYPE_CHECKING, Any
 
 from foundation_lab.analytics.explore import anomalies, trends
 from foundation_lab.analytics.explore.dispatch import study_of
+from foundation_lab.analytics.outcomes import Outcome
 from foundation_lab.analytics.shapes.history import ERROR_RATE
 from foundation_lab.analytics.shapes.templates import Shape
 
@@ -27,14 +28,10 @@ def shown_by_trends(
     if not drifting:
         return []
     shown = {
-        (
-            row.topic.variant,
-            row.topic.name,
-            row.has_backlog or row.change.value > row.change.baseline,
-        )
+        (row.topic.variant, row.topic.name, row.change.value > row.change.baseline)
         for row in trends.judge(study_of(data, query, trends.examine)).rows
         if row.metric != ERROR_RATE
-        if row.has_backlog or row.change.shape in {Shape.GRADUAL, Shape.STEP}
+        if row.outcome is Outcome.FOUND and row.change.shape in {Shape.GRADUAL, Shape.STEP}
     }
     return [own for own in drifting if (own.variant.phrase, own.label.name, own.drift > 0) in shown]
 

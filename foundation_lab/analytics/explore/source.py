@@ -43,7 +43,7 @@ from foundation_lab.recording.excerpt import whole_run
 from foundation_lab.recording.overview import cautions_on_missing_events, text_of_sample_rate
 from foundation_lab.recording.recording import Recording
 from foundation_lab.recording.work.estimates import caution_on, estimates_in
-from foundation_lab.recording.work.kinds import work_named
+from foundation_lab.recording.work.kinds import OF_SIMPY_MODELS, work_named, work_of
 from foundation_lab.recording.work.service_calls import service_calls
 from foundation_lab.telemetry.events.simpy import is_simpy_model
 
@@ -273,6 +273,9 @@ def _of_services(run: Recording, query: Query) -> list[Subject]:
     """Return the calls received by each service. Clients count as streams and are excluded."""
     if run.facts.files or run.calls.is_empty() or "attempt" in {*query.groups, query.column}:
         calls = as_polars(unmixed(run, query.groups))[0]
+        if leading_streams(run) and not calls["service"].count():  # an entity is not a service
+            stages = (work.ended for work in work_of(run) if work.kind in OF_SIMPY_MODELS)
+            calls = next(stages, calls)
     else:
         calls = service_calls(run).filter(~has_role("client", run))
         if calls.is_empty():

@@ -13,10 +13,11 @@ from foundation_lab.recording.entities.processes import entity_kinds
 from foundation_lab.recording.excerpt import whole_run
 from foundation_lab.recording.work import kinds
 from foundation_lab.recording.work.declared.entities import leading_work
+from foundation_lab.recording.work.journeys.members import unrelated_streams
 from foundation_lab.recording.work.kinds import JOURNEYS, PROCESSES, Kind
 
 if TYPE_CHECKING:
-    from collections.abc import Collection, Sequence
+    from collections.abc import Collection, Mapping, Sequence
 
     from foundation_lab.recording.recording import Recording
 
@@ -32,10 +33,16 @@ class DerivedWork(NamedTuple):
     Attributes:
         ledger: All of them, since any can be the baseline for a stream of the other run.
         shown: The kind's name and the group of those that are among the `explored_streams`.
+        unrelated: For each client, the queues and protocols that its journeys never reach.
     """
 
     ledger: Ledger
     shown: frozenset[tuple[str, str]]
+    unrelated: Mapping[str, set[tuple[str, str]]]
+
+    def unrelated_to(self, kind: Kind, group: str | None) -> set[tuple[str, str]]:
+        """Return the streams that are known to be no part of a derived one."""
+        return self.unrelated.get(group or "", set()) if kind == JOURNEYS else set()
 
 
 def explored_streams(run: Recording, named: Collection[str] = ()) -> list[Stream]:
@@ -58,7 +65,9 @@ def derived_work(run: Recording) -> DerivedWork:
         run.horizon,
     )
     shown = (stream for stream in explored_streams(run) if is_derived(stream.kind))
-    return DerivedWork(ledger, frozenset((stream.kind.name, stream.group) for stream in shown))
+    keys = frozenset((stream.kind.name, stream.group) for stream in shown)
+    can_trace = JOURNEYS.name in every and kinds.has_clients(run)
+    return DerivedWork(ledger, keys, unrelated_streams(whole_run(run)) if can_trace else {})
 
 
 def is_derived(kind: Kind) -> bool:

@@ -82,6 +82,7 @@ class Pair:
         after: Those in the second run.
         horizons: The start and the end of each run.
         part_of: The pair of the whole runs, if this one is a result of `between`.
+        unrelated: For journeys, the kind and name of the streams that they reach in neither run.
     """
 
     kind: Kind
@@ -90,6 +91,7 @@ class Pair:
     after: Pieces
     horizons: tuple[tuple[float, float], tuple[float, float]]
     part_of: Pair | None = None
+    unrelated: frozenset[tuple[str, str]] = frozenset()
     _dispersions: dict[Measure, float] = field(default_factory=dict, init=False, repr=False)
 
     @property

@@ -9,6 +9,7 @@ if they are slower because of a background call or an added stage, no other row 
 from __future__ import annotations
 
 import math
+from dataclasses import replace
 from typing import TYPE_CHECKING, Final, Literal, NamedTuple, TypeAlias
 
 from foundation_lab.analytics.replays.comparison import MOST_GROUPS, Pair
@@ -46,6 +47,7 @@ class Account(NamedTuple):
         items: The number of items in the second run.
         per_item: The change in their mean time in system, and in the fraction that fails or hangs.
         reported: The measures or metrics whose change passed its test.
+        unrelated: As in `Pair`.
     """
 
     kind: Kind
@@ -53,13 +55,14 @@ class Account(NamedTuple):
     items: float
     per_item: dict[Topic, float]
     reported: Collection[str]
+    unrelated: Collection[tuple[str, str]] = ()
 
     @classmethod
     def of(cls, pair: Pair, reported: Collection[str]) -> Account:
         """Return the account of the work in a pair."""
         before, after = map(_per_item, pair.runs)
         changes = {topic: after[topic] - before[topic] for topic in before}
-        return cls(pair.kind, pair.group, len(pair.after), changes, reported)
+        return cls(pair.kind, pair.group, len(pair.after), changes, reported, pair.unrelated)
 
 
 def topic_of(measure: str) -> Topic:
@@ -78,7 +81,9 @@ def pair_end_to_end(before: DerivedWork, after: DerivedWork) -> list[EndToEnd]:
         shown = {group for own, group in before.shown | after.shown if own == name}
         groups = sorted(shown.intersection(first.groups, second.groups))
         pairs = [whole] if len(groups) > MOST_GROUPS else map(whole.of_group, groups)
-        found += [EndToEnd(pair, whole) for pair in pairs]
+        for pair in pairs:
+            unrelated = before.unrelated_to(kind, pair.group) & after.unrelated_to(kind, pair.group)
+            found.append(EndToEnd(replace(pair, unrelated=frozenset(unrelated)), whole))
     return found
 
 
@@ -95,7 +100,9 @@ def additions(candidates: Iterable[Account], ordinary: Sequence[Account]) -> lis
 
 
 def _may_be_part_of(own: Account, other: Account) -> bool:
-    """Rule out the requests and journeys of other clients. Any queue or resource may be shared."""
+    """Rule out other clients, and the queues and protocols that a journey never reaches."""
+    if (other.kind.name, other.group) in own.unrelated:
+        return False
     are_peers = other.kind == own.kind or other.kind.group == own.kind.group == REQUESTS.group
     return not are_peers or None in {own.group, other.group} or own.group == other.group
 

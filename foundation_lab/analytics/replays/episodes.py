@@ -274,12 +274,24 @@ def with_end_to_end(
     topics = additions((Account.of(work_of(each), each.harmed) for each in harms), ordinary)
     effects = list(episode.effects)
     for _, own in groupby(compress(harms, topics), lambda each: each.pair.kind):
-        streams = sorted(own, key=lateness)
+        streams = sorted((_unless_unfinished(each, episode.period) for each in own), key=lateness)
         effects.append(streams[-1].changed(of_streams=tuple(streams)))
     effects.sort(key=lambda each: (each.is_trouble, bool(each.harmed)), reverse=True)
     extended = episode._replace(effects=tuple(effects))
     extended.of_pairs, extended.end_to_end = episode.of_pairs, tuple(further)
     return extended
+
+
+def _unless_unfinished(effect: Effect, period: Period) -> Effect:
+    """Withhold a recovery while journeys from before it are still in flight at the end.
+
+    Background calls are not drained, so we cannot tell whether they are stuck or only slow.
+    """
+    if effect.recovery.time is None:
+        return effect
+    work = effect.pair.whole.after.begun_in(period.start, effect.recovery.time)
+    is_left = work.is_open & (work.wait > effect.usual.wait.max(initial=0))
+    return effect.changed(recovery=Recovery(None)) if is_left.any() else effect
 
 
 def recovery_from_lost_traffic(pair: Pair, period: Period) -> Recovery | None:

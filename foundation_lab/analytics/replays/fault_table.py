@@ -17,6 +17,7 @@ from foundation_lab.analytics.metrics.end_to_end import derived_name, is_derived
 from foundation_lab.analytics.metrics.ledger import ROUNDING
 from foundation_lab.analytics.metrics.significance import change_size
 from foundation_lab.analytics.metrics.table import KEY_PERCENTILES
+from foundation_lab.analytics.metrics.unfinished import Unfinished, unfinished_in
 from foundation_lab.analytics.replays.comparison import MUCH_SLOWER, Pair
 from foundation_lab.analytics.replays.degradation import TOLERANCE
 from foundation_lab.analytics.replays.episodes import (
@@ -96,6 +97,12 @@ class FaultRow:
     def recovered_at(self) -> float | None:
         """When new work was again served as in the baseline, if the run shows a recovery."""
         return _recovery_time(self.effect, self.faults) if self.is_harmed else None
+
+    @property
+    def unfinished(self) -> Unfinished:
+        """The work from its interval that was still in flight at the end of the run."""
+        pair = self.effect.pair.whole
+        return unfinished_in(pair.after, pair.horizons[1], self.start, self.end)
 
     @property
     def degraded(self) -> list[str]:

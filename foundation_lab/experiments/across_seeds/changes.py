@@ -49,13 +49,14 @@ _NO_WORK: Final = Pieces(
 
 
 class _Stream(NamedTuple):
-    """A stream in one run, with its kind and group, and whether the analyses show it."""
+    """A stream in one run. `source` is its kind and group; see `DerivedWork` for the rest."""
 
     words: str
     noun: str
     profile: Profile
     source: tuple[Kind, str] | None = None
     is_shown: bool = True
+    unrelated: frozenset[tuple[str, str]] = frozenset()
 
 
 class _OfRun(NamedTuple):
@@ -111,7 +112,10 @@ def what_changed(
         for key, streams in derived.items():
             both = [(old, new) for old, new in streams if old and new]
             if any(stream.is_shown for pair in both for stream in pair):
-                end_to_end[contrast(key, both)] = both[0][0]
+                unrelated = frozenset.intersection(
+                    *(one.unrelated for pair in both for one in pair)
+                )
+                end_to_end[contrast(key, both)] = both[0][0]._replace(unrelated=unrelated)
 
     effects = effects_of(list(ordinary), measures, confidence)
     further = []
@@ -147,6 +151,7 @@ def _accounts(streams: _Contrasts, effects: Sequence[Effect]) -> dict[Contrast, 
             stream.values("started")[1],
             per_item(stream),
             reported_metrics(effects, stream),
+            own.unrelated,
         )
         for stream, own in streams.items()
         if own.source
@@ -295,13 +300,19 @@ def _of_run(run: Run, by: str | Sequence[str] | None) -> _OfRun:
 def _end_to_end(
     run: Recording, period: tuple[float, float]
 ) -> Iterator[tuple[tuple[Any, ...], _Stream]]:
-    ledger, shown = derived_work(run)
+    derived = derived_work(run)
     taken = {stream.group for stream in streams_of(run)}
-    for name, kind in ledger.kinds.items():
-        for group, pieces in by_group(ledger.pieces[name]):
+    for name, kind in derived.ledger.kinds.items():
+        for group, pieces in by_group(derived.ledger.pieces[name]):
             profile = Profile.of(_after_warm_up(pieces, period[0]), period)
-            is_shown = (name, group) in shown
-            stream = _Stream(words_for(kind, group), kind.noun, profile, (kind, group), is_shown)
+            stream = _Stream(
+                words_for(kind, group),
+                kind.noun,
+                profile,
+                source=(kind, group),
+                is_shown=(name, group) in derived.shown,
+                unrelated=frozenset(derived.unrelated_to(kind, group)),
+            )
             yield (derived_name(kind, group, taken),), stream
 
 

@@ -11,7 +11,6 @@ from foundation_lab.analytics.metrics.completions import differing_completion_ra
 from foundation_lab.analytics.metrics.definitions import UNITS
 from foundation_lab.analytics.metrics.ledger import ROUNDING
 from foundation_lab.analytics.metrics.table import KEY_PERCENTILES
-from foundation_lab.analytics.metrics.unfinished import unfinished_in
 from foundation_lab.analytics.replays.fault_table import new_streams
 from foundation_lab.analytics.replays.ignored_failures import clearly_more, failed_calls
 from foundation_lab.analytics.wording.changes import on_completions, on_ignored_failures
@@ -70,7 +69,9 @@ def fault_card(run: Recording, findings: Sequence[Finding], rows: Sequence[Fault
     cautions = []
     if stuck := [row for row in joint if row.metrics.stuck]:
         cautions.append(wording.on_stuck_work(stuck))
-    cautions += on_cut_off_work([_leftover(row) for row in joint])
+    cautions += on_cut_off_work(
+        [Leftover(row.stream, row.kind.noun, row.unfinished) for row in joint]
+    )
     # These rows would look harmless, since the table has no column for the mean.
     unseen = [row for row in joint if row.degraded[:1] == ["mean"] and row is not rows[0]]
     lines = [wording.headline(row, findings, write) for row in unseen]
@@ -170,9 +171,3 @@ def _values(row: FaultRow) -> list[Any]:
     metrics = [getattr(side, metric) for metric in _IN_FRAME.values() for side in sides]
     keys = [plain(wording.fault_name(row.faults)), row.stream, row.start, row.end]
     return [*keys, *metrics, row.recovered_at, row.outcome, row.compared_with]
-
-
-def _leftover(row: FaultRow) -> Leftover:
-    pair = row.effect.pair.whole
-    work = unfinished_in(pair.after, pair.horizons[1], row.start, row.end)
-    return Leftover(row.stream, row.kind.noun, work)

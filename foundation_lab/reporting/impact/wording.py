@@ -10,7 +10,7 @@ from foundation_lab.analytics.metrics.end_to_end import is_derived
 from foundation_lab.analytics.replays.episodes import overlapping
 from foundation_lab.analytics.replays.reactions import FALLBACKS, OPENINGS
 from foundation_lab.analytics.wording.phrases import LATENCY_EXCLUDES_FAILURES, metric_name, moved
-from foundation_lab.formatting import count_text, first_few
+from foundation_lab.formatting import count_text, first_few, plural
 from foundation_lab.presentation.prose import code
 from foundation_lab.presentation.table import Strong
 from foundation_lab.recording.work.kinds import KINDS
@@ -149,7 +149,10 @@ def _times(faults: Sequence[Occurrence], write: Formatter) -> str:
 def _caused(row: FaultRow, write: Formatter) -> str:
     noun, metrics = noun_of(row.kind, row.group), row.metrics
     if not row.degraded:
-        return f"degraded some {noun}s"
+        left = row.unfinished.cut_off
+        return (
+            f"left {count_text(left, noun)} unfinished" if left else f"degraded some {plural(noun)}"
+        )
     metric = row.degraded[0]
     if metric == "error_rate" and not row.baseline.failed:
         verb = {0: "fail", metrics.failed: "hang"}.get(metrics.stuck, "fail or hang")

@@ -15,6 +15,7 @@ from foundation_lab import analytics, lab
 from foundation_lab.analytics.anomaly_search.stream_anomalies import calls_of, search_work
 from foundation_lab.analytics.metrics.ledger import Pieces
 from foundation_lab.analytics.wording.unfinished import LATE_EXCLUDED, STUCK, UNDERSTATED
+from tests.analytics.replays.models import archive_run
 from tests.verdicts.unfinished import cautions_on
 
 FOUR = (lab.percentiles, lab.trends, lab.anomalies, lab.correlations)
@@ -170,7 +171,10 @@ def test_drained_work_is_included_or_gets_a_caution():
 
 
 def test_anomalies_mention_a_drift_only_if_trends_agrees():
-    assert "lab.trends" in str(lab.anomalies(help_desk(5, seed=4)))
+    overloaded = archive_run(clients=("sync",), stage_time=0.5, scale=3)
+    assert lab.trends(overloaded).outcome == "found"
+    assert "lab.trends" in str(lab.anomalies(overloaded))
+    assert "lab.trends" not in str(lab.anomalies(help_desk(5, seed=4)))
     assert "gradually" not in str(lab.anomalies(help_desk(10, staff=20)))
 
 

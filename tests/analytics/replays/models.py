@@ -10,6 +10,7 @@ from foundation_lab import (
     Backend,
     Consumer,
     LoadStep,
+    LostRequest,
     Outage,
     Pause,
     Queue,
@@ -35,6 +36,7 @@ LOADS = {
 
 FAULTS = {
     "pause": Pause(),
+    "hang": LostRequest(probability=1),
     "outage": Outage(),
     "slow": SlowDown(factor=100),
     "stop": LoadStep(factor=0),
@@ -49,7 +51,6 @@ def archive(
     scale=1,
     clients=("read", "upload"),
     scan=0.2,
-    scan_errors=0,
     stages=1,
     stage_time=0.1,
     timeout=1000,
@@ -62,9 +63,7 @@ def archive(
     sim = Simulation(seed)
     index = Backend(sim, "index", service_time=lognormal(0.03, 1), concurrency=50)
     disk = Backend(sim, "disk", service_time=lognormal(0.3, 0.3), concurrency=50)
-    scanner = Backend(
-        sim, "scanner", service_time=lognormal(scan, 0.3), concurrency=20, error_rate=scan_errors
-    )
+    scanner = Backend(sim, "scanner", service_time=lognormal(scan, 0.3), concurrency=20)
     encoder = Backend(sim, "encoder", service_time=lognormal(stage_time, 0.3), concurrency=50)
     flaky = Backend(sim, "flaky", service_time=0.01, concurrency=50, error_rate=0.5)
     limit = Timeout(sim, "limit", timeout)
@@ -85,14 +84,18 @@ def archive(
         with suppress(ServiceError):
             yield from scanner.request()
 
-    def upload():
+    def attach():
         yield from disk.request()
         sim.process(scan_file())
+
+    def upload():
+        yield from attach()
         yield from queues[0].publish("file")
 
     behaviours = {
         "read": (LOADS[load](scale), lambda: limit.call(index.request)),
         "upload": (poisson(2), upload),
+        "attach": (poisson(1), attach),
         "sync": (LOADS[load](scale), upload),
         "mirror": (poisson(10), disk.request),
         "probe": (poisson(10), flaky.request),

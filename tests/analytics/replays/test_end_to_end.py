@@ -114,6 +114,20 @@ def test_a_brief_delay_of_requests_accounts_for_that_of_their_journeys():
     assert JOURNEY not in found.streams["stream"]
 
 
+def test_only_a_queue_that_a_client_reaches_accounts_for_its_journeys():
+    clients = "attach", "upload"
+    runs = archive_run(clients=clients), archive_run(clients=clients, scan=1, stage_time=1.2)
+    streams = analytics.what_changed(*runs).streams.filter(work="journeys", run="after")
+    assert streams["stream"].to_list() == ["attach (end to end)"]
+
+
+def test_hanging_background_calls_leave_the_recovery_unknown():
+    impact = lab.impact(archive_run(faults=(("hang", "scanner", 40, 2),)))
+    assert impact.table.select("stream", "outcome").row(0) == (JOURNEY, "unknown")
+    assert impact.frame["recovered"].item() is None
+    assert f"{impact.frame['extra_unfinished'].item()} `upload` journeys" in impact.headline
+
+
 def test_sweeps_follow_the_same_rule():
     settings = [{}, {"scan": 1, "stages": 2}, {"stage_time": 1}]
     found = analytics.what_changed(lab.sweep(archive, settings, seeds=4, until=40, workers=0))

@@ -70,6 +70,10 @@ def incident():
     return lab.run(clinic, until=1000, overrides={"slow": 8})
 
 
+def test_grouping_by_service_shows_the_resources(incident):
+    assert lab.percentiles(incident, by="service").frame["service"].to_list() == ["desk"]
+
+
 def test_only_outermost_work_that_takes_time_is_an_entity(incident):
     assert leading_work(incident) == leading_work(incident.between(100, 200)) == ["visit"]
 
