@@ -1,10 +1,12 @@
 """A run or a recording takes the events of the threads that work for it, and no others."""
 
 import queue
+import random
 import sys
 import threading
 from concurrent.futures import ThreadPoolExecutor
 from functools import partial
+from multiprocessing.pool import ApplyResult, ThreadPool
 
 import pytest
 import simpy
@@ -49,6 +51,44 @@ def test_events_of_a_queue_worker_are_kept(kind):
     jobs = kind()
     worker = started(lambda: [(jobs.get(), job()) for _ in range(3)])
     assert run_with(lambda: ([*map(jobs.put, (7, 7, 8))], worker.result(PATIENCE))) == [1, 1, 1]
+
+
+@pytest.mark.parametrize("method", ["map", "imap", "imap_unordered"])
+def test_job_in_an_older_multiprocessing_pool_gets_the_seed_and_keeps_its_events(method):
+    def digest(apply):
+        def model():
+            sim = Simulation()
+            sim.call_in(1, lambda: list(apply(lambda _: job(x=random.Random().random()), [1, 2])))
+            return sim
+
+        return lab.run(model, until=2).digest
+
+    plain = ApplyResult.__init__
+    with ThreadPool(1) as pool:
+        assert digest(getattr(pool, method)) == digest(map)
+    assert ApplyResult.__init__ is plain
+
+
+def test_multiprocessing_worker_serves_the_submitter_of_its_job():
+    pools = queue.SimpleQueue()
+    stranger = started(lambda: pools.get(timeout=PATIENCE).apply(ownership.scopes))
+    with ownership.Scope("model") as scope, ThreadPool(1) as pool:
+        pools.put(pool)
+        assert stranger.result(PATIENCE) == []
+        assert pool.apply(ownership.scopes) == [scope]
+
+
+def test_thread_that_shows_the_progress_is_no_helper(older_pool, monkeypatch):
+    def model():
+        yield from tick_until(sim, display.done)
+        older_pool.submit(job).result()
+
+    monkeypatch.setattr(listeners, "STRANGER_NAPS", 20_000)
+    sim, updates = Simulation(), queue.Queue()
+    display = started(lambda: (updates.get(timeout=PATIENCE), telemetry.emit("page.updated")))
+    sim.process(model())
+    sim.run(progress=updates.put)
+    assert sim.recording.counts == {"job.done": 1}
 
 
 def test_thread_that_a_model_function_starts_works_for_its_simulation():

@@ -5,7 +5,7 @@ gave it its current work::
 
     with Scope("model"):
         Thread(target=load).start()   # for as long as the thread lives
-        older_pool.submit(load)       # until this job returns
+        older_pool.submit(load)       # until this job returns; likewise in a `ThreadPool`
         jobs.put(item)                # from `jobs.get()` until that thread's next `get`
 
 These three handovers are hooked while any scope is open. The hooks are on private functions that
@@ -15,13 +15,21 @@ never block, so they appear in no waiting thread's stack, which virtual time and
 from __future__ import annotations
 
 import queue
+import sys
 import threading
 from collections import deque
 from concurrent.futures.thread import _WorkItem
+from functools import cache
 from typing import TYPE_CHECKING, Any, Final, Literal, Self
-from weakref import WeakKeyDictionary
+from weakref import WeakKeyDictionary, WeakValueDictionary
 
-from foundation_lab.telemetry.real_threads import after_fork, process_lock, stack_of, this_thread
+from foundation_lab.telemetry.real_threads import (
+    after_fork,
+    module_of,
+    process_lock,
+    stack_of,
+    this_thread,
+)
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -39,6 +47,13 @@ _TAKEN: Final = "_foundation_lab_item_scopes"
 
 _THREADS: Final[dict[int, threading.Thread]] = vars(threading)["_active"]
 _RUN_JOB: Final = _WorkItem.run.__code__
+
+_POOL_MODULE: Final = "multiprocessing.pool"
+_POOL_JOBS: Final[WeakValueDictionary[object, Any]] = WeakValueDictionary()
+"""The pending results of that module's pools, by job number, which is all that a worker knows."""
+
+_WITHHELD: Final[dict[int, list[Scope]]] = {}
+"""The scopes that each thread does not hand over at present; see `without_helpers`."""
 
 
 class Scope:
@@ -85,6 +100,24 @@ def helpers_of(scope: Scope) -> list[int]:
     return [each for each in _THREADS.copy() if each != scope.thread and scope in _given_to(each)]
 
 
+def without_helpers(progress: Callable[[float], object]) -> Callable[[float], object]:
+    """Wrap a progress callback, so that the threads which it notifies do not become helpers."""
+
+    def report(now: float) -> object:
+        thread = this_thread()
+        outer = _WITHHELD.get(thread)
+        _WITHHELD[thread] = _OPEN.copy()
+        try:
+            return progress(now)
+        finally:
+            if outer is None:
+                del _WITHHELD[thread]
+            else:
+                _WITHHELD[thread] = outer
+
+    return report
+
+
 def name_of(thread: int) -> str:
     """Return a thread's name, or its number if `threading` does not know it."""
     return getattr(_THREADS.get(thread), "name", str(thread))
@@ -103,14 +136,21 @@ def _carrier(thread: int) -> object:
             return frame.f_locals.get("self")
         if frame.f_code.co_name == "_worker" and frame.f_code.co_filename == _RUN_JOB.co_filename:
             return None
+        if frame.f_code.co_name == "worker" and module_of(frame) == _POOL_MODULE:
+            return _POOL_JOBS.get(frame.f_locals.get("job"), _THREADS.get(thread))
     return _THREADS.get(thread)
 
 
 # -- Hooks -----------------------------------------------------------------------------------------
 
 
+def _scopes_to_hand_over() -> list[Scope]:
+    withheld = _WITHHELD.get(this_thread(), ())
+    return [each for each in scopes() if each not in withheld]
+
+
 def _handed_over() -> list[Scope]:
-    current = scopes()
+    current = _scopes_to_hand_over()
     for scope in current:
         if (notify := scope.on_handover) is not None:
             notify()
@@ -133,6 +173,8 @@ def _submitting(construct: Any) -> Any:
     def construct_job(job: Any, *arguments: Any, **options: Any) -> None:
         construct(job, *arguments, **options)
         setattr(job, _GIVEN, _handed_over())
+        if hasattr(job, "_job"):
+            _POOL_JOBS[job._job] = job
 
     return construct_job
 
@@ -146,7 +188,8 @@ def _putting(put: Any) -> Any:
         put(items, item)
         if items._qsize() == 1 or items.not_empty not in _SENDERS:
             _SENDERS[items.not_empty] = {}  # the program may have removed items itself
-        _SENDERS.get(items.not_empty, {}).setdefault(id(item), deque()).append(scopes())
+        senders = _SENDERS.get(items.not_empty, {}).setdefault(id(item), deque())
+        senders.append(_scopes_to_hand_over())
 
     return put_item
 
@@ -188,9 +231,22 @@ _WITHOUT_QUEUES: Final = [each for each in _HOOKS if each[0] not in _QUEUES]
 _INSTALLED: Final[list[tuple[Any, str, Any, Any]]] = []
 
 
+@cache
+def _constructor_hook(kind: type) -> tuple[Any, str, Any, Any]:
+    construct = vars(kind)["__init__"]
+    return kind, "__init__", construct, _submitting(construct)
+
+
+def _pool_hooks() -> list[tuple[Any, str, Any, Any]]:
+    """Return the hooks for `ThreadPool`, if the program has imported it."""
+    module = sys.modules.get(_POOL_MODULE)
+    kinds = [getattr(module, name, None) for name in ("ApplyResult", "IMapIterator")]
+    return [_constructor_hook(kind) for kind in kinds if kind is not None]
+
+
 def _install_hooks(*, has_threads: bool) -> None:
     """Install the missing hooks. Without other threads, a queue is only a data structure."""
-    for place, name, original, hook in _HOOKS if has_threads else _WITHOUT_QUEUES:
+    for place, name, original, hook in _HOOKS + _pool_hooks() if has_threads else _WITHOUT_QUEUES:
         if getattr(place, name) is original:  # another library's patch stays
             setattr(place, name, hook)
             _INSTALLED.append((place, name, original, hook))
