@@ -113,7 +113,7 @@ class WriteGuard:
                     return
                 nap(0.001)
         finally:
-            RealLock.__exit__(EMITTING)
+            RealLock.__exit__(EMITTING, None, None, None)
 
     def __enter__(self) -> None:
         if self.is_shared:
@@ -123,7 +123,7 @@ class WriteGuard:
     def __exit__(self, *_: object) -> None:
         if self._is_held and EMITTING._is_owned():
             self._is_held.pop()
-            RealLock.__exit__(EMITTING)
+            RealLock.__exit__(EMITTING, None, None, None)
 
 
 def _may_be_writing(thread: int) -> bool:
