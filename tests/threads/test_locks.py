@@ -27,7 +27,7 @@ def test_handler_logs_while_another_thread_does(is_wrapped, monkeypatch):
         handler.lock.release()
         log.warning("paid")
 
-    monkeypatch.setattr(real_time_bus, "_PATIENCE", 0.001 if is_wrapped else -1)
+    monkeypatch.setattr(real_time_bus, "_POLLS", 1 if is_wrapped else 10**6)
     log, is_logging, others = logging.Logger("shop"), threading.Event(), []  # noqa: LOG001  (not shared)
     handler = (
         MemoryHandler(1, target=telemetry.LogEvents()) if is_wrapped else telemetry.LogEvents()
@@ -39,6 +39,34 @@ def test_handler_logs_while_another_thread_does(is_wrapped, monkeypatch):
         others[0].result(PATIENCE)
     threads = dict(runs[0].frame("log.record", ["message", "process"]).rows())
     assert threads == {"paid": threading.current_thread().name, "low stock": others[0].thread.name}
+
+
+def test_logging_handler_gives_way_as_soon_as_a_telemetry_handler_logs(monkeypatch):
+    class Forward(logging.Handler):
+        def emit(self, _record):
+            is_logging.set()
+            telemetry.emit("log.line")
+
+    def audit(_record):
+        others.append(started(log.warning, "low stock"))
+        assert is_logging.wait(PATIENCE)
+        log.warning("paid")
+
+    def look(thread):
+        answers.append(logs_from_a_handler(thread))
+        return answers[-1]
+
+    logs_from_a_handler, answers = real_time_bus._logs_from_a_handler, []
+    monkeypatch.setattr(real_time_bus, "_logs_from_a_handler", look)
+    monkeypatch.setattr(real_time_bus, "_POLLS", 5000)
+    log, is_logging, others = logging.Logger("shop"), threading.Event(), []  # noqa: LOG001  (not shared)
+    log.addHandler(Forward())
+    with lab.record() as runs:
+        runs.telemetry.attach("audit", "shop.paid", audit, on_error="raise")
+        telemetry.emit("shop.paid")
+        others[0].result(PATIENCE)
+    assert answers.count(True) == 1
+    assert runs[0].counts == {"shop.paid": 1, "log.line": 2}
 
 
 def test_log_events_applies_its_filters():

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import logging
 import os
+import sys
 import threading
 from collections import deque
 from typing import TYPE_CHECKING, Any, Final, Self
@@ -14,7 +15,7 @@ from foundation_lab.telemetry.bus import DISABLED, Telemetry
 from foundation_lab.telemetry.context import NO_CAUSE, UNRECORDED, Context, Main, StandIn
 from foundation_lab.telemetry.event import Event
 from foundation_lab.telemetry.pattern import valid_own_name
-from foundation_lab.telemetry.real_threads import stack_of, this_thread
+from foundation_lab.telemetry.real_threads import module_of, stack_of, this_thread
 from foundation_lab.telemetry.sink import slow_emitter
 
 if TYPE_CHECKING:
@@ -30,8 +31,9 @@ _MOST_PROBLEMS: Final = 5
 _HANDLE_LOG_RECORD: Final = logging.Handler.handle.__code__
 """The function that holds a logging handler's lock."""
 
-_PATIENCE: Final = 0.1
-"""Seconds for which a logging handler waits for the bus before it leaves its event behind."""
+_POLL_INTERVAL: Final = 0.001
+_POLLS: Final = 100
+"""The most intervals that a logging handler waits for the bus before it leaves its event behind."""
 
 
 class RealTimeBus(Telemetry):
@@ -113,7 +115,7 @@ class RealTimeBus(Telemetry):
             EMITTING.release()
 
     def _stamp(self, emitter: Emitter, event: Event | AdHoc, cause: int | None) -> int:
-        if not (EMITTING.acquire(blocking=False) or EMITTING.acquire(timeout=_longest_wait())):
+        if not (EMITTING.acquire(blocking=False) or _wait_for_the_bus()):
             frozen = Main()  # the thread that has the bus will record it
             frozen.name, frozen.context = emitter.name, emitter.context
             self._postponed.append((frozen, event, NO_CAUSE if cause is None else cause))
@@ -137,10 +139,21 @@ class RealTimeBus(Telemetry):
         """Keep the fast path disabled, because it takes no lock."""
 
 
-def _longest_wait() -> float:
-    """Return a timeout if the caller holds a logging lock, which a telemetry handler may need."""
-    is_logging = any(frame.f_code is _HANDLE_LOG_RECORD for frame in stack_of(this_thread()))
-    return _PATIENCE if is_logging else -1
+def _wait_for_the_bus() -> bool:
+    """Acquire `EMITTING`, or give up if its holder may need a logging lock that the caller has."""
+    if not any(frame.f_code is _HANDLE_LOG_RECORD for frame in stack_of(this_thread())):
+        return bool(EMITTING.acquire())
+    for _ in range(_POLLS):
+        if EMITTING.acquire(timeout=_POLL_INTERVAL):
+            return True
+        if any(map(_logs_from_a_handler, sys._current_frames())):
+            break
+    return False
+
+
+def _logs_from_a_handler(thread: int) -> bool:
+    modules = [module_of(frame) for frame in stack_of(thread)]
+    return modules[:1] == ["logging"] and __name__ in modules
 
 
 class _Clock:
