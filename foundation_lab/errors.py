@@ -361,7 +361,8 @@ class SchedulingError(FoundationLabError, ValueError):
 def warn(message: str, category: type[Warning] = UserWarning) -> None:
     """Issue a warning for the user's line, which is the first caller outside this package."""
     frame, level = sys._getframe(), 1
-    while frame.f_back and frame.f_globals.get("__name__", "").startswith("foundation_lab."):
+    skipped = "foundation_lab.", "contextlib"
+    while frame.f_back and frame.f_globals.get("__name__", "").startswith(skipped):
         frame, level = frame.f_back, level + 1
     warnings.warn(message, category, stacklevel=level)
 

@@ -22,6 +22,7 @@ import msgspec
 
 from foundation_lab._core import accelerated
 from foundation_lab.simulation.concurrency.turns import RESEEDERS, private, replaced, turn
+from foundation_lab.telemetry.application.listeners import may_be_awaited
 from foundation_lab.telemetry.application.ownership import Scope, scopes
 
 _TELEMETRY: Final = (
@@ -139,17 +140,18 @@ class Streams:
         once in a process does not shift the model's. The standard library, which names temporary
         files with such a generator, gets the entropy of the system, as do unrelated threads.
         """
-        if self not in _models_of_this_thread():
-            return random.SystemRandom().getrandbits(bits)
         frame = sys._getframe(1)
         while frame.f_back and frame.f_globals.get("__name__") in {__name__, "random"}:
             frame = frame.f_back
         module, file = frame.f_globals.get("__name__"), frame.f_code.co_filename
-        if "site-packages" in file or "dist-packages" in file:
-            return self(f"model.entropy.{module}").getrandbits(bits)
-        if file.startswith(_STANDARD_LIBRARY):
+        is_installed = "site-packages" in file or "dist-packages" in file
+        is_standard = not is_installed and file.startswith(_STANDARD_LIBRARY)
+        # A thread that the model may be waiting for counts as its own, with a warning.
+        if is_standard or not (self in _models_of_this_thread() or may_be_awaited()):
             return random.SystemRandom().getrandbits(bits)
-        return self("model.entropy").getrandbits(bits)
+        return self(f"model.entropy.{module}" if is_installed else "model.entropy").getrandbits(
+            bits
+        )
 
 
 def model_seed() -> int:

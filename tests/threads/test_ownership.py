@@ -78,6 +78,23 @@ def test_multiprocessing_worker_serves_the_submitter_of_its_job():
         assert pool.apply(ownership.scopes) == [scope]
 
 
+def test_awaited_stranger_gets_the_seed_of_the_run():
+    def draw():
+        return random.Random().random()
+
+    def model(fetch):
+        sim = Simulation()
+        sim.call_in(1, lambda: drawn.append(fetch()))
+        return sim
+
+    drawn, jobs = [], queue.SimpleQueue()
+    stranger = started(lambda: jobs.get(timeout=PATIENCE) and draw())
+    lab.run(lambda: model(draw), until=2)
+    with pytest.warns(RuntimeWarning):
+        lab.run(lambda: model(lambda: jobs.put("job") or stranger.result(PATIENCE)), until=2)
+    assert drawn[0] == drawn[1]
+
+
 def test_thread_that_shows_the_progress_is_no_helper(older_pool, monkeypatch):
     def model():
         yield from tick_until(sim, display.done)

@@ -114,6 +114,13 @@ def receiver_of_an_event() -> Telemetry | None:
     return None if listener is None else listener.bus
 
 
+def may_be_awaited() -> bool:
+    """Return whether a run may be waiting for the calling thread, which is not its helper."""
+    return (
+        _waiting_listener([each for each in SIMULATIONS.copy() if not each.takes_all]) is not None
+    )
+
+
 def check_timing(bus: Telemetry) -> None:
     """Note if a model runs on while its helper emits, so that chance decides the event's time."""
     thread = this_thread()
@@ -206,7 +213,7 @@ def _waiting_listener(listeners: list[Listener]) -> Listener | None:
         naps += 1 if places == before else _NAP_OF_A_BUSY_MODEL
     waiting, _ = times.popitem()
     waiting.doubts[thread] = (
-        f"The recording includes events from thread {name_of(thread)!r}, which the model did not "
+        f"The run includes events or seeds of thread {name_of(thread)!r}, which the model did not "
         "start but may have been waiting for. If they belong to the model, hand the work over with "
         "ThreadPoolExecutor.submit or queue.Queue. If not, move blocking calls out of the model's "
         "processes."
