@@ -178,7 +178,7 @@ def takes_rows(function):
     """Return whether the first argument is more than a number or the result of an assessment."""
     first = next(iter(inspect.signature(function).parameters.values()))
     is_number = first.annotation in {"float", "int", "Sequence[float]"}
-    return not is_number and first.annotation not in {"Assessment", "Investigation"}
+    return not is_number and first.annotation not in {"Assessment", "analytics.Investigation"}
 
 
 def with_plain_arguments(function, rows):

@@ -75,7 +75,9 @@ def test_run_without_a_verdict_fails_and_says_why(path: Path) -> None:
     assert re.search(r"no verdict +only [\d.]+ % succeeded", done.stdout)
     assert "down for 96.5 s" in done.stdout
     (page,) = path.parent.glob("runs/*/report.html")
-    assert "<b>250 ms</b><span>of successful requests; only " in page.read_text(encoding="utf-8")
+    assert "<b>250 ms</b><span>of successful requests, whole run; only " in page.read_text(
+        encoding="utf-8"
+    )
 
 
 def test_report_names_the_most_frequent_error(path: Path) -> None:

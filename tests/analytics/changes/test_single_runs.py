@@ -101,7 +101,7 @@ def test_only_the_chosen_measures_are_compared():
 def test_the_plot_shows_when_work_stopped():
     before, after = lab.plot(analytics.what_changed(run(), run(packing=50))).data
     assert min(before.y[1:-1]) > 0.9
-    assert [rate > 0 for rate in after.y] == [time < 50 for time in after.x]
+    assert [rate > 0 for rate in after.y] == [time < 55 for time in after.x]  # by completion
 
 
 def test_a_gross_change_of_failures_in_telemetry_is_never_nothing():

@@ -171,7 +171,7 @@ def test_drained_work_is_included_or_gets_a_caution():
 
 
 def test_anomalies_mention_a_drift_only_if_trends_agrees():
-    overloaded = archive_run(clients=("sync",), stage_time=0.5, scale=3)
+    overloaded = archive_run(clients=("sync",), stage_time=0.5, scale=3, until=400)
     assert lab.trends(overloaded).outcome == "found"
     assert "lab.trends" in str(lab.anomalies(overloaded))
     assert "lab.trends" not in str(lab.anomalies(help_desk(5, seed=4)))
