@@ -57,6 +57,7 @@ IN_REAL_TIME: Final = TOOLS | {
     "foundation_lab.simulation.asyncio_loop.poller",
     "foundation_lab.telemetry.metrics.service",
     "foundation_lab.testing.following.real_time",
+    "foundation_lab.testing.timer_thread",
     "foundation_lab.testing.watchdog",
 }
 """Packages and modules that always get the real clock."""

@@ -136,7 +136,6 @@ def test_repeated_runs_start_alike_and_later_ones_continue_after_the_longest(mac
     assert first_readings() == (5901, 1900)
 
 
-@pytest.mark.usefixtures("no_garbage_collection")  # Hypothesis reads the clock in each collection
 def test_more_than_100_000_reads_at_one_instant_are_a_busy_wait():
     with virtual_time(Simulation()):
         for _ in range(100_000):
