@@ -53,6 +53,7 @@ _TESTED_VERSION: Final = "3.6"
 IN_REAL_TIME: Final = TOOLS | {
     *("subprocess", "multiprocessing.connection", "multiprocessing.queues", __name__),
     "foundation_lab.lab.application.bus",
+    "foundation_lab.lab.application.model_snapshots",
     "foundation_lab.output.progress",
     "foundation_lab.simulation.asyncio_loop.poller",
     "foundation_lab.telemetry.metrics.service",
