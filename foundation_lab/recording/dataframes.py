@@ -95,7 +95,8 @@ _BACKDROPS: Final[WeakKeyDictionary[Recording, Backdrop]] = WeakKeyDictionary()
 def is_pandas(frame: object) -> bool:
     """Return whether a value is a frame or a series of pandas."""
     pandas = sys.modules.get("pandas")  # it is imported if there is such a value
-    return pandas is not None and isinstance(frame, (pandas.DataFrame, pandas.Series))
+    # Another thread may be halfway through importing it.
+    return isinstance(frame, (getattr(pandas, "DataFrame", ()), getattr(pandas, "Series", ())))
 
 
 def is_frame(frame: object) -> bool:

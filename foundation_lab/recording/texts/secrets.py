@@ -9,6 +9,7 @@ from __future__ import annotations
 
 import re
 import sys
+from importlib import import_module
 from typing import TYPE_CHECKING, Final
 
 if TYPE_CHECKING:
@@ -70,9 +71,9 @@ def without_secrets(text: str) -> str:
     'user=ann password="***" status=200'
     """
     text = text.encode(errors="backslashreplace").decode()  # a path may have lone surrogates
-    polars = sys.modules.get("polars")
-    if polars is None:  # in a test, or in the light installation
+    if sys.modules.get("polars") is None:  # in a test, or in the light installation
         return _with_module_re(text)
+    polars = import_module("polars")  # waits if another thread is still importing it
     return str(column_without_secrets(polars.Series([text], dtype=polars.String)).item())
 
 

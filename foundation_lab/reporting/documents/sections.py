@@ -264,7 +264,7 @@ def _visible_text(page: str) -> str:
 
 def _is_plotly(item: object) -> bool:
     module = sys.modules.get("plotly.basedatatypes")
-    return module is not None and isinstance(item, module.BaseFigure)
+    return isinstance(item, getattr(module, "BaseFigure", ()))  # a thread may be importing it
 
 
 def _matplotlib_figure(item: Any) -> Any:
