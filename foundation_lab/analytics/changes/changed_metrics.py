@@ -214,23 +214,36 @@ class Overview:
 
     @property
     def leading(self) -> list[Move]:
-        """The most important change and, if there is a trade-off, its other side.
+        """The changes for the headline: the most important one, or both sides of a trade-off.
 
-        Both sides of a trade-off must exceed the tolerance; if only one does, it stands alone. The
-        other side may be one of the `doubts`, if it is in the same stream and is larger.
+        Both sides must exceed the tolerance; if only one does, it stands alone. A speed-up that
+        mostly comes from failing slow work is not a side.
         """
         if not self.moves or self.moves[0].is_harm is None:
             return list(self.moves[:1])
         first = self.moves[0]
-        rivals = [
+        overstated = {(move.row, move.metric) for move in self.biased if not move.is_harm}
+        large = [
             move
             for move in self.moves
             if move.row.setting == first.row.setting and move.exceeds_tolerance
+            if (move.row, move.metric) not in overstated
         ]
         if not first.exceeds_tolerance:
-            if not any(move.is_harm is (not first.is_harm) for move in rivals):
+            if not any(move.is_harm is (not first.is_harm) for move in large):
                 return [first]
-            first = rivals[0]
+            first = large[0]
+        return self._with_opposite(first, large)
+
+    @property
+    def plotted(self) -> list[Move]:
+        """The changes in the order of a plot's panels, which shows small trade-offs too."""
+        if not self.moves or self.moves[0].is_harm is None:
+            return list(self.moves)
+        return [*self._with_opposite(self.moves[0], self.moves), *self.moves]
+
+    def _with_opposite(self, first: Move, rivals: Sequence[Move]) -> list[Move]:
+        """Add the main change in the other direction, or else a larger doubt in the same stream."""
         opposite = [move for move in rivals if move.is_harm is (not first.is_harm)]
         if first.metric in _FAILURES:  # the p99 of the side with more failures may be its timeout
             opposite.sort(key=lambda move: move.metric in KEY_TAILS)
@@ -238,7 +251,7 @@ class Overview:
             move
             for move in self.doubts
             if move.is_harm is (not first.is_harm) and move.row.stream is first.row.stream
-            if move.size > first.size and move.exceeds_tolerance
+            if move.size > first.size
         ]
         return [first, *opposite[:1]]
 

@@ -108,11 +108,9 @@ def effects_of(
         size = abs(change_size(metric, before, after))
         is_significant = bool(passes) and size >= _SMALLEST
         is_notable = is_significant or size > math.log1p(TOLERANCE)
-        remainder = None
+        is_bias = is_spurious = False
         if is_notable and metric in LATENCIES:
-            remainder = _beyond_survivor_bias(stream, metric)
-        is_bias = remainder is not None
-        is_spurious = remainder is not None and remainder <= math.log1p(TOLERANCE)
+            is_bias, is_spurious = _survivor_bias(stream, metric)
         is_large = is_large_change_of_share if PART_OF[metric] == "errors" else is_large_change
         outcome = Outcome.of(
             is_significant=is_significant and not is_spurious,
@@ -157,12 +155,12 @@ def _p_value(stream: Contrast, metric: str, changes: Numbers) -> float | None:
     return interval_of(stream, known).p_value if known.mean() * (after - before) > 0 else 1.0
 
 
-def _beyond_survivor_bias(stream: Contrast, metric: str) -> float | None:
-    """Return the proven rest of a latency change that failures mostly explain, or else ``None``.
+def _survivor_bias(stream: Contrast, metric: str) -> tuple[bool, bool]:
+    """Return whether failures explain most of a latency change, and whether they may explain all.
 
     A timeout removes the slowest work without making any work faster. To compensate, the same
     fraction of the slowest work is trimmed from the slower side (Lee, 2009). If that removes half
-    of the change, the figures mislead. What remains is a log ratio, or 0 if it may be chance.
+    of the change, the reported values overstate it. A real change stays significant after trimming.
     """
     before, after = stream.values(metric)
     pairs = [
@@ -171,11 +169,11 @@ def _beyond_survivor_bias(stream: Contrast, metric: str) -> float | None:
         if all(side.values["succeeded"] for side in pair)
     ]
     if not pairs:
-        return None
+        return False, False
     fast, slow = (values_in(pairs, "succeeded") / values_in(pairs, "total")).T
     excess = slow - fast
     if excess.sum() <= 0:
-        return None
+        return False, False
     # Background errors hit either side, so only the net excess is trimmed, where it occurred.
     kept = 1 - excess.clip(0) * excess.sum() / excess.clip(0).sum() / slow
     trimmed = [
@@ -185,8 +183,8 @@ def _beyond_survivor_bias(stream: Contrast, metric: str) -> float | None:
     remaining = interval_of(stream, differences(metric, np.array(trimmed)))
     untrimmed = float(np.mean(differences(metric, values_in(pairs, metric))))
     is_proven = remaining.low is not None and remaining.low > _SMALLEST
-    estimate = remaining.estimate or 0.0
-    return estimate * is_proven if estimate < untrimmed / 2 else None
+    is_bias = (remaining.estimate or 0) < untrimmed / 2
+    return is_bias, is_bias and not is_proven
 
 
 def _of_fastest(latencies: Numbers, share: float, metric: str) -> float:

@@ -271,7 +271,7 @@ class TwoRuns:
         slices = [change for change in slices if not self._repeats(change, shifts)]
         slices = _without_refusals(slices, shifts)
         largest: dict[object, Move] = {}
-        for move in (*overview.leading, *overview.moves):
+        for move in overview.plotted:
             largest.setdefault((move.row.noun, move.topic, move.is_harm), move)
         is_quiet = not (largest or slices)
         doubts = overview.doubts[: is_quiet and overview.is_inconclusive]

@@ -116,10 +116,10 @@ def _of_findings(result: Changes) -> Chart:
 def _headline_panels(
     overview: Overview | None, changed: Sequence[Change]
 ) -> list[tuple[Change, tuple[str, str, float], str]]:
-    """Return a panel for the metric in the headline of a sweep, unless a finding draws it."""
+    """Return a panel for a sweep's most important metric, unless a finding draws it."""
     if overview is None or not overview.moves:
         return []
-    move = overview.leading[0]
+    move = overview.moves[0]
     if move.metric not in {*KEY_TAILS, "mean"} or not (stream := move.row.stream):
         return []
     key = stream.setting, stream.slice, move.is_harm

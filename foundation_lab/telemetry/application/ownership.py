@@ -124,7 +124,7 @@ def name_of(thread: int) -> str:
 
 
 def _given_to(thread: int) -> list[Scope]:
-    # A pool's worker serves whoever submitted its job, not whoever happened to start it.
+    # A pool's worker serves the thread that submitted its job, not the one that started it.
     carrier = _carrier(thread)
     return [*getattr(carrier, _GIVEN, ()), *getattr(carrier, _TAKEN, ())]
 

@@ -305,7 +305,7 @@ class Application:
         if is_meant_for_real_time and within <= allowed:
             return within
         if self._simulated is Simulated.NOTHING and any(each.is_in_a_pool for each in workers):
-            origin = Origin.ACTION  # whoever started the pool, the action may have given it a job
+            origin = Origin.ACTION  # the action may have submitted a job to an older pool
         return since + min(allowed, GLANCE[origin])
 
     @property

@@ -69,7 +69,7 @@ def test_small_changes_are_significant_but_within_the_tolerance(seeds, factor, e
 
 
 @pytest.mark.parametrize("seeds", [1, 3])
-@pytest.mark.parametrize(("factor", "faster"), [(1, []), (0.9, []), (0.8, ["p50", "p99", "mean"])])
+@pytest.mark.parametrize(("factor", "faster"), [(1, []), (0.9, ["p50", "p99", "mean"])])
 def test_failing_the_slowest_work_is_no_speed_up(seeds, factor, faster):
     limited = pieces_of(factor * WAITS, failed=SLOWEST)
     assert list(significant(contrast(*[limited] * seeds))) == ["errors", *faster]

@@ -1,5 +1,7 @@
 """A headline joins two changes only if both are large."""
 
+from dataclasses import replace
+
 import pytest
 
 from foundation_lab.analytics.changes.changed_metrics import Move, Overview, Row
@@ -14,3 +16,12 @@ def test_each_side_must_exceed_the_tolerance(slower, faster, named):
     rows = Row("web", "request", {"p50": (1, slower)}), Row("mail", "message", {"p50": (faster, 1)})
     found = Overview.of(rows, [], [Move(row, "p50") for row in rows], Formatter())
     assert [move.row.name for move in found.leading] == named
+    assert [move.row.name for move in found.plotted[:2]] == ["web", "mail"]
+
+
+def test_a_speed_up_from_failures_stays_out_of_the_headline():
+    row = Row("web", "request", {"error_rate": (0, 0.2), "mean": (2, 1)})
+    failures, faster = Move(row, "error_rate"), Move(row, "mean")
+    found = Overview.of([row], [], [failures, faster], Formatter())
+    assert found.leading == [failures, faster]
+    assert replace(found, biased=[faster]).leading == [failures]
