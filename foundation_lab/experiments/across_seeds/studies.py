@@ -1,4 +1,4 @@
-"""Computes the per-run summaries of a sweep for all four analyses, from a single rerun."""
+"""Reruns a sweep to compute the per-run summaries of one analysis, and caches them."""
 
 from __future__ import annotations
 
@@ -10,7 +10,6 @@ from weakref import WeakKeyDictionary
 
 import polars as pl
 
-from foundation_lab.analytics.explore.dispatch import EXAMINERS
 from foundation_lab.analytics.explore.query import Query, Scope
 from foundation_lab.analytics.explore.source import Source
 from foundation_lab.analytics.explore.study import Study, Variant
@@ -25,14 +24,14 @@ if TYPE_CHECKING:
 
 
 class _Examined(NamedTuple):
-    """One run: its scope, and the summary or the error of each examiner."""
+    """One run: its scope, and the examiner's summary or error."""
 
     scope: Scope
-    summaries: list[Any]
+    summary: Any
 
 
-_Examiners: TypeAlias = tuple[Callable[[Source], Any], ...]
-_Studies: TypeAlias = dict[tuple[Query, _Examiners], Study[_Examined]]
+_Examiner: TypeAlias = Callable[[Source], Any]
+_Studies: TypeAlias = dict[tuple[Query, _Examiner], Study[_Examined]]
 
 _STUDIES: Final[WeakKeyDictionary[Results, _Studies]] = WeakKeyDictionary()
 
@@ -42,13 +41,12 @@ def study_of_sweep(
 ) -> Study[Summary]:
     """Return the summaries for one analysis. Runs that it rejects are skipped, with a caveat."""
     studies = _STUDIES.setdefault(results, {})
-    examiners = EXAMINERS if examine in EXAMINERS else (examine,)
-    if (query, examiners) not in studies:
-        studies[query, examiners] = _rerun(results, query, examiners)
-    whole: Study[Any] = studies[query, examiners]
+    if (query, examine) not in studies:
+        studies[query, examine] = _rerun(results, query, examine)
+    whole: Study[Any] = studies[query, examine]
     variants, errors = [], []
     for variant in whole.variants:
-        summaries = [run.summaries[examiners.index(examine)] for run in variant.replicates]
+        summaries = [run.summary for run in variant.replicates]
         errors += [summary for summary in summaries if isinstance(summary, ValueError)]
         if valid := [summary for summary in summaries if not isinstance(summary, ValueError)]:
             variants.append(replace(variant, replicates=valid))
@@ -58,8 +56,8 @@ def study_of_sweep(
     return replace(whole, variants=variants, cautions=[*whole.cautions, *skipped])
 
 
-def _rerun(results: Results, query: Query, examiners: _Examiners) -> Study[_Examined]:
-    repeats = repeat(results, partial(_examine, query=query, examiners=examiners))
+def _rerun(results: Results, query: Query, examine: _Examiner) -> Study[_Examined]:
+    repeats = repeat(results, partial(_examine, query=query, examine=examine))
     variants = []
     for index, by_seed in enumerate(repeats.by_setting):
         if runs := list(by_seed.values()):
@@ -85,12 +83,9 @@ def _rerun(results: Results, query: Query, examiners: _Examiners) -> Study[_Exam
     )
 
 
-def _examine(run: Run, query: Query, examiners: _Examiners) -> _Examined:
+def _examine(run: Run, query: Query, examine: _Examiner) -> _Examined:
     source = Source.of(run, query)
-    summaries = []
-    for examine in examiners:
-        try:
-            summaries.append(examine(source))
-        except ValueError as error:  # lists without times have percentiles, but no trend
-            summaries.append(ValueError(str(error)))
-    return _Examined(source.scope, summaries)
+    try:
+        return _Examined(source.scope, examine(source))
+    except ValueError as error:  # lists without times have percentiles, but no trend
+        return _Examined(source.scope, ValueError(str(error)))
