@@ -10,6 +10,7 @@ from typing import Any, Final
 
 import msgspec
 
+from foundation_lab.presentation.prose import Note
 from foundation_lab.telemetry.call_parts import CallPart
 from foundation_lab.telemetry.entity_facts import EntityFacts
 from foundation_lab.telemetry.resource_facts import ResourceFacts
@@ -120,6 +121,30 @@ class Defect(msgspec.Struct, frozen=True):
     text: str
 
 
+class Caution(msgspec.Struct, frozen=True):
+    """A sign that a model does not do what its author meant. Unlike a defect, it fails nothing.
+
+    Attributes:
+        kind: ``late_fault``, ``ineffective_fault``, ``real_sleep`` or ``unused_timeout``.
+        text: What was found.
+        advice: What to do about it.
+    """
+
+    kind: str
+    text: str
+    advice: str
+
+    @property
+    def is_about_a_fault(self) -> bool:
+        """Whether a fault went untested. The other kinds mean that latencies are too low."""
+        return self.kind.endswith("_fault")
+
+    @property
+    def note(self) -> Note:
+        """The caution as results show it."""
+        return Note(self.text, self.advice)
+
+
 class LaterWork(msgspec.Struct, frozen=True):
     """What became of some work that was open at the end of a run, when its simulation went on.
 
@@ -226,6 +251,7 @@ class Facts(msgspec.Struct, frozen=True):
         entities: How the processes and items of a SimPy model are related; ``None`` in recordings
             of version 0.6.0 and earlier.
         is_of_application: Whether `lab.record` took the events from a real application.
+        cautions: The findings of the plausibility checks, at most one of each kind.
     """
 
     name: str = "simulation"
@@ -261,6 +287,7 @@ class Facts(msgspec.Struct, frozen=True):
     entities: EntityFacts | None = None
     busy_ids: tuple[str, ...] = ()
     is_of_application: bool = False
+    cautions: tuple[Caution, ...] = ()
 
     @property
     def is_simulated(self) -> bool:
