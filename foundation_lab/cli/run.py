@@ -9,6 +9,7 @@ from contextlib import chdir, contextmanager, nullcontext, redirect_stdout, supp
 from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING, Annotated, Any, NamedTuple, cast
+from warnings import catch_warnings
 
 import typer
 
@@ -163,13 +164,13 @@ def run(
         return
 
     from foundation_lab import lab
-    from foundation_lab.scenario.load import scenario_warnings
+    from foundation_lab.scenario.checks.warnings import load_warnings
 
     chosen = _scenario(given, variant, overrides or [], seed, until, keep, quiet=quiet)
     if notify and not (chosen.notifiers and chosen.alerts):
         refuse(f"--notify: {chosen.name} has no {'alerts' if chosen.notifiers else 'notifiers'}")
     if until is None and not quiet:
-        for warning in scenario_warnings(chosen):
+        for warning in load_warnings(chosen):
             say(f"note: {warning}")
     if chosen.keep == "aggregates":
         _refuse_what_needs_events(chosen.objectives, row_limit=row_limit, report=report)
@@ -304,6 +305,7 @@ def _run_script(
 
     from foundation_lab import lab
     from foundation_lab.errors import SimulationFailed
+    from foundation_lab.simulation.ending.plausibility import LostWait
 
     if warm_up is not None and not math.isfinite(warm_up):
         refuse(f"--warm-up {warm_up}: give a number in the model's own unit of time")
@@ -313,7 +315,12 @@ def _run_script(
     with saving.reserved(f"{script.stem}-{seed}-{digest[:8]}") as output:
         failure = None
         try:
-            with chdir(Path.cwd()), redirect_stdout(sys.stderr if saving.as_json else sys.stdout):
+            # The summary has the cautions, so they need no warning.
+            with (
+                catch_warnings(action="ignore", category=LostWait),
+                chdir(Path.cwd()),
+                redirect_stdout(sys.stderr if saving.as_json else sys.stdout),
+            ):
                 recording = lab.run(script, seed=seed, arguments=arguments, warm_up=warm_up)
         except SimulationFailed as error:
             if error.recording is None:
@@ -342,6 +349,8 @@ def _conclude(
     from foundation_lab.summary.objectives import objectives
 
     as_json, quiet = saving.as_json, saving.quiet
+    if quiet and not as_json:  # otherwise the summary has them
+        _say_cautions(recording.facts, quiet=True)
     if quiet and not (saving.has_report or as_json):
         verdicts = objectives(recording)
     else:
@@ -401,6 +410,14 @@ def _report_rules(chosen: Scenario, recording: Recording) -> None:
             say(f"note: {note}")
 
 
+def _say_cautions(facts: Facts, *, quiet: bool) -> None:
+    for caution in facts.cautions:
+        if not caution.is_about_a_fault:
+            say(f"warning: {caution.note}")
+        elif not quiet:
+            say(f"note: {caution.note}")
+
+
 def _report_sent(facts: Facts, *, quiet: bool) -> None:
     """Print how many notifications were delivered, and why others were not."""
     for name in dict.fromkeys(sent.notifier for sent in facts.sent):
@@ -432,6 +449,7 @@ def _aggregate(make_run: Callable[..., Any], name: str, saving: _Saving) -> None
             if aggregates is None:  # a function's simulation kept its events
                 aggregates = Aggregates.of(error.recording)
         _report_sent(aggregates.facts, quiet=quiet)
+        _say_cautions(aggregates.facts, quiet=quiet)
         saved = save(aggregates.write, output, AGGREGATES)
     summary = summarise_aggregates(aggregates)
     if as_json:

@@ -34,7 +34,18 @@ _T = TypeVar("_T")
 MASK: Final = "***"
 
 _FREE_TEXTS: Final = frozenset(
-    {"error", "text", "notes", "figures", "defects", "sent", "warnings", "outcome", "ends"}
+    {
+        "error",
+        "text",
+        "notes",
+        "figures",
+        "defects",
+        "cautions",
+        "sent",
+        "warnings",
+        "outcome",
+        "ends",
+    }
 )
 """The fields of facts and outcomes that have texts which a model wrote, or parts with such fields.
 Names are left alone, because programs look figures up by them."""

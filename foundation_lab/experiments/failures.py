@@ -13,7 +13,7 @@ from foundation_lab._user_code.tracebacks import ENGINES, down_to_original
 from foundation_lab.errors import ModelFailed
 from foundation_lab.experiments.settings import labels, printable
 from foundation_lab.formatting import count_text
-from foundation_lab.recording.schema import Defect
+from foundation_lab.recording.schema import Caution, Defect
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
@@ -28,6 +28,7 @@ class WithDefects(NamedTuple):
 
     result: object
     defects: tuple[Defect, ...]
+    cautions: tuple[Caution, ...] = ()
 
 
 class UnusableModel(ValueError):

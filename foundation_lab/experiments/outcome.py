@@ -20,6 +20,8 @@ import polars as pl
 
 from foundation_lab.analytics import Trend
 from foundation_lab.analytics.display import about_of
+from foundation_lab.analytics.metrics.ledger import pieces_of
+from foundation_lab.analytics.metrics.unfinished import grows
 from foundation_lab.errors import SimulationFailed
 from foundation_lab.experiments.arguments import scalar
 from foundation_lab.experiments.consumers import consumer_name, consumers_of, has_consumers
@@ -39,7 +41,7 @@ from foundation_lab.output.reservation import whole_or_interrupted
 from foundation_lab.recording.aggregates.aggregates import Aggregates, merged
 from foundation_lab.recording.aggregates.sketch import Sample
 from foundation_lab.recording.recording import Recording
-from foundation_lab.recording.schema import Defect, Estimate
+from foundation_lab.recording.schema import Caution, Defect, Estimate
 from foundation_lab.recording.work.custom_services import doubtful_utilisations
 from foundation_lab.recording.work.declared.doubts import doubts_of
 from foundation_lab.recording.work.declared.entities import leading_work
@@ -63,6 +65,7 @@ from foundation_lab.recording.work.kinds import (
 )
 from foundation_lab.simulation.engine import Simulation
 from foundation_lab.summary import aggregate_summary, objectives, requests, spans
+from foundation_lab.summary.judge import piles_up
 from foundation_lab.telemetry.events import fault, queue
 from foundation_lab.telemetry.events.simpy import is_simpy_model
 
@@ -163,6 +166,9 @@ class Outcome(msgspec.Struct, omit_defaults=True):
         doubts: For the journeys, spans and custom services that may be misread, the statement and
             the advice of a caveat, by the prefix of their metrics.
         declared: The names of the `kinds` that are the declared entities of a plain SimPy model.
+        cautions: The findings of the plausibility checks.
+        passing_backlogs: The names of the work that `piles_up` at the end, although the events show
+            that its backlog does not grow, as with a batch consumer.
     """
 
     error: str | None = None
@@ -193,6 +199,8 @@ class Outcome(msgspec.Struct, omit_defaults=True):
     journeys: tuple[requests.Client, ...] = ()
     doubts: dict[str, tuple[str, str]] = {}
     declared: tuple[str, ...] = ()
+    cautions: tuple[Caution, ...] = ()
+    passing_backlogs: tuple[str, ...] = ()
 
     @property
     def backlog(self) -> Backlog | None:
@@ -241,6 +249,8 @@ def run_once(
             outcome = _outcome_of(result, model, measure)
             if journeys == "always" or (journeys and _may_mean_journeys(outcome, result)):
                 _add_journeys(outcome, result)
+            if isinstance(result, Recording):
+                outcome.passing_backlogs = tuple(_passing_backlogs(outcome, result))
     except SimulationFailed as error:
         outcome = Outcome(str(error), line=line_of(error))
     except UnusableModel as error:
@@ -321,10 +331,11 @@ def _outcome_of(result: Any, model: Model, measure: Callable[[Any], Any] | None)
     kinds: list[_KindOfWork] = []
     further_kinds: list[_KindOfWork] = []
     if isinstance(result, WithDefects):
-        result, outcome.defects = result
+        result, outcome.defects, outcome.cautions = result
     _add(outcome, result)
     if isinstance(result, Aggregates | Recording):
         outcome.defects, outcome.estimates = result.facts.defects, result.facts.estimates
+        outcome.cautions = result.facts.cautions
         if not is_simpy_model(result.counts):
             kinds = _counted_kinds(result) if isinstance(result, Aggregates) else _kinds(result)
         elif isinstance(result, Recording):
@@ -637,6 +648,22 @@ def _add_load(
         )
     elif outcome.total is not None:
         outcome.is_too_short = cannot_have_settled(outcome.load, outcome.total.finished)
+
+
+def _passing_backlogs(outcome: Outcome, run: Recording) -> Iterator[str]:
+    streams: list[tuple[Kind, str | None, requests.Client]] = [
+        *((REQUESTS, each.name, each) for each in outcome.clients),
+        *((MESSAGES, each.name, each) for each in outcome.consumers),
+        *((kind, None, each) for kind, each in outcome.kinds),
+    ]
+    for each in outcome.journeys[1:]:
+        streams.append((JOURNEYS, each.name.removeprefix(f"{outcome.journeys[0].name}."), each))
+    for kind, group, figures in streams:
+        if piles_up(figures):  # this is rare, and needs no events
+            pieces = pieces_of(Work(kind, run))
+            own = pieces if group is None else pieces.of_group(group)
+            if len(own) and not grows(own, *run.horizon):
+                yield figures.name
 
 
 def _is_unsettled(

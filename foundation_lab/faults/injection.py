@@ -12,7 +12,8 @@ import msgspec
 from foundation_lab.errors import SchedulingError
 from foundation_lab.faults.environment_faults import Crash, RollingDeploy
 from foundation_lab.faults.fault import Fault, Injection
-from foundation_lab.faults.schedules import Once, When
+from foundation_lab.faults.schedules import Once, When, first_chance
+from foundation_lab.faults.service_faults import CapacityLoss
 from foundation_lab.instants import reached
 from foundation_lab.quantities import Seconds, checks_itself, converts_arguments
 
@@ -160,11 +161,20 @@ def crash(sim: Simulation, target: Any, *, at: Seconds) -> str:
     return inject(sim, target, Crash(), when=Once(at=at))[0]
 
 
+def has_effect(fault: Fault, target: object) -> bool:
+    """Return false for a partial capacity loss on a server, or its section, without a limit."""
+    is_partial_loss = isinstance(fault, CapacityLoss) and fault.share != 1
+    return not (is_partial_loss and getattr(target, "workers", 1) is None)
+
+
 def _schedule(sim: Simulation, target: Any, fault: Fault, when: When) -> str:
     fault_id = sim.faults.plan_id(fault.kind, target.name, when.label)
     stream = sim.stream(f"fault.{fault_id}")
+    checks = sim._ending.plausibility
+    checks.fault_planned(fault_id, fault.kind, target.name, first_chance(when))
 
     def begin(seconds: float, cause: int | None = None) -> None:
+        checks.fault_due(fault_id, target.name, has_effect=has_effect(fault, target))
         if sim.faults.may_begin(fault_id):
             Injection(sim, target, fault, fault_id, stream=stream, planned=seconds).begin(cause)
 

@@ -360,6 +360,11 @@ class OnEvent(When, frozen=True, kw_only=True):
         )
 
 
+def first_chance(when: When) -> float:
+    """Return the time before which a fault cannot begin, even a random one; infinity if unknown."""
+    return when.start if isinstance(when, Poisson) else when.earliest
+
+
 def _times_are_wrong(times: int | None) -> Iterator[Wrong]:
     if times is not None and not (isinstance(times, int) and times >= 1):
         yield "times", times, "give a whole number from 1"

@@ -16,6 +16,7 @@ from foundation_lab.quantities import seconds
 from foundation_lab.recording.retention import require_events
 from foundation_lab.simulation.ending.ending import warn_of_defects, warn_of_estimates
 from foundation_lab.simulation.ending.model_call import current_call, notifying
+from foundation_lab.simulation.ending.plausibility import warn_of_lost_waits, watching_waits
 from foundation_lab.simulation.engine import Simulation
 
 if TYPE_CHECKING:
@@ -112,6 +113,8 @@ def run(
         **End of the run.** The alerts from the model's watches are sent, and the recording is
         closed. Crashed tasks, violated monitors or invariants, and calls with a missing
         ``yield from`` are reported in one `ModelDefect` warning and stored in ``facts.defects``.
+        Likely mistakes, such as a fault that starts after the end or a real `time.sleep` in a
+        process, are stored in ``facts.cautions``, and also warn if they distort latency.
         Pressing Ctrl-C once stops the run early, and returns the partial recording with the status
         ``interrupted`` and a warning.
 
@@ -143,9 +146,10 @@ def run(
             live=live or None,
             recipients=recipients,
         )
-        with notifying(is_allowed=notify is not False):
+        with notifying(is_allowed=notify is not False), watching_waits():
             of_script = script_recording(scenario, seed, arguments, warm_up)
         _warn_if_interrupted(of_script.facts, pressed)
+        warn_of_lost_waits(of_script.facts.cautions)
         return of_script
     _refuse_options("a script that ends in .py", arguments=arguments or None, warm_up=warm_up)
     if isinstance(scenario, Simulation):
@@ -175,9 +179,7 @@ def run(
         notify=notify,
         row_limit=row_limit,
     )
-    _warn_if_interrupted(recording.facts, pressed)
-    warn_of_defects(recording.facts.defects)
-    warn_of_estimates(recording.facts.estimates)
+    _warn_of_findings(recording.facts, pressed)
     return cast("Recording", recording)
 
 
@@ -219,9 +221,7 @@ def aggregate(
         progress=progress,
         notify=notify,
     )
-    _warn_if_interrupted(aggregates.facts, pressed)
-    warn_of_defects(aggregates.facts.defects)
-    warn_of_estimates(aggregates.facts.estimates)
+    _warn_of_findings(aggregates.facts, pressed)
     return cast("Aggregates", aggregates)
 
 
@@ -265,19 +265,25 @@ def finish(
         )
     pressed = len(interrupts)
     sim._ending.watch_calls()
-    complete(
-        sim,
-        seconds(until, "until"),
-        progress=progress,
-        live=_live_figure if live else None,
-        before_seal=before_seal,
-    )
+    with watching_waits():
+        complete(
+            sim,
+            seconds(until, "until"),
+            progress=progress,
+            live=_live_figure if live else None,
+            before_seal=before_seal,
+        )
     held = DrainResult(failure="pass the model function to lab.run instead of its simulation")
     recording = drained(sim, sim.recording, lambda _: held)
-    _warn_if_interrupted(recording.facts, pressed)
-    warn_of_defects(sim._ending.defects)
-    warn_of_estimates(recording.facts.estimates)
+    _warn_of_findings(recording.facts, pressed)
     return recording
+
+
+def _warn_of_findings(facts: Facts, pressed_before: int) -> None:
+    _warn_if_interrupted(facts, pressed_before)
+    warn_of_defects(facts.defects)
+    warn_of_estimates(facts.estimates)
+    warn_of_lost_waits(facts.cautions)
 
 
 def _warn_if_interrupted(facts: Facts, pressed_before: int) -> None:

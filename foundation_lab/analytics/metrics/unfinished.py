@@ -97,7 +97,7 @@ def unfinished_in(
     is_growing = (
         horizon is not None
         and found.fills_tail(len(in_flight))
-        and any(_grows(work, since, horizon[1]) for since in {horizon[0], max(start, horizon[0])})
+        and any(grows(work, since, horizon[1]) for since in {horizon[0], max(start, horizon[0])})
     )
     ages = in_flight.wait[is_unmeasured(in_flight)]
     if not is_growing and len(latencies := selected.latencies):
@@ -111,7 +111,7 @@ def is_unmeasured(work: Pieces) -> np.ndarray:
     return np.asarray(work.is_open & ~work.is_overdue & ~work.has_latency)
 
 
-def _grows(work: Pieces, start: float, end: float) -> bool:
+def grows(work: Pieces, start: float, end: float) -> bool:
     """Return whether work piled up during a period, beyond what rising traffic explains."""
     work = work[work.is_open | (work.end >= start)]
     if not (has_growing_backlog(work, start, end) or _stays_high(work, start, end)):

@@ -6,6 +6,8 @@ from collections import defaultdict
 from math import inf
 from typing import TYPE_CHECKING
 
+from foundation_lab.faults.injection import has_effect
+from foundation_lab.faults.schedules import first_chance
 from foundation_lab.scenario.checks.call_graph import CallGraph
 from foundation_lab.scenario.checks.fault_growth import is_unlimited
 from foundation_lab.scenario.checks.load_steps import power
@@ -13,8 +15,9 @@ from foundation_lab.scenario.checks.volume import LARGE, call_rates, volumes
 from foundation_lab.scenario.schema.distributions import distribution
 from foundation_lab.scenario.sections.faults import LoadStepSpec, OnEventSpec
 from foundation_lab.scenario.services.message_loops import message_loop
-from foundation_lab.scenario.services.server import ServerSpec, with_endpoints
+from foundation_lab.scenario.services.server import with_endpoints
 from foundation_lab.scenario.services.steps import own_seconds
+from foundation_lab.simulation.ending.plausibility import starts_too_late
 
 if TYPE_CHECKING:
     from collections.abc import Iterator, Sequence
@@ -33,6 +36,12 @@ LIMITERS = {"adaptive_limiter", "bulkhead", "client_rate_limiter", "load_shedder
 
 def scenario_warnings(scenario: Scenario) -> Iterator[str]:
     """Yield a warning for each cause of a long run or of misleading results."""
+    yield from _of_untested_faults(scenario)
+    yield from load_warnings(scenario)
+
+
+def load_warnings(scenario: Scenario) -> Iterator[str]:
+    """Yield the warnings about load, which matter before a run because it may never finish."""
     for volume in volumes(scenario):
         if LARGE < volume.number <= scenario.max_requests:
             yield f"{volume} in {scenario.horizon:g} s"
@@ -45,19 +54,27 @@ def scenario_warnings(scenario: Scenario) -> Iterator[str]:
             yield f"services.{name}: a message can return without end ({' -> '.join(loop)})"
 
 
-def _of_faults(scenario: Scenario) -> Iterator[str]:
+def _of_untested_faults(scenario: Scenario) -> Iterator[str]:
+    """Predict the plausibility cautions of a run, with the same rules."""
     for number, fault in enumerate(scenario.faults):
-        begins, when = fault.time().earliest, fault.when
-        if scenario.horizon <= begins < inf:  # infinite if the time is not known
+        begins = first_chance(fault.time())
+        if starts_too_late(begins, scenario.horizon):
             yield (
                 f"faults.{number}: the {fault.tag()} never happens: it would begin at {begins:g} "
                 f"s, and horizon={scenario.horizon:g} ends the run"
             )
-        if fault.tag() == "capacity_loss" and _has_no_limit(scenario, fault.service):
+        if fault.tag() == "capacity_loss" and not has_effect(
+            fault.build(), _server(scenario, fault.service)
+        ):
             yield (
                 f"faults.{number}: the capacity_loss has no effect, because {fault.service!r} has "
                 "no limit of workers; give it a number of workers"
             )
+
+
+def _of_faults(scenario: Scenario) -> Iterator[str]:
+    for number, fault in enumerate(scenario.faults):
+        when = fault.when
         if isinstance(when, OnEventSpec) and not when.where and when.repeats_on(("fault",)):
             yield (
                 f"faults.{number}: the {fault.tag()} can trigger itself, so its occurrences can "
@@ -82,10 +99,9 @@ def _of_faults(scenario: Scenario) -> Iterator[str]:
             )
 
 
-def _has_no_limit(scenario: Scenario, name: str) -> bool:
+def _server(scenario: Scenario, name: str) -> object:
     service = scenario.services.get(name)
-    server = getattr(service, "backend", service)
-    return isinstance(server, ServerSpec) and server.workers is None
+    return getattr(service, "backend", service)
 
 
 def _of_caches(scenario: Scenario) -> Iterator[str]:

@@ -13,6 +13,7 @@ from typing import TYPE_CHECKING, Any, Final, Protocol
 
 from foundation_lab.errors import EstimatedSuccess, ModelDefect, warn, warn_without_failing
 from foundation_lab.simulation.ending.model_call import current_call, may_notify
+from foundation_lab.simulation.ending.plausibility import Plausibility
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterable, Iterator, Sequence
@@ -43,6 +44,7 @@ class Ending:
         unsent: The callbacks that send the pending alerts of each open watch.
         defects: The defects that `conclude` has found.
         is_drained: Whether the simulation has been drained; see `drain`.
+        plausibility: The checks whose findings are cautions rather than defects.
     """
 
     def __init__(self, sim: Simulation) -> None:
@@ -52,6 +54,7 @@ class Ending:
         self.unsent: list[Callable[[], None]] = []
         self.defects: tuple[Defect, ...] = ()
         self.is_drained = False
+        self.plausibility = Plausibility(sim)
         self._sim = sim
         self._dead: dict[Defect, list[Any]] = {}
         self._calls: CallWatch | None = None if call is None else call.calls
@@ -95,7 +98,8 @@ class Ending:
         self._has_searched_code = False
 
     def running(self) -> AbstractContextManager[None]:
-        """Return a context manager that watches for unstarted calls while the simulation runs."""
+        """Return a context manager that watches calls and waits while the simulation runs."""
+        self.plausibility.watch(self._sim)
         if (call := current_call()) is not None:
             call.last_run = self._sim
         if self._calls is None:

@@ -7,10 +7,12 @@ from contextlib import contextmanager
 from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, Any, Final, Literal
 
+from foundation_lab.simulation.ending.plausibility import watching_waits
+
 if TYPE_CHECKING:
     from collections.abc import Iterator
 
-    from foundation_lab.recording.schema import Defect
+    from foundation_lab.recording.schema import Caution, Defect
     from foundation_lab.simulation.ending.unstarted_calls import CallWatch
     from foundation_lab.simulation.engine import Simulation
 
@@ -41,6 +43,11 @@ class ModelCall:
     defects: list[Defect] = field(default_factory=list)
     dead_tasks: list[Any] = field(default_factory=list)
 
+    @property
+    def cautions(self) -> tuple[Caution, ...]:
+        """The plausibility findings of the simulation that ran last."""
+        return () if self.last_run is None else self.last_run._ending.plausibility.cautions()
+
 
 @contextmanager
 def calling(function: object, purpose: Purpose, package: str | None) -> Iterator[ModelCall]:
@@ -53,7 +60,7 @@ def calling(function: object, purpose: Purpose, package: str | None) -> Iterator
     call = _THREAD.call = ModelCall(purpose, CallWatch(package))
     try:
         call.calls.look_at(function)
-        with call.calls.watching():
+        with call.calls.watching(), watching_waits():
             yield call
     finally:
         _THREAD.call = outer

@@ -4,6 +4,8 @@ A call such as ``db.request()`` only creates a generator, which Python discards 
 Watching every call would slow down every run. Instead, the user's bytecode is searched for calls
 whose result is unused, and only the generator functions that those calls name are wrapped during
 the run. A correct model rarely has any.
+
+The same search finds ``sim.timeout(...)`` without ``yield``, which is reported to `plausibility`.
 """
 
 from __future__ import annotations
@@ -26,10 +28,14 @@ from pathlib import PurePath
 from types import CodeType, CoroutineType, FrameType, FunctionType, GeneratorType, MethodType
 from typing import Any, Final, NamedTuple
 
+import simpy
+
 from foundation_lab._user_code.bytecode import with_inner_code
 from foundation_lab._user_code.own_code import PRODUCT
+from foundation_lab.simulation.ending.plausibility import note_unused_timeout
 from foundation_lab.simulation.ending.unused_results import CallSites, call_sites
 from foundation_lab.simulation.ending.user_code import UserCode
+from foundation_lab.simulation.environment import Environment
 
 _MODULES_WITH_CALLS: Final = tuple(
     f"{PRODUCT}.{name}"
@@ -81,9 +87,9 @@ class CallWatch:
             # A wrapper would hide from frameworks that a method is a coroutine function. That is
             # too risky for a method that may merely have the same name as the suspicious one.
             bindings += [each for each in members if not _has_flag(each.get(), CO_COROUTINE)]
-        self._bindings |= {
-            each.key: each for each in bindings if _returns_unstarted_work(each.get())
-        }
+        if "timeout" in methods and not self.is_of_a_test:
+            bindings += _TIMEOUTS.values()
+        self._bindings |= {each.key: each for each in bindings if _is_worth_watching(each)}
 
     @contextmanager
     def watching(self) -> Iterator[None]:
@@ -120,6 +126,15 @@ class CallWatch:
                 _, calls = self._first_calls[place]
                 if can_be_kept and len(calls) < _MOST_KEPT_CALLS:
                     calls.append(result)
+
+    def note_timeout(self, caller: FrameType) -> None:
+        """Report a new timeout if its caller discards it."""
+        if id(caller.f_code) not in self._suspects:
+            return
+        code, sites = self._suspects[id(caller.f_code)]
+        for site in sites.lost:
+            if site.name == "timeout" and caller.f_lasti in site.offsets:
+                note_unused_timeout(f"`{site.text}()` in {place_text(code, caller.f_lineno)}")
 
     def forget(self, reported: Collection[object]) -> None:
         """Drop the lines of calls that have been reported in another way."""
@@ -181,6 +196,17 @@ class _Binding(NamedTuple):
             self.owner[self.name] = value
         else:
             setattr(self.owner, "cell_contents" if self.is_cell else self.name, value)
+
+
+_TIMEOUTS: Final = {
+    each.key: each
+    for each in (_Binding(Environment, "timeout"), _Binding(simpy.Timeout, "__init__"))
+}
+"""The functions behind ``sim.timeout`` and plain SimPy's ``env.timeout``."""
+
+
+def _is_worth_watching(binding: _Binding) -> bool:
+    return binding.key in _TIMEOUTS or _returns_unstarted_work(binding.get())
 
 
 def _variable(function: FunctionType, name: str) -> _Binding:
@@ -252,8 +278,12 @@ def _wrapped(binding: _Binding) -> Iterator[None]:
     """Wrap a function in the block. Runs that are nested or in other threads share the wrapper."""
     key = binding.key
     with _LOCK:
-        if key not in _WRAPPERS and _returns_unstarted_work(binding.get()):
-            _WRAPPERS[key] = _watching_wrapper(binding.get(), binding.name)
+        if key not in _WRAPPERS and _is_worth_watching(binding):
+            _WRAPPERS[key] = (
+                _timeout_wrapper(binding.get())
+                if key in _TIMEOUTS
+                else _watching_wrapper(binding.get(), binding.name)
+            )
             binding.set(_WRAPPERS[key])
         _REFERENCE_COUNTS[key] += 1
     try:
@@ -276,6 +306,16 @@ def watched_in_a_test(function: Any) -> Any:
     """
     is_in_a_test = _THREAD.watch is not None and _THREAD.watch.is_of_a_test
     return _watching_wrapper(function, None) if is_in_a_test else function
+
+
+def _timeout_wrapper(function: Any) -> Any:
+    @wraps(function)
+    def call(*args: Any, **kwargs: Any) -> Any:
+        if _THREAD.watch is not None:
+            _THREAD.watch.note_timeout(sys._getframe(1))
+        return function(*args, **kwargs)
+
+    return call
 
 
 def _watching_wrapper(function: Any, name: str | None) -> Any:

@@ -17,13 +17,17 @@ import sys
 import time
 import uuid
 from collections.abc import Callable, Iterator, Mapping
-from contextlib import AbstractContextManager, ExitStack, contextmanager, suppress
-from functools import cache
-from types import FrameType, ModuleType
+from contextlib import AbstractContextManager, ExitStack, contextmanager
+from types import FrameType
 from typing import Any, ClassVar, Final
 
 from foundation_lab._commands.installation import how_to_install
-from foundation_lab.simulation.patching.c_functions import Redirection
+from foundation_lab.simulation.patching.clock_function import (
+    SLEEP,
+    ClockFunction,
+    package_of,
+    sleep_patch,
+)
 from foundation_lab.simulation.patching.originals import (
     CLOCKS,
     TOOLS,
@@ -49,19 +53,6 @@ _TRAVELLERS: Final[Any] = getattr(time_machine, "traveller_stack", None)
 _original_time_ns: Final[Any] = getattr(_HOOKS, "original_time_ns", None)
 
 _TESTED_VERSION: Final = "3.6"
-
-IN_REAL_TIME: Final = TOOLS | {
-    *("subprocess", "multiprocessing.connection", "multiprocessing.queues", __name__),
-    "foundation_lab.lab.application.bus",
-    "foundation_lab.lab.application.model_snapshots",
-    "foundation_lab.output.progress",
-    "foundation_lab.simulation.asyncio_loop.poller",
-    "foundation_lab.telemetry.metrics.service",
-    "foundation_lab.testing.following.real_time",
-    "foundation_lab.testing.timer_thread",
-    "foundation_lab.testing.watchdog",
-}
-"""Packages and modules that always get the real clock."""
 
 WAITING: Final = frozenset({"threading", "queue", "concurrent", "asyncio"})
 """Packages that get the real clock in real threads, where their waits are real."""
@@ -156,14 +147,14 @@ def keeping_dates(block: AbstractContextManager[None]) -> Iterator[None]:
 def reading_frame() -> FrameType:
     """Return the frame of the code that is reading a virtual clock."""
     frame = sys._getframe(1)
-    while frame.f_back and _package_of(frame.f_globals.get("__name__")) in {None, "foundation_lab"}:
+    while frame.f_back and package_of(frame.f_globals.get("__name__")) in {None, "foundation_lab"}:
         frame = frame.f_back
     return frame
 
 
 def is_read_by_a_logger() -> bool:
     """Return whether a clock is being read for the timestamp of a log record."""
-    return _package_of(reading_frame().f_globals.get("__name__")) in LOGGERS
+    return package_of(reading_frame().f_globals.get("__name__")) in LOGGERS
 
 
 def reaches_every_reference() -> bool:
@@ -221,7 +212,7 @@ def _replacement(name: str, caller: FrameType | None) -> Callable[..., Any] | No
     own = _OF_THREADS.get(thread)
     if target is None and not own and thread not in FOLLOWERS:
         return None
-    package = _package_of(caller and caller.f_globals.get("__name__"))
+    package = package_of(caller and caller.f_globals.get("__name__"))
     if package is None and not (caller and caller.f_code is call_for_the_application.__code__):
         return None
     if own and own[-1].outer is target and package not in own[-1].spared:
@@ -241,50 +232,23 @@ def call_for_the_application(function: Callable[..., Any], *args: Any) -> Any:
     return function(*args)
 
 
-@cache
-def _package_of(module: object) -> str | None:
-    """Return the top-level package of a module, or ``None`` if it is in real time."""
-    package = str(module).partition(".")[0]
-    return None if module in IN_REAL_TIME or package in IN_REAL_TIME else package
-
-
 # -- Functions of `time` ---------------------------------------------------------------------------
 
 
-class _Function(ModuleType):
-    """The replacement of a function of `time`; outside of blocks it calls the real one.
-
-    It is a module because a C function keeps its `repr` and its pickle only with such a receiver.
-    """
-
-    def __init__(self, name: str) -> None:
-        super().__init__(name)
-        self.real = CLOCKS[name]
-        self.redirection: Redirection | None = None
-        with suppress(TypeError):
-            self.redirection = Redirection(self.real, self)
-            self.real = self.redirection.real
-
-    def __call__(self, *args: Any) -> Any:
-        return (_replacement(self.__name__, sys._getframe().f_back) or self.real)(*args)
-
-    def __reduce__(self) -> Any:
-        from pkgutil import resolve_name  # noqa: PLC0415  (only here)
-
-        return resolve_name, (f"time:{self.__name__}",)
-
-
-def _replace_functions() -> dict[str, _Function]:
+def _replace_functions() -> dict[str, ClockFunction]:
     """Return the replacements. During a travel, they must not take its functions for real ones."""
     with ExitStack() as interruption:
         if _TRAVELLERS:
             _HOOKS.unpatch()
             interruption.callback(_HOOKS.patch)
-        return {name: _Function(name) for name in CLOCKS}
+        return {name: SLEEP if name == "sleep" else ClockFunction(name) for name in CLOCKS}
 
 
+ClockFunction.replacement = staticmethod(_replacement)
 _FUNCTIONS: Final = _replace_functions()
-_REDIRECTIONS: Final = [each.redirection for each in _FUNCTIONS.values() if each.redirection]
+_REDIRECTIONS: Final = [
+    each.redirection for each in _FUNCTIONS.values() if each.redirection and each is not SLEEP
+]
 _BY_NAME: Final = [name for name, each in _FUNCTIONS.items() if each.redirection is None]
 _ALIASES: Final = Aliases({(time, name): CLOCKS[name] for name in _BY_NAME}, TOOLS)
 
@@ -296,6 +260,7 @@ def _functions() -> Iterator[None]:
             redirection.stop()
 
     with (
+        sleep_patch(),
         undone_by(stop),
         replaced((time, name, _FUNCTIONS[name]) for name in _BY_NAME),
         replaced(_ALIASES.patches() if _BY_NAME else ()),

@@ -92,6 +92,7 @@ class Run:
             else Simulation(seed, name=name, initial_time=self._start, row_limit=row_limit)
         )
         self.sim.warm_up = warm_up
+        self.sim._ending.plausibility.watch(env)
         self.request_numbers, self.event_numbers = count(1), count(1)
         self.sim._facts_of_simpy_model = self._facts
         self.requesters = array("I")

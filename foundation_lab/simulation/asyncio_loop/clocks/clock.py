@@ -40,6 +40,7 @@ from foundation_lab.simulation.asyncio_loop.tasks import calling_line
 from foundation_lab.simulation.concurrency.turns import turn
 from foundation_lab.simulation.ending.unstarted_calls import is_unstarted
 from foundation_lab.simulation.patching import dispatch
+from foundation_lab.simulation.patching.clock_function import report_sleep
 from foundation_lab.simulation.patching.originals import CLOCKS
 from foundation_lab.simulation.patching.patches import replaced
 from foundation_lab.simulation.patching.time_functions import (
@@ -395,11 +396,12 @@ class Clock(Lateness):
             self.threads.watch_if_needed()
             block_the_loop(sim, sim.timeout(length))
         else:
-            self._warn_once(
-                "calls time.sleep outside of the simulation's coroutines, so it waits in real time "
-                "while the clock stands still. In a process, yield the seconds; run other blocking "
-                "code in virtual_time"
-            )
+            if not report_sleep(length):  # no plausibility check watches this code
+                self._warn_once(
+                    "calls time.sleep outside of the simulation's coroutines, so it waits in real "
+                    "time while the clock stands still. In a process, yield the seconds; run other "
+                    "blocking code in virtual_time"
+                )
             CLOCKS["sleep"](length)
             self.late += length  # a loop that sleeps until a deadline must end
 

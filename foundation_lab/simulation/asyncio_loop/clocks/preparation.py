@@ -20,6 +20,7 @@ from foundation_lab.simulation.asyncio_loop.clocks.start_times import (
 from foundation_lab.simulation.asyncio_loop.readings import SECOND, Reading
 from foundation_lab.simulation.concurrency import turns
 from foundation_lab.simulation.patching import dispatch
+from foundation_lab.simulation.patching.clock_function import report_sleep
 from foundation_lab.simulation.patching.patches import replaced
 from foundation_lab.simulation.patching.time_functions import clock_and_date_functions
 
@@ -68,6 +69,7 @@ def clocks_of_a_model() -> Iterator[None]:
         nonlocal reads_left
         reads_left = 0
         dispatch.real("sleep", seconds)
+        report_sleep(seconds)
 
     functions = {**_functions(start, read), "sleep": sleep}
     shown = dispatch.dispatched_in_thread(functions, spared=dispatch.BESIDE_REAL_LOOPS)
