@@ -22,8 +22,8 @@ _NEAR_SATURATION: Final = 0.9
 """From this utilisation on, a single server needs thousands of requests to settle."""
 
 
-def cautions(settings: Settings) -> Iterator[str]:
-    """Yield the cautions on the length of some runs."""
+def cautions(settings: Settings, *, only_overload: bool = False) -> Iterator[str]:
+    """Yield the cautions on the length of some runs, or only those on saturation and backlogs."""
     saturated: dict[str, dict[str, str]] = defaultdict(dict)
     growing, short = {}, {}
     for label, every in settings.items():
@@ -48,7 +48,7 @@ def cautions(settings: Settings) -> Iterator[str]:
             f"A backlog was still growing or had not cleared at the end "
             f"{in_runs(growing, settings)}, so longer runs may give higher latencies."
         )
-    if short:
+    if short and not only_overload:
         # A leak, a rush hour and a slowly settling queue all look like this within one run.
         yield Note(
             f"Latency was not steady {in_runs(short, settings)}, so results depend on run length",

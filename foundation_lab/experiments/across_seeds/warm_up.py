@@ -1,0 +1,209 @@
+"""`warm_up` across seeds: where the latency curve, averaged over the seeds, levels off.
+
+Averaging the seeds window by window (Welch's method) removes most of the noise and keeps the
+initial transient, which they share. MSER then picks the cut-off on that curve. It returns one even
+for a curve that never levels off, so the seeds are also used to test whether the rest is flat.
+"""
+
+from __future__ import annotations
+
+from dataclasses import replace
+from functools import partial
+from typing import TYPE_CHECKING, Final, NamedTuple
+
+import numpy as np
+import polars as pl
+
+from foundation_lab.analytics.outcomes import Outcome
+from foundation_lab.analytics.queues.steady_state import warm_up as mser
+from foundation_lab.analytics.runs import AcrossSeeds
+from foundation_lab.experiments.across_seeds import mean_curves, result_frames
+from foundation_lab.experiments.across_seeds.mean_curves import Course
+from foundation_lab.experiments.across_seeds.reruns import Repeats, Run, repeat
+from foundation_lab.experiments.across_seeds.work import STREAM, Subject, work_in
+from foundation_lab.experiments.cautions import run_length
+from foundation_lab.formatting import number_text
+from foundation_lab.presentation.prose import Note, code, printable_note
+from foundation_lab.recording.aggregates.intervals import LEAST_RUNS
+
+if TYPE_CHECKING:
+    from collections.abc import Sequence
+
+    from foundation_lab.analytics.floats import Numbers
+    from foundation_lab.experiments.results import Results
+
+SETTLED: Final = "settled"
+NOT_SETTLED: Final = "not settled"
+UNDECIDED: Final = "undecided"
+
+_SLICES: Final = 500
+"""A window is `batch` of this many slices of the run, which makes it 1 % of the run by default."""
+
+_PERIODS: Final = 5
+"""The test for flatness compares this many periods. Few long ones are nearly independent."""
+
+_SIGNIFICANCE: Final = 0.01
+"""The level of that test. It is strict because every setting and stream is tested."""
+
+_TOLERANCE: Final = 0.05
+"""Periods within this fraction of each other count as level, however many seeds tell them apart.
+It is the default precision of `steady_state`."""
+
+_SCHEMA: Final = {
+    STREAM: pl.String,
+    "verdict": pl.String,
+    "warm_up": pl.Float64,
+    "seeds": pl.Int64,
+}
+
+
+class _OfRun(NamedTuple):
+    subject: Subject
+    curves: dict[str, Course]
+    is_list: bool
+
+
+class _Row(NamedTuple):
+    stream: str
+    verdict: str
+    warm_up: float | None
+    seeds: int
+
+
+def warm_up(results: Results, batch: int) -> pl.DataFrame:
+    """Return a row for each setting and stream; see `analytics.warm_up`."""
+    from_start = replace(results, runs=[replace(runs, warm_up=None) for runs in results.runs])
+    repeats = repeat(from_start, partial(_of_run, windows=max(_SLICES // batch, 2 * _PERIODS)))
+    subject, _, is_list = repeats.every[0]
+    unit = mean_curves.unit_of(subject)
+    places, rows, lines = [], [], []
+    for place, stream, curves in result_frames.gathered(repeats, lambda found: found.curves):
+        places.append(place)
+        rows.append(_Row(stream, *cut_off(curves), len(curves)))
+        series = stream if is_list else f"{stream} mean latency"
+        setting = result_frames.label(repeats, place)
+        line = mean_curves.line(curves, series, setting, unit, result_frames.CONFIDENCE)
+        lines.append(line.with_columns(group=pl.lit(stream)))
+    outcome, lead = _conclusion(repeats, list(zip(places, rows, strict=True)))
+    about = AcrossSeeds(
+        "warm_up",
+        "Warm-up period",
+        groups=(STREAM,),
+        moments=("warm_up",),
+        in_model_time=subject.in_model_time or is_list,
+        outcome=outcome,
+        lead=lead,
+        cautions=tuple(
+            map(printable_note, run_length.cautions(results._by_label, only_overload=True))
+        ),
+        scope="" if is_list else "latency excludes failures",
+        lines=pl.concat(lines) if lines else None,
+    )
+    return result_frames.answer(repeats, places, rows, _SCHEMA, about)
+
+
+def cut_off(curves: Sequence[Course]) -> tuple[str, float | None]:
+    """Return the verdict on the curves of several seeds, and the end of the warm-up if they settle."""
+    edges = min((curve.edges for curve in curves), key=lambda own: own[-1])  # the shortest run
+    by_seed = np.array([curve.at((edges[:-1] + edges[1:]) / 2) for curve in curves])
+    average = _mean(by_seed, axis=0)
+    filled = np.flatnonzero(np.isfinite(average))
+    if len(filled) < 2 * _PERIODS:
+        return UNDECIDED, None
+
+    dropped = mser(average[filled], batch=1)
+    if dropped == len(filled) // 2:
+        # MSER stops at the middle of the run. A trend takes it there, but so can noise.
+        return (NOT_SETTLED if _drifts(by_seed[:, filled]) else UNDECIDED), None
+    drifts = _drifts(by_seed[:, filled[dropped] :])
+    if drifts is None:
+        return UNDECIDED, None
+    if drifts:
+        return NOT_SETTLED, None
+    return SETTLED, float(f"{edges[filled[dropped]]:.12g}") if dropped else 0.0
+
+
+def _drifts(by_seed: Numbers) -> bool | None:
+    """Return whether the seeds agree that the level changes; ``None`` if too few have values.
+
+    This is a two-way analysis of variance of the mean in each seed and period. A random burst
+    raises one seed's period and adds to the residuals, but overload or a rush hour raises them all.
+    """
+    from scipy.special import fdtri  # noqa: PLC0415  (heavy)
+
+    periods = np.array_split(by_seed, _PERIODS, axis=1)
+    means = np.column_stack([_mean(period, axis=1) for period in periods])
+    means = means[np.isfinite(means).all(axis=1)]
+    seeds = len(means)
+    if seeds < LEAST_RUNS:
+        return None
+    levels = means.mean(axis=0)
+    if np.ptp(levels) <= _TOLERANCE * abs(levels.mean()):
+        return False
+    residuals = means - levels - means.mean(axis=1, keepdims=True) + levels.mean()
+    degrees = (_PERIODS - 1) * (seeds - 1)
+    critical = fdtri(_PERIODS - 1, degrees, 1 - _SIGNIFICANCE)
+    return bool(seeds * levels.var(ddof=1) > critical * (residuals**2).sum() / degrees)
+
+
+def _mean(values: Numbers, axis: int) -> Numbers:
+    """Return the means of the finite values, or NaN where there are none, without a warning."""
+    is_known = np.isfinite(values)
+    counts = is_known.sum(axis=axis)
+    return np.asarray(values.sum(axis=axis, where=is_known) / np.where(counts, counts, np.nan))
+
+
+def _of_run(run: Run, windows: int) -> _OfRun:
+    work = work_in(run)
+    curves = {
+        str(part.key[0]): Course.of(
+            part.times[part.is_ok], part.values[part.is_ok], work.period, np.mean, windows
+        )
+        for part in work.parts
+    }
+    return _OfRun(work.subject, curves, isinstance(run, pl.DataFrame))
+
+
+def _conclusion(
+    repeats: Repeats[_OfRun], rows: Sequence[tuple[int, _Row]]
+) -> tuple[Outcome, tuple[str, ...]]:
+    """Return the outcome, and clauses on the worst verdict and on the longest warm-up."""
+    subject, _, is_list = repeats.every[0]
+
+    def clause(place: int, row: _Row, predicate: str) -> str:
+        setting = result_frames.label(repeats, place)
+        text = f"{code(row.stream)}{'' if is_list else ' latency'} {predicate}"
+        return f"with {code(setting)}, {text}" if setting else text
+
+    unsettled = [
+        Note(
+            clause(place, row, "never settles, so no warm-up period is long enough"),
+            "check the plot for overload, faults or changing load, or use longer runs",
+        )
+        for place, row in rows
+        if row.verdict == NOT_SETTLED
+    ]
+    undecided = [
+        Note(
+            clause(place, row, "is too noisy or sparse to tell whether it settles"),
+            "use more seeds or longer runs",
+        )
+        for place, row in rows
+        if row.verdict == UNDECIDED
+    ]
+    problems = (*unsettled[:1], *undecided[:1])
+    outcome = Outcome.NOT_FOUND if unsettled else Outcome.UNDECIDED
+    place, slowest = max(rows, key=lambda each: each[1].warm_up or 0, default=(0, None))
+    if slowest is None:
+        return outcome, ("no work finished, so there is no curve",)
+    if not slowest.warm_up:
+        no_transient = ("no warm-up is needed: the average across seeds is level from the start",)
+        return (outcome, problems) if problems else (Outcome.FOUND, no_transient)
+
+    unit = "s" if subject.is_seconds else "time units" if subject.has_times else "values"
+    advice = f"pass `warm_up={slowest.warm_up:g}` to the sweep"
+    settles = Note(
+        clause(place, slowest, f"settles after a warm-up of {number_text(slowest.warm_up)} {unit}"),
+        "drop the earlier values in the model function" if is_list else advice,
+    )
+    return outcome if problems else Outcome.FOUND, (*problems, settles)
