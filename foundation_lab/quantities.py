@@ -219,6 +219,30 @@ def _seconds_of_text(text: str) -> float | None:
     return float(-length if text.startswith("-") else length)
 
 
+# -- Shares and rates ------------------------------------------------------------------------------
+
+_DECIMAL: Final = r"([-+]?[0-9]{0,20}\.?[0-9]{1,20}) ?"
+PERCENTAGE: Final = f"^{_DECIMAL}%$"
+RATE: Final = f"^{_DECIMAL}(?:req[a-z]*|r)? ?(?:/|per |[rq]p) ?([a-z]+)$"
+
+
+def from_percentage(value: Any) -> Any:
+    """Return ``70%`` as 0.7, exactly the float of that literal."""
+    found = re.fullmatch(PERCENTAGE, value) if isinstance(value, str) else None
+    return value if found is None else float(f"{found[1]}e-2")
+
+
+def per_second(value: Any) -> Any:
+    """Return a rate with a unit of time as a number per second, and other values unchanged.
+
+    >>> per_second("100/s"), per_second("30 rpm"), per_second("9 requests per hour")
+    (100.0, 0.5, 0.0025)
+    """
+    found = re.fullmatch(RATE, value) if isinstance(value, str) else None
+    period = None if found is None else as_seconds(f"1{found[2]}")
+    return value if found is None or not period else float(found[1]) / period
+
+
 # -- Ranges ----------------------------------------------------------------------------------------
 #
 # A check takes the name and the value of an argument. It returns the value as an `int` or `float`,

@@ -19,7 +19,14 @@ Function = TypeVar("Function", bound=Callable[..., Any])
 
 Expressions = Callable[[], Mapping[str, str]]
 
+_DECLARING: Final = (
+    "sim.add_objectives(at_most={{'web.p99': '2s'}}) in the model, or run.with_objectives(...)"
+)
+
 _CALLS: Final = {
+    f"{_DECLARING}; the run's cell and report then show the verdicts and the error budget": (
+        "slo slos SLO objective Objective thresholds error_budget service_level add_objectives"
+    ),
     "lab.plot({subject})": "plot chart draw figure show",
     "lab.report({subject}, 'report.html')": "report write_report to_html to_pdf to_excel",
     "reporting.summarise(run)": "summary summarise summarize stats statistics",
@@ -146,6 +153,11 @@ _OTHER_FUNCTIONS: Final = {
         (function, keyword): "lab.load(folder, model=your_function) joins a run with its function"
         for function in ("read", "write_report", "aggregate", "Recording.load")
         for keyword in ("model", "function")
+    },
+    **{
+        (function, keyword): f"to declare objectives, call {_DECLARING}"
+        for function in ("run", "report", "record", "gate", "sweep", "Simulation")
+        for keyword in ("objectives", "slo", "slos", "at_most", "at_least")
     },
     ("plot", "client"): "lab.plot(run, {!r}) draws that stream alone",
     ("plot", "window"): "draw analytics.time_series(run, window={!r})",

@@ -7,7 +7,7 @@ import warnings
 from collections import Counter
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from concurrent.futures import Executor
-from contextlib import ExitStack
+from contextlib import ExitStack, suppress
 from dataclasses import KW_ONLY, dataclass
 from datetime import timedelta
 from functools import cached_property, partial
@@ -16,14 +16,27 @@ from typing import Any, NamedTuple, Self, cast
 
 import numpy as np
 
-from foundation_lab.errors import EstimatedSuccess, ModelDefect, warn, warn_without_failing
+from foundation_lab.errors import (
+    EstimatedSuccess,
+    ModelDefect,
+    UnknownName,
+    warn,
+    warn_without_failing,
+)
 from foundation_lab.experiments import saved
 from foundation_lab.experiments.arguments import redacted
 from foundation_lab.experiments.cautions.failed_runs import on_estimates
 from foundation_lab.experiments.failures import UnusableModel, warn_of_failure
 from foundation_lab.experiments.forecasts.ranges import run_with_ends
 from foundation_lab.experiments.journeys import Wanted, wanted_for
-from foundation_lab.experiments.metrics import MET, Limit, metric_named
+from foundation_lab.experiments.metrics import (
+    MET,
+    Limit,
+    Limits,
+    limits_of,
+    metric_named,
+    require_values,
+)
 from foundation_lab.experiments.models.function import FunctionModel
 from foundation_lab.experiments.models.source import Runnable, source_of
 from foundation_lab.experiments.outcome import (
@@ -33,6 +46,7 @@ from foundation_lab.experiments.outcome import (
     run_once,
     without_requests,
 )
+from foundation_lab.experiments.requested import is_only_in_events, unmeasured
 from foundation_lab.experiments.resources import may_be_of_a_service
 from foundation_lab.experiments.results import Results, Runs
 from foundation_lab.experiments.reuse import store
@@ -60,6 +74,7 @@ from foundation_lab.quantities import seconds
 from foundation_lab.recording.retention import Keep
 from foundation_lab.recording.storage.parquet_folder import versions
 from foundation_lab.simulation.arguments import whole_or_none
+from foundation_lab.simulation.ending.plausibility import warn_of_lost_waits
 
 
 class TableNotWritten(RuntimeWarning):
@@ -118,6 +133,7 @@ class Experiment:
         self.source = source_of(self.given, self.overrides, self.until, keep=self.keep)
         self.name = self.source.name
         self.limits: Sequence[Limit] = ()
+        self._given_limits: tuple[Limits | None, Limits | None] = None, None
         self.metrics: Sequence[str] = ()
         self.with_ranges = True
         self.precise: bool | None = None
@@ -150,13 +166,18 @@ class Experiment:
         self._unchecked: str | None = None
         self._has_checked_metrics = self._has_warned_of_failure = False
 
+    def set_limits(self, at_most: Limits | None, at_least: Limits | None) -> None:
+        """Set the limits that each run must meet."""
+        self.limits, self._given_limits = limits_of(at_most, at_least), (at_most, at_least)
+
     def add(self, setting: Setting) -> Runs:
         """Check a setting and return its runs, of which there are none yet."""
         if "seed" in setting:
             raise ValueError("the seed cannot be varied like a setting; give seeds instead")
         needs_events = self.measure is not None or self._warm_up is not None
         model = self.source.model(setting, needs_events=needs_events)
-        if journeys := self._journeys_of(model):
+        journeys = self._journeys_of(model)
+        if journeys or self._reads_events(model):
             model = self.source.model(setting, needs_events=True)
         is_unchanged = self.source.is_unchanged(model)
         if not self.with_ranges:
@@ -165,7 +186,14 @@ class Experiment:
         found = self._fingerprint((model.values, self._warm_up, *filter(None, [journeys])))
         volume = math.inf if self._runs_users_code else model.volume
         job = Job(
-            partial(run, model, self.measure, warm_up=self._warm_up, journeys=journeys),
+            partial(
+                run,
+                model,
+                self.measure,
+                warm_up=self._warm_up,
+                journeys=journeys,
+                metrics=self._named_metrics,
+            ),
             found,
             volume,
         )
@@ -223,6 +251,7 @@ class Experiment:
             self._runs_users_code
             or any(may_be_of_a_service(name, services) for name in self._named_metrics)
             or any(self._journeys_of(runs.model) for runs in self._entries)
+            or any(self._reads_events(runs.model) for runs in self._entries)
         ):
             clients = {name for runs in self._entries for name in cast("Any", runs.model).clients}
             consumers = [name for runs in self._entries for name in runs.model.layout.consumers]
@@ -253,6 +282,8 @@ class Experiment:
             self._warn_of_shared_state()
             self._warn_of_first_defect()
             finished = {entry.label: runs.finished for runs, entry in self._entries.items()}
+            outcomes = (outcome for runs in finished.values() for outcome in runs)
+            warn_of_lost_waits(caution for outcome in outcomes for caution in outcome.cautions)
             for caution in on_estimates(finished):
                 warn_without_failing(printable(caution), EstimatedSuccess)
         return self.results.interrupted
@@ -322,6 +353,12 @@ class Experiment:
             raise ValueError("journeys need the events of a run; leave out keep='aggregates'")
         return wanted
 
+    def _reads_events(self, model: Model) -> bool:
+        """Return whether a scenario must keep its events for a metric that was named."""
+        return any(
+            is_only_in_events(name, getattr(model, "protocols", ())) for name in self._named_metrics
+        )
+
     def _check_metrics(self, outcome: Outcome) -> None:
         """Report a misspelled metric with the first complete run, and not after the last."""
         if self._has_checked_metrics or outcome.error:
@@ -331,6 +368,7 @@ class Experiment:
         chosen = [name for name in self.metrics if not (name == MET and limited)]
         for name in [*chosen, *limited]:
             metric_named(name, [outcome])
+        require_values(*self._given_limits, outcome)
 
     def _fingerprint(self, setting: object) -> Fingerprint:
         """Return the fingerprint of the user's functions together with one setting."""
@@ -362,8 +400,14 @@ class Experiment:
             self._count_refusal(stored)
         if not isinstance(stored, Outcome) or (stored.error and self.retry_failed):
             return False
+        keeps_events = getattr(runs.model, "keep", "events") == "events"
+        if keeps_events and unmeasured(self._named_metrics, stored):
+            return False
         runs.outcomes[seed] = stored
         self._resumed += 1
+        if stored.error is None:
+            with suppress(UnknownName):  # another run may have it
+                require_values(*self._given_limits, stored)
         self._warn_of_first_failure(runs, seed)
         return True
 

@@ -8,10 +8,10 @@ name for something else, the name keeps its meaning and the journey metrics star
 
 from __future__ import annotations
 
-import re
 from collections.abc import Iterable
 from typing import Final, Literal, TypeAlias
 
+from foundation_lab.recording.objectives import names
 from foundation_lab.recording.work.kinds import JOURNEYS
 
 Wanted: TypeAlias = Literal["always", "unless_taken"] | None
@@ -24,9 +24,6 @@ SHOWN: Final = ("success", "mean", "p99")
 """The journey metrics in the default table."""
 
 OPTION: Final = "journeys=True (--journeys on the command line)"
-
-_FIGURE: Final = r"(success|throughput|goodput|mean|max|p\d+|started|finished|in_flight)"
-_OF_WORK: Final = re.compile(rf"(.+\.)?{_FIGURE}")
 
 
 def wanted_for(metrics: Iterable[str], taken: Iterable[str] = (), *, is_asked: bool) -> Wanted:
@@ -45,11 +42,11 @@ def wanted_for(metrics: Iterable[str], taken: Iterable[str] = (), *, is_asked: b
     return "unless_taken" if uses_name(of_work) and not uses_name(taken) else None
 
 
-def uses_name(names: Iterable[str]) -> bool:
+def uses_name(taken: Iterable[str]) -> bool:
     """Return whether any name is ``journeys``, or has that as its first segment."""
-    return any(name.partition(".")[0] == JOURNEYS.name for name in names)
+    return any(name.partition(".")[0] == JOURNEYS.name for name in taken)
 
 
 def is_of_work(metric: str) -> bool:
     """Return whether a name ends in a metric that all kinds of work have, such as ``p99``."""
-    return _OF_WORK.fullmatch(metric) is not None
+    return names.is_of_work(names.split(metric)[1])

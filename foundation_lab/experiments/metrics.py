@@ -4,29 +4,35 @@ from __future__ import annotations
 
 import math
 import re
-from collections.abc import Callable, Mapping, Sequence
-from datetime import timedelta
-from typing import Any, Final, Literal, NamedTuple, TypeAlias
+from collections.abc import Callable, Iterable, Sequence
+from typing import Any, Final, Literal, NamedTuple
 
 from foundation_lab.errors import UnknownName, nearest
 from foundation_lab.experiments import journeys
 from foundation_lab.experiments.outcome import BUILT_IN, LATENCY, RESULT, Outcome
-from foundation_lab.experiments.resources import OF_SERVICES, is_further, too_few_granted
+from foundation_lab.experiments.requested import REQUESTED
+from foundation_lab.experiments.resources import OF_SERVICES, is_further
 from foundation_lab.formatting import duration_text, number_text, share_text
 from foundation_lab.instants import equal
-from foundation_lab.quantities import as_seconds
 from foundation_lab.recording.aggregates import intervals
 from foundation_lab.recording.aggregates.intervals import Interval
+from foundation_lab.recording.objectives import names as vocabulary
+from foundation_lab.recording.objectives.declaring import (
+    Limits as Limits,  # noqa: PLC0414
+    declare,
+    entries_of,
+    invalid_limit,
+    limit_value,
+)
 from foundation_lab.recording.work.kinds import JOURNEYS, MESSAGES, REQUESTS, only_publish
 from foundation_lab.summary.judge import Judgement, Reading, is_within, judge, objection
 from foundation_lab.summary.objectives import LATENCIES
+from foundation_lab.summary.slos.readings import UNKNOWN_UNIT, reading_of_totals
+from foundation_lab.summary.slos.waiters import NOT_GRANTED, too_few_granted
 from foundation_lab.telemetry import catalogue
 from foundation_lab.telemetry.events.queue import Published
 from foundation_lab.telemetry.events.simpy import is_simpy_model
 from foundation_lab.telemetry.pattern import stored_names
-
-Limits: TypeAlias = "Mapping[str, float | str | timedelta]"
-"""Limits by metric; those of latencies may have a unit, as in ``{"p99": "200ms"}``."""
 
 MET: Final = "met"
 """The name of the metric that says whether a run met its objectives and limits."""
@@ -44,10 +50,8 @@ _SHARES: Final = ("success", "share", ".utilisation")
 """The endings of the names of metrics that are shares, if all their values are from 0 to 1."""
 _ROUNDING: Final = 1e-9
 """The relative rounding error of a figure. A millisecond, measured after an hour, has 5e-10."""
-_NOT_GRANTED: Final = "too few requests were granted"
 _MOST_OTHER_KINDS: Final = 3
 """The further kinds of work that are shown by default; a run may have dozens of own events."""
-_PERCENTAGE: Final = re.compile(r"(\d+(?:\.\d+)?) ?%")
 
 
 class Metric(NamedTuple):
@@ -62,6 +66,7 @@ class Metric(NamedTuple):
         derived: Returns its value in a complete run, if outcomes do not store it.
         is_measured: Whether it comes from the user's function or `measure`.
         is_wait: Whether it is a wait for the slots of a service, in seconds.
+        is_read: Whether it is no stored figure, but is read as an objective would read it.
     """
 
     name: str
@@ -72,6 +77,7 @@ class Metric(NamedTuple):
     derived: Callable[[Outcome], Any] | None = None
     is_measured: bool = False
     is_wait: bool = False
+    is_read: bool = False
 
     @property
     def title(self) -> str:
@@ -79,11 +85,13 @@ class Metric(NamedTuple):
         key = _last_key(self.name)
         if self.is_latency:
             what = f"{key} latency"
+        elif self.is_read:
+            what = vocabulary.title(key)
         elif self.is_measured or key not in _TITLES:
             return self.name
         else:
             what = _TITLES[key]
-        whose = self.name.removeprefix(BUILT_IN).rpartition(".")[0]
+        whose = vocabulary.split(self.name.removeprefix(BUILT_IN))[0]
         return f"{what} of {whose}" if whose else what
 
     @property
@@ -104,6 +112,9 @@ class Metric(NamedTuple):
 
     def value(self, outcome: Outcome) -> Any:
         """Return its value in one run, or ``None``."""
+        if self.is_read:
+            reading = _read(self.name, outcome)
+            return None if reading is None else reading.value
         if self.derived is not None:
             return None if outcome.error else self.derived(outcome)
         if self.kind == "events":
@@ -208,9 +219,10 @@ def metric_named(name: str, outcomes: Sequence[Outcome]) -> Metric:
         metric = _figure(name, outcomes)
     else:
         metric = _percentile(name, outcomes) or _figure(name, outcomes) or _event(name, outcomes)
-        metric = metric or _of_service(name, outcomes)
+        metric = metric or _of_service(name, outcomes) or _of_vocabulary(name, outcomes)
     if metric is None:
-        raise _unknown_metric(name, outcomes)
+        error = _unmeasured(name, outcomes) or _unknown_of_service(name, outcomes)
+        raise error or _unknown_metric(name, outcomes)
     return metric
 
 
@@ -225,6 +237,8 @@ def _unknown_metric(name: str, outcomes: Sequence[Outcome]) -> UnknownName:
     if remedy := _remedy_for_journeys(name, outcomes):
         return UnknownName(f"unknown metric {name!r}: {remedy}")
     known = _numeric_names(outcomes)
+    streams = dict.fromkeys(stream for each in outcomes for stream in each.streams)
+    known += [vocabulary.join(stream, "error_rate") for stream in streams]
     error = UnknownName.among("metric", name, known)
     event, _, field = name.rpartition(".")
     while event and _event(event, outcomes) is None:  # as in EVENT.FIELD.p99
@@ -235,9 +249,36 @@ def _unknown_metric(name: str, outcomes: Sequence[Outcome]) -> UnknownName:
             f"a field, run the experiment with measure=lambda run: "
             f"{{{field!r}: run.frame({event!r})[{field!r}].mean()}}"
         )
+    if _are_simulations(outcomes) and (hint := vocabulary.suggestion_for(name)):
+        return UnknownName(f"Unknown metric {name!r}. {hint}")
     if nearest(name, known) or not _are_simulations(outcomes):
         return error
     return UnknownName(f"{error}. In Python, measure= adds metrics of your own")
+
+
+def _unmeasured(name: str, outcomes: Sequence[Outcome]) -> UnknownName | None:
+    """Return the error for a valid name that the runs did not or could not measure."""
+    attempts = [each.readings[name] for each in outcomes if name in each.readings]
+    if reason := next(filter(None, attempts), None):
+        return UnknownName(f"Cannot measure {name!r}: {reason}")
+    if not (needs_events([name]) and _are_simulations(outcomes)):
+        return None
+    if attempts:
+        return UnknownName(f"The metric {name!r} needs individual events. Use keep='events'.")
+    return UnknownName(
+        f"These runs did not measure {name!r}. Pass metrics=[{name!r}] to the sweep."
+    )
+
+
+def needs_events(metrics: Iterable[str]) -> bool:
+    """Return whether any metric is measured only on request, and only from individual events."""
+    return any(vocabulary.deadline_of(_last_key(name)) for name in metrics)
+
+
+def extra_columns(wanted: Iterable[str], outcomes: Sequence[Outcome]) -> list[Metric]:
+    """Return those of some metrics that a frame of runs shows in addition to the figures."""
+    readable = [name for name in dict.fromkeys(wanted) if _of_vocabulary(name, outcomes)]
+    return [metric for name in readable if (metric := metric_named(name, outcomes)).is_read]
 
 
 def _remedy_for_journeys(name: str, outcomes: Sequence[Outcome]) -> str | None:
@@ -287,6 +328,7 @@ def usual_metrics(outcomes: Sequence[Outcome]) -> list[str]:
         if _last_key(name) == "in_flight":
             measured.clear()
     known = set(names)
+    measured = [name for name in measured if name != MET]
     measured = [name for name in measured if not is_further(name, known)]
     measured += [name for name in names if _is_measured(name, outcomes)]
     measured = [name for name in dict.fromkeys(measured) if not name.startswith(BUILT_IN)]
@@ -418,13 +460,53 @@ def _of_service(name: str, outcomes: Sequence[Outcome]) -> Metric | None:
         return Metric(
             name, "share" if names_a_share(name) else "mean", name, is_wait=name.endswith("_wait")
         )
+    return None
+
+
+def _of_vocabulary(name: str, outcomes: Sequence[Outcome]) -> Metric | None:
+    """Return a metric such as ``web.error_rate``, which has no column by default."""
+    if not any(_read(name, outcome) for outcome in outcomes):
+        return None
+    key = _last_key(name)
+    is_time = vocabulary.unit_of(key) == "time" and _are_in_seconds(outcomes)
+    metric = Metric(
+        name,
+        "share" if vocabulary.is_share(key) else "mean",
+        name,
+        is_latency=is_time and vocabulary.is_of_work(key),
+        is_wait=is_time and vocabulary.is_of_resources(key),
+        is_read=True,
+    )
+    if _PERCENTILE.fullmatch(key) and (q := vocabulary.quantile_of(key)):
+        return metric._replace(kind="percentile", source=REQUESTED + name, q=q)
+    return metric
+
+
+def _read(name: str, outcome: Outcome) -> Reading | None:
+    """Return a metric that was measured on request, or that follows from a stream's totals."""
+    whose, key = vocabulary.split(name)
+    requested = {n: each for n, each in outcome.readings.items() if isinstance(each, Reading)}
+    if name in requested:
+        return requested[name]
+    streams = {
+        vocabulary.split(other)[0]: (reading.work, reading.plural)
+        for other, reading in requested.items()
+        if reading.work is not None and journeys.is_of_work(other)
+    } | outcome.streams
+    if whose not in streams or key not in vocabulary.OF_WORK:
+        return None
+    work, plural = streams[whose]
+    return reading_of_totals(key, work)._replace(defects=outcome.defects, plural=plural)
+
+
+def _unknown_of_service(name: str, outcomes: Sequence[Outcome]) -> UnknownName | None:
     known = list(dict.fromkeys(metric for each in outcomes for metric in each.usage))
     resource, _, figure = name.rpartition(".")
     of_resource = [each for each in known if each.rpartition(".")[0] == resource]
     if of_resource and figure in OF_SERVICES:
-        raise UnknownName(f"the metric {name!r} needs the times of events; give keep='events'")
+        return UnknownName(f"the metric {name!r} needs the times of events; give keep='events'")
     if similar := of_resource or [each for each in known if _last_key(each) == figure]:
-        raise UnknownName.among("metric", name, [*similar, *_numeric_names(outcomes)])
+        return UnknownName.among("metric", name, [*similar, *_numeric_names(outcomes)])
     return None
 
 
@@ -451,7 +533,7 @@ def _are_in_seconds(outcomes: Sequence[Outcome]) -> bool:
 
 
 def _last_key(name: str) -> str:
-    return name.rpartition(".")[2]
+    return vocabulary.split(name)[1]
 
 
 def _numeric_names(outcomes: Sequence[Outcome]) -> list[str]:
@@ -480,8 +562,6 @@ class Limit(NamedTuple):
 
     def judge(self, metric: Metric, outcome: Outcome) -> Judgement:
         """Return whether a run meets the limit."""
-        if too_few_granted(metric.name, outcome.all_figures):
-            return Judgement(met=False, undecided=_NOT_GRANTED)
         return judge(_reading(metric, outcome), *self._bounds)
 
     @property
@@ -497,37 +577,48 @@ class Limit(NamedTuple):
 def limits_of(at_most: Limits | None, at_least: Limits | None) -> list[Limit]:
     """Return the limits in the arguments of these names.
 
+    A name is checked before its value, but only a run shows which names a model has. So an invalid
+    value for an unfamiliar name is NaN here, and `require_values` rejects it after the first run.
+
     Raises:
         TypeError: An argument is not a mapping.
-        ValueError: A limit is not a number.
+        ValueError: A limit for a known metric is not a number.
     """
     limits = []
-    for argument, given in (("at_most", at_most), ("at_least", at_least)):
-        if not isinstance(given, Mapping | None):
-            raise TypeError(f"{argument}={given!r}; name the metric, as in {{'p99': {given!r}}}")
-        for metric, limit in (given or {}).items():
-            percentage = _PERCENTAGE.fullmatch(str(limit)) if names_a_share(metric) else None
-            value = float(f"{percentage[1]}e-2") if percentage else as_seconds(limit)
-            if value is None or not math.isfinite(value):
-                message = f"{limit!r} is not a limit for {metric}"
-                raise ValueError(f"{message}; give a number such as 0.99, or a time such as 200ms")
-            limits.append(Limit(metric, value, is_upper=argument == "at_most"))
+    for side, metric, limit in entries_of(at_most, at_least):
+        unit = "share" if names_a_share(metric) else vocabulary.unit_of(_last_key(metric))
+        value = limit_value(limit, unit)
+        if value is None:  # a user's own measure may have the name of one of ours
+            value = limit_value(limit, None)
+        if value is None and unit is not None:
+            raise invalid_limit(metric, limit, unit)
+        limits.append(Limit(metric, math.nan if value is None else value, side == "at_most"))
     return limits
+
+
+def require_values(at_most: Limits | None, at_least: Limits | None, outcome: Outcome) -> None:
+    """Raise `ValueError` if a limit does not suit its metric, which a run is known to have."""
+    pairs = zip(limits_of(at_most, at_least), entries_of(at_most, at_least), strict=True)
+    for limit, (side, name, given) in pairs:
+        metric = metric_named(name, [outcome])
+        if math.isnan(limit.value):
+            raise invalid_limit(name, given, None)
+        if metric.is_read:
+            (objective,) = declare({name: given}, None, None, None)
+            if objective.has_units and is_simpy_model(outcome.events):
+                raise ValueError(f"{side}={{{name!r}: {given!r}}}: {UNKNOWN_UNIT}.")
 
 
 def why_no_limit_is_met(metric: Metric, outcome: Outcome, limit: Limit | None = None) -> str | None:
     """Return why a run does not support a metric, although its value may be within a limit."""
-    if too_few_granted(metric.name, outcome.all_figures):
-        return _NOT_GRANTED
-    at_least = None if limit is None or limit.is_upper else limit.value
-    return objection(_reading(metric, outcome), at_least)
+    at_least, at_most = (None, None) if limit is None else limit._bounds
+    return objection(_reading(metric, outcome), at_least, at_most)
 
 
 def _reading(metric: Metric, outcome: Outcome) -> Reading:
-    named = {work.name: (work, kind.plural) for kind, work in outcome.kinds}
-    named |= {each.name: (each, "jobs") for each in outcome.consumers}
-    named |= {each.name: (each, REQUESTS.plural) for each in outcome.clients}
-    named |= {each.name: (each, JOURNEYS.plural) for each in outcome.journeys}
+    if metric.is_read:
+        return _read(metric.name, outcome) or Reading(None, outcome.total, outcome.defects)
+    named = outcome.streams
     main = outcome.total, (outcome.work or REQUESTS).plural
     whose, _, key = metric.name.removeprefix(BUILT_IN).rpartition(".")
     work, plural = named.get(whose, main)
@@ -547,4 +638,5 @@ def _reading(metric: Metric, outcome: Outcome) -> Reading:
         is_success=metric.whose is not None and not metric.is_latency,
         quantile=LATENCIES.get(key, metric.q) if is_latency else None,
         journeys=of_clients,
+        obstacle=NOT_GRANTED if too_few_granted(metric.name, outcome.all_figures) else None,
     )

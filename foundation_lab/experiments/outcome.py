@@ -36,6 +36,7 @@ from foundation_lab.experiments.load import (
     has_only_batches,
     load_of,
 )
+from foundation_lab.experiments.requested import add_requested
 from foundation_lab.experiments.resources import resource_figures, service_figures, usage_of
 from foundation_lab.output.reservation import whole_or_interrupted
 from foundation_lab.recording.aggregates.aggregates import Aggregates, merged
@@ -59,14 +60,14 @@ from foundation_lab.recording.work.kinds import (
     Work,
     has_clients,
     has_entities,
-    main_work,
-    only_publish,
     work_of,
 )
 from foundation_lab.simulation.engine import Simulation
 from foundation_lab.summary import aggregate_summary, objectives, requests, spans
-from foundation_lab.summary.judge import piles_up
-from foundation_lab.telemetry.events import fault, queue
+from foundation_lab.summary.judge import Reading, piles_up
+from foundation_lab.summary.measures import Latency
+from foundation_lab.summary.slos.subjects import main_work_without_clients
+from foundation_lab.telemetry.events import fault
 from foundation_lab.telemetry.events.simpy import is_simpy_model
 
 if TYPE_CHECKING:
@@ -146,7 +147,7 @@ class Outcome(msgspec.Struct, omit_defaults=True):
         consumers: The jobs of each consumer, whose figures are named like those of a client.
         load: How busy its services were.
         ends: For a learned model, the outcomes with faster and with slower work.
-        verdicts: The verdict on each objective of the scenario.
+        verdicts: The verdict on each objective of the model.
         work: If it has no clients, the kind of work that `success`, `p99` and the like describe.
         total: The figures of that work, or else of all requests.
         line: The line of the user's code at which it failed.
@@ -166,6 +167,7 @@ class Outcome(msgspec.Struct, omit_defaults=True):
         doubts: For the journeys, spans and custom services that may be misread, the statement and
             the advice of a caveat, by the prefix of their metrics.
         declared: The names of the `kinds` that are the declared entities of a plain SimPy model.
+        readings: The further metrics that the experiment named, or why each could not be measured.
         cautions: The findings of the plausibility checks.
         passing_backlogs: The names of the work that `piles_up` at the end, although the events show
             that its backlog does not grow, as with a batch consumer.
@@ -201,6 +203,19 @@ class Outcome(msgspec.Struct, omit_defaults=True):
     declared: tuple[str, ...] = ()
     cautions: tuple[Caution, ...] = ()
     passing_backlogs: tuple[str, ...] = ()
+    readings: dict[str, Reading | str] = {}
+
+    @property
+    def streams(self) -> dict[str, tuple[requests.Client, str]]:
+        """The totals and the plural noun of the work that each prefix of metrics stands for."""
+        found = {work.name: (work, kind.plural) for kind, work in self.kinds}
+        if self.total is not None:
+            found[""] = self.total, (self.work or REQUESTS).plural
+            if self.clients:
+                found.setdefault(REQUESTS.name, found[""])
+        found |= {each.name: (each, "jobs") for each in self.consumers}
+        found |= {each.name: (each, REQUESTS.plural) for each in self.clients}
+        return found | {each.name: (each, JOURNEYS.plural) for each in self.journeys}
 
     @property
     def backlog(self) -> Backlog | None:
@@ -235,6 +250,8 @@ def run_once(
     seed: int,
     warm_up: float | None = None,
     journeys: Wanted = None,
+    *,
+    metrics: Sequence[str] = (),
 ) -> Outcome:
     """Run a model and return its outcome, also if it raises an exception.
 
@@ -249,6 +266,7 @@ def run_once(
             outcome = _outcome_of(result, model, measure)
             if journeys == "always" or (journeys and _may_mean_journeys(outcome, result)):
                 _add_journeys(outcome, result)
+            add_requested(outcome, result, metrics)
             if isinstance(result, Recording):
                 outcome.passing_backlogs = tuple(_passing_backlogs(outcome, result))
     except SimulationFailed as error:
@@ -277,6 +295,8 @@ def without_requests(clients: Sequence[str], consumers: Iterable[str] = ()) -> O
     for client, name in product(names, list(outcome.figures)):
         outcome.figures[f"{client}.{name}"] = None
         outcome.samples[f"{client}.{LATENCY}"] = outcome.samples[LATENCY]
+    idle = requests.total_of((), Latency(), seconds=1)
+    outcome.clients = tuple(msgspec.structs.replace(idle, name=name) for name in names)
     outcome.figures["met"] = None
     return outcome
 
@@ -451,7 +471,7 @@ def _add_value(outcome: Outcome, name: str, value: Any) -> None:
 
 def _add_aggregates(outcome: Outcome, aggregates: Aggregates) -> None:
     total, outcome.clients = aggregate_summary.requests_of(aggregates)
-    verdicts = objectives.objectives_of_totals(aggregates.facts, outcome.clients)
+    verdicts = objectives.objectives_of_totals(aggregates.facts, outcome.clients, total)
     _add_requests(outcome, aggregates, total, verdicts)
 
     def latencies(client: str | None) -> Sample:
@@ -466,6 +486,7 @@ def _add_aggregates(outcome: Outcome, aggregates: Aggregates) -> None:
 def _add_recording(outcome: Outcome, recording: Recording) -> None:
     if is_simpy_model(recording.counts):  # it has no requests, and its times are not seconds
         outcome.digest, outcome.events = recording.digest, recording.counts
+        _add_verdicts(outcome, objectives.objectives(recording))
         return
     account = (
         requests.Account(Work(REQUESTS, recording), recording.facts.warm_up)
@@ -509,7 +530,7 @@ def _add_recording(outcome: Outcome, recording: Recording) -> None:
 def _kinds(run: Recording) -> list[_KindOfWork]:
     """Return each kind of work but the requests of clients; without clients, the main one first."""
     every = {each.kind.name: each for each in work_of(run)}
-    main = None if has_clients(run) else _work_of_a_sweep(run)
+    main = None if has_clients(run) else main_work_without_clients(run)
     first = [] if main is None else [main]
     # Resources have figures of their own, and sessions tell what became of their messages.
     left_out = {kind.name for kind in (REQUESTS, *OF_SIMPY_MODELS, *(work.kind for work in first))}
@@ -611,18 +632,6 @@ def _add_named(outcome: Outcome, name: str, work: requests.Client, sample: Sampl
     outcome.samples[f"{name}.{LATENCY}"] = sample
 
 
-def _work_of_a_sweep(run: Recording) -> Work | None:
-    """Return the main work; if requests only publish, the messages, even without a consumer.
-
-    A sweep thus measures the same work in its runs with and without consumers.
-    """
-    work, published = main_work(run), run.counts.get(queue.Published.event_name, 0)
-    if work is None or work.kind != REQUESTS or not published:
-        return work
-    durations = work.ended.filter(outcome="ok")["duration"]
-    return Work(MESSAGES, run) if only_publish(durations, len(durations), published) else work
-
-
 def _add_consumers(outcome: Outcome, run: Recording | Aggregates, layout: Layout) -> None:
     if not has_consumers(run.counts, layout):
         return
@@ -690,13 +699,17 @@ def _add_requests(
 ) -> None:
     outcome.digest, outcome.total = run.digest, total
     outcome.events = dict(run.counts)
-    if verdicts:
-        outcome.verdicts = tuple(verdicts)
-        outcome.figures["met"] = all(verdict.met for verdict in verdicts)
+    _add_verdicts(outcome, verdicts)
     outcome.figures |= _figures(total)
     for client in outcome.clients:
         for name, value in _figures(client).items():
             outcome.figures[f"{client.name}.{name}"] = value
+
+
+def _add_verdicts(outcome: Outcome, verdicts: Sequence[objectives.Verdict]) -> None:
+    if verdicts:
+        outcome.verdicts = tuple(verdicts)
+        outcome.figures["met"] = all(verdict.met for verdict in verdicts)
 
 
 def _figures(client: requests.Client) -> dict[str, Figure]:

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Mapping, Sequence
-from typing import Any, Final, NamedTuple
+from typing import Any, Final
 
 from foundation_lab.analytics.usage.history import OF_SIMPY
 from foundation_lab.analytics.usage.reading import Usage, is_too_large
@@ -12,6 +12,7 @@ from foundation_lab.formatting import share_text
 from foundation_lab.presentation.prose import Note, code
 from foundation_lab.recording.aggregates.aggregates import Aggregates
 from foundation_lab.recording.recording import Recording
+from foundation_lab.summary.slos.waiters import ITEMS, granted_share, waiters_at
 from foundation_lab.telemetry.events.simpy import ResourceChanged
 from foundation_lab.telemetry.store_facts import POOL, QUEUE
 
@@ -51,41 +52,8 @@ OF_SERVICES: Final = (
 MOST_RESOURCES: Final = 200
 """The resources of a run that get metrics; a model may create a store for each customer."""
 
-LEAST_GRANTED: Final = 0.5
-"""The granted share below which waits and queues meet no limit: they describe a minority."""
-
 MOST_GRANTED: Final = 0.9
 """The granted share below which they get a caution, as latencies do below this success rate."""
-
-_FEW: Final = 10
-"""Fewer requests without a grant than this are normal: the last arrivals, or idle workers."""
-
-
-class _Waiters(NamedTuple):
-    """The figures of those that wait at a resource.
-
-    Attributes:
-        total: The figure that counts them.
-        share: The figure with the share of them that was served.
-        biased: The figures that improve if they give up or are never served.
-        words: A sentence's words for them, and for being served.
-    """
-
-    total: str
-    share: str
-    biased: tuple[str, ...]
-    words: tuple[str, str]
-
-
-_REQUESTS: Final = _Waiters(
-    "requests",
-    "granted_share",
-    ("mean_wait", "p95_wait", "max_wait", "mean_queue", "max_queue"),
-    ("requests for", "granted"),
-)
-_ITEMS: Final = _Waiters(
-    "items", "taken_share", ("mean_item_wait", "p95_item_wait"), ("items in", "taken")
-)
 
 _MOST_LISTED: Final = 5
 """The settings that a caution lists, so that it stays one readable sentence."""
@@ -146,19 +114,12 @@ def resource_figures(usage: Rows) -> dict[str, Any]:
     return figures
 
 
-def too_few_granted(metric: str, figures: Mapping[str, Any]) -> bool:
-    """Return whether a metric is a wait or a queue at a resource that granted too few requests."""
-    resource, _, figure = metric.rpartition(".")
-    is_biased = figure in _waiters_at(resource, [figures]).biased
-    return is_biased and _granted_share(resource, [figures]) < LEAST_GRANTED
-
-
 def on_idle_workers(metrics: Iterable[str], runs: Sequence[Mapping[str, Any]]) -> list[str]:
     """Return a sentence on each metric that describes the idle workers of a queue, not its jobs."""
     cautions: list[str] = []
     for metric in dict.fromkeys(metrics):
         store, _, figure = metric.rpartition(".")
-        if figure in _OF_IDLE_WORKERS and _waiters_at(store, runs) is _ITEMS:
+        if figure in _OF_IDLE_WORKERS and waiters_at(store, runs) is ITEMS:
             cautions.append(
                 Note(
                     f"{code(metric)} describes the processes that wait for an item of {store}, "
@@ -180,7 +141,7 @@ def overload_cautions(settings: Mapping[str, Sequence[Mapping[str, Any]]]) -> li
     resources = [name.rpartition(".")[0] for name in names if name.endswith(".granted_share")]
     cautions: list[str] = []
     for resource in resources:
-        shares = {label: _granted_share(resource, runs) for label, runs in settings.items()}
+        shares = {label: granted_share(resource, runs) for label, runs in settings.items()}
         low = [
             share_text(share) + (f" ({label})" if len(shares) > 1 or "=" in label else "")
             for label, share in shares.items()
@@ -188,7 +149,7 @@ def overload_cautions(settings: Mapping[str, Sequence[Mapping[str, Any]]]) -> li
         ]
         if low:
             listed = ", ".join(low[:_MOST_LISTED]) + (", ..." if low[_MOST_LISTED:] else "")
-            waiters = _waiters_at(resource, every)
+            waiters = waiters_at(resource, every)
             subject, served = waiters.words
             cautions.append(
                 Note(
@@ -200,23 +161,9 @@ def overload_cautions(settings: Mapping[str, Sequence[Mapping[str, Any]]]) -> li
     return cautions
 
 
-def _waiters_at(resource: str, runs: Sequence[Mapping[str, Any]]) -> _Waiters:
-    return _ITEMS if any(f"{resource}.{_ITEMS.share}" in run for run in runs) else _REQUESTS
-
-
-def _granted_share(resource: str, runs: Sequence[Mapping[str, Any]]) -> float:
-    """Return the granted share of some runs together; 1 if few requests of a run had no grant."""
-    total, served, *_ = _waiters_at(resource, runs)
-    pairs = [(run.get(f"{resource}.{total}"), run.get(f"{resource}.{served}")) for run in runs]
-    known = [(count, share) for count, share in pairs if count and share is not None]
-    requests = sum(count for count, _ in known)
-    others = sum(round(count * (1 - share)) for count, share in known)
-    return 1 - others / requests if known and others >= _FEW * len(known) else 1.0
-
-
 def usual_of_idle_workers(names: Sequence[str]) -> list[str]:
     """Return the metrics that `is_further` leaves out only because their store is a queue."""
-    of_queues = {name.rpartition(".")[0] for name in names if name.endswith(f".{_ITEMS.share}")}
+    of_queues = {name.rpartition(".")[0] for name in names if name.endswith(f".{ITEMS.share}")}
     parts = (name.rpartition(".") for name in names)
     return [
         f"{store}.{figure}" for store, _, figure in parts if store in of_queues and figure in USUAL
@@ -226,6 +173,6 @@ def usual_of_idle_workers(names: Sequence[str]) -> list[str]:
 def is_further(name: str, names: set[str]) -> bool:
     """Return whether a metric is a figure of a resource that is shown only on request."""
     resource, _, figure = name.rpartition(".")
-    if f"{resource}.{_ITEMS.share}" in names:
+    if f"{resource}.{ITEMS.share}" in names:
         return figure in {*USUAL, *FURTHER, *_FURTHER_OF_ITEMS}
     return figure in FURTHER and f"{resource}.still_waiting" in names

@@ -21,7 +21,8 @@ import polars as pl
 from foundation_lab._interface.suggestions import explains_options
 from foundation_lab.analytics.arguments import require_confidence
 from foundation_lab.experiments.cautions import cautions_of
-from foundation_lab.experiments.cautions.failed_runs import bad_news, on_unjudged_work
+from foundation_lab.experiments.cautions.coverage import on_uncovered_work
+from foundation_lab.experiments.cautions.failed_runs import bad_news
 from foundation_lab.experiments.comparison import tables
 from foundation_lab.experiments.experiment import Experiment, next_seeds
 from foundation_lab.experiments.failures import shortfall
@@ -31,12 +32,10 @@ from foundation_lab.experiments.metrics import (
     Limit,
     Limits,
     Metric,
-    limits_of,
     why_no_limit_is_met,
 )
 from foundation_lab.experiments.models.source import Runnable
 from foundation_lab.experiments.outcome import Outcome
-from foundation_lab.experiments.resources import too_few_granted
 from foundation_lab.experiments.results import Results, Runs
 from foundation_lab.experiments.settings import (
     SEEDS,
@@ -49,6 +48,7 @@ from foundation_lab.formatting import count_text
 from foundation_lab.presentation.prose import Note, code, printable_note, sentence
 from foundation_lab.quantities import whole
 from foundation_lab.recording.aggregates.intervals import Interval
+from foundation_lab.summary.slos.waiters import too_few_granted
 
 FIRST_RUNS: Final = 5
 """The runs of a value during bisection. The answer needs at least `SEEDS`."""
@@ -180,7 +180,7 @@ class Found:
             runs = self._judged.finished
             setting = {f"{self.name}={as_text(self._judged.setting[self.name])}": runs}
             cautions += cautions_of(setting) if trust is None else bad_news(setting)
-            cautions += on_unjudged_work(runs, [limit.metric for limit in self.results.limits])
+            cautions += on_uncovered_work(runs, self.results.limits)
         if trust is not None:
             cautions += caution_lines([trust], [self._subject])
         return list(map(printable_note, cautions))
@@ -286,7 +286,7 @@ def find(
         never got the resource.
     """
     experiment = Experiment(model, **options)
-    experiment.limits = limits_of(_by_metric(metric, at_most), _by_metric(metric, at_least))
+    experiment.set_limits(_by_metric(metric, at_most), _by_metric(metric, at_least))
     if not experiment.limits:
         raise ValueError("find needs a limit, such as at_most={'p99': '200ms'}")
     search = _Search(

@@ -11,7 +11,7 @@ from typing import Any, Final
 
 from foundation_lab._interface.suggestions import explains_keywords
 from foundation_lab.experiments.experiment import Experiment, next_seeds
-from foundation_lab.experiments.metrics import Limits, limits_of
+from foundation_lab.experiments.metrics import Limits
 from foundation_lab.experiments.models.source import Runnable
 from foundation_lab.experiments.results import Results, Runs
 from foundation_lab.experiments.settings import (
@@ -80,7 +80,7 @@ def sweep(
             early.
         max_seeds: Maximum number of seeds that `precision` may use. Defaults to 1,000.
         metrics: Metrics that `precision` applies to, and the default for summaries and plots.
-        at_most: Upper limits that each run must meet in addition to the scenario's objectives, such
+        at_most: Upper limits that each run must meet in addition to the model's objectives, such
             as ``{"p99": "200ms"}``.
         at_least: Lower limits, such as ``{"success": 0.99}``.
         overrides: Scenario values or function arguments to change in every run, such as
@@ -183,7 +183,7 @@ def sweep(
         metrics = metrics or block.metrics
     seeds = _checked(SEEDS if seeds is None else seeds, precision)
     max_seeds = whole("max_seeds", max_seeds)
-    experiment.limits = limits_of(at_most, at_least)
+    experiment.set_limits(at_most, at_least)
     experiment.metrics = [metrics] if isinstance(metrics, str) else list(metrics)
 
     settings = _settings(experiment, vary, variants=variants)

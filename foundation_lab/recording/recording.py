@@ -7,6 +7,7 @@ from functools import cached_property, lru_cache
 from os import PathLike, fspath
 from typing import TYPE_CHECKING, Any, TypeVar, overload
 
+import msgspec
 import polars as pl
 
 from foundation_lab._interface.suggestions import explains_keywords, unknown_attribute
@@ -67,6 +68,7 @@ if TYPE_CHECKING:
     from foundation_lab.clock import Moment
     from foundation_lab.recording.dates import Frame
     from foundation_lab.recording.metrics.recorded import RecordedSamples
+    from foundation_lab.recording.objectives.declaring import Limits
     from foundation_lab.recording.recorder import Recorder
     from foundation_lab.recording.storage.frames import Rows
     from foundation_lab.recording.storage.parts import Part
@@ -586,7 +588,44 @@ class Recording:
         if stop <= first:
             whole = self.clock.period(begin, last, date=True)
             raise ValueError(f"start={start!r}, end={end!r}: give a period within {whole}")
-        return period_between(self, first, stop)
+        period = period_between(self, first, stop)
+        period.facts = msgspec.structs.replace(period.facts, objectives=())
+        return period
+
+    def with_objectives(
+        self,
+        *,
+        at_most: Limits | None = None,
+        at_least: Limits | None = None,
+        start: Moment | None = None,
+        until: Moment | None = None,
+    ) -> Recording:
+        """Return a copy of the recording with further service-level objectives (SLOs).
+
+        This works for any recording, including a SimPy model, an application or imported logs. The
+        copy shares the events and the digest. Its cell and its report open with the verdicts, and
+        its reruns, gates and sweeps check the same objectives.
+
+        Args:
+            at_most: Upper limits by metric, as for `lab.gate`, such as ``{"web.p99": "200ms"}``.
+                For a SimPy model, write times as plain numbers in the model's unit.
+            at_least: Lower limits, such as ``{"agents.started_within_20": "80%"}``.
+            start: Count only work that finishes at or after this time; see `between` for formats.
+            until: Count only work that finishes before this time.
+
+        Raises:
+            ValueError: If a metric, stream or resource is unknown, a limit does not suit its
+                metric, or the recording lacks the data for it.
+
+        Examples:
+            >>> from foundation_lab import lab
+            >>> run = lab.run("first_run", until=3).with_objectives(at_most={"shop.p99": "1ms"})
+            >>> run.frame("objectives")["verdict"].to_list()
+            ['missed']
+        """
+        from foundation_lab.summary.slos.applying import with_objectives  # noqa: PLC0415  (a higher layer)
+
+        return with_objectives(self, at_most, at_least, start, until)
 
     def open_requests(self) -> pl.DataFrame:
         """Return the requests that were still in flight at the end of the recording.
@@ -891,7 +930,8 @@ class Recording:
 
     def describe(self) -> str:
         """Return the text that `print` shows, with a run's arguments or an import's summary."""
-        return "\n".join((repr(self), *overview.understood(self.facts)))
+        cautions = (each.note for each in self.facts.cautions)
+        return "\n".join((repr(self), *overview.understood(self.facts), *cautions))
 
     if not TYPE_CHECKING:  # a type checker would then accept any attribute
 

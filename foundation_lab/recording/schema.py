@@ -11,6 +11,7 @@ from typing import Any, Final
 import msgspec
 
 from foundation_lab.presentation.prose import Note
+from foundation_lab.recording.objectives.declaring import Objective
 from foundation_lab.telemetry.call_parts import CallPart
 from foundation_lab.telemetry.entity_facts import EntityFacts
 from foundation_lab.telemetry.resource_facts import ResourceFacts
@@ -251,6 +252,7 @@ class Facts(msgspec.Struct, frozen=True):
         entities: How the processes and items of a SimPy model are related; ``None`` in recordings
             of version 0.6.0 and earlier.
         is_of_application: Whether `lab.record` took the events from a real application.
+        objectives: The SLOs that were added in Python. Those of a scenario are in `scenario`.
         cautions: The findings of the plausibility checks, at most one of each kind.
     """
 
@@ -288,6 +290,7 @@ class Facts(msgspec.Struct, frozen=True):
     busy_ids: tuple[str, ...] = ()
     is_of_application: bool = False
     cautions: tuple[Caution, ...] = ()
+    objectives: tuple[Objective, ...] = ()
 
     @property
     def is_simulated(self) -> bool:

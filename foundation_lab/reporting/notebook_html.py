@@ -33,6 +33,7 @@ from foundation_lab.reporting.views.evidence import Evidence
 from foundation_lab.reporting.views.resources import resources_of
 from foundation_lab.summary.description import Column, cell_text
 from foundation_lab.summary.requests import ONLY_SUCCESSFUL
+from foundation_lab.summary.slos.table import MeasuredFaults, verdict_table
 from foundation_lab.summary.summary import lazy_summary, service_kinds
 from foundation_lab.summary.tables.frames import (
     expression_of,
@@ -74,11 +75,10 @@ _FRAMES: Final = "`run.periods`, `run.errors`, `run.retries`, `run.breakers` and
 _PERCENTILES: Final = tuple(METRICS[name].label for name in KEY_PERCENTILES)
 _MAIN_ROWS: Final = 5
 _MAIN_COLUMNS: Final = {
-    "objectives": None,
     "routes": ("route", "service", "requests", "error rate", *_PERCENTILES),
     "clients": ("client", "finished", "success", "throughput", *_PERCENTILES),
 }
-"""The tables that a recording shows, with their columns; ``None`` for all of them."""
+"""The tables that a recording shows, with their columns."""
 
 _LONGEST_TEXT: Final = 120
 
@@ -141,11 +141,11 @@ def _findings(recording: Recording) -> list[str]:
     colour = (
         RED if found.is_trouble else GREY if evidence.faults.obstacle or not are_known else GREEN
     )
-    parts = [_answer(found.card, colour)]
+    parts = [_verdicts(recording, evidence.faults), _answer(found.card, colour)]
     if evidence.is_searched:
         parts += [_figures(summary, has_outcomes=are_known), *_main_tables(recording, summary)]
         return [*parts, _figures_of_agents(recording, summary), *_folded_tables(recording, summary)]
-    parts += [_whole_run(evidence, summary), *_main_tables(recording, summary, ["objectives"])]
+    parts += [_whole_run(evidence, summary)]
     parts += _resources(recording, summary)
     if len(recording) > MOST_DETAILED_EVENTS and not summary.run.is_simpy_model:
         return [*parts, markup.small_print(f"Further tables are in {_FRAMES}.")]
@@ -154,6 +154,11 @@ def _findings(recording: Recording) -> list[str]:
         *_main_tables(recording, summary, ["routes"]),
         *_folded_tables(recording, summary),
     ]
+
+
+def _verdicts(recording: Recording, faults: MeasuredFaults | None = None) -> str:
+    verdicts = verdict_table(recording, faults)
+    return "" if verdicts is None else _answer(verdicts.card, GREEN if verdicts.all_met else RED)
 
 
 def _whole_run(evidence: Evidence, summary: Summary) -> str:
@@ -174,7 +179,8 @@ def _most_events(recording: Recording) -> int:
 
 def _quick_findings(recording: Recording) -> list[str]:
     """Return the defects, the request metrics, and a pointer to the full analysis."""
-    parts = [_answer(Card(found.text), RED) for found in recording.facts.defects]
+    parts = [_verdicts(recording)]
+    parts += [_answer(Card(found.text), RED) for found in recording.facts.defects]
     if recording.counts.get("foundation.request.finished", 0) <= MOST_REQUESTS:
         are_known = not recording.facts.unknown_outcomes
         parts.append(_figures(lazy_summary(recording), has_outcomes=are_known))
@@ -228,12 +234,12 @@ def _tiles(figures: dict[str, str]) -> str:
 def _main_tables(
     recording: Recording, summary: Summary, names: Collection[str] = _MAIN_COLUMNS.keys()
 ) -> list[str]:
-    """Return the objectives, and the routes and the clients if there are several."""
+    """Return the routes and the clients if there are several."""
     main = displayed_tables(recording, summary, lambda name: name in names)
     return [
         _table(table, _MAIN_COLUMNS[table.name])
         for table in with_known_outcomes(main, summary)
-        if len(table.rows) > 1 or table.name == "objectives"
+        if len(table.rows) > 1
     ]
 
 

@@ -114,7 +114,7 @@ def summarise_aggregates(aggregates: Aggregates) -> AggregateSummary:
         clients=by_client,
         services=_services(frames),
         durations=_durations(frames),
-        objectives=objectives_of_totals(aggregates.facts, by_client),
+        objectives=objectives_of_totals(aggregates.facts, by_client, total),
         failures=_failures(frames),
         events=aggregates.counts,
     )

@@ -43,6 +43,8 @@ class Reading(NamedTuple):
         is_success: Whether the figure is the success rate of that work.
         quantile: If it is a latency of that work, its quantile; 0 for the mean.
         journeys: If that work is journeys, those of each client that the figure includes.
+        is_error_rate: Whether it counts the failures instead, so that its limit is an upper one.
+        obstacle: Why it gets no verdict whatever its value.
     """
 
     value: float | None
@@ -52,6 +54,8 @@ class Reading(NamedTuple):
     is_success: bool = False
     quantile: float | None = None
     journeys: Sequence[Client] = ()
+    is_error_rate: bool = False
+    obstacle: str | None = None
 
 
 class Judgement(NamedTuple):
@@ -68,8 +72,8 @@ def judge(reading: Reading, at_least: float | None, at_most: float | None) -> Ju
     >>> judge(Reading(0.95), at_least=0.99, at_most=None)
     Judgement(met=False, observed=0.95, undecided=None)
     """
-    value, reason = reading.value, objection(reading, at_least)
-    if value is None:
+    value, reason = reading.value, objection(reading, at_least, at_most)
+    if value is None or reading.obstacle:
         return Judgement(met=False, undecided=reason or "no value")
     is_met = is_within(value, at_least, at_most)
     if reason and (is_met or _too_few_succeeded(reading)):
@@ -87,9 +91,13 @@ def is_within(value: float, at_least: float | None, at_most: float | None) -> bo
     return is_enough and (at_most is None or value < at_most or is_at(at_most))
 
 
-def objection(reading: Reading, at_least: float | None = None) -> str | None:
+def objection(
+    reading: Reading, at_least: float | None = None, at_most: float | None = None
+) -> str | None:
     """Return why a figure does not show that a limit is met, although it may be within it."""
     work, plural = reading.work, reading.plural
+    if reading.obstacle:
+        return reading.obstacle
     if reading.defects:
         is_violation = reading.defects[0].kind == "violation"
         return "a rule was violated" if is_violation else "the model has a bug"
@@ -97,10 +105,17 @@ def objection(reading: Reading, at_least: float | None = None) -> str | None:
         return None
     if work.standstill is not None:
         return f"{plural} {stood_still(work.standstill)}"
+    if reading.is_error_rate:
+        at_least = None if at_most is None else 1 - at_most
+    return _missing_work(reading, work, at_least)
+
+
+def _missing_work(reading: Reading, work: Client, at_least: float | None) -> str | None:
+    """Return an objection if a latency or a success rate leaves out too much work."""
     if not reading.is_success and reading.quantile is None:
         return None
     if _rests_on_long_work(reading, work, at_least):
-        return f"{plural} {TOO_LONG}"
+        return f"{reading.plural} {TOO_LONG}"
     return _too_much_open(reading, work) or _backlog(reading, work) or _too_few_succeeded(reading)
 
 

@@ -10,8 +10,6 @@ from foundation_lab.formatting import count_text, duration_text, event_text, num
 from foundation_lab.presentation.table import TextTable
 from foundation_lab.reporting.tables import cell_text, chosen_tables, descriptions
 from foundation_lab.summary.description import times
-from foundation_lab.summary.objectives import LATENCIES
-from foundation_lab.summary.requests import ONLY_SUCCESSFUL
 from foundation_lab.summary.tables.streams import SUCCESSES_ONLY, periods_table, streams_table
 
 if TYPE_CHECKING:
@@ -49,7 +47,6 @@ class Section(NamedTuple):
 def tables_of_recording(recording: Recording, summary: Summary, card: Card) -> Iterator[Section]:
     """Yield the tables that follow the summary in `card`. Some may be empty."""
     clock = recording.clock
-    yield _objectives(summary)
     for table in chosen_tables(summary, lambda name: name in _OF_MODELS):
         hidden = _ONLY_IN_REPORT | (_ONLY_IF_ANY & table.empty_columns)
         yield _section(table.without(hidden)._replace(note=""), clock)
@@ -66,7 +63,6 @@ def tables_of_recording(recording: Recording, summary: Summary, card: Card) -> I
 def tables_of_aggregates(summary: AggregateSummary) -> list[Section]:
     """Return the tables of a run that kept only aggregates; some may be empty."""
     return [
-        _objectives(summary),
         _requests(summary),
         _counted_services(summary),
         _durations(summary),
@@ -87,17 +83,6 @@ def _section(table: Table, clock: Clock) -> Section:
 
 def _omitted(rows: int) -> str:
     return f"{count_text(rows, 'more row')} not shown." if rows else ""
-
-
-def _objectives(summary: Summary | AggregateSummary) -> Section:
-    verdicts = summary.objectives
-    rows = [(verdict.objective, verdict.verdict, verdict.observed_text) for verdict in verdicts]
-    return Section(
-        "Objectives",
-        TextTable(("objective", "verdict", "observed"), rows),
-        ONLY_SUCCESSFUL if any(verdict.metric in LATENCIES for verdict in verdicts) else "",
-        is_bad=not all(verdict.met for verdict in verdicts),
-    )
 
 
 def _alerts(summary: Summary, clock: Clock) -> Section:

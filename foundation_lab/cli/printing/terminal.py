@@ -14,6 +14,7 @@ from foundation_lab.formatting import count_text
 from foundation_lab.presentation.card import Card
 from foundation_lab.presentation.prose import code, sentence, wrapped
 from foundation_lab.summary.judge import TOO_LONG, stood_still
+from foundation_lab.summary.slos.table import MeasuredFaults, VerdictTable, table_of, verdict_table
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Sequence
@@ -30,14 +31,22 @@ _NOT_KEPT: Final = (
 )
 
 
-def render(card: Card, recording: Recording, summary: Summary) -> Text:
-    """Return the answer on a run, followed by its tables."""
-    return _page(card, summary.run, tables_of_recording(recording, summary, card))
+def render(
+    card: Card, recording: Recording, summary: Summary, faults: MeasuredFaults | None = None
+) -> Text:
+    """Return the verdicts and the findings of a run, followed by its tables."""
+    return _page(
+        verdict_table(recording, faults),
+        card,
+        summary.run,
+        tables_of_recording(recording, summary, card),
+    )
 
 
 def render_aggregates(summary: AggregateSummary) -> Text:
     """Return the same for a run that kept only aggregates."""
-    return _page(_card_of(summary), summary.run, tables_of_aggregates(summary))
+    verdicts = table_of(summary.objectives) if summary.objectives else None
+    return _page(verdicts, _card_of(summary), summary.run, tables_of_aggregates(summary))
 
 
 def plain_table(title: str, left: Sequence[str], right: Sequence[str]) -> Table:
@@ -65,17 +74,24 @@ def _card_of(summary: AggregateSummary) -> Card:
             facts.append(f"{code(client.name)} requests {stood_still(client.standstill)}")
         if client.too_long:
             facts.append(f"{client.too_long:,} {code(client.name)} requests {TOO_LONG}")
-    facts += [f"not met: {verdict.objective}" for verdict in summary.objectives if not verdict.met]
     if total := summary.requests.finished + summary.requests.overdue:
         facts.append(f"{total - summary.requests.ok:,} of {count_text(total, 'request')} failed")
     headline, *others = facts or [f"the run had {count_text(summary.run.events, 'event')}"]
     return Card(sentence(headline), details=others, footer=[_NOT_KEPT])
 
 
-def _page(card: Card, run: Run, sections: Iterable[Section]) -> Text:
+def _styled(card: Card, width: int, style: str) -> Text:
+    text = Text(card.text(width))
+    text.stylize(style, 0, len(wrapped(card.headline, width)))
+    return text
+
+
+def _page(verdicts: VerdictTable | None, card: Card, run: Run, sections: Iterable[Section]) -> Text:
     width = min(shutil.get_terminal_size((_WIDTH, 0)).columns, _WIDTH)
-    page = Text(card.text(width))
-    page.stylize("bold", 0, len(wrapped(card.headline, width)))
+    page = _styled(card, width, "bold")
+    if verdicts is not None:
+        style = "bold green" if verdicts.all_met else "bold red"
+        page = Text.assemble(_styled(verdicts.card, width, style), "\n\n", page)
 
     def add_line(text: str | None, style: str = "") -> None:
         for line in (text or "").splitlines():

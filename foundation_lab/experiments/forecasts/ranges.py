@@ -50,12 +50,16 @@ def run_with_ends(
     seed: int,
     warm_up: float | None = None,
     journeys: Wanted = None,
+    *,
+    metrics: Sequence[str] = (),
 ) -> Outcome:
     """Return the outcome of a run like `run_once`, with those at the ends of its range."""
-    outcome = run_once(model, measure, seed, warm_up, journeys)
+    outcome = run_once(model, measure, seed, warm_up, journeys, metrics=metrics)
     if outcome.error is None:
         models = (replace(model, work_factor=factor) for factor in work_factors(model.basis))
-        outcome.ends = tuple(run_once(each, measure, seed, warm_up, journeys) for each in models)
+        outcome.ends = tuple(
+            run_once(each, measure, seed, warm_up, journeys, metrics=metrics) for each in models
+        )
     return outcome
 
 

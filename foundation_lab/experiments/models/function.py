@@ -29,6 +29,8 @@ from foundation_lab.experiments.running.seeding import seeded
 from foundation_lab.instants import after, passed, reached
 from foundation_lab.output.reservation import whole_or_interrupted
 from foundation_lab.recording.aggregates.aggregates import Aggregates
+from foundation_lab.recording.objectives.declaring import Objective
+from foundation_lab.recording.objectives.stored import as_declared, with_applied
 from foundation_lab.recording.origin import made_by
 from foundation_lab.recording.recording import Recording
 from foundation_lab.recording.schema import Facts, FunctionCall
@@ -66,6 +68,7 @@ class FunctionSource:
         definition: The code and the values that the function had in that run.
         earlier_edits: What had changed already when a stored run got its function back.
         notify: Whether its watches may send their alerts.
+        objectives: Those that were applied to the recording that it stands for.
     """
 
     function: Callable[..., Any]
@@ -78,6 +81,7 @@ class FunctionSource:
     definition: Definition | None = None
     earlier_edits: tuple[str, ...] = ()
     notify: bool = True
+    objectives: tuple[Objective, ...] = ()
 
     sweep = None
 
@@ -135,7 +139,7 @@ class FunctionSource:
         )
 
     def declared_for(self, setting: Setting) -> None:
-        """Refuse the variant that a setting names; a function declares nothing."""
+        """Refuse the variant that a setting names; a function has no scenario."""
         if setting:
             self.variants()
 
@@ -430,6 +434,7 @@ class FunctionSource:
         )
 
     def _with_call(self, facts: Facts) -> Facts:
+        facts = with_applied(as_declared(facts), self.objectives)
         return msgspec.structs.replace(self.redacted(facts), function=self.call)
 
     def _with_origin(self, recording: Recording, obstacle: str | None) -> Recording:
@@ -464,7 +469,8 @@ class FunctionModel:
     @property
     def values(self) -> object:
         """All that decides a run, beside the seed and the code."""
-        return dict(self.source.arguments), self.source.until, self.source.passing
+        source = self.source
+        return dict(source.arguments), source.until, source.passing, *map(repr, source.objectives)
 
     @property
     def users_values(self) -> object:
@@ -481,7 +487,9 @@ class FunctionModel:
             return result
         # A function that only runs a scenario gives a recording that stands for that scenario.
         is_of_scenario = obstacle is not None and result.facts.scenario is not None
-        return result if is_of_scenario else source._with_origin(result, obstacle)
+        if is_of_scenario and not source.objectives:
+            return result
+        return source._with_origin(result, obstacle)
 
 
 def _conclude_once(sim: Simulation) -> None:
@@ -497,7 +505,12 @@ def _concluded(result: Any, call: ModelCall) -> Any:
         _conclude_once(sim)
     found = [*call.defects, *as_defects("unstarted", call.calls.unstarted())]
     if not isinstance(result, Recording | Aggregates):
-        return WithDefects(result, tuple(dict.fromkeys(found))) if found else result
+        has_findings = found or call.cautions
+        return (
+            WithDefects(result, tuple(dict.fromkeys(found)), call.cautions)
+            if has_findings
+            else result
+        )
     defects = tuple(dict.fromkeys([*result.facts.defects, *found]))
     sent = result.facts.sent if sim is None else sim.sent
     if (defects, sent) != (result.facts.defects, result.facts.sent):
@@ -518,7 +531,7 @@ def _drained(result: Any, sim: Simulation | None, rerun: Rerun) -> Any:
     drained(sim, _kept_by(sim), rerun.drain)
     withdrawn = known - set(sim._ending.defects)
     defects = tuple(defect for defect in result.defects if defect not in withdrawn)
-    return WithDefects(result.result, defects) if defects else result.result
+    return result._replace(defects=defects) if defects or result.cautions else result.result
 
 
 def _kept_by(sim: Simulation) -> Recording | Aggregates:

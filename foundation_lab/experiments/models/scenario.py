@@ -18,6 +18,8 @@ from foundation_lab.experiments.settings import (
     override_texts,
     require_few_enough,
 )
+from foundation_lab.recording.objectives.declaring import Objective
+from foundation_lab.recording.objectives.stored import with_applied
 from foundation_lab.scenario.checks.volume import refuse_excessive_load, volumes
 from foundation_lab.scenario.documents.diagnostics import Place
 from foundation_lab.scenario.documents.document import Document, read_yaml
@@ -58,6 +60,8 @@ class ScenarioModel:
     basis: Basis | None
     work_factor: float = 1.0
     before_what_if: dict[str, Any] | None = None
+    objectives: tuple[Objective, ...] = ()
+    protocols: tuple[str, ...] = ()
 
     takes_seed = True
 
@@ -77,7 +81,9 @@ class ScenarioModel:
         if self.work_factor != 1:
             scenario = _with_work_times(self.work_factor, scenario)
         scenario = remembering(self.before_what_if, scenario)
-        return run_scenario(scenario, scenario.horizon, keep="events" if events else self.keep)
+        run = run_scenario(scenario, scenario.horizon, keep="events" if events else self.keep)
+        run.facts = with_applied(run.facts, self.objectives)
+        return run
 
 
 _parsed = lru_cache(maxsize=1)(Scenario.model_validate_json)
@@ -99,6 +105,7 @@ class ScenarioSource:
     keep: Keep | None = None
     seed: int | None = None
     notifiers: Sequence[Notifier] = ()
+    objectives: tuple[Objective, ...] = ()
 
     function = None
 
@@ -129,7 +136,9 @@ class ScenarioSource:
         for caution in cautions_of_one_run(scenario):
             warn(caution)
         options["notifiers"] = options.get("notifiers") or self.notifiers
-        return run_scenario(scenario, scenario.horizon, keep=keep, may_end_early=True, **options)
+        run = run_scenario(scenario, scenario.horizon, keep=keep, may_end_early=True, **options)
+        run.facts = with_applied(run.facts, self.objectives)
+        return run
 
     @cached_property
     def baseline(self) -> Scenario:
@@ -161,6 +170,7 @@ class ScenarioSource:
         """
         scenario = self.with_setting(setting)
         refuse_excessive_load(scenario)
+        needs_events |= bool(self.objectives)
         return ScenarioModel(
             json=_as_json(scenario),
             keep=self.keep or ("events" if needs_events else _least_to_keep(scenario)),
@@ -169,6 +179,8 @@ class ScenarioSource:
             layout=Layout.of(scenario),
             basis=basis_of(scenario),
             before_what_if=before_what_ifs(scenario),
+            objectives=self.objectives,
+            protocols=(scenario.agents.sessions.protocol.build().name,) if scenario.agents else (),
         )
 
     def is_unchanged(self, model: ScenarioModel) -> bool:

@@ -9,6 +9,7 @@ first use.
 from __future__ import annotations
 
 from contextlib import suppress
+from dataclasses import replace
 from os import PathLike
 from typing import TYPE_CHECKING, Any, Protocol, TypeAlias
 
@@ -23,6 +24,8 @@ from foundation_lab.experiments.models.parameters import arguments_in
 from foundation_lab.output.ownership import is_saved
 from foundation_lab.output.reservation import expanded
 from foundation_lab.quantities import seconds
+from foundation_lab.recording.objectives.declaring import Objective
+from foundation_lab.recording.objectives.stored import applied_to
 from foundation_lab.recording.origin import model_of
 from foundation_lab.recording.recording import Recording, opened
 from foundation_lab.simulation.engine import Simulation
@@ -64,6 +67,10 @@ class Source(Protocol):
     def sweep(self) -> SweepSpec | None:
         """The sweep that the model declares."""
 
+    @property
+    def objectives(self) -> tuple[Objective, ...]:
+        """The objectives that were applied to the recording that it stands for."""
+
     def variants(self) -> Sequence[str]:
         """Return the names of the variants, or raise `ValueError` if it cannot have any."""
 
@@ -101,15 +108,18 @@ def source_of(
     if callable(given):
         return FunctionSource(given).changed(overrides, end, seed, keep)
     recorded = _recorded_model(given) if isinstance(given, Recording) else None
+    objectives = applied_to(given.facts) if isinstance(given, Recording) else ()
     if isinstance(recorded, FunctionSource):
         warn_of_edits(recorded)
-        return recorded.changed(overrides, end, seed, keep)
+        return replace(recorded.changed(overrides, end, seed, keep), objectives=objectives)
 
     from foundation_lab.experiments.models.scenario import ScenarioSource
     from foundation_lab.scenario.model import Scenario
 
     if recorded is not None:
-        return ScenarioSource(recorded.scenario(), overrides, end, keep, seed, recorded.notifiers())
+        return ScenarioSource(
+            recorded.scenario(), overrides, end, keep, seed, recorded.notifiers(), objectives
+        )
     is_learned = callable(getattr(given, "scenario", None))  # its class is slow to load
     if not (is_learned or isinstance(given, str | PathLike | Scenario)):
         raise TypeError(f"a {type(given).__name__} cannot be run here; {_remedy(given)}")

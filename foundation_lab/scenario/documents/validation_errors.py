@@ -11,7 +11,7 @@ from typing import Any, cast
 from pydantic import ValidationError
 from pydantic_core import ErrorDetails
 
-from foundation_lab.quantities import HOW_TO_WRITE_SECONDS, as_seconds
+from foundation_lab.quantities import HOW_TO_WRITE_SECONDS, PERCENTAGE, as_seconds, per_second
 from foundation_lab.scenario.documents.data_paths import data_path, value_at
 from foundation_lab.scenario.documents.diagnostics import (
     Data,
@@ -22,7 +22,7 @@ from foundation_lab.scenario.documents.diagnostics import (
     suggestion,
 )
 from foundation_lab.scenario.documents.schema_keys import keys_by_kind, known_keys, known_tags
-from foundation_lab.scenario.schema.section import NAME, PERCENTAGE, TARGET, TITLE, per_second
+from foundation_lab.scenario.schema.section import NAME, TARGET, TITLE
 
 
 def explain(

@@ -2,27 +2,36 @@
 
 from __future__ import annotations
 
+import re
 from typing import Any, Literal
 
-from pydantic import ConfigDict, Field, ValidationInfo, field_validator, model_validator
+from pydantic import (
+    ConfigDict,
+    Field,
+    ValidationInfo,
+    ValidatorFunctionWrapHandler,
+    field_validator,
+    model_validator,
+)
 
+from foundation_lab.quantities import from_percentage, per_second
+from foundation_lab.recording.objectives import names
+from foundation_lab.recording.objectives.declaring import OF_JOURNEYS, invalid_limit
 from foundation_lab.scenario.schema.section import (
     Limit,
     Name,
     PositiveSeconds,
     Seconds,
     Section,
-    per_second,
-    share,
 )
 
-_OF_JOURNEYS = "journeys."
+_WITH_NUMBER = r"^(journeys\.)?(success_within_[0-9.].*|p[0-9]{2}|p99[0-9]+)$"
+"""The metrics that cannot be listed, because their name contains a number."""
 
-_NO_LATENCIES = {
-    "success": "a share such as 0.99 or 99%",
-    "throughput": "requests per second, such as 50",
-    "goodput": "requests per second, such as 50",
-}
+
+def _allow_numbers(schema: dict[str, Any]) -> None:
+    listed = {"type": schema.pop("type"), "enum": schema.pop("enum")}
+    schema["anyOf"] = [listed, {"type": "string", "pattern": _WITH_NUMBER}]
 
 
 class ObjectiveSpec(Section):
@@ -34,6 +43,7 @@ class ObjectiveSpec(Section):
     """Name of the workload."""
     metric: Literal[
         "success",
+        "error_rate",
         "throughput",
         "goodput",
         "mean",
@@ -41,22 +51,31 @@ class ObjectiveSpec(Section):
         "p95",
         "p99",
         "max",
+        "count",
+        "failed",
+        "stuck",
+        "started",
+        "finished",
+        "in_flight",
         "journeys.success",
+        "journeys.error_rate",
         "journeys.mean",
         "journeys.p50",
         "journeys.p95",
         "journeys.p99",
         "journeys.max",
-    ]
+    ] = Field(json_schema_extra=_allow_numbers)
     """Metric to check. `success` is the fraction of requests with the outcome `ok`, from 0 to 1,
     among those that finished or are stuck. A request is stuck (`overdue`) if it should have
     finished long ago. `throughput` is the number of finished requests per second, regardless of
-    outcome, and `goodput` counts only the successful ones. All other metrics are latencies of
-    successful requests. Metrics that start with `journeys.` are end-to-end: they cover each request
-    and all the work that it caused."""
+    outcome, and `goodput` counts only the successful ones. `error_rate` is 1 minus `success`.
+    `mean`, `max` and the percentiles, also others such as `p90` or `p999`, are latencies of
+    successful requests. `success_within_200ms`, with any time, is the fraction that succeeded in
+    that time. The remaining metrics count requests. Metrics that start with `journeys.` are
+    end-to-end: they cover each request and all the work that it caused."""
     at_least: Limit | None = None
-    """Lower bound for the metric. Write a latency in seconds or with a unit (`200ms`), `success` as
-    `0.99` or `99%`, and a rate as `50` or `50/s`. An objective needs `at_least`, `at_most` or
+    """Lower bound for the metric. Write a latency in seconds or with a unit (`200ms`), a fraction
+    as `0.99` or `99%`, and a rate as `50` or `50/s`. An objective needs `at_least`, `at_most` or
     both."""
     at_most: Limit | None = None
     """Upper bound for the metric, in the same format as `at_least`."""
@@ -69,18 +88,26 @@ class ObjectiveSpec(Section):
     def needs_events(self) -> bool:
         """Whether aggregates are not enough to judge it."""
         has_period = self.from_ is not None or self.until is not None
-        return has_period or self.metric.startswith(_OF_JOURNEYS)
+        return has_period or not names.is_in_totals(self.metric)
+
+    @field_validator("metric", mode="wrap")
+    @classmethod
+    def _in_the_vocabulary(cls, metric: Any, listed: ValidatorFunctionWrapHandler) -> Any:
+        is_known = isinstance(metric, str) and names.is_of_work(metric.removeprefix(OF_JOURNEYS))
+        return metric if is_known and re.match(_WITH_NUMBER, metric) else listed(metric)
 
     @field_validator("at_least", "at_most", mode="before")
     @classmethod
     def _in_the_unit_of_the_metric(cls, limit: Any, info: ValidationInfo) -> Any:
-        metric = info.data.get("metric", "").removeprefix(_OF_JOURNEYS)
-        if metric in _NO_LATENCIES:
-            limit = share(limit) if metric == "success" else per_second(limit)
-        if isinstance(limit, str) and metric in _NO_LATENCIES:
-            raise ValueError(
-                f"{limit!r} is not a limit for {metric}; write {_NO_LATENCIES[metric]}"
-            )
+        metric = info.data.get("metric", "").removeprefix(OF_JOURNEYS)
+        unit = names.unit_of(metric)
+        if unit in {"share", "rate"}:
+            limit = from_percentage(limit) if unit == "share" else per_second(limit)
+        if isinstance(limit, str) and unit not in {"time", None}:
+            raise invalid_limit(metric, limit, unit)
+        # `error_rate` would always meet such a limit. `success` misses it, which users notice.
+        if unit == "share" and metric != "success" and isinstance(limit, int | float) and limit > 1:
+            raise invalid_limit(metric, limit, unit)
         return limit
 
     @model_validator(mode="after")

@@ -1,0 +1,87 @@
+"""The metrics that an experiment names, but that an outcome does not have by default.
+
+Examples are ``web.success_within_200ms``, the latency of one protocol and ``db.rejected``. They are
+measured while the recording still exists, by the same code as objectives.
+"""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, Final
+
+from foundation_lab.errors import UnknownName
+from foundation_lab.experiments.resources import OF_SERVICES
+from foundation_lab.recording.aggregates.sketch import Sample
+from foundation_lab.recording.objectives import names
+from foundation_lab.recording.objectives.declaring import Objective
+from foundation_lab.recording.objectives.stored import objectives_in
+from foundation_lab.recording.recording import Recording
+from foundation_lab.recording.work.kinds import JOURNEYS
+from foundation_lab.summary.slos.doubts import doubt_on
+from foundation_lab.summary.slos.readings import Meter
+from foundation_lab.summary.slos.subjects import Unmeasurable
+from foundation_lab.telemetry import catalogue
+
+if TYPE_CHECKING:
+    from collections.abc import Container, Iterable
+
+    from foundation_lab.experiments.outcome import Outcome
+
+REQUESTED: Final = "requested:"
+"""The prefix of the sample behind a requested percentile."""
+
+
+def is_only_in_events(metric: str, protocols: Container[str]) -> bool:
+    """Return whether the aggregates of a scenario with these protocols cannot have a metric."""
+    whose, key = names.split(metric)
+    if names.is_of_resources(key):
+        return key not in OF_SERVICES
+    is_qualified = whose.endswith(")")  # as in "web (end to end)"
+    return bool(names.deadline_of(key)) or is_qualified or whose in protocols
+
+
+def unmeasured(metrics: Iterable[str], outcome: Outcome) -> list[str]:
+    """Return the metrics of the vocabulary for which an outcome has no data."""
+
+    def is_missing(name: str) -> bool:
+        whose, key = names.split(name)
+        if not names.unit_of(key) or name in outcome.all_figures or name in outcome.readings:
+            return False
+        if name in outcome.events or catalogue.get(name):
+            return False
+        if names.deadline_of(key) or names.is_of_resources(key):
+            return True
+        return whose not in outcome.streams and whose not in outcome.measured
+
+    return list(filter(is_missing, metrics)) if outcome.digest else []
+
+
+def add_requested(outcome: Outcome, result: object, metrics: Iterable[str]) -> None:
+    """Add the `Outcome.readings`, and the doubts on them and on the objectives of the run."""
+    metrics = _with_each_client(list(metrics), outcome)
+    wanted = {name: Objective.named(name) for name in unmeasured(metrics, outcome)}
+    if not isinstance(result, Recording):
+        outcome.readings |= dict.fromkeys(wanted, "")
+        return
+    meter = Meter(result)
+    for name, objective in wanted.items():
+        try:
+            outcome.readings[name] = reading = meter.read(objective)
+        except Unmeasurable as error:
+            outcome.readings[name] = str(error)
+        except UnknownName as error:  # another setting may have it
+            outcome.readings[name] = str(error) if names.deadline_of(objective.key) else ""
+        else:
+            if reading.quantile:
+                outcome.samples[REQUESTED + name] = Sample.of(meter.latencies(objective))
+    for objective in (*objectives_in(result.facts), *wanted.values()):
+        if doubt := doubt_on(result, objective):
+            whose = names.split(objective.name)[0]
+            outcome.doubts.setdefault(whose, (doubt.statement, doubt.advice))
+
+
+def _with_each_client(metrics: list[str], outcome: Outcome) -> list[str]:
+    """Add every client's version of a deadline on all journeys, for ``gate(..., each=True)``."""
+    parts = map(names.split, metrics)
+    keys = [key for whose, key in parts if whose == JOURNEYS.name and names.deadline_of(key)]
+    streams = ["", *(each.name for each in (*outcome.clients, *outcome.journeys))]
+    return [*metrics, *(names.join(whose, key) for key in keys for whose in streams)]

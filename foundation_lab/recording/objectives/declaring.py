@@ -1,0 +1,140 @@
+"""Turns the limits that a user writes into the objectives that a run stores."""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Iterator, Mapping
+from datetime import timedelta
+from typing import Any, Final, TypeAlias
+
+import msgspec
+
+from foundation_lab.quantities import as_seconds, from_percentage, per_second
+from foundation_lab.recording.objectives import names
+
+Limits: TypeAlias = "Mapping[str, float | str | timedelta]"
+"""Limits by metric, with or without a unit, as in ``{"p99": "200ms", "error_rate": "1%"}``."""
+
+OF_JOURNEYS: Final = "journeys."
+
+EXAMPLES: Final[dict[names.Unit | None, str]] = {
+    "share": "a share such as 0.99 or 99%",
+    "time": "a time such as 0.2 or 200ms",
+    "rate": "requests per second, such as 50",
+    "number": "a number such as 10",
+    None: "a number such as 0.99, or a time such as 200ms",
+}
+
+
+class Objective(msgspec.Struct, frozen=True, omit_defaults=True):
+    """A limit on one metric of a run. Recordings store these fields.
+
+    Attributes:
+        client: The stream or resource, or an empty string for all of the main work.
+        metric: The key, with the prefix ``journeys.`` if it is end to end.
+        at_least: The lower limit.
+        at_most: The upper limit.
+        start: The start of the period that counts, in virtual seconds.
+        until: The end of that period.
+        has_units: Whether the limit was written with a unit of time, which a SimPy model lacks.
+        is_applied: Whether it was added to a finished recording, so the model does not declare it.
+    """
+
+    client: str
+    metric: str
+    at_least: float | None = None
+    at_most: float | None = None
+    start: float | None = None
+    until: float | None = None
+    has_units: bool = False
+    is_applied: bool = False
+
+    @classmethod
+    def of_scenario(cls, entry: Mapping[str, Any]) -> Objective:
+        """Return an entry of a scenario's `objectives` section."""
+        limits_and_period = map(entry.get, ("at_least", "at_most", "from", "until"))
+        return cls(entry["client"], entry["metric"], *limits_and_period)  # type: ignore[arg-type]
+
+    @classmethod
+    def named(cls, name: str, **fields: Any) -> Objective:
+        """Return an objective on a metric that is named as in the limits of a gate."""
+        whose, key = names.split(name)
+        if whose.startswith(OF_JOURNEYS) and names.is_of_work(key):
+            return cls(whose.removeprefix(OF_JOURNEYS), OF_JOURNEYS + key, **fields)
+        return cls(whose, key, **fields)
+
+    @property
+    def key(self) -> str:
+        """The metric without its prefix."""
+        return self.metric.removeprefix(OF_JOURNEYS)
+
+    @property
+    def name(self) -> str:
+        """The metric as a gate names it, such as ``journeys.web.p99``."""
+        return self.metric.removesuffix(self.key) + names.join(self.client, self.key)
+
+    @property
+    def has_period(self) -> bool:
+        """Whether only a part of the run counts."""
+        return self.start is not None or self.until is not None
+
+
+def declare(
+    at_most: Limits | None, at_least: Limits | None, start: float | None, until: float | None
+) -> tuple[Objective, ...]:
+    """Return an objective for each limit.
+
+    Raises:
+        UnknownName: A metric is not in the vocabulary.
+        ValueError: A limit does not suit its metric, there is none, or the period is empty.
+    """
+    given = list(entries_of(at_most, at_least))
+    if not given:
+        raise ValueError("No objectives were passed. Pass limits such as at_most={'p99': '2s'}.")
+    if start is not None and until is not None and until <= start:
+        raise ValueError(
+            f"The period from start={start:g} to until={until:g} is empty. Count both from the "
+            "start of the run."
+        )
+    objectives = []
+    for side, name, limit in given:
+        names.require_known(name)
+        unit = names.unit_of(names.split(name)[1])
+        value = limit_value(limit, unit)
+        if value is None or value < 0 or (unit == "share" and value > 1):
+            raise invalid_limit(name, limit, unit)
+        has_units = unit in {"time", "rate"} and names.has_unit(limit)
+        objectives.append(
+            Objective.named(name, **{side: value}, start=start, until=until, has_units=has_units)
+        )
+    return tuple(objectives)
+
+
+def entries_of(at_most: Limits | None, at_least: Limits | None) -> Iterator[tuple[str, str, Any]]:
+    """Yield the argument, the metric and the value of each limit."""
+    for side, limits in (("at_most", at_most), ("at_least", at_least)):
+        if not isinstance(limits, Mapping | None):
+            raise TypeError(f"{side}={limits!r}; name the metric, as in {{'p99': {limits!r}}}")
+        for name, limit in (limits or {}).items():
+            yield side, name, limit
+
+
+def limit_value(limit: object, unit: names.Unit | None) -> float | None:
+    """Return a limit as a finite number, or ``None`` if it does not suit the unit.
+
+    >>> limit_value("1%", "share"), limit_value("30/min", "rate"), limit_value("2s", "share")
+    (0.01, 0.5, None)
+    """
+    if unit == "share":
+        limit = from_percentage(limit)
+    elif unit == "rate":
+        limit = per_second(limit)
+    value = as_seconds(limit)
+    if value is None or not math.isfinite(value):
+        return None
+    return value if unit in {"time", None} or not names.has_unit(limit) else None
+
+
+def invalid_limit(name: str, limit: object, unit: names.Unit | None) -> ValueError:
+    """Return the error for a value that cannot be a limit for a metric."""
+    return ValueError(f"{limit!r} is not a limit for {name}; write {EXAMPLES[unit]}")

@@ -1,0 +1,177 @@
+"""The vocabulary of objectives, limits and sweeps.
+
+A metric's name is ``WHOSE.KEY``, as in ``web.p99``, ``journeys.web.error_rate`` or
+``db.utilisation``. A key on its own describes the main work of the run.
+"""
+
+from __future__ import annotations
+
+import math
+import re
+from typing import Final, Literal, NamedTuple, TypeAlias
+
+from foundation_lab.errors import UnknownName, nearest
+from foundation_lab.quantities import as_seconds
+
+Unit: TypeAlias = Literal["share", "time", "rate", "number"]
+
+SUCCESS_WITHIN: Final = "success_within_"
+STARTED_WITHIN: Final = "started_within_"
+
+OF_WORK: Final[dict[str, Unit]] = {
+    **dict.fromkeys(("success", "error_rate"), "share"),
+    **dict.fromkeys(("throughput", "goodput"), "rate"),
+    **dict.fromkeys(("mean", "max"), "time"),
+    **dict.fromkeys(("count", "failed", "stuck", "started", "finished", "in_flight"), "number"),
+}
+"""The keys of a stream, apart from percentiles and `SUCCESS_WITHIN`."""
+
+OF_RESOURCES: Final[dict[str, Unit]] = {
+    **dict.fromkeys(("utilisation", "granted_share", "taken_share"), "share"),
+    **dict.fromkeys(("mean_wait", "p95_wait", "max_wait", "mean_put_wait", "mean_hold"), "time"),
+    **dict.fromkeys(("mean_item_wait", "p95_item_wait"), "time"),
+    **dict.fromkeys(("capacity", "pool_size", "mean_level", "mean_queue", "max_queue"), "number"),
+    **dict.fromkeys(("requests", "withdrawn", "rejected", "preempted", "still_waiting"), "number"),
+    **dict.fromkeys(("items", "items_left"), "number"),
+}
+"""The keys of a resource, apart from `STARTED_WITHIN`. They are columns of `resource_usage`."""
+
+_USUAL_PERCENTILES: Final = ("p50", "p95", "p99")
+_PERCENTILE: Final = re.compile(r"p(\d\d|99\d+)")
+_KEY_WITH_DOT: Final = re.compile(r"(?:(.*)\.)?([^.]*within_\d*\.\d[^.]*|p99\.\d+)")
+
+_TITLES: Final = {
+    "success": "success rate",
+    "error_rate": "error rate",
+    "failed": "failures",
+    "stuck": "stuck work",
+}
+
+_GUESSES: Final = {
+    "error_rate": "errors error failure_rate failures error_ratio",
+    "success": "availability success_rate uptime ok",
+    "p99": "latency duration response_time",
+    "p50": "median",
+    "mean": "avg average",
+    "max_queue": "backlog queue_length depth",
+    "mean_wait": "wait waiting_time",
+}
+"""For some keys, the words that other tools use."""
+
+
+class Deadline(NamedTuple):
+    """The time in a key such as ``success_within_200ms``, and whether it has a unit."""
+
+    time: float
+    has_unit: bool
+
+
+def split(name: str) -> tuple[str, str]:
+    """Return whose metric a name is, and its key.
+
+    >>> split("journeys.web.p99"), split("p99"), split("db.started_within_0.5s")
+    (('journeys.web', 'p99'), ('', 'p99'), ('db', 'started_within_0.5s'))
+    """
+    if match := _KEY_WITH_DOT.fullmatch(name):
+        return match[1] or "", match[2]
+    whose, _, key = name.rpartition(".")
+    return whose, key
+
+
+def join(*parts: str) -> str:
+    """Return the name that has these parts, of which any may be empty."""
+    return ".".join(filter(None, parts))
+
+
+def quantile_of(key: str) -> float | None:
+    """Return the quantile of a latency: 0 for the mean, 1 for the maximum, 0.999 for ``p999``."""
+    match = _PERCENTILE.fullmatch(key)
+    return float(f"0.{match[1]}") if match else {"mean": 0, "max": 1}.get(key)
+
+
+def deadline_of(key: str) -> Deadline | None:
+    """Return the time within which work must succeed or start, if the key has a valid one."""
+    if not key.startswith((SUCCESS_WITHIN, STARTED_WITHIN)):
+        return None
+    text = key.partition("_within_")[2]
+    time = as_seconds(text)
+    return Deadline(time, has_unit(text)) if time is not None and 0 <= time < math.inf else None
+
+
+def has_unit(time: object) -> bool:
+    """Return whether a valid length of time is more than a plain number."""
+    return time.strip()[-1].isalpha() if isinstance(time, str) else hasattr(time, "total_seconds")
+
+
+def unit_of(key: str) -> Unit | None:
+    """Return what a key measures, or ``None`` if it is not in the vocabulary."""
+    if deadline_of(key):
+        return "share"
+    return "time" if quantile_of(key) is not None else (OF_WORK | OF_RESOURCES).get(key)
+
+
+def is_share(key: str) -> bool:
+    """Return whether the values of a key are fractions from 0 to 1."""
+    return unit_of(key) == "share"
+
+
+def is_of_resources(key: str) -> bool:
+    """Return whether a key describes the slots of a resource, rather than a stream."""
+    return key in OF_RESOURCES or key.startswith(STARTED_WITHIN)
+
+
+def is_of_work(key: str) -> bool:
+    """Return whether every stream has this key."""
+    return unit_of(key) is not None and not is_of_resources(key)
+
+
+def is_in_totals(key: str) -> bool:
+    """Return whether a client's metric is known in a run that keeps only aggregates."""
+    return key in OF_WORK or key in _USUAL_PERCENTILES
+
+
+def higher_is_better(key: str) -> bool | None:
+    """Return in which direction a metric improves, or ``None`` if that depends on the user."""
+    if key in {"success", "goodput", "granted_share", "taken_share"} or deadline_of(key):
+        return True
+    is_cost = key in {"error_rate", "failed", "stuck", "rejected"} or key.endswith("_wait")
+    return False if is_cost or quantile_of(key) is not None else None
+
+
+def title(key: str) -> str:
+    """Return a key as it reads in a sentence.
+
+    >>> title("p99"), title("error_rate"), title("success_within_2s")
+    ('p99 latency', 'error rate', 'success within 2s')
+    """
+    if quantile_of(key) is not None:
+        return f"{key} latency"
+    return _TITLES.get(key, key.replace("_", " "))
+
+
+def suggestion_for(name: str) -> str | None:
+    """Return a hint for a name whose key is another tool's word for one of our metrics."""
+    whose, key = split(name)
+    if unit_of(key):
+        return None
+    if re.search("within|under|below|service_level", key):
+        time = match[0] if (match := re.search(r"\d[\d.]*(ms|s|m|h)?", key)) else "200ms"
+        return (
+            f"Write {join(whose, SUCCESS_WITHIN + time)!r} for work that succeeded in time, or "
+            f"'RESOURCE.{STARTED_WITHIN}{time}' for requests that began service in time."
+        )
+    meant = [known for known, guesses in _GUESSES.items() if key in guesses.split()]
+    if _PERCENTILE.fullmatch(digits := re.sub("[._]|latency", "", key)):
+        meant = [digits]
+    return f"Did you mean {join(whose, meant[0])!r}?" if meant else None
+
+
+def require_known(name: str) -> None:
+    """Raise `UnknownName` unless a name ends in a key of the vocabulary."""
+    whose, key = split(name)
+    if unit_of(key):
+        return
+    hint = "Use a name such as 'web.error_rate', 'web.p99' or 'db.utilisation'."
+    if similar := nearest(key, [*OF_WORK, *_USUAL_PERCENTILES, *OF_RESOURCES]):
+        hint = f"Did you mean {join(whose, similar[0])!r}?"
+    raise UnknownName(f"Unknown metric {name!r}. {suggestion_for(name) or hint}")

@@ -1,0 +1,54 @@
+"""Applies objectives to a recording that already exists."""
+
+from __future__ import annotations
+
+from copy import copy
+from typing import TYPE_CHECKING
+
+from foundation_lab.recording.excerpt import _WHOLE_RUNS
+from foundation_lab.recording.objectives import names
+from foundation_lab.recording.objectives.declaring import Limits, declare
+from foundation_lab.recording.objectives.stored import with_applied
+from foundation_lab.recording.origin import made_by, model_of
+from foundation_lab.summary.slos.readings import Meter
+from foundation_lab.summary.slos.subjects import Unmeasurable
+from foundation_lab.telemetry.events.simpy import is_simpy_model
+
+if TYPE_CHECKING:
+    from foundation_lab.clock import Moment
+    from foundation_lab.recording.recording import Recording
+
+
+def with_objectives(
+    run: Recording,
+    at_most: Limits | None,
+    at_least: Limits | None,
+    start: Moment | None,
+    until: Moment | None,
+) -> Recording:
+    """Implement `Recording.with_objectives`."""
+    objectives = declare(at_most, at_least, _time(run, start, "start"), _time(run, until, "until"))
+    judged = copy(run)
+    judged.facts = with_applied(run.facts, objectives)
+    if run in _WHOLE_RUNS:
+        _WHOLE_RUNS[judged] = _WHOLE_RUNS[run]
+    meter = Meter(judged)
+    for objective in objectives:  # a mistake is raised at the line that made it
+        try:
+            meter.read(objective)
+        except Unmeasurable as error:
+            raise ValueError(f"Cannot measure {objective.name!r}: {error}.") from None
+    model = model_of(run)
+    return judged if model is None else made_by(model, judged)
+
+
+def _time(run: Recording, moment: Moment | None, argument: str) -> float | None:
+    if moment is None:
+        return None
+    time = run.clock.seconds(moment, argument)
+    if is_simpy_model(run.counts) and names.has_unit(moment):
+        raise ValueError(
+            f"{argument}={moment!r} has a unit, but a SimPy model does not state its unit of time. "
+            "Pass a plain number in the model's unit."
+        )
+    return time

@@ -1,0 +1,35 @@
+"""The caveats on objectives whose entities, spans or custom services may be misread."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING
+
+from foundation_lab.errors import UnknownName
+from foundation_lab.recording.excerpt import whole_run
+from foundation_lab.recording.objectives import names
+from foundation_lab.recording.work import kinds
+from foundation_lab.recording.work.custom_services import doubtful_utilisations
+from foundation_lab.recording.work.declared.doubts import doubts_of
+from foundation_lab.recording.work.declared.span_outcomes import doubtful_successes
+from foundation_lab.summary.slos.subjects import Unmeasurable, stream_of
+
+if TYPE_CHECKING:
+    from foundation_lab.presentation.prose import Note
+    from foundation_lab.recording.objectives.declaring import Objective
+    from foundation_lab.recording.recording import Recording
+
+
+def doubt_on(run: Recording, objective: Objective) -> Note | None:
+    """Return the first reason to distrust the value of an objective."""
+    if names.is_of_resources(objective.key):
+        return doubtful_utilisations(run.facts).get(objective.client)
+    if run.facts.entities is None:
+        return None
+    try:
+        work, group = stream_of(run, objective)
+    except (UnknownName, Unmeasurable):  # the verdict says so
+        return None
+    if work.kind not in kinds.DERIVED.values():
+        return doubtful_successes(whole_run(run)).get(work.kind.name)
+    doubts = doubts_of(whole_run(run))
+    return next((doubt for name, doubt in doubts.items() if group in {None, name}), None)

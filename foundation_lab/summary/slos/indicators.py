@@ -1,0 +1,96 @@
+"""Sorts work into good and bad, for objectives that are shares (service-level indicators).
+
+With ``success_within_2s``, a request that succeeded in 1 s is good. One that took 3 s is bad, and
+so is one that failed at once, or that has been in flight for 3 s when the run ends. One that has
+been in flight for 1 s could still go either way, and is not counted.
+"""
+
+from __future__ import annotations
+
+import math
+from typing import TYPE_CHECKING, NamedTuple
+
+import numpy as np
+
+from foundation_lab.analytics.metrics.ledger import ROUNDING, Pieces, pieces_of
+from foundation_lab.analytics.usage.statistics import _waits_while_holding as waits_while_holding
+from foundation_lab.instants import reached
+from foundation_lab.recording.objectives import names
+from foundation_lab.summary.slos.subjects import Unmeasurable, resource_of, stream_of
+from foundation_lab.telemetry.resource_facts import GRANTED, HOLDING, WITHDRAWN
+
+if TYPE_CHECKING:
+    from foundation_lab.recording.objectives.declaring import Objective
+    from foundation_lab.recording.recording import Recording
+
+
+class Items(NamedTuple):
+    """The work that an objective counts, as parallel arrays."""
+
+    start: np.ndarray
+    end: np.ndarray
+    is_bad: np.ndarray
+
+    @property
+    def good_share(self) -> float | None:
+        """The fraction that is good, if there is any work."""
+        return int(np.sum(~self.is_bad)) / len(self.is_bad) if len(self.is_bad) else None
+
+    def where(self, mask: np.ndarray) -> Items:
+        """Return some of the items."""
+        return Items(self.start[mask], self.end[mask], self.is_bad[mask])
+
+
+def items_of(run: Recording, objective: Objective) -> Items:
+    """Return the work behind a success rate, an error rate or a share within a deadline."""
+    if names.is_of_resources(objective.key):
+        return _waits(run, objective)
+    work, group = stream_of(run, objective)
+    return items_among(pieces_of(work), group, run, objective)
+
+
+def items_among(pieces: Pieces, group: str | None, run: Recording, objective: Objective) -> Items:
+    """Return the same for the work of one kind, which may be that of a rerun without faults."""
+    pieces = pieces if group is None else pieces.of_group(group)
+    is_bad = pieces.is_failed | pieces.is_overdue | (pieces.wait > _deadline(objective))
+    is_good = pieces.is_ok
+    if pieces.is_timed is not None and names.deadline_of(objective.key):
+        is_good &= pieces.is_timed
+    is_counted = (is_good | is_bad) & _in_period(pieces, run, objective)
+    return Items(pieces.start, pieces.end, is_bad).where(is_counted)
+
+
+def _in_period(pieces: Pieces, run: Recording, objective: Objective) -> np.ndarray:
+    """Return which work belongs to an objective's period, by the rule of `requests.Account`."""
+    if not objective.has_period:
+        warm_up = -math.inf if run.facts.warm_up is None else run.facts.warm_up
+        return np.asarray(pieces.is_open | (pieces.end >= warm_up - ROUNDING))
+    return _is_between(np.where(pieces.is_open, pieces.start, pieces.end), run, objective)
+
+
+def _is_between(times: np.ndarray, run: Recording, objective: Objective) -> np.ndarray:
+    start, until = objective.start, objective.until
+    first = -math.inf if start is None else start
+    last = math.inf if until is None or reached(run.horizon[1], now=until) else until
+    return (times >= first - ROUNDING) & (times < last - ROUNDING)
+
+
+def _waits(run: Recording, objective: Objective) -> Items:
+    """Return the requests that arrived at a resource. One that gave up or was rejected is bad."""
+    usage, index = resource_of(run, objective)
+    history, place = usage.by_role.history, usage.by_role.places[index]
+    resource, spans = history.resources[place], history.spans
+    if waits_while_holding(history)[place] or resource.lost == "all" or not resource.is_complete:
+        raise Unmeasurable(f"the individual waits at {resource.name!r} were not recorded")
+    is_wait = (spans.resource == place) & (spans.phase < HOLDING) & ~spans.is_put
+    has_arrived = (spans.asked >= usage.first - ROUNDING) & (spans.asked <= usage.last + ROUNDING)
+    waits = spans.take(is_wait & has_arrived & _is_between(spans.asked, run, objective))
+    whole_run = run if usage.recording is None else usage.recording
+    end = np.minimum(waits.end, whole_run.horizon[1])
+    is_bad = (waits.phase == WITHDRAWN) | (end - waits.start > _deadline(objective))
+    return Items(waits.start, end, is_bad).where(is_bad | (waits.phase == GRANTED))
+
+
+def _deadline(objective: Objective) -> float:
+    deadline = names.deadline_of(objective.key)
+    return math.inf if deadline is None else deadline.time + ROUNDING

@@ -1,0 +1,145 @@
+"""Measures a named metric in one run. `summary.judge` then compares it with a limit."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, Final
+
+import numpy as np
+
+from foundation_lab.analytics.metrics.definitions import percentiles_of
+from foundation_lab.errors import UnknownName
+from foundation_lab.recording.objectives import names
+from foundation_lab.recording.objectives.declaring import OF_JOURNEYS, Objective
+from foundation_lab.recording.work.kinds import JOURNEYS, Work, has_clients
+from foundation_lab.summary import requests
+from foundation_lab.summary.judge import Reading
+from foundation_lab.summary.measures import Latency
+from foundation_lab.summary.requests import Account, Client, total_of
+from foundation_lab.summary.slos.indicators import items_of
+from foundation_lab.summary.slos.subjects import Unmeasurable, is_workload, resource_of, stream_of
+from foundation_lab.summary.slos.waiters import NOT_GRANTED, too_few_granted
+from foundation_lab.telemetry.events.simpy import is_simpy_model
+
+if TYPE_CHECKING:
+    from collections.abc import Sequence
+
+    from foundation_lab.analytics.floats import Numbers
+    from foundation_lab.recording.recording import Recording
+    from foundation_lab.recording.schema import Facts
+
+UNKNOWN_UNIT: Final = (
+    "a SimPy model does not state its unit of time; write a plain number in that unit"
+)
+
+_NEED_OUTCOMES: Final = ("success", "error_rate", "failed")
+
+_IDLE: Final = total_of((), Latency(), seconds=1)
+
+
+class Meter:
+    """Reads metrics from a recording. Those of the same work and period share one `Account`."""
+
+    def __init__(self, run: Recording) -> None:
+        self._run = run
+        self._accounts: dict[tuple[Work, float | None, float | None], Account] = {}
+
+    def read(self, objective: Objective) -> Reading:
+        """Return the value of an objective's metric in its period.
+
+        Raises:
+            UnknownName: The run has no such stream or resource.
+            Unmeasurable: The run does not record what the metric needs.
+        """
+        deadline = names.deadline_of(objective.key)
+        has_units = objective.has_units or (deadline is not None and deadline.has_unit)
+        if has_units and is_simpy_model(self._run.counts):
+            raise Unmeasurable(UNKNOWN_UNIT)
+        if names.is_of_resources(objective.key):
+            return self._of_resource(objective)
+        return self._of_stream(objective)
+
+    def latencies(self, objective: Objective) -> Numbers:
+        """Return the durations of the successful work that an objective counts."""
+        work, group = stream_of(self._run, objective)
+        return self._account(work, objective).successful(group).to_numpy().astype(np.float64)
+
+    def _of_stream(self, objective: Objective) -> Reading:
+        run, key = self._run, objective.key
+        work, group = stream_of(run, objective)
+        # An event that has only a duration cannot fail. A log without statuses hides its failures.
+        needs_outcomes = key in _NEED_OUTCOMES or (names.deadline_of(key) and run.facts.files)
+        if needs_outcomes and not work.has_outcomes:
+            raise Unmeasurable(f"the recording does not say which {work.kind.plural} failed")
+        account = self._account(work, objective)
+        included = [each for each in account.groups if group in {None, each.name}]
+        totals = account.total if group is None else next(iter(included), _IDLE)
+        reading = reading_of_totals(key, totals)._replace(
+            defects=run.facts.defects,
+            plural=work.kind.plural,
+            journeys=included if work.kind == JOURNEYS or not work.in_seconds else (),
+        )
+        if names.deadline_of(key):
+            return reading._replace(value=items_of(run, objective).good_share)
+        if reading.value is None and reading.quantile and totals.latency.count:
+            (value,) = percentiles_of(self.latencies(objective), [reading.quantile])
+            return reading._replace(value=value)
+        return reading
+
+    def _of_resource(self, objective: Objective) -> Reading:
+        run = self._run
+        # An idle resource has no waits, so a standstill of the clients must not look like success.
+        work = requests.total(run) if has_clients(run) and not objective.has_period else None
+        if names.deadline_of(objective.key):
+            return Reading(items_of(run, objective).good_share, work, run.facts.defects)
+        usage, index = resource_of(run, objective)
+        figures = {names.join(objective.client, k): v for k, v in usage.rows[index].items()}
+        obstacle = NOT_GRANTED if too_few_granted(objective.name, figures) else None
+        return Reading(figures.get(objective.name), work, run.facts.defects, obstacle=obstacle)
+
+    def _account(self, work: Work, objective: Objective) -> Account:
+        start = objective.start if objective.has_period else self._run.facts.warm_up
+        key = work, start, objective.until
+        if key not in self._accounts:
+            self._accounts[key] = Account(*key)
+        return self._accounts[key]
+
+
+def reading_of_aggregates(
+    objective: Objective, facts: Facts, clients: Sequence[Client], total: Client | None
+) -> Reading:
+    """Return the same as `Meter.read` for a run that kept only the totals of its clients."""
+    name, key = objective.client, objective.key
+    if objective.has_period:
+        raise Unmeasurable("a period needs keep: events")
+    if objective.metric.startswith(OF_JOURNEYS):
+        raise Unmeasurable("journeys need keep: events")
+    if not names.is_in_totals(key):
+        raise Unmeasurable(f"{key} needs keep: events")
+    known = {client.name: client for client in clients}
+    totals = known.get(name, _IDLE if is_workload(facts, name) else None) if name else total
+    if totals is None or not (name or clients):
+        raise UnknownName("only the requests of clients are judged without keep: events")
+    reading = reading_of_totals(key, totals)._replace(defects=facts.defects)
+    if reading.value is None and totals.ok:
+        raise Unmeasurable("not in these aggregates")
+    return reading
+
+
+def reading_of_totals(key: str, totals: Client) -> Reading:
+    """Return a metric of a stream. It has no value unless it `names.is_in_totals`."""
+    quantile = names.quantile_of(key)
+    count = totals.finished + totals.overdue
+    failed = None if totals.success is None else count - totals.ok
+    derived = {
+        "count": count,
+        "failed": failed,
+        "stuck": totals.overdue,
+        "error_rate": None if failed is None else failed / count,
+    }
+    return Reading(
+        derived.get(key, getattr(totals if quantile is None else totals.latency, key, None)),
+        totals,
+        is_success=names.is_share(key) or key in {"failed", "stuck"},
+        is_error_rate=key == "error_rate",
+        quantile=quantile,
+    )

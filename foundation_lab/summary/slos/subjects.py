@@ -1,0 +1,119 @@
+"""Finds the work or the resource that an objective names."""
+
+from __future__ import annotations
+
+import math
+from dataclasses import replace
+from typing import TYPE_CHECKING, NamedTuple
+
+from foundation_lab.analytics.metrics.end_to_end import explored_streams
+from foundation_lab.analytics.usage.reading import Usage
+from foundation_lab.errors import UnknownName
+from foundation_lab.formatting import first_few
+from foundation_lab.recording.objectives.declaring import OF_JOURNEYS, Objective
+from foundation_lab.recording.work import kinds
+from foundation_lab.recording.work.declared.entities import leading_work
+from foundation_lab.recording.work.kinds import JOURNEYS, MESSAGES, REQUESTS, Work
+from foundation_lab.telemetry.events import queue
+from foundation_lab.telemetry.events.simpy import is_simpy_model
+
+if TYPE_CHECKING:
+    from foundation_lab.recording.recording import Recording
+    from foundation_lab.recording.schema import Facts
+
+
+class Unmeasurable(ValueError):
+    """A run lacks the data for a metric. The message is a clause that fits into a table."""
+
+
+class Subject(NamedTuple):
+    """One stream, or all streams of one kind if `group` is ``None``."""
+
+    work: Work
+    group: str | None
+
+
+def stream_of(run: Recording, objective: Objective) -> Subject:
+    """Return the work of an objective. Streams have the names that `lab.percentiles` prints.
+
+    Raises:
+        UnknownName: The run has no such stream.
+        Unmeasurable: Its journeys cannot be derived.
+    """
+    name = objective.client
+    if objective.metric.startswith(OF_JOURNEYS):
+        journeys = _journeys(run)
+        if not (is_workload(run.facts, name) or name in journeys.groups):
+            raise UnknownName.among("journey", name, journeys.groups)
+        return Subject(journeys, name)
+    if not name:
+        return Subject(_main_work(run, objective.key), None)
+    requests = Work(REQUESTS, run)
+    if is_workload(run.facts, name) or (kinds.has_clients(run) and name in requests.groups):
+        return Subject(requests, name)  # a client keeps its name, even if a queue shares it
+    return _other_stream(run, name)
+
+
+def is_workload(facts: Facts, name: str) -> bool:
+    """Return whether a scenario has a client, which may not have sent any request."""
+    return name in (facts.scenario or {}).get("workloads", ())
+
+
+def main_work_without_clients(run: Recording) -> Work | None:
+    """Return the main work; if requests only publish, the messages, even without a consumer.
+
+    A sweep thus measures the same work in its runs with and without consumers.
+    """
+    work, published = kinds.main_work(run), run.counts.get(queue.Published.event_name, 0)
+    if work is None or work.kind != REQUESTS or not published:
+        return work
+    durations = work.ended.filter(outcome="ok")["duration"]
+    return Work(MESSAGES, run) if kinds.only_publish(durations, len(durations), published) else work
+
+
+def resource_of(run: Recording, objective: Objective) -> tuple[Usage, int]:
+    """Return the usage in an objective's period, and the index of its resource.
+
+    Raises:
+        UnknownName: The run has no such resource.
+    """
+    usage = Usage.of(run)
+    known = [resource.name for resource in usage.history.resources]
+    if objective.client not in known:
+        raise UnknownName.among("resource", objective.client, known)
+    if objective.has_period:
+        first = run.horizon[0] if objective.start is None else objective.start
+        last = math.inf if objective.until is None else objective.until
+        usage = replace(usage, first=first, last=min(last, usage.last))
+    return usage, known.index(objective.client)
+
+
+def _journeys(run: Recording) -> Work:
+    if obstacle := kinds.obstacle_to_derived_work(run):
+        raise Unmeasurable(f"journeys are unknown: {obstacle}")
+    return Work(JOURNEYS, run)
+
+
+def _main_work(run: Recording, key: str) -> Work:
+    if kinds.has_clients(run):
+        return Work(REQUESTS, run)
+    if not is_simpy_model(run.counts):
+        return main_work_without_clients(run) or Work(REQUESTS, run)
+    entities = leading_work(run)
+    if len(entities) == 1:
+        return kinds.work_named(run, entities[0])
+    streams = entities or [stream.name for stream in explored_streams(run)]
+    choices = first_few([repr(f"{stream}.{key}") for stream in streams], 4)
+    raise UnknownName(f"{key!r} is ambiguous in this model; name a stream: {choices}")
+
+
+def _other_stream(run: Recording, name: str) -> Subject:
+    if is_simpy_model(run.counts):  # analyses follow the work at a store until it is done
+        for stream in explored_streams(run):
+            if stream.name == name:
+                return Subject(stream.work, stream.group)
+    try:
+        work, group = kinds.stream_named(run, name)
+    except ValueError:
+        raise UnknownName.among("stream", name, [s.name for s in explored_streams(run)]) from None
+    return Subject(_journeys(run) if work.kind == JOURNEYS else work, group)

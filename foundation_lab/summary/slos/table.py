@@ -1,0 +1,201 @@
+"""The table of verdicts with which a notebook cell, the terminal and a report open."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, Final, NamedTuple, Protocol
+
+from foundation_lab.clock import Clock
+from foundation_lab.formatting import count_text, number_text, share_text
+from foundation_lab.presentation.card import Card
+from foundation_lab.presentation.prose import code, plain
+from foundation_lab.presentation.table import Strong, TextTable
+from foundation_lab.recording.objectives import names
+from foundation_lab.recording.objectives.declaring import OF_JOURNEYS
+from foundation_lab.recording.objectives.stored import objectives_in
+from foundation_lab.summary.fault_names import name_faults
+from foundation_lab.summary.slos.doubts import doubt_on
+from foundation_lab.summary.slos.error_budget import (
+    Budget,
+    Charge,
+    Split,
+    budget_of,
+    split_by_fault,
+)
+from foundation_lab.summary.summary import lazy_summary
+
+if TYPE_CHECKING:
+    from collections.abc import Iterator, Mapping, Sequence
+
+    from foundation_lab.recording.recording import Recording
+    from foundation_lab.summary.faults import Counterfactual, Finding
+    from foundation_lab.summary.objectives import Verdict
+
+_HEADINGS: Final = ("objective", "observed", "verdict", "error budget used", "by fault")
+
+_MOST_CHARGES: Final = 4
+"""The faults that one cell lists; a chaos test may have dozens."""
+
+_DIGITS: Final = 9
+"""Shares that are equal to this many digits differ only by rounding."""
+
+
+class MeasuredFaults(Protocol):
+    """The data of the fault table, which the error budget shares."""
+
+    @property
+    def findings(self) -> Sequence[Finding]:
+        """The episodes in order of time."""
+
+    @property
+    def counterfactual(self) -> Counterfactual | None:
+        """The rerun without faults, if there was one."""
+
+
+class VerdictTable(NamedTuple):
+    """The verdicts of a run, formatted for display."""
+
+    card: Card
+    all_met: bool
+
+    @property
+    def headline(self) -> str:
+        """How many objectives were met."""
+        return self.card.headline
+
+    @property
+    def table(self) -> TextTable:
+        """One row per objective."""
+        return self.card.table
+
+    @property
+    def notes(self) -> list[str]:
+        """The cautions and the footer."""
+        return [*self.card.cautions, *self.card.footer]
+
+
+def verdict_table(run: Recording, faults: MeasuredFaults | None = None) -> VerdictTable | None:
+    """Return the verdicts of a run, if it has objectives. `faults` splits the error budgets."""
+    objectives = objectives_in(run.facts)
+    if not objectives:
+        return None
+    verdicts = lazy_summary(run).objectives
+    splits = {} if faults is None else splits_of(run, faults.findings, faults.counterfactual)
+    doubts = dict.fromkeys(filter(None, (doubt_on(run, objective) for objective in objectives)))
+    return table_of(verdicts, run.clock, splits, list(doubts))
+
+
+def splits_of(
+    run: Recording, findings: Sequence[Finding], counterfactual: Counterfactual | None
+) -> dict[Verdict, Split | None]:
+    """Return the split of each error budget, if the run has faults."""
+    episodes = [finding.episode for finding in findings]
+    pairs = zip(objectives_in(run.facts), lazy_summary(run).objectives, strict=True)
+    return {
+        verdict: split_by_fault(run, objective, budget, episodes, counterfactual)
+        for objective, verdict in pairs
+        if episodes and (budget := budget_of(verdict)) and budget.bad
+    }
+
+
+def table_of(
+    verdicts: Sequence[Verdict],
+    clock: Clock | None = None,
+    splits: Mapping[Verdict, Split | None] = {},
+    cautions: Sequence[str] = (),
+) -> VerdictTable:
+    """Lay out some verdicts. Columns that would be empty are left out."""
+    clock = clock or Clock()
+    rows = [_row(verdict, clock, splits) for verdict in verdicts]
+    width = sum(map(any, zip(*rows, strict=True)))
+    table = TextTable(_HEADINGS[:width], [row[:width] for row in rows], _HEADINGS[1::2])
+    reasons = [f"no verdict on {_subject(v)}: {v.undecided}" for v in verdicts if v.undecided]
+    footer = list(_footer(verdicts, splits))
+    card = Card(_headline(verdicts, clock), table, footer, [*dict.fromkeys(reasons), *cautions])
+    return VerdictTable(card, all(verdict.met for verdict in verdicts))
+
+
+def _headline(verdicts: Sequence[Verdict], clock: Clock) -> str:
+    total = count_text(len(verdicts), "objective")
+    missed = [verdict for verdict in verdicts if verdict.verdict == "missed"]
+    if missed:
+        worst = max(missed, key=_overspending)
+        fact = f"{_subject(worst)} was {worst.observed_text}{_period(worst, clock)}"
+        return f"{len(missed)} of {total} missed: {fact}."
+    met = sum(verdict.met for verdict in verdicts)
+    others = f", {len(verdicts) - met} without a verdict" if met < len(verdicts) else ""
+    return f"{met} of {total} met{others}."
+
+
+def _overspending(verdict: Verdict) -> float:
+    budget = budget_of(verdict)
+    return budget.bad / budget.allowed if budget and budget.allowed > 0 else 1
+
+
+def _row(verdict: Verdict, clock: Clock, splits: Mapping[Verdict, Split | None]) -> list[str]:
+    budget, split = budget_of(verdict), splits.get(verdict)
+    by_fault = "unknown" if verdict in splits else ""
+    if budget and split:
+        by_fault = "; ".join(_charges(split.charges, budget, clock))
+    return [
+        plain(f"{_subject(verdict)} {_limits(verdict)}{_period(verdict, clock)}"),
+        number_text(None) if verdict.undecided else verdict.observed_text,
+        verdict.verdict if verdict.met else Strong(verdict.verdict),
+        "" if budget is None else _used(budget.bad, budget) if budget.allowed > 0 else "no budget",
+        by_fault,
+    ]
+
+
+def _subject(verdict: Verdict) -> str:
+    whose = f"{code(verdict.client)} " if verdict.client else ""
+    extent = "end-to-end " if verdict.metric.startswith(OF_JOURNEYS) else ""
+    return whose + extent + names.title(names.split(verdict.name)[1])
+
+
+def _limits(verdict: Verdict) -> str:
+    """Return the limits. A share is not rounded, because 99.999 % must not read as 99.99 %."""
+    is_share = names.is_share(names.split(verdict.name)[1])
+    return " and ".join(
+        f"{side} {100 * limit:.10g} %" if is_share else f"{side} {verdict.text_of(limit)}"
+        for side, limit in (("at least", verdict.at_least), ("at most", verdict.at_most))
+        if limit is not None
+    )
+
+
+def _period(verdict: Verdict, clock: Clock) -> str:
+    edges = ("from", verdict.start), ("until", verdict.until)
+    text = number_text if verdict.in_model_time is True else clock.text
+    return "".join(f" {word} {text(time)}" for word, time in edges if time is not None)
+
+
+def _charges(charges: Sequence[Charge], budget: Budget, clock: Clock) -> Iterator[str]:
+    named = [name_faults((each.kind, each.target) for each in charge.faults) for charge in charges]
+    for charge, name in zip(charges[:_MOST_CHARGES], named, strict=False):
+        when = f" at {clock.text(charge.faults[0].start)}" if named.count(name) > 1 else ""
+        together = " together" if len({fault.plan for fault in charge.faults}) > 1 else ""
+        yield f"{plain(name)}{when}{together}: {_used(charge.share, budget)}"
+    if rest := charges[_MOST_CHARGES:]:
+        yield f"other faults: {_used(sum(charge.share for charge in rest), budget)}"
+    if (other := round(budget.bad - sum(charge.share for charge in charges), _DIGITS)) > 0:
+        yield f"other causes: {_used(other, budget)}"
+
+
+def _used(bad: float, budget: Budget) -> str:
+    """Return a share of the work as a percentage of the budget, if the objective leaves one."""
+    if budget.allowed <= 0:
+        return f"{share_text(bad)} of the work"
+    used = round(bad / budget.allowed, _DIGITS)
+    return share_text(used) if used <= 1 else f"{100 * used:,.0f} %"
+
+
+def _footer(verdicts: Sequence[Verdict], splits: Mapping[Verdict, Split | None]) -> Iterator[str]:
+    if any(names.quantile_of(names.split(each.name)[1]) is not None for each in verdicts):
+        yield "latency excludes failures"
+    baselines = dict.fromkeys(
+        "a rerun without faults" if split.is_from_rerun else "the rest of the run"
+        for split in splits.values()
+        if split
+    )
+    if baselines:
+        yield f"a fault's share is the excess over {' or '.join(baselines)}, until recovery"
+    if None in splits.values():
+        yield "a budget cannot be split if faults were active for all of its work"
