@@ -360,7 +360,7 @@ def _conclude(
             if saving.has_report:
                 saved, page = _write_report(evidence, summary, saved)
             card = answer(evidence, summary).card
-        _print_summary(card, recording, summary, saved.path, page, as_json=as_json, quiet=quiet)
+        _print_summary(card, evidence, summary, saved.path, page, as_json=as_json, quiet=quiet)
     met = all(verdict.met for verdict in verdicts)
     _end(failure, recording.facts.status, "the recording holds", saved, met=met)
 
@@ -511,7 +511,7 @@ def _function_run_name(source: FunctionSource) -> str:
 
 def _print_summary(
     card: Card,
-    recording: Recording,
+    evidence: Evidence,
     summary: Summary,
     folder: Path | None,
     page: Path | None,
@@ -529,7 +529,7 @@ def _print_summary(
 
         if summary.run.is_simpy_model:  # apart from the output of the script
             show("")
-        print_table(render(card, recording, summary))
+        print_table(render(card, evidence.recording, summary, evidence.faults))
         if folder is not None:
             show(f"recording  {folder}")
         if page is not None:
@@ -550,5 +550,5 @@ def _refuse_what_needs_events(
         refuse(f"--report needs events, and this run keeps aggregates only; {remedy}")
     if any(each.from_ is not None or each.until is not None for each in objectives):
         refuse(f"the period of an objective needs events, and this run keeps none; {remedy}")
-    if any(each.needs_events for each in objectives):
-        refuse(f"an objective on journeys needs events, and this run keeps none; {remedy}")
+    if metric := next((each.metric for each in objectives if each.needs_events), None):
+        refuse(f"the objective on {metric} needs events, and this run keeps none; {remedy}")

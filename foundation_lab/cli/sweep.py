@@ -326,6 +326,9 @@ def gate(
     seeds: Annotated[int, typer.Option(min=1, metavar="N", help="Number of seeds to run.")] = 20,
     at_most: AtMost = None,
     at_least: AtLeast = None,
+    each: Annotated[
+        bool, typer.Option("--each", help="Apply the limits to every client, end to end.")
+    ] = False,
     variant: Variant = None,
     seed: Seed = None,
     until: Until = None,
@@ -349,8 +352,10 @@ def gate(
     """
     from foundation_lab import lab
     from foundation_lab.cli.printing.sweep_tables import render_tables
+    from foundation_lab.experiments.gating.gate import IncompleteGate
     from foundation_lab.output.ownership import GATE_SUMMARY
     from foundation_lab.output.reservation import reserved
+    from foundation_lab.simulation.ending.plausibility import LostWait
 
     if markdown is not None and markdown == junit:
         refuse(f"--markdown and --junit are both {junit}; give each its own file")
@@ -365,8 +370,11 @@ def gate(
     )
     options["out"] = None
     with reported():
+        for category in (IncompleteGate, LostWait):  # the table is followed by the same cautions
+            warnings.simplefilter("ignore", category)
         verdicts = lab.gate(
             given,
+            each=each,
             seeds=seeds,
             at_most=_pairs("--at-most", at_most),
             at_least=_pairs("--at-least", at_least),

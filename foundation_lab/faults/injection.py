@@ -171,10 +171,10 @@ def _schedule(sim: Simulation, target: Any, fault: Fault, when: When) -> str:
     fault_id = sim.faults.plan_id(fault.kind, target.name, when.label)
     stream = sim.stream(f"fault.{fault_id}")
     checks = sim._ending.plausibility
-    checks.fault_planned(fault_id, fault.kind, target.name, first_chance(when))
+    checks.fault_planned(fault.kind, target.name, first_chance(when))
 
     def begin(seconds: float, cause: int | None = None) -> None:
-        checks.fault_due(fault_id, target.name, has_effect=has_effect(fault, target))
+        checks.fault_due(target.name, has_effect=has_effect(fault, target))
         if sim.faults.may_begin(fault_id):
             Injection(sim, target, fault, fault_id, stream=stream, planned=seconds).begin(cause)
 

@@ -2,25 +2,19 @@
 
 from __future__ import annotations
 
-from collections import defaultdict
+from collections import Counter, defaultdict
 from collections.abc import Callable, Collection, Iterable, Iterator, Mapping
 from operator import attrgetter
-from typing import Final
 
 from foundation_lab.experiments.cautions.listing import Settings, by_work, in_runs, listed, work_in
 from foundation_lab.experiments.outcome import Outcome
-from foundation_lab.experiments.resources import on_idle_workers
 from foundation_lab.formatting import count_text, share_text
-from foundation_lab.presentation.prose import Note, code
+from foundation_lab.presentation.prose import Note
+from foundation_lab.recording.schema import Caution
 from foundation_lab.recording.work.estimates import caution_on
-from foundation_lab.recording.work.kinds import JOURNEYS
 from foundation_lab.summary.judge import NOTABLE_SHARE, TOO_LONG, is_more_than, stood_still
 from foundation_lab.summary.requests import Client
 from foundation_lab.telemetry.events.coordination import PeerEndedAgain
-
-_MANY_FAILURES: Final = 0.05
-"""Work that has no limit gets a caution if more than this share failed. The value is a
-convention."""
 
 
 def worst_problem(runs: Collection[Outcome]) -> str:
@@ -47,7 +41,22 @@ def bad_news(settings: Settings) -> list[str]:
         sentences.append(
             f"Sessions ended twice, in different ways, {where}; only the first end counts."
         )
-    return sentences
+    return [*sentences, *on_implausible_runs(settings)]
+
+
+def on_implausible_runs(settings: Settings, *, only_faults: bool = False) -> Iterator[str]:
+    """Yield the first plausibility caution of each kind, with its runs unless all have one."""
+    first: dict[str, Caution] = {}
+    counts: dict[str, Counter[str]] = defaultdict(Counter)
+    for label, runs in settings.items():
+        for caution in (each for run in runs for each in run.cautions):
+            if caution.is_about_a_fault or not only_faults:
+                first.setdefault(caution.kind, caution)
+                counts[caution.kind][label] += 1
+    for kind, caution in first.items():
+        is_in_all = counts[kind].total() == sum(map(len, settings.values()))
+        where = "" if is_in_all else f", {in_runs(counts[kind], settings)}"
+        yield Note(caution.text + where, caution.advice)
 
 
 def on_estimates(settings: Settings) -> Iterator[str]:
@@ -91,29 +100,6 @@ def on_open_work(settings: Settings) -> Iterator[str]:
                 f"Of the {subject}, {listed(shares, settings)} {TOO_LONG}. "
                 "The success rate and the latencies leave them out",
                 "make the run longer.",
-            )
-
-
-def on_unjudged_work(runs: Collection[Outcome], limited: Collection[str]) -> Iterator[str]:
-    """Yield a sentence on each limit on idle workers, and on work that failed without a limit."""
-    yield from on_idle_workers(limited, [run.figures for run in runs])
-    by_subject: dict[str, list[Client]] = defaultdict(list)
-    for run in runs:
-        judged = {*limited, *(f"{each.client}.{each.metric}" for each in run.verdicts)}
-        parts = [(kind.plural, work) for kind, work in run.other_kinds]
-        parts += [(f"requests of {each.name}", each) for each in run.clients if run.clients[1:]]
-        if judged.isdisjoint(f"{each.name}.success" for each in run.journeys):
-            parts += [(JOURNEYS.plural, total) for total in run.journeys[:1]]
-        for subject, work in parts:
-            if work.success is not None and f"{work.name}.success" not in judged:
-                by_subject[subject].append(work)
-    for subject, own in by_subject.items():
-        total = sum(work.finished + work.overdue for work in own)
-        failed = 1 - sum(work.ok for work in own) / total
-        if failed > _MANY_FAILURES:
-            yield Note(
-                f"Of the {subject}, {share_text(failed)} failed or were overdue",
-                f"set a limit on {code(f'{own[0].name}.success')}.",
             )
 
 

@@ -2,18 +2,24 @@
 
 from __future__ import annotations
 
-from collections import defaultdict
-from collections.abc import Iterable, Sequence
-from dataclasses import dataclass
+from collections import Counter, defaultdict
+from collections.abc import Callable, Iterable, Sequence
+from dataclasses import dataclass, replace
 from datetime import timedelta
-from functools import cached_property
+from functools import cached_property, partial
 from typing import Any, Final, Literal, NamedTuple
 
 from foundation_lab._interface.suggestions import explains_options
-from foundation_lab.errors import warn_without_failing
-from foundation_lab.experiments.cautions.failed_runs import on_doubtful_metrics, on_unjudged_work
+from foundation_lab.errors import ignoring_warnings, warn_without_failing
+from foundation_lab.experiments.cautions.coverage import (
+    on_uncovered_work,
+    uncovered_losses,
+    unserved_at_resources,
+)
+from foundation_lab.experiments.cautions.failed_runs import on_doubtful_metrics, on_implausible_runs
 from foundation_lab.experiments.forecasts.ranges import SLOWER, meaning
 from foundation_lab.experiments.gating import summaries
+from foundation_lab.experiments.gating.each_client import is_general, limits_for_each
 from foundation_lab.experiments.journeys import wanted_for
 from foundation_lab.experiments.layout import Layout
 from foundation_lab.experiments.metrics import (
@@ -23,20 +29,22 @@ from foundation_lab.experiments.metrics import (
     limits_of,
     metric_named,
     names_a_share,
+    needs_events,
     note_on_limits,
 )
 from foundation_lab.experiments.models.source import Runnable, source_of
 from foundation_lab.experiments.outcome import Outcome
 from foundation_lab.experiments.results import Results
-from foundation_lab.experiments.settings import SEEDS, VARIANT, Overrides, printable
+from foundation_lab.experiments.settings import SEEDS, VARIANT, Overrides, listed, printable
 from foundation_lab.experiments.sweep import sweep
 from foundation_lab.formatting import count_text, first_few
 from foundation_lab.presentation.card import Card
 from foundation_lab.presentation.table import TextTable
 from foundation_lab.presentation.titled_tables import Table, Tables
 from foundation_lab.recording.aggregates.intervals import wilson
+from foundation_lab.recording.objectives import names
+from foundation_lab.recording.work.kinds import JOURNEYS
 from foundation_lab.summary.judge import TOO_LONG, Reading, objection
-from foundation_lab.summary.objectives import Verdict
 from foundation_lab.summary.requests import ONLY_SUCCESSFUL
 
 _MOST_SEEDS: Final = 5
@@ -49,6 +57,16 @@ _CONFIDENCE: Final = 0.95
 """The conventional level, for the bound on the share of other seeds that may miss an objective."""
 
 
+_NOTHING_TO_CHECK: Final = (
+    "The gate has nothing to check. Declare objectives in the model, or pass a limit such as "
+    "at_least={'success': 0.99} (--at-least success=0.99 on the command line)."
+)
+
+
+class IncompleteGate(UserWarning):
+    """A gate passed, although it did not test a fault or did not cover some lost work."""
+
+
 @explains_options(sweep)
 def gate(
     model: Runnable,
@@ -56,6 +74,7 @@ def gate(
     seeds: int | Iterable[int] = SEEDS,
     at_most: Limits | None = None,
     at_least: Limits | None = None,
+    each: bool = False,
     variant: str | None = None,
     overrides: Overrides = (),
     until: float | str | timedelta | None = None,
@@ -74,6 +93,10 @@ def gate(
         at_most: Upper limits that each run must meet in addition to the objectives, such as
             ``{"p99": "200ms"}``, or ``{"journeys.p99": "5s"}`` for end-to-end latency.
         at_least: Lower limits, such as ``{"success": 0.99}``.
+        each: Whether limits and objectives that name no stream, such as `success` and `p99`, apply
+            to every client separately and end to end, including the queued and background work
+            that its requests cause. By default they apply to all responses together. A client's
+            own, looser limit takes precedence. The runs must keep events.
         variant: Name of the scenario variant to run. Defaults to the baseline.
         overrides: Scenario values or function arguments to change, such as
             ``"services.db.concurrency=8"``.
@@ -84,8 +107,9 @@ def gate(
         A `Verdicts` object, which is truthy if every run completed and met every objective.
 
     Warns:
-        UserWarning: If a limit applies to the journeys or spans of a SimPy model, and they may be
-            misread. The verdict stands, even if warnings are errors.
+        UserWarning: If the gate passes although a fault never acted, or work failed, stalled or
+            piled up where no limit covers it. Also if a limit applies to journeys or spans that may
+            be misread. The verdict stands, even if warnings are errors.
 
     Raises:
         ValueError: If there are no objectives or limits, a scenario has a limit above 1 for a
@@ -102,43 +126,97 @@ def gate(
     for name in ("vary", "variants"):
         if name in options:
             raise TypeError(f"a gate runs one setting; replace {name} by overrides or variant")
+    if not isinstance(each, bool):
+        raise TypeError(f"each={each!r} is not a boolean. Pass each=True to check every client.")
     setting = {} if variant is None else {VARIANT: variant}
-    limits, has_objectives = limits_of(at_most, at_least), False
-    if scenario := source_of(model, overrides, until).declared_for(setting):
-        has_objectives = bool(scenario.objectives)
+    limits, source = limits_of(at_most, at_least), source_of(model, overrides, until)
+    if each:
+        options["journeys"] = True
+        at_most, at_least = _before_clients_are_known(at_most), _before_clients_are_known(at_least)
+    has_checks = bool(limits or source.objectives)
+    if scenario := source.declared_for(setting):
+        if not (has_checks or scenario.objectives):
+            raise ValueError(_NOTHING_TO_CHECK)
+        _require_valid_shares(limits)
         # A sweep would keep aggregates, whose percentiles can be on the other side of a limit.
         taken = {*scenario.workloads, *Layout.of(scenario).consumers}
         limited = [limit.metric for limit in limits]
         journeys = wanted_for(limited, taken, is_asked=options.get("journeys", False))
-        needs_events = journeys or options.get("warm_up")
-        options = {"keep": "events" if needs_events else scenario.keep} | options
-        for metric, value, _ in limits:
-            if names_a_share(metric) and value > 1:
-                remedy = f"write {value / 100:g} or {value:g}%"
-                raise ValueError(f"{value:g} is not a limit for {metric}, a share; {remedy}")
-    if not (has_objectives or limits):
-        raise ValueError(
-            "the gate has nothing to check; add objectives to the scenario, or give a limit: "
-            "--at-least success=0.99, or at_least={'success': 0.99} in Python"
-        )
-    results = sweep(
+        keeps_events = journeys or options.get("warm_up") or needs_events(limited)
+        options = {"keep": "events" if keeps_events else scenario.keep} | options
+    run = partial(
+        sweep,
         model,
         [setting],
-        seeds=seeds,
         at_most=at_most,
         at_least=at_least,
         overrides=overrides,
         until=until,
         **options,
     )
+    results = run(seeds=seeds) if has_checks or scenario else _if_it_has_objectives(run, seeds)
+    if each:
+        results = replace(results, limits=limits_for_each(limits, results.runs[0].finished))
+    verdicts = Verdicts(results)
     _warn_of_doubtful_metrics(results)
-    return Verdicts(results)
+    if verdicts:
+        _warn_of_gaps(verdicts)
+    return verdicts
+
+
+def _before_clients_are_known(limits: Limits | None) -> Limits:
+    """Drop the general limits, except for deadlines, which runs measure only on request."""
+    kept = {}
+    for metric, value in (limits or {}).items():
+        if not is_general(metric):
+            kept[metric] = value
+        elif names.deadline_of(key := names.split(metric)[1]):
+            kept[names.join(JOURNEYS.name, key)] = value
+    return kept
+
+
+def _require_valid_shares(limits: Sequence[Limit]) -> None:
+    for limit in limits:
+        metric, value = limit.metric, limit.value
+        if names_a_share(metric) and value > 1:
+            remedy = f"write {value / 100:g} or {value:g}%"
+            raise ValueError(f"{value:g} is not a limit for {metric}, a share; {remedy}")
+
+
+def _if_it_has_objectives(run: Callable[..., Results], seeds: int | Iterable[int]) -> Results:
+    """Run a function with all seeds, unless a trial with the first shows no objectives."""
+    seeds = listed("seeds", seeds) if isinstance(seeds, Iterable) else seeds
+    first = seeds[:1] if isinstance(seeds, list) else 1
+    with ignoring_warnings():  # the real runs repeat them
+        trial = run(seeds=first, precision=None, out=None, progress=False)
+    if trial.interrupted:
+        return trial
+    (outcome,) = trial.runs[0].finished
+    if not (outcome.verdicts or outcome.error):
+        raise ValueError(_NOTHING_TO_CHECK)
+    return run(seeds=seeds)
+
+
+def _warn_of_gaps(verdicts: Verdicts) -> None:
+    """Warn once of all that a pass does not vouch for, since pytest shows no passing result."""
+    runs, limits = verdicts.results.runs[0].finished, verdicts.results.limits
+    gaps = [
+        *on_implausible_runs({"": runs}, only_faults=True),  # the sweep has warned of the others
+        *uncovered_losses(runs, limits),
+        *unserved_at_resources(runs, limits),
+    ]
+    if gaps:
+        lines = "".join(f"\n  {gap}" for gap in gaps)
+        message = f"The gate passed, but did not check everything in {verdicts.name}:{lines}"
+        warn_without_failing(printable(message), IncompleteGate)
 
 
 def _warn_of_doubtful_metrics(results: Results) -> None:
     """Warn if a limit applies to SimPy entities or a custom service that may be misread."""
     (runs,) = results.runs
-    limited = {limit.metric.rpartition(".")[0] for limit in results.limits}
+    metrics = [limit.metric for limit in results.limits]
+    metrics += [verdict.name for run in runs.finished for verdict in run.verdicts]
+    limited = {names.split(metric)[0] for metric in metrics}
     if "" in limited:  # as in ``p99``
         limited.update(name for run in runs.finished for name in run.declared)
     doubts = [
@@ -165,7 +243,7 @@ class Observation(NamedTuple):
 
 
 class Objective(NamedTuple):
-    """An objective of the scenario or a limit, with its observations in complete runs by seed."""
+    """An objective of the model or a limit, with its observations in complete runs by seed."""
 
     name: str
     observations: dict[int, Observation]
@@ -212,12 +290,10 @@ class Verdicts:
 
     @cached_property
     def objectives(self) -> list[Objective]:
-        """The scenario's objectives followed by the limits. Empty if no run completed."""
+        """The model's objectives followed by the limits. Empty if no run completed."""
         if not self._complete:
             return []
-        by_objective = zip(*(each.verdicts for each in self._complete.values()), strict=True)
-        declared = [self._of_verdicts(verdicts) for verdicts in by_objective]
-        return declared + [self._of_limit(limit) for limit in self.results.limits]
+        return self._declared() + [self._of_limit(limit) for limit in self.results.limits]
 
     @cached_property
     def errors(self) -> list[str]:
@@ -262,8 +338,8 @@ class Verdicts:
     @property
     def cautions(self) -> list[str]:
         """Caveats that apply to this result."""
-        limited = [limit.metric for limit in self.results.limits]
-        return [*self.results.cautions, *on_unjudged_work(self._complete.values(), limited)]
+        uncovered = on_uncovered_work(self._complete.values(), self.results.limits)
+        return [*self.results._cautions_on_runs, *uncovered]
 
     @property
     def notes(self) -> list[str]:
@@ -288,7 +364,8 @@ class Verdicts:
             {
                 "objective": each.name,
                 "verdict": each.verdict,
-                "runs met": f"{len(each.observations) - len(each.misses)} of {len(self._complete)}",
+                "runs met": f"{len(each.observations) - len(each.misses)} "
+                f"of {len(each.observations)}",
                 "observed": each.observed,
                 "seeds not met": first_few(each.misses, _MOST_SEEDS),
             }
@@ -331,13 +408,16 @@ class Verdicts:
         ended = (seed for seed in runs.seeds if seed in runs.outcomes)
         return {seed: runs.outcomes[seed] for seed in ended if not runs.outcomes[seed].error}
 
-    def _of_verdicts(self, verdicts: Sequence[Verdict]) -> Objective:
-        observations = [
-            Observation(each.observed, each.observed_text, each.met) for each in verdicts
-        ]
-        return Objective(
-            verdicts[0].objective, dict(zip(self._complete, observations, strict=True))
-        )
+    def _declared(self) -> list[Objective]:
+        """Match objectives across runs by their text, since each seed may declare other ones."""
+        found: dict[tuple[str, int], dict[int, Observation]] = defaultdict(dict)
+        for seed, outcome in self._complete.items():
+            repeats: Counter[str] = Counter()
+            for each in outcome.verdicts:
+                repeats[each.objective] += 1
+                observation = Observation(each.observed, each.observed_text, each.met)
+                found[each.objective, repeats[each.objective]][seed] = observation
+        return [Objective(name, observations) for (name, _), observations in found.items()]
 
     def _of_limit(self, limit: Limit) -> Objective:
         metric = metric_named(limit.metric, list(self._complete.values()))

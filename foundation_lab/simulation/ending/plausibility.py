@@ -40,7 +40,7 @@ _WORDING: Final = {
         "put `yield` before it, or `await` in a coroutine.",
     ),
     "late_fault": (
-        "The run ended at {end:,.10g} s, before the start of {}",
+        "The run ended at {end:,.10g} s, too early for {}",
         "run for longer, or check that fault times are in seconds.",
     ),
     "ineffective_fault": (
@@ -54,7 +54,7 @@ class LostWait(RuntimeWarning):
     """A process tried to wait in a way that takes no virtual time."""
 
 
-class _PendingFault(NamedTuple):
+class _PlannedFault(NamedTuple):
     start: float
     kind: str
     target: str
@@ -67,7 +67,7 @@ class Plausibility:
     def __init__(self, sim: Simulation) -> None:
         self._sim = sim
         self._env: Any = sim
-        self._pending: dict[str, _PendingFault] = {}
+        self._planned: list[_PlannedFault] = []
         self._has_had_faults = False
         self._subjects: dict[str, dict[str, None]] = {kind: {} for kind in _WORDING}
 
@@ -77,14 +77,13 @@ class Plausibility:
         if _THREAD.watched is not None:
             _THREAD.watched.add(self)
 
-    def fault_planned(self, plan: str, kind: str, target: str, start: float) -> None:
+    def fault_planned(self, kind: str, target: str, start: float) -> None:
         """Note a fault that cannot begin before `start`."""
         is_from_setup = not self._sim._observation.is_running
-        self._pending[plan] = _PendingFault(start, kind, target, is_from_setup)
+        self._planned.append(_PlannedFault(start, kind, target, is_from_setup))
 
-    def fault_due(self, plan: str, target: str, *, has_effect: bool) -> None:
+    def fault_due(self, target: str, *, has_effect: bool) -> None:
         """Note that the time of a planned fault has come."""
-        self._pending.pop(plan, None)
         self._has_had_faults = True
         if not has_effect:
             self._subjects["ineffective_fault"][_code(target)] = None
@@ -104,13 +103,15 @@ class Plausibility:
 
     def _late_faults(self) -> Iterator[str]:
         sim = self._sim
-        if not sim._runs or sim._outcome() != "complete":
+        if not (self._planned and sim._runs and sim._outcome() == "complete"):
             return
-        for start, kind, target, is_from_setup in sorted(self._pending.values()):
+        if math.isinf(sim.peek()):  # the run went on until nothing was left to happen
+            return
+        for start, kind, target, is_from_setup in self._planned:
             # A process that keeps injecting faults always has its next one pending.
             is_routine = self._has_had_faults and not is_from_setup
             if starts_too_late(start, sim.now) and not is_routine:
-                yield f"the {_code(target)} {kind.replace('_', ' ')} fault ({start:,.10g} s)"
+                yield f"the {_code(target)} {kind.replace('_', ' ')} fault at {start:,.10g} s"
 
 
 def starts_too_late(start: float, end: float) -> bool:

@@ -60,6 +60,7 @@ class ClockFunction(ModuleType):
             self.real = self.redirection.real
 
     def __call__(self, *args: Any) -> Any:
+        """Call the virtual function for the calling module, or else the real one."""
         return (ClockFunction.replacement(self.__name__, sys._getframe().f_back) or self.real)(
             *args
         )

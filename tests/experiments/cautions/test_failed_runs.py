@@ -4,7 +4,7 @@ import pytest
 
 from foundation_lab import Backend, ClosedLoop, Consumer, Queue, Simulation, Workload, lab, poisson
 from foundation_lab.agents import AgentRegistry, Coordinator, MajorityVote, Network, PeerSession
-from foundation_lab.experiments.cautions.failed_runs import bad_news, on_open_work, on_unjudged_work
+from foundation_lab.experiments.cautions.failed_runs import bad_news, on_open_work
 from foundation_lab.experiments.outcome import Outcome
 from foundation_lab.recording.schema import Defect
 from tests.experiments import made_up
@@ -224,14 +224,6 @@ def test_low_latency_before_a_standstill_is_not_better():
     assert results.headline == "Work stalled in 3 of 6 runs."
     assert "stood still from 10" in view.opening.sentence
     assert "better" not in str(results)
-
-
-@pytest.mark.parametrize(("errors", "shares"), [(4, []), (6, ["6 %"])])
-def test_client_without_a_limit_is_mentioned_if_a_twentieth_fails(errors, shares):
-    web = made_up.client(ok=100 - errors, error=errors)
-    sentences = on_unjudged_work([Outcome(clients=(web, made_up.client("app")))], [])
-    assert all(f" {share} failed" in each for share, each in zip(shares, sentences, strict=True))
-    assert list(on_unjudged_work([Outcome(clients=(web,))], [])) == []
 
 
 @pytest.mark.parametrize(("overdue", "words"), [(0, "were cut off"), (1, "never ended")])

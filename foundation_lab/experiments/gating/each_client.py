@@ -1,0 +1,87 @@
+"""Turns the general limits of ``gate(..., each=True)`` into end-to-end limits for every client.
+
+With the clients `web` and `bulk`, ``{"success": 0.99, "bulk.success": 0.5}`` becomes
+``journeys.web.success >= 0.99`` and ``journeys.bulk.success >= 0.5``. The clients of a model
+function are known only from its runs, so this happens after them.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+from typing import Final
+
+from foundation_lab.experiments.cautions.coverage import declared_limits
+from foundation_lab.experiments.metrics import Limit, Metric, names_of_journeys
+from foundation_lab.experiments.outcome import Outcome
+from foundation_lab.recording.objectives import names
+from foundation_lab.recording.work.kinds import JOURNEYS
+from foundation_lab.summary.judge import Judgement
+
+_COMPLEMENTS: Final = {"success": "error_rate", "error_rate": "success"}
+
+
+class ClientLimit(Limit):
+    """A general limit as it applies to one client, who may send nothing with some seeds."""
+
+    __slots__ = ()
+
+    def judge(self, metric: Metric, outcome: Outcome) -> Judgement:
+        """Return whether a run meets the limit. An idle client misses only a minimum volume."""
+        whose, key = names.split(self.metric)
+        active = {each.name for each in (*outcome.clients, *outcome.journeys[1:])}
+        needs_traffic = not self.is_upper and not names.is_share(key)
+        if active and whose not in active and not needs_traffic:
+            return Judgement(met=True, undecided="no requests in some runs")
+        return super().judge(metric, outcome)
+
+
+def is_general(metric: str) -> bool:
+    """Return whether a metric describes all requests or all journeys, rather than one stream."""
+    whose, key = names.split(metric)
+    return whose in {"", JOURNEYS.name} and names.is_of_work(key)
+
+
+def limits_for_each(limits: Sequence[Limit], runs: Sequence[Outcome]) -> list[Limit]:
+    """Replace each general limit by one per client, and add those for general objectives."""
+    every = [*limits, *declared_limits(runs, with_period=False)]
+    found: list[Limit] = []
+    for limit in every:
+        per_client = list(_per_client(limit, every, runs))
+        # A model without clients keeps the limit, and an objective has a verdict already.
+        found += per_client or ([limit] if limit in limits else [])
+    return list(dict.fromkeys(found))
+
+
+def _per_client(limit: Limit, every: Sequence[Limit], runs: Sequence[Outcome]) -> Iterator[Limit]:
+    total, *of_clients = names_of_journeys(runs) or [JOURNEYS.name]
+    whose, key = names.split(limit.metric)
+    is_measured = any(limit.metric in run.measured for run in runs)
+    if whose not in {"", total} or not names.is_of_work(key) or is_measured:
+        return
+    # Beside ``journeys.p99``, plain ``p99`` can only mean the response time.
+    is_of_responses = not whose and bool(_same_limit_on(total, limit, every))
+    responding = {client.name for run in runs for client in run.clients}
+    for journeys in sorted(of_clients):
+        client = journeys.removeprefix(f"{total}.")
+        if is_of_responses and client not in responding:
+            continue
+        # A client's own limit makes an exception only if it is looser. A strict ``web.p99`` is
+        # about responses, and must not switch off the check of what follows them.
+        own = _same_limit_on(client, limit, every)
+        value = (max if limit.is_upper else min)([limit.value, *own])
+        stream = client if is_of_responses else journeys
+        if not _same_limit_on(stream, limit, every):
+            yield ClientLimit(*limit._replace(metric=names.join(stream, key), value=value))
+
+
+def _same_limit_on(whose: str, limit: Limit, every: Sequence[Limit]) -> list[float]:
+    """Return the values that a stream has for a limit; a 1 % error rate is 99 % success."""
+    key = names.split(limit.metric)[1]
+    values = []
+    for other in every:
+        name, is_same_side = names.split(other.metric), other.is_upper == limit.is_upper
+        if name == (whose, key) and is_same_side:
+            values.append(other.value)
+        elif name == (whose, _COMPLEMENTS.get(key)) and not is_same_side:
+            values.append(1 - other.value)
+    return values

@@ -1,0 +1,256 @@
+"""A passing gate warns of lost work that no limit covers, and `each=True` covers every client."""
+
+import re
+import warnings
+from itertools import count
+
+import pytest
+import simpy
+
+from foundation_lab import (
+    Consumer,
+    Crash,
+    Queue,
+    ServiceError,
+    Simulation,
+    Workload,
+    constant_rate,
+    inject,
+    lab,
+)
+from foundation_lab.experiments.cautions.coverage import uncovered_losses
+from foundation_lab.experiments.gating.gate import IncompleteGate
+from foundation_lab.experiments.metrics import limits_of
+from foundation_lab.experiments.outcome import Outcome
+from tests.experiments.made_up import client
+
+USUAL = {"success": 0.99}
+
+
+def advised(texts):
+    """Return the metrics that some cautions ask to limit."""
+    return re.findall(r"limit on `?([\w.]+)", " ".join(texts))
+
+
+def gate(model, at_least=None, at_most=None, *, each=False, seeds=1, **overrides):
+    """Return the verdicts, and the metrics that their warning names."""
+    with warnings.catch_warnings(record=True, action="error") as seen:
+        verdicts = lab.gate(
+            model,
+            at_least=at_least,
+            at_most=at_most,
+            each=each,
+            seeds=seeds,
+            overrides=overrides,
+            until=40,
+            workers=0,
+        )
+    return verdicts, advised(str(one.message) for one in seen if one.category is IncompleteGate)
+
+
+def failing(sim, every, seconds=0.1):
+    numbers = count(1)
+
+    def call(*_):
+        yield sim.timeout(seconds)
+        if every and next(numbers) % every == 0:
+            raise ServiceError("lost")
+
+    return call
+
+
+def uploads(seed, *, crashes=False, loses=0, seconds=0.1, bulk=None, objectives=None):
+    sim = Simulation(seed)
+    jobs = Queue(sim, "jobs", max_deliveries=1)
+    worker = Consumer(sim, "worker", jobs, failing(sim, loses, seconds))
+    Workload(sim, "web", constant_rate(4), lambda: jobs.publish("photo"))
+    if crashes:
+        inject(sim, worker, Crash(start=15))
+    if bulk is not None and not seed:
+        Workload(sim, "bulk", constant_rate(1 / 30), failing(sim, bulk))
+    if objectives:
+        sim.add_objectives(**objectives)
+    return sim
+
+
+@pytest.mark.parametrize(
+    ("changes", "expected"),
+    [
+        ({}, []),
+        ({"crashes": True}, ["jobs.success"]),
+        ({"loses": 25}, ["jobs.success"]),
+        ({"seconds": 0.4}, ["jobs.p99"]),
+        ({"bulk": 1}, ["bulk.success"]),
+    ],
+)
+def test_broken_model_passes_with_a_warning_and_fails_for_each_client(changes, expected):
+    verdicts, metrics = gate(uploads, USUAL, {"p99": 5}, **changes)
+    assert (bool(verdicts), metrics) == (True, expected)
+    verdicts, metrics = gate(uploads, USUAL, {"p99": 5}, each=True, **changes)
+    assert (bool(verdicts), metrics) == (not expected, [])
+    assert verdicts.results.frame["met"].item() == bool(verdicts)
+
+
+@pytest.mark.parametrize(
+    "covering",
+    [
+        {"at_least": {"jobs.success_within_0.5s": 0.7}},
+        {"at_least": {"messages.success": 0.7}},
+        {"at_least": {"journeys.web.success": 0.7}},
+        {"at_most": {"jobs.error_rate": "30%"}},
+    ],
+)
+def test_limit_or_objective_declares_a_loss_as_intended(covering):
+    at_least = USUAL | covering.get("at_least", {})
+    for verdicts, metrics in (
+        gate(uploads, at_least, covering.get("at_most"), loses=4),
+        gate(uploads, USUAL, loses=4, objectives=covering),
+    ):
+        assert (bool(verdicts), metrics) == (True, [])
+
+
+@pytest.mark.parametrize(
+    ("errors", "at_least", "at_most", "warns"),
+    [
+        ([1], USUAL, {}, False),
+        ([2], USUAL, {}, True),
+        ([2, 0, 0], USUAL, {}, False),
+        ([15, *[0] * 19], USUAL, {}, True),
+        ([10], {"success": 0.9, "app.success": 1}, {}, False),
+        ([2], {"app.success": 0.99}, {}, True),
+        ([2], {}, {"error_rate": 0.01}, True),
+        ([8], {}, {"error_rate": 0.1}, False),
+        ([2], {"success_within_1s": 0.99}, {}, True),
+        ([1], {}, {"failed": 0}, True),
+        ([50], USUAL, {"web.success": 1, "web.p99": 1}, True),
+        ([2], {}, {"p99": 1}, True),
+        ([4], {}, {"mean": 1}, False),
+        ([6], {}, {"mean": 1}, True),
+    ],
+)
+def test_failures_are_judged_by_the_users_limit(errors, at_least, at_most, warns):
+    runs = [Outcome(clients=(client(ok=100 - n, error=n), client("app"))) for n in errors]
+    assert advised(uncovered_losses(runs, limits_of(at_most, at_least))) == ["web.success"] * warns
+
+
+@pytest.mark.parametrize(
+    ("at_most", "expected"),
+    [({}, ["web.stuck"]), ({"stuck": 5}, []), ({"web.error_rate": 0.01}, [])],
+)
+def test_few_hung_callers_need_their_own_limit(at_most, expected):
+    runs = [Outcome(clients=(client(in_flight=3, overdue=3),))]
+    assert advised(uncovered_losses(runs, limits_of(at_most, USUAL))) == expected
+
+
+@pytest.mark.parametrize(
+    ("left", "at_most", "warns"),
+    [([300, 0], {}, True), ([300, 0, 0], {}, False), ([50], {}, False), ([300], {"p99": 9}, False)],
+)
+def test_backlog_of_a_client_warns_if_it_is_large_and_common(left, at_most, warns):
+    runs = [Outcome(clients=(client(in_flight=n, mean_age=10),)) for n in left]
+    assert advised(uncovered_losses(runs, limits_of(at_most, USUAL))) == ["web.p99"] * warns
+
+
+@pytest.mark.parametrize(("every", "expected"), [(10, []), (1e9, ["messages.success"])])
+def test_batch_consumer_has_no_backlog_unless_it_never_reads(every, expected):
+    def batches(seed):
+        sim = Simulation(seed)
+        jobs = Queue(sim, "jobs")
+
+        def flush():
+            while every < 100:
+                yield sim.timeout(every)
+                while jobs.waiting:
+                    (yield from jobs.receive()).ack()
+
+        sim.process(flush())
+        Workload(sim, "web", constant_rate(4), lambda: jobs.publish("row"))
+        return sim
+
+    assert gate(batches, USUAL)[1] == expected
+
+
+def test_overloaded_simpy_resource_needs_a_limit():
+    def clinic():
+        env = simpy.Environment()
+        desk = simpy.Resource(env)
+
+        def patient(arrival):
+            yield env.timeout(arrival)
+            with desk.request() as turn:
+                yield turn
+                yield env.timeout(2)
+
+        for arrival in range(40):
+            env.process(patient(arrival))
+        return env
+
+    assert gate(clinic, {"desk.utilisation": 0.5})[1] == ["desk.granted_share"]
+    assert gate(clinic, {"desk.granted_share": 0.1})[1] == []
+
+
+@pytest.mark.parametrize(
+    ("at_least", "at_most", "expected"),
+    [
+        (
+            {"success_within_0.5s": 1},
+            {},
+            {"journeys.bulk.success_within_0.5s": 1, "journeys.web.success_within_0.5s": 1},
+        ),
+        (
+            USUAL,
+            {"bulk.error_rate": 0.75},
+            {"bulk.error_rate": 0.75, "journeys.bulk.success": 0.25, "journeys.web.success": 0.99},
+        ),
+        (
+            {},
+            {"p99": 5, "web.p99": 1},
+            {"journeys.bulk.p99": 5, "journeys.web.p99": 5, "web.p99": 1},
+        ),
+        ({}, {"p99": 5, "journeys.web.p99": 9}, {"journeys.bulk.p99": 5, "journeys.web.p99": 9}),
+        (
+            {},
+            {"p99": 1, "journeys.p99": 5},
+            {"bulk.p99": 1, "web.p99": 1, "journeys.bulk.p99": 5, "journeys.web.p99": 5},
+        ),
+    ],
+)
+def test_each_client_gets_the_general_limits_unless_it_has_looser_ones(at_least, at_most, expected):
+    verdicts, _ = gate(uploads, at_least, at_most, each=True, bulk=0)
+    assert verdicts
+    assert [(one.metric, one.value) for one in verdicts.results.limits] == list(expected.items())
+
+
+def test_client_that_is_idle_with_one_seed_misses_only_a_minimum_volume():
+    assert gate(uploads, USUAL, {"p99": 5}, each=True, seeds=2, bulk=0)[0]
+    assert not gate(uploads, {"count": 1}, each=True, seeds=2, bulk=0)[0]
+
+
+def test_each_applies_declared_objectives_too():
+    options = {"bulk": 1, "objectives": {"at_least": USUAL}}
+    assert gate(uploads, **options)[0]
+    assert not gate(uploads, each=True, **options)[0]
+
+
+def test_function_without_objectives_is_refused_after_one_run():
+    seeds = []
+
+    def model(seed):
+        seeds.append(seed)
+        return uploads(seed)
+
+    with pytest.raises(ValueError, match="nothing to check"):
+        gate(model, seeds=iter([7, 8, 9]))
+    assert seeds == [7]
+
+
+def test_objectives_may_differ_between_seeds():
+    def model(seed):
+        limits = {"jobs.p99": 0.01, "web.p99": 1} if seed else {"web.p99": 1}
+        return uploads(seed, objectives={"at_most": limits})
+
+    objectives = gate(model, seeds=2)[0].objectives
+    assert [(list(one.observations), one.verdict) for one in objectives] == [
+        ([0, 1], "met"),
+        ([1], "missed"),
+    ]
