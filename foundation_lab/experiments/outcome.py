@@ -664,9 +664,11 @@ def _passing_backlogs(outcome: Outcome, run: Recording) -> Iterator[str]:
         *((REQUESTS, each.name, each) for each in outcome.clients),
         *((MESSAGES, each.name, each) for each in outcome.consumers),
         *((kind, None, each) for kind, each in outcome.kinds),
+        *(
+            (JOURNEYS, each.name.removeprefix(f"{outcome.journeys[0].name}."), each)
+            for each in outcome.journeys[1:]
+        ),
     ]
-    for each in outcome.journeys[1:]:
-        streams.append((JOURNEYS, each.name.removeprefix(f"{outcome.journeys[0].name}."), each))
     for kind, group, figures in streams:
         if piles_up(figures):  # this is rare, and needs no events
             pieces = pieces_of(Work(kind, run))
