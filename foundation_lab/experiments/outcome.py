@@ -99,6 +99,9 @@ RESULT: Final = "result."
 BUILT_IN: Final = "builtin."
 """The prefix of one of our figures whose name the user gave to a measured value."""
 
+OF_AGENTS: Final = (SESSIONS.name, AGENT_MESSAGES.name)
+"""The kinds of work for which journeys tell handled failures from lost work."""
+
 Figure = bool | int | float | str | None
 
 
@@ -171,6 +174,8 @@ class Outcome(msgspec.Struct, omit_defaults=True):
         cautions: The findings of the plausibility checks.
         passing_backlogs: The names of the work that `piles_up` at the end, although the events show
             that its backlog does not grow, as with a batch consumer.
+        lost_journeys: The failed and stuck journeys, if the run is judged and agents' work failed.
+            Any further failures of that work were handled, for example by a retry.
     """
 
     error: str | None = None
@@ -216,6 +221,8 @@ class Outcome(msgspec.Struct, omit_defaults=True):
         found |= {each.name: (each, "jobs") for each in self.consumers}
         found |= {each.name: (each, REQUESTS.plural) for each in self.clients}
         return found | {each.name: (each, JOURNEYS.plural) for each in self.journeys}
+
+    lost_journeys: int | None = None
 
     @property
     def backlog(self) -> Backlog | None:
@@ -269,6 +276,8 @@ def run_once(
             add_requested(outcome, result, metrics)
             if isinstance(result, Recording):
                 outcome.passing_backlogs = tuple(_passing_backlogs(outcome, result))
+                if metrics or outcome.verdicts or outcome.journeys:
+                    outcome.lost_journeys = _lost_journeys(outcome, result)
     except SimulationFailed as error:
         outcome = Outcome(str(error), line=line_of(error))
     except UnusableModel as error:
@@ -657,6 +666,14 @@ def _add_load(
         )
     elif outcome.total is not None:
         outcome.is_too_short = cannot_have_settled(outcome.load, outcome.total.finished)
+
+
+def _lost_journeys(outcome: Outcome, run: Recording) -> int | None:
+    of_agents = (work for kind, work in outcome.other_kinds if kind.name in OF_AGENTS)
+    if all(work.ok == work.finished for work in of_agents):
+        return None
+    total = requests.Account(Work(JOURNEYS, run), run.facts.warm_up).total
+    return total.finished + total.overdue - total.ok
 
 
 def _passing_backlogs(outcome: Outcome, run: Recording) -> Iterator[str]:
