@@ -181,6 +181,7 @@ def _quick_findings(recording: Recording) -> list[str]:
     """Return the defects, the request metrics, and a pointer to the full analysis."""
     parts = [_verdicts(recording)]
     parts += [_answer(Card(found.text), RED) for found in recording.facts.defects]
+    parts += [Card("", cautions=[each.note]).html() for each in recording.facts.cautions]
     if recording.counts.get("foundation.request.finished", 0) <= MOST_REQUESTS:
         are_known = not recording.facts.unknown_outcomes
         parts.append(_figures(lazy_summary(recording), has_outcomes=are_known))
