@@ -51,7 +51,7 @@ TAKE_RUNS: Final = (
 
 TAKE_SWEEPS: Final = (
     "percentiles", "trend", "trends", "correlations", "anomalies", "change_points", "time_series",
-    "what_changed",
+    "what_changed", "warm_up",
 )  # fmt: skip
 """The analyses that take the results of a sweep."""
 

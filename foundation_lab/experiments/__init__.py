@@ -8,6 +8,7 @@ Start with `sweep`, then read `experiment` and `results`.
 - `outcome`: the small summary that a run returns. It covers background jobs (`consumers`), service
   load (`load`, `layout`) and the resources of SimPy models (`resources`).
 - `results`, `metrics`: turn outcomes into tables with intervals, which `comparison` displays.
+- `selection`: finds the settings that could be the best.
 - `cautions`: caveats, for example when unfinished work makes the metrics misleading.
 - `across_seeds`: applies `analytics.trend` and the other analyses to the results.
 - `saved`, `arguments`: store results in a folder, and redact secrets in a model's arguments.

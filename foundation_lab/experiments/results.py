@@ -8,16 +8,16 @@ from collections.abc import Mapping
 from dataclasses import dataclass, field
 from functools import cached_property
 from pathlib import Path
-from typing import TYPE_CHECKING, Any, Final, NamedTuple
+from typing import TYPE_CHECKING, Any, Final, Literal, NamedTuple
 
 import polars as pl
 
-from foundation_lab._interface.suggestions import refuse_unknown_keywords
+from foundation_lab._interface.suggestions import explains_keywords, refuse_unknown_keywords
 from foundation_lab.analytics.arguments import require_confidence
 from foundation_lab.analytics.result_frame import with_units
 from foundation_lab.errors import EventsNotKept, InvalidRecording, UnknownName
 from foundation_lab.experiments import saved
-from foundation_lab.experiments.cautions import cautions_of
+from foundation_lab.experiments.cautions import cautions_of, sample_size
 from foundation_lab.experiments.cautions.failed_runs import bad_news
 from foundation_lab.experiments.comparison import tables
 from foundation_lab.experiments.comparison.conclusion import card_of
@@ -30,12 +30,15 @@ from foundation_lab.experiments.journeys import OPTION, wanted_for
 from foundation_lab.experiments.metrics import (
     MET,
     Metric,
+    extra_columns,
+    limits_of,
     metric_named,
     metrics_of_journeys,
     metrics_of_other_kinds,
     names_of_journeys,
     names_of_kinds,
     note_on_work,
+    require_values,
     usual_metrics,
 )
 from foundation_lab.experiments.models.source import ModelFunction, function_of
@@ -43,6 +46,9 @@ from foundation_lab.experiments.outcome import LATENCY, RESULT, RUN_COLUMNS, has
 from foundation_lab.experiments.resources import usual_of_idle_workers
 from foundation_lab.experiments.reuse import store
 from foundation_lab.experiments.running.pool import Workers
+from foundation_lab.experiments.selection.best import Best
+from foundation_lab.experiments.selection.direction import direction_of
+from foundation_lab.experiments.selection.ranking import Ranking
 from foundation_lab.experiments.settings import as_text, column, labels
 from foundation_lab.formatting import count_text
 from foundation_lab.output.reservation import expanded
@@ -58,7 +64,7 @@ if TYPE_CHECKING:
     import plotly.graph_objects as go
 
     from foundation_lab.experiments.forecasts.basis import Basis
-    from foundation_lab.experiments.metrics import Limit
+    from foundation_lab.experiments.metrics import Limit, Limits
     from foundation_lab.experiments.outcome import Model, Outcome
     from foundation_lab.experiments.settings import Setting
     from foundation_lab.presentation.card import Card
@@ -78,7 +84,6 @@ _IN_UNIT_OF_METRIC: Final = (
     *("estimate", "low", "high", "lowest", "highest", "range_low", "range_high"),
     *("difference", "difference_low", "difference_high"),
 )
-_KIND_OF_UNIT: Final = {"s": "seconds", "%": "share", "": "number"}
 _RANGE: Final = dict.fromkeys(("range_low", "range_high"), pl.Float64)
 _TRUST: Final = {
     "busiest": pl.String,
@@ -165,8 +170,8 @@ class Results:
     """The results of a sweep, with metrics for every run and estimates for every setting.
 
     Use `frame` for the individual runs, `summary` for estimates with confidence intervals, and
-    `plot` or `view` to compare settings. Analyses such as `lab.trends` also accept the results, and
-    work across seeds.
+    `plot` or `view` to compare settings. `best` finds the settings that could be the best. Analyses
+    such as `lab.trends` also accept the results, and work across seeds.
 
     Attributes:
         name: Name of the scenario or model function.
@@ -212,6 +217,9 @@ class Results:
         for name in self._shown_figures():
             values = [each.figures.get(name, each.usage.get(name)) for each in self._outcomes]
             columns.append(column(name, values))
+        wanted = [*self.chosen, *(limit.metric for limit in self.limits)]
+        for metric in extra_columns(wanted, self._outcomes):
+            columns.append(column(metric.name, list(map(metric.value, self._outcomes))))
         places = [run.place for run in self._rows]
         return self._table(places, rows, _RUNS).hstack(columns)
 
@@ -265,10 +273,13 @@ class Results:
     @property
     def cautions(self) -> list[str]:
         """Caveats about broken runs, and about metrics that the runs cannot estimate reliably."""
-        if self.trusts:
-            broken = map(printable_note, bad_news(self._by_label))
-            return [*broken, *caution_lines(self.trusts, self.labels)]
-        return list(map(printable_note, cautions_of(self._by_label)))
+        metrics = self.metrics()
+        requested = [metric for metric in metrics if metric.name in self.chosen]
+        on_intervals = [
+            *sample_size.on_missing_intervals(self._by_label, requested),
+            *sample_size.on_clustered_tails(self._by_label, metrics),
+        ]
+        return [*self._cautions_on_runs, *map(printable_note, on_intervals)]
 
     def trust(self) -> pl.DataFrame:
         """Return reliability indicators for the forecasts of a learned model.
@@ -350,6 +361,61 @@ class Results:
             correction across all rows, but the intervals do not.
         """
         return self._summary(self._metrics_of_frames(*metrics), baseline, confidence)
+
+    @explains_keywords
+    def best(
+        self,
+        metric: str,
+        *,
+        direction: Literal["min", "max"] | None = None,
+        at_most: Limits | None = None,
+        at_least: Limits | None = None,
+        confidence: float = 0.95,
+    ) -> Best:
+        """Find the settings that could be the best for a metric. Nothing is rerun.
+
+        A setting is ruled out only if another one is significantly better, by the paired intervals
+        of `summary` with a Bonferroni correction.
+
+        Args:
+            metric: The metric to rank by, such as ``"p99"`` or ``"web.success"``.
+            direction: Whether the lowest (``"min"``) or highest (``"max"``) value is best. It is
+                known for built-in latencies, waits, success and error rates, and throughput, and
+                required for anything else, including your own metrics.
+            at_most: Upper limits that a setting's estimates must meet for it to be ranked, such as
+                ``{"p99": "200ms"}``.
+            at_least: Lower limits, such as ``{"success": 0.99}``.
+            confidence: The probability that the result contains the true best setting.
+
+        Returns:
+            A `Best` result with the remaining `settings`, the `more_seeds` needed to separate them,
+            a `frame` and a `plot`.
+
+        Raises:
+            UnknownName: If a metric does not exist.
+            ValueError: If a required `direction` is missing, or an argument is out of range.
+
+        Examples:
+            >>> from foundation_lab import lab
+            >>> def shop(seed, tills):
+            ...     return {"cost": tills + 9 / tills + seed % 3}
+            >>> results = lab.sweep(shop, {"tills": [1, 3, 9]}, seeds=5, workers=0)
+            >>> results.best("cost", direction="min").settings
+            [{'tills': 3}]
+
+        Notes:
+            A setting is excluded if any of its runs stalled or had a defect, or failed or gave no
+            value with a seed that worked for another setting. For latencies and waits, it is also
+            excluded if its success rate is below 90% and significantly below another setting's. A
+            limit on the success rate or error rate replaces that rule.
+        """
+        if not isinstance(metric, str):
+            raise TypeError(f"Expected one metric name, such as 'p99', but got {metric!r}.")
+        chosen, limits = self._metric(metric), limits_of(at_most, at_least)
+        for outcome in [each for each in self._outcomes if not each.error][:1]:
+            require_values(at_most, at_least, outcome)
+        confidence = require_confidence(confidence)
+        return Best(Ranking.of(self, chosen, direction_of(chosen, direction), limits, confidence))
 
     def percentile(
         self,
@@ -583,6 +649,14 @@ class Results:
         return card_of(self, findings(self))
 
     @property
+    def _cautions_on_runs(self) -> list[str]:
+        """The `cautions` that apply whichever metrics and intervals are shown."""
+        if self.trusts:
+            broken = map(printable_note, bad_news(self._by_label))
+            return [*broken, *caution_lines(self.trusts, self.labels)]
+        return list(map(printable_note, cautions_of(self._by_label)))
+
+    @property
     def _scope(self) -> str:
         """The model, the numbers of runs and settings, and notes on how they were run."""
         runs = count_text(len(self), "run")
@@ -729,7 +803,7 @@ class Results:
         for row, mark in zip(rows, marks, strict=True):
             row["significant"] = mark
         table = self._table(places, rows, _SUMMARY | _RANGE if self.trusts else _SUMMARY)
-        kinds = [_KIND_OF_UNIT[metric.unit] for metric in metrics for _ in self.runs]
+        kinds = [tables.KIND_OF_UNIT[metric.unit] for metric in metrics for _ in self.runs]
         units = dict.fromkeys(_IN_UNIT_OF_METRIC, kinds) | {"met_low": "share", "met_high": "share"}
         return with_units(table, units, key="metric")
 

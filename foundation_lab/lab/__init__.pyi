@@ -16,6 +16,7 @@ from foundation_lab.experiments.gating.gate import Verdicts as Verdicts, gate as
 from foundation_lab.experiments.replays.measuring import impact as impact
 from foundation_lab.experiments.results import Results as Results
 from foundation_lab.experiments.search import Found as Found, find as find
+from foundation_lab.experiments.selection.best import Best as Best
 from foundation_lab.experiments.sensitivity import sensitivity as sensitivity
 from foundation_lab.experiments.sweep import sweep as sweep
 from foundation_lab.formats import read as read

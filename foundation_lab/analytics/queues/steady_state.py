@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import math
 from dataclasses import replace
-from typing import TYPE_CHECKING, Any, NamedTuple
+from typing import TYPE_CHECKING, Any, NamedTuple, cast, overload
 
 import numpy as np
 import polars as pl
@@ -35,6 +35,7 @@ from foundation_lab.analytics.frames import (
 from foundation_lab.analytics.outcomes import next_step, rests_on_one_run
 from foundation_lab.analytics.quantiles import NumberList
 from foundation_lab.analytics.ranks import ranked
+from foundation_lab.analytics.runs import Sweep, for_each_run
 from foundation_lab.analytics.samples.intervals import is_too_short, mean_error, mean_interval
 from foundation_lab.analytics.selection import selects
 from foundation_lab.analytics.subjects import messages_instead, unmixed
@@ -231,24 +232,38 @@ def run_length(
 # -- Warm-up ---------------------------------------------------------------------------------------
 
 
+@overload
+def warm_up(values: Values, batch: int = 5) -> int: ...
+@overload
+def warm_up(values: Sweep, batch: int = 5) -> pl.DataFrame: ...
 @explains_keywords
-def warm_up(values: Values, batch: int = 5) -> int:
-    """Return how many values at the beginning of a run to leave out.
+def warm_up(values: Values | Sweep, batch: int = 5) -> int | pl.DataFrame:
+    """Find the warm-up period of a run or a sweep, which should be left out of its metrics.
 
     A run that begins with empty queues is not yet in its steady state. The rule is MSER-5: split
     the values into batches, and drop initial batches so that the mean of the rest has the smallest
     standard error. The batches are treated as independent.
+
+    For a sweep, the rule is applied to each stream's mean latency over time, averaged across seeds.
+    The runs are repeated from time 0, whatever the sweep's own `warm_up`. Pass the result to
+    `lab.plot` to see the curves and their cut-offs.
 
     Source: White, Cobb and Spratt, "A comparison of five steady-state truncation heuristics for
     simulation", Proceedings of the Winter Simulation Conference (2000).
 
     Args:
         values: The series in time order, without null or NaN; or a recording, for its requests.
-        batch: Number of values whose mean counts as one.
+            Also accepts the results of `lab.sweep`.
+        batch: Number of values whose mean counts as one. A sweep's runs are divided into
+            500 / `batch` time windows, and at least 10.
 
     Returns:
-        A multiple of `batch`, at most half of the values. If it is half of them, the run is too
-        short to find the warm-up.
+        The number of values to leave out, which is a multiple of `batch` and at most half of them.
+        If it is half of them, the run is too short to find the warm-up.
+
+        For a sweep, a dataframe with one row per setting and `stream`. Its `verdict` is
+        ``settled``, ``not settled`` or ``undecided``, and `warm_up` is the time to pass to
+        `lab.sweep`, or null unless the curve settled. For lists without times, it counts values.
 
     Raises:
         ValueError: A value is null, NaN or infinite, or `batch` is below 1.
@@ -258,6 +273,8 @@ def warm_up(values: Values, batch: int = 5) -> int:
         5
     """
     batch = require_count("batch", batch, least=1)
+    if isinstance(values, Sweep):
+        return cast("pl.DataFrame", for_each_run(warm_up, values, batch))
     series = finite("values", values)
     count = len(series) // batch
     if count < 2:

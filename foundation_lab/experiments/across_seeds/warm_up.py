@@ -103,7 +103,7 @@ def warm_up(results: Results, batch: int) -> pl.DataFrame:
 
 
 def cut_off(curves: Sequence[Course]) -> tuple[str, float | None]:
-    """Return the verdict on the curves of several seeds, and the end of the warm-up if they settle."""
+    """Return the verdict on several seeds' curves, and the end of the warm-up if they settle."""
     edges = min((curve.edges for curve in curves), key=lambda own: own[-1])  # the shortest run
     by_seed = np.array([curve.at((edges[:-1] + edges[1:]) / 2) for curve in curves])
     average = _mean(by_seed, axis=0)
@@ -111,7 +111,10 @@ def cut_off(curves: Sequence[Course]) -> tuple[str, float | None]:
     if len(filled) < 2 * _PERIODS:
         return UNDECIDED, None
 
-    dropped = mser(average[filled], batch=1)
+    # Without noise, MSER would follow an exponential decay long after it has ceased to matter.
+    curve = average[filled]
+    latest = mser(curve, batch=1)
+    dropped = next((start for start in range(latest) if _is_level(curve[start:])), latest)
     if dropped == len(filled) // 2:
         # MSER stops at the middle of the run. A trend takes it there, but so can noise.
         return (NOT_SETTLED if _drifts(by_seed[:, filled]) else UNDECIDED), None
@@ -124,7 +127,7 @@ def cut_off(curves: Sequence[Course]) -> tuple[str, float | None]:
 
 
 def _drifts(by_seed: Numbers) -> bool | None:
-    """Return whether the seeds agree that the level changes; ``None`` if too few have values.
+    """Return whether the seeds agree that the level changes; ``None`` if they cannot tell.
 
     This is a two-way analysis of variance of the mean in each seed and period. A random burst
     raises one seed's period and adds to the residuals, but overload or a rush hour raises them all.
@@ -138,12 +141,20 @@ def _drifts(by_seed: Numbers) -> bool | None:
     if seeds < LEAST_RUNS:
         return None
     levels = means.mean(axis=0)
-    if np.ptp(levels) <= _TOLERANCE * abs(levels.mean()):
+    if _is_level(levels):
         return False
     residuals = means - levels - means.mean(axis=1, keepdims=True) + levels.mean()
     degrees = (_PERIODS - 1) * (seeds - 1)
     critical = fdtri(_PERIODS - 1, degrees, 1 - _SIGNIFICANCE)
-    return bool(seeds * levels.var(ddof=1) > critical * (residuals**2).sum() / degrees)
+    if seeds * levels.var(ddof=1) > critical * (residuals**2).sum() / degrees:
+        return True
+    # In a steady state, each run moves through the whole range of levels. At 100 % load, the runs
+    # wander apart instead, and differ more from each other than over time.
+    return None if means.mean(axis=1).var() > means.var(axis=1, ddof=1).mean() else False
+
+
+def _is_level(values: Numbers) -> bool:
+    return bool(np.ptp(values) <= _TOLERANCE * abs(values.mean()))
 
 
 def _mean(values: Numbers, axis: int) -> Numbers:

@@ -13,7 +13,7 @@ from foundation_lab.experiments.comparison.conclusion import (
     listed,
     main_finding,
 )
-from foundation_lab.experiments.comparison.forest import COLUMNS, forest_chart
+from foundation_lab.experiments.comparison.forest import COLUMNS, MOST_ROWS, Column, forest_chart
 from foundation_lab.experiments.comparison.parameters import parameters_of, varied
 from foundation_lab.experiments.comparison.plot import (
     curves_chart,
@@ -34,9 +34,6 @@ if TYPE_CHECKING:
 
 _MOST_CURVE_PANELS: Final = 4
 """The metrics whose curves are drawn by default, which then fill about one screen."""
-
-_MOST_ROWS: Final = 16
-"""The settings in a forest plot, which then fills about one screen."""
 
 _OF_MAIN_WORK: Final = ("success", "mean", "p99")
 """The metrics whose value a subtitle states if it is the same in every run."""
@@ -87,7 +84,7 @@ def chart_of_columns(
         return empty_chart(title, results.shortfall or "No run is complete.")
 
     if is_forest:
-        chart = forest_chart(results, shown, title, options)
+        chart = forest_chart(results, list(map(Column.against_baseline, shown)), title, options)
     else:
         chart = curves_chart(results, metrics, title, options)
     others = [column for column in columns if column.metric not in metrics]
@@ -99,7 +96,7 @@ def _suits_a_forest(results: Results, options: Options) -> bool:
     asks_for_axes = any(option is not None for option in (options.x, options.log_x, options.log_y))
     has_number = any(parameter.numbers for parameter in varied(results.runs))
     has_curve = has_number and len(results.runs) >= LEAST_FOR_A_CURVE
-    return 1 < len(results.runs) <= _MOST_ROWS and not has_curve and not asks_for_axes
+    return 1 < len(results.runs) <= MOST_ROWS and not has_curve and not asks_for_axes
 
 
 def _most_telling(columns: Sequence[Judged]) -> list[Judged]:

@@ -13,6 +13,7 @@ from foundation_lab.experiments.comparison.verdicts import (
     is_large,
     may_be_worse,
     needs_seeds,
+    title_of,
 )
 from foundation_lab.experiments.metrics import names_of_journeys
 from foundation_lab.formatting import count_text, first_few, joined
@@ -20,11 +21,13 @@ from foundation_lab.presentation.card import Card
 from foundation_lab.presentation.cells import MOST_ROWS
 from foundation_lab.presentation.prose import Note, code, plain, sentence
 from foundation_lab.presentation.table import Strong, TextTable
+from foundation_lab.recording.objectives.names import split
 
 if TYPE_CHECKING:
     from collections.abc import Iterator, Sequence
 
     from foundation_lab.experiments.comparison.verdicts import Judged
+    from foundation_lab.experiments.metrics import Metric
     from foundation_lab.experiments.results import Results
 
 _MOST_COLUMNS: Final = 4
@@ -92,7 +95,8 @@ def main_finding(results: Results, columns: Sequence[Judged]) -> str:
     caveat = ", but many requests failed" if column.is_skewed_by_failures else ""
     if not are_alternatives(results.runs):
         low, high = (end(column.estimates, key=column.estimates.__getitem__) for end in (min, max))
-        return f"{subject} ranged from {at(low)} to {at(high)}{caveat}"
+        baseline = "" if 0 in {low, high} else f", against {at(0)}"
+        return f"{subject} ranged from {at(low)} to {at(high)}{baseline}{caveat}"
     if _is_curve(results) and (legs := Trend(results, column, varied(results.runs)[0]).legs()):
         (start, end), *later = legs
         turns = "".join(f", then {verb(*leg)} to {at(leg[1])}" for leg in later)
@@ -118,6 +122,14 @@ def listed(names: Sequence[str]) -> str:
     ('a and b', 'a, b, c, d and 2 more')
     """
     return joined(names) if len(names) <= _MOST_NAMED + 1 else first_few(names, _MOST_NAMED)
+
+
+def metric_words(metric: Metric) -> str:
+    """Return a metric as the subject of a sentence, such as "`web` p99 latency"."""
+    if whose := split(metric.name)[0] if metric.is_read else metric.whose:
+        return f"{code(whose)} {metric.title.removesuffix(f' of {whose}')}"
+    title = title_of(metric)
+    return code(title) if title == metric.name else title
 
 
 def _problem(results: Results) -> str:
@@ -183,10 +195,24 @@ def _footer(results: Results, columns: Sequence[Judged], *, cli: bool) -> Iterat
         yield Note("one seed, so differences may be noise", f"pass {code(option)}")
     elif any(column.differs for column in columns):
         yield "marked values differ significantly from the first row"
+        yield from () if cli else _pointer_to_best(results, columns)
     if partial := [_subject(one) for one in columns if any(row["missing"] for row in one.rows)]:
         yield f"some runs have no value for {listed(partial)}"
     if any(column.metric.is_latency for column in columns):
         yield "latency excludes failures"
+
+
+def _pointer_to_best(results: Results, columns: Sequence[Judged]) -> list[str]:
+    """Return advice if several settings beat the baseline, which does not say which is best."""
+    names = [
+        column.metric.name
+        for column in columns
+        if column.verdicts.count("better") > 1
+        and not column.metric.is_measured
+        and column.metric.name in results._figure_names
+    ]
+    calls = (code(f"results.best({name!r})") for name in names[-1:])
+    return [Note("", f"{call} compares the settings with each other") for call in calls]
 
 
 def _is_curve(results: Results) -> bool:
@@ -203,11 +229,7 @@ def _labels(results: Results) -> list[str]:
 
 
 def _subject(column: Judged) -> str:
-    metric = column.metric
-    if metric.whose:
-        statistic = metric.name.rpartition(".")[2]
-        return f"{code(metric.whose)} {statistic} {'latency' if metric.is_latency else 'rate'}"
-    return code(metric.name) if column.title == metric.name else column.title
+    return metric_words(column.metric)
 
 
 def _value(column: Judged, place: int) -> str:

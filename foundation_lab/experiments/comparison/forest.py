@@ -5,11 +5,11 @@ from __future__ import annotations
 import math
 import textwrap
 from dataclasses import replace
-from typing import TYPE_CHECKING, Final
+from typing import TYPE_CHECKING, Final, NamedTuple, TypeAlias
 
 from foundation_lab.experiments.comparison.parameters import parameters_of
 from foundation_lab.experiments.comparison.plot import Estimates, notes_on_runs, scaled_title
-from foundation_lab.experiments.comparison.verdicts import NEEDS_SEEDS, needs_seeds
+from foundation_lab.experiments.comparison.verdicts import NEEDS_SEEDS, needs_seeds, title_of
 from foundation_lab.reporting.drawing.canvas import Canvas
 from foundation_lab.reporting.drawing.chart import USUAL_MARGINS, Axis, Panel
 from foundation_lab.reporting.drawing.marks import Intervals, Marker, Points, vertical_rule
@@ -18,10 +18,11 @@ from foundation_lab.reporting.drawing.texts import LONGEST_NAME, shortened, text
 from foundation_lab.reporting.palette import BLACK, BLUE, GREEN, GREY, ORANGE, RED, translucent
 
 if TYPE_CHECKING:
-    from collections.abc import Sequence
+    from collections.abc import Mapping, Sequence
 
     from foundation_lab.experiments.comparison.plot import Options
     from foundation_lab.experiments.comparison.verdicts import Judged
+    from foundation_lab.experiments.metrics import Metric
     from foundation_lab.experiments.results import Results
     from foundation_lab.reporting.drawing.chart import Chart
     from foundation_lab.reporting.drawing.marks import Symbol
@@ -29,7 +30,13 @@ if TYPE_CHECKING:
 COLUMNS: Final = 3
 """The panels side by side. With more, the labels of their axes would touch."""
 
-_STYLES: Final[dict[str | None, tuple[str, str, Symbol]]] = {
+MOST_ROWS: Final = 16
+"""The settings in a forest plot, which then fills about one screen."""
+
+Style: TypeAlias = "tuple[str, str, Symbol]"
+"""The name in the legend, the colour and the marker of a verdict."""
+
+_STYLES: Final[dict[str | None, Style]] = {
     None: ("baseline", BLACK, "square"),
     "better": ("better", GREEN, "diamond"),
     "worse": ("worse", RED, "x"),
@@ -38,7 +45,6 @@ _STYLES: Final[dict[str | None, tuple[str, str, Symbol]]] = {
     NEEDS_SEEDS: (NEEDS_SEEDS, ORANGE, "circle-open"),
     "same": ("no clear difference", GREY, "circle"),
 }
-"""The name in the legend, the colour and the marker of each verdict."""
 
 _ROW_PIXELS: Final = 44
 """The height of a row: single runs, below them the estimate, and below that its value."""
@@ -65,8 +71,22 @@ _HEADING_CHARACTERS: Final = 93
 """The characters of the headings that fit side by side."""
 
 
+class Column(NamedTuple):
+    """A metric, with the verdict on each setting and the style of each verdict."""
+
+    metric: Metric
+    verdicts: Sequence[str | None]
+    styles: Mapping[str | None, Style]
+
+    @classmethod
+    def against_baseline(cls, judged: Judged) -> Column:
+        """Return the column that compares each setting with the first."""
+        others = (_verdict(judged, row) for row in range(1, len(judged.rows)))
+        return cls(judged.metric, [None, *others], _STYLES)
+
+
 def forest_chart(
-    results: Results, columns: Sequence[Judged], title: str, options: Options
+    results: Results, columns: Sequence[Column], title: str, options: Options
 ) -> Chart:
     """Return the estimates of some metrics with their intervals, coloured by their verdicts."""
     across = min(len(columns), COLUMNS)
@@ -75,7 +95,9 @@ def forest_chart(
     panels = [Estimates(column.metric, results, linear) for column in columns]
     sizes = [max(map(abs, panel.ends), default=0) for panel in panels]
     scaled = [
-        scaled_title(column.title, options.label(column.metric.name), column.metric.unit, [size])
+        scaled_title(
+            title_of(column.metric), options.label(column.metric.name), column.metric.unit, [size]
+        )
         for column, size in zip(columns, sizes, strict=True)
     ]
     headings = [
@@ -142,7 +164,7 @@ def _verdict(column: Judged, place: int) -> str:
 
 
 def _add_marks(
-    canvas: Canvas, number: int, column: Judged, panel: Estimates, factor: float
+    canvas: Canvas, number: int, column: Column, panel: Estimates, factor: float
 ) -> None:
     def scaled(value: float | None) -> float | None:
         return None if value is None else factor * value
@@ -163,12 +185,11 @@ def _add_marks(
         )
     if (baseline := scaled(panel.found[0].estimate)) is not None:
         canvas.annotate(vertical_rule(baseline, translucent(GREY, 0.5), panel=number))
-    verdicts = [None, *(_verdict(column, row) for row in range(1, len(column.rows)))]
-    for verdict, (name, colour, symbol) in _STYLES.items():
+    for verdict, (name, colour, symbol) in column.styles.items():
         rows = [
             row
             for row, found in enumerate(panel.found)
-            if verdicts[row] == verdict and found.estimate is not None
+            if column.verdicts[row] == verdict and found.estimate is not None
         ]
         if not rows:
             continue

@@ -65,15 +65,21 @@ def varied(runs: Sequence[Runs]) -> list[Parameter]:
 
 
 def are_alternatives(runs: Sequence[Runs]) -> bool:
-    """Return whether the settings differ in one respect, so that words can compare them.
+    """Return whether the settings are alternatives to the first, rather than combinations.
 
-    That is so if one parameter varies, if each setting is a variant, or if there are only two.
+    They are if each changes one parameter of the first, if the first leaves all varied parameters
+    at their defaults, if each is a variant, or if there are only two.
     """
     parameters = varied(runs)
     are_variants = any(
         each.name == VARIANT and len(set(each.texts)) == len(runs) for each in parameters
     )
-    return len(parameters) <= 1 or are_variants or len(runs) == 2
+    are_single_changes = all(
+        sum(each.texts[place] != each.texts[0] for each in parameters) <= 1
+        for place in range(len(runs))
+    )
+    starts_from_defaults = all(each.name not in runs[0].setting for each in parameters)
+    return are_single_changes or starts_from_defaults or are_variants or len(runs) == 2
 
 
 def unit_of_parameter(parameter: Parameter, runs: Sequence[Runs]) -> str:

@@ -34,6 +34,9 @@ if TYPE_CHECKING:
     from foundation_lab.experiments.results import Results
     from foundation_lab.experiments.search import Found
 
+KIND_OF_UNIT: Final = {"s": "seconds", "%": "share", "": "number"}
+"""How a frame displays the values of a metric, by `Metric.unit`."""
+
 _MARKED_BY_TEST: Final = "A * marks a significant difference from the first row (Holm-corrected)."
 _MARKED_BY_SIZE: Final = f"A * marks a value that differs from the first row by {LARGE_DIFFERENCE}."
 

@@ -15,6 +15,7 @@ from foundation_lab.experiments.metrics import (
     names_of_journeys,
 )
 from foundation_lab.experiments.outcome import FINAL_WINDOWS
+from foundation_lab.recording.objectives.names import higher_is_better, split
 from foundation_lab.recording.work.kinds import MESSAGES
 
 if TYPE_CHECKING:
@@ -26,6 +27,7 @@ if TYPE_CHECKING:
     from foundation_lab.recording.aggregates.sketch import Floats
 
 Verdict: TypeAlias = Literal["better", "worse", "higher", "lower", "same"]
+Direction: TypeAlias = Literal["min", "max"]
 Row: TypeAlias = dict[str, Any]
 
 FINAL_SUCCESS: Final = "final success"
@@ -251,12 +253,19 @@ def may_be_worse(column: Judged, place: int) -> bool:
         return False
     if is_negligible(metric, row["difference"], column.rows[0]["estimate"]):
         return False
-    is_higher = bool(row["difference"] > 0)
-    return (
-        is_higher
-        if metric.is_latency
-        else metric.name.endswith(_HIGHER_IS_BETTER) and not is_higher
-    )
+    return rated_direction(metric) == ("min" if row["difference"] > 0 else "max")
+
+
+def rated_direction(metric: Metric) -> Direction | None:
+    """Return the good direction of a metric whose changes are marked as better or worse."""
+    if metric.is_latency:
+        return "min"
+    if metric.name.endswith(_HIGHER_IS_BETTER):
+        return "max"
+    is_maximised = higher_is_better(split(metric.name)[1])
+    if is_maximised is None or not metric.is_read:
+        return None
+    return "max" if is_maximised else "min"
 
 
 def is_negligible(metric: Metric, difference: float, baseline: float | None) -> bool:
@@ -352,10 +361,8 @@ def _verdict(metric: Metric, row: Row, baseline: Row) -> Verdict | None:
     if not is_marked(metric, row, baseline):
         return "same"
     is_higher = row["difference"] > 0
-    if metric.is_latency:
-        return "worse" if is_higher else "better"
-    if metric.name.endswith(_HIGHER_IS_BETTER):
-        return "better" if is_higher else "worse"
+    if direction := rated_direction(metric):
+        return "better" if is_higher == (direction == "max") else "worse"
     return "higher" if is_higher else "lower"
 
 

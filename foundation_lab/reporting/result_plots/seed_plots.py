@@ -121,12 +121,33 @@ def _lines(lines: pl.DataFrame, about: About, findings: pl.DataFrame | None = No
                     fitted = floats(rows["fitted"]) * factor
                     name = f"trend with {name}" if setting else "trend"
                     canvas.add(replace(line, name=name, y=fitted, dash="dash"))
-        if findings is not None:
-            for row in findings.drop_nulls("time").iter_rows(named=True):
-                if " ".join(str(row[name]) for name in about.groups) == own["group"][0]:
-                    colour = colours.get(row[SETTING], GREY) if row[SETTING] else UNUSUAL_COLOUR
-                    canvas.annotate(_shade(row, time, colour, panel))
+        if findings is not None and about.analysis == "warm_up":
+            _add_cut_offs(canvas, findings.filter(stream=own["group"][0]), time, colours, panel)
+        elif findings is not None:
+            for row in _of_group(findings, about, own["group"][0]):
+                colour = colours.get(row[SETTING], GREY) if row[SETTING] else UNUSUAL_COLOUR
+                canvas.annotate(_shade(row, time, colour, panel))
     return canvas.finish()
+
+
+def _of_group(findings: pl.DataFrame, about: About, group: str) -> list[dict[str, Any]]:
+    """Return the findings of one panel that have a time."""
+    rows = findings.drop_nulls("time").to_dicts()
+    return [row for row in rows if " ".join(str(row[name]) for name in about.groups) == group]
+
+
+def _add_cut_offs(
+    canvas: Canvas, rows: pl.DataFrame, time: TimeColumn, colours: dict[str, str], panel: int
+) -> None:
+    """Mark the end of each setting's warm-up with a line, and shade the longest warm-up."""
+    rows = rows.filter(pl.col("warm_up") > 0).sort("warm_up")
+    if rows.is_empty():
+        return
+    start, *ends = time.at(pl.Series([0.0, *rows["warm_up"]]))
+    shade = period(start, ends[-1], translucent(GREY, _OPACITY), panel=panel)
+    canvas.annotate(replace(shade, name="warm-up"))
+    for setting, end in zip(rows[SETTING], ends, strict=True):
+        canvas.annotate(vertical_rule(end, colours.get(setting, GREY), panel=panel))
 
 
 def _shade(finding: dict[str, Any], time: TimeColumn, colour: str, panel: int) -> Box:

@@ -34,7 +34,9 @@ HEADLINES = {
     ),
     "No setting differs clearly from `n=1`.": costs([90] * 4, [91, 92, 93, 95], [89, 91, 89, 91]),
     "There are no values to compare.": costs(1, None),
-    "`cost` ranged from 1 at `a=2, b=2` to 3 at `a=1, b=2`.": priced(GRID, 2, 1, 3),
+    "`cost` ranged from 1 at `a=2, b=2` to 3 at `a=1, b=2`, against 2 at `a=1, b=1`.": priced(
+        GRID, 2, 1, 3
+    ),
     "With `a=2, b=2`, `cost` rose from 1 to 2.": priced(GRID[:2], 1, 2),
     "With `y, a=3`, `cost` fell from 10 to 1.": priced(VARIANTS, 10, 15, 1),
     "With `n=2`, `cost` rose from 10 to 13.": costs(10, 13, 12.5, 11.5),
@@ -141,3 +143,15 @@ def test_better_setting_shows_a_latency_that_may_be_worse(sign, cell):
         for extra in (1, 2, 3, 5)
     ]
     assert over_n(before, after)._card.table.rows[1][-1] == cell
+
+
+@pytest.mark.parametrize(
+    "settings",
+    [
+        [{"a": 1, "b": 1}, {"a": 2, "b": 1}, {"a": 1, "b": 2}],
+        [{}, {"a": 2, "c": 2}, {"b": 2}],
+    ],
+)
+def test_alternatives_are_compared_with_their_baseline(settings):
+    headline = priced(settings, 70, 30, 90).headline
+    assert [value in headline for value in ("70", "30", "90")] == [True, True, False]

@@ -1,0 +1,100 @@
+"""How reliable `Results.best`, `analytics.warm_up` and the caveat on clustered tails are.
+
+``python benchmarks/studies.py [TRIALS [FIRST_TRIAL]]``. Each run is an M/M/1 queue that starts
+empty, computed with Lindley's recursion. The best setting is the one with the lowest load.
+"""
+
+import math
+import sys
+from collections import Counter
+from itertools import product
+from statistics import median
+from types import SimpleNamespace
+
+import numpy as np
+
+from foundation_lab import analytics, lab
+from foundation_lab.experiments.outcome import Outcome
+from foundation_lab.experiments.results import Runs
+from foundation_lab.recording.aggregates.sketch import Sample
+
+REQUESTS = 4_000
+LOADS = {
+    "near ties": (0.804, 0.8, 0.802, 0.806),
+    "near ties, busy": (0.904, 0.9, 0.902, 0.906),
+    "small gaps": (0.72, 0.7, 0.74, 0.76),
+    "large gap": (0.7, 0.5, 0.8, 0.9),
+}
+
+
+def queue(seed: int, load: float, *, paired: bool = True, backlog: float = 0) -> np.ndarray:
+    """Return each request's time in the system. Unless `paired`, loads share no random numbers."""
+    random = np.random.default_rng([seed, 0 if paired else round(1000 * load)])
+    gaps, work = random.exponential(1, REQUESTS), random.exponential(load, REQUESTS)
+    walk = np.concatenate([[backlog], work[:-1] - gaps[1:]]).cumsum()
+    return walk - np.minimum.accumulate(walk).clip(max=0) + work
+
+
+def sweep(trial: int, seeds: int, **vary: list[float]) -> lab.Results:
+    own_seeds = range(100 * trial, 100 * trial + seeds)
+    return lab.sweep(queue, vary, seeds=own_seeds, workers=0, progress=False)
+
+
+def quick_sweep(trial: int, seeds: int, loads: tuple[float, ...], *, paired: bool) -> lab.Results:
+    """Return the results of `sweep` without isolating each run, which takes most of its time."""
+    own_seeds = list(range(100 * trial, 100 * trial + seeds))
+    settings = []
+    for load in loads:
+        runs = Runs({"load": load}, SimpleNamespace(takes_seed=True), own_seeds)
+        for seed in own_seeds:
+            times = queue(seed, load, paired=paired)
+            figures = {"value": float(times.mean()), "p99": float(np.quantile(times, 0.99))}
+            runs.outcomes[seed] = Outcome(figures=figures, samples={"value": Sample.of(times)})
+        settings.append(runs)
+    return lab.Results("queue", settings)
+
+
+def selection(trials: range) -> None:
+    for (name, loads), paired, seeds in product(LOADS.items(), (True, False), (5, 20)):
+        found: Counter[str] = Counter()
+        for trial in trials:
+            results = quick_sweep(trial, seeds, loads, paired=paired)
+            for label, metric in (("mean", "value"), ("p99", "p99")):
+                kept = [each["load"] for each in results.best(metric, direction="min").settings]
+                found[f"{label} kept"] += min(loads) in kept
+                found[f"{label} alone"] += kept == [min(loads)]
+        print(f"{name}, {paired=}, {seeds} seeds: {dict(found)}")
+
+
+def tails(trials: range) -> None:
+    for load, seeds in product((0.5, 0.8, 0.9), (5, 20)):
+        truth = math.log(100) * load / (1 - load)
+        found: Counter[str] = Counter()
+        for trial in trials:
+            results = quick_sweep(trial, seeds, (load,), paired=True)
+            low, high = results.summary("p99").select("low", "high").row(0)
+            has_caveat = bool(results.best("p99", direction="min").cautions)
+            found["covered"] += low <= truth <= high
+            found["caveat"] += has_caveat
+            found["missed without a caveat"] += not (low <= truth <= high or has_caveat)
+        print(f"p99 at load {load}, {seeds} seeds: {dict(found)}")
+
+
+def warm_ups(trials: range) -> None:
+    for load, backlog in ((0.5, 0), (0.8, 0), (0.9, 0), (0.8, 100), (1.0, 0), (1.05, 0)):
+        rows = [
+            analytics.warm_up(sweep(trial, 10, load=[load], backlog=[backlog])).row(0, named=True)
+            for trial in trials
+        ]
+        verdicts = dict(Counter(row["verdict"] for row in rows))
+        cut_offs = [row["warm_up"] for row in rows if row["warm_up"] is not None] or [math.nan]
+        print(f"warm-up at load {load}, {backlog=}: {verdicts}, median {median(cut_offs):.0f}")
+
+
+def main(trials: int = 100, first: int = 0) -> None:
+    for measure in (selection, tails, warm_ups):
+        measure(range(first, first + trials))
+
+
+if __name__ == "__main__":
+    main(*map(int, sys.argv[1:]))

@@ -1,0 +1,105 @@
+"""Caveats for confidence intervals that rest on too few seeds or too few tail samples."""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Iterator, Sequence
+from typing import Final
+
+import numpy as np
+
+from foundation_lab.experiments.cautions.listing import Settings, listed
+from foundation_lab.experiments.metrics import Metric
+from foundation_lab.experiments.outcome import Outcome
+from foundation_lab.experiments.settings import SEEDS
+from foundation_lab.formatting import count_text
+from foundation_lab.presentation.prose import Note, code
+from foundation_lab.recording.aggregates.intervals import LEAST_BEYOND, LEAST_RUNS
+from foundation_lab.recording.aggregates.sketch import Sample
+
+_FEW_SEEDS: Final = 5
+"""With fewer seeds, one of two equal settings wins every seed more than 10 % of the time."""
+
+_CHANCE: Final = 0.001
+"""The significance level for clustering. It is strict because every setting is tested."""
+
+
+def on_clustered_tails(settings: Settings, metrics: Sequence[Metric]) -> Iterator[str]:
+    """Yield a caveat on the first percentile whose tail comes from only a few of the seeds.
+
+    A busy queue produces its slow requests in rare, long bursts. If five runs hold 0, 0, 188, 12
+    and 0 of the values beyond p99, the interval rests on two bursts rather than on 200 samples,
+    and has probably not seen the worst ones.
+    """
+    for metric in metrics:
+        texts, seeds = {}, 0
+        for label, runs in settings.items():
+            samples = _samples(metric, runs)
+            if len(samples) < LEAST_RUNS or _tail_size(metric, samples) < LEAST_BEYOND:
+                continue
+            holders = _runs_with_tail(samples, metric.q)
+            if _is_clustered(holders, len(samples), _tail_size(metric, samples)):
+                texts[label] = f"{holders} of {len(samples):,} seeds"
+                seeds = max(seeds, len(samples))
+        if texts:
+            yield Note(
+                f"The tail beyond {code(metric.name)} comes from only {listed(texts, settings)}, "
+                "so its confidence interval may be too narrow",
+                f"use longer runs, or `seeds={max(SEEDS, 2 * seeds)}`.",
+            )
+            return
+
+
+def on_missing_intervals(settings: Settings, metrics: Sequence[Metric]) -> Iterator[str]:
+    """Yield a caveat on each percentile that has several seeds, but too few values beyond it."""
+    for metric in metrics:
+        texts = {}
+        for label, runs in settings.items():
+            samples = _samples(metric, runs)
+            size = _tail_size(metric, samples)
+            if len(samples) >= LEAST_RUNS and size < LEAST_BEYOND and 0 < metric.q < 1:
+                texts[label] = count_text(int(size), "tail sample")
+        if texts:
+            yield Note(
+                f"{code(metric.name)} rests on {listed(texts, settings)}, but a confidence "
+                f"interval needs {LEAST_BEYOND}",
+                "use longer runs or more seeds.",
+            )
+
+
+def on_few_seeds(settings: Settings, metric: Metric) -> Iterator[str]:
+    """Yield a caveat if there are intervals, but too few seeds to base a decision on them."""
+    seeds = min((len(metric.values(runs)) for runs in settings.values()), default=0)
+    if LEAST_RUNS <= seeds < _FEW_SEEDS:
+        yield Note(
+            f"The intervals rest on only {seeds} seeds, which can miss an occasional bad run",
+            f"pass `seeds={SEEDS}` to the sweep.",
+        )
+
+
+def _samples(metric: Metric, runs: Sequence[Outcome]) -> list[Sample]:
+    """Return the non-empty samples behind a percentile. Other metrics have none."""
+    samples = (run.samples.get(metric.source) for run in runs if metric.kind == "percentile")
+    return [sample for sample in samples if sample is not None and sample.counts]
+
+
+def _tail_size(metric: Metric, samples: Sequence[Sample]) -> float:
+    return sum(sum(sample.counts) for sample in samples) * min(metric.q, 1 - metric.q)
+
+
+def _is_clustered(holders: int, runs: int, tail_size: float) -> bool:
+    """Return whether too few runs hold a tail, and fewer than independent values would leave."""
+    if holders >= LEAST_BEYOND or holders > math.ceil(runs / 2):
+        return False
+    return math.comb(runs, holders) * math.pow(holders / runs, tail_size) < _CHANCE
+
+
+def _runs_with_tail(samples: Sequence[Sample], q: float) -> int:
+    """Return the number of runs that reach the sketch bucket of the pooled quantile."""
+    places = np.concatenate([sample.places for sample in samples])
+    order = np.argsort(places)
+    cumulative = np.concatenate([sample.counts for sample in samples])[order].cumsum()
+    bucket = int(places[order][cumulative.searchsorted(q * cumulative[-1])])
+    if q < 1 - q:
+        return sum(min(sample.places) <= bucket for sample in samples)
+    return sum(max(sample.places) >= bucket for sample in samples)

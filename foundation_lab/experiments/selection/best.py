@@ -1,0 +1,129 @@
+"""The result of `Results.best`."""
+
+from __future__ import annotations
+
+from functools import cached_property
+from typing import TYPE_CHECKING, Any, Final
+
+import polars as pl
+
+from foundation_lab._interface.suggestions import refuse_unknown_keywords
+from foundation_lab.analytics.result_frame import with_units
+from foundation_lab.experiments.comparison.tables import KIND_OF_UNIT
+from foundation_lab.experiments.selection.wording import card_of
+
+if TYPE_CHECKING:
+    from collections.abc import Mapping
+
+    import plotly.graph_objects as go
+
+    from foundation_lab.experiments.selection.ranking import Ranking
+    from foundation_lab.presentation.card import Card
+    from foundation_lab.reporting.drawing.chart import Chart
+
+_VALUES: Final = ("estimate", "low", "high", "difference", "difference_low", "difference_high")
+_SCHEMA: Final = {
+    "verdict": pl.String,
+    **dict.fromkeys((*_VALUES, "success"), pl.Float64),
+    "more_seeds": pl.Int64,
+    "reason": pl.String,
+}
+
+
+class Best:
+    """The settings that could be the best for one metric, as returned by `Results.best`."""
+
+    def __init__(self, ranking: Ranking) -> None:
+        self._ranking = ranking
+
+    @property
+    def settings(self) -> list[dict[str, Any]]:
+        """The settings that could be the best, starting with the one that has the best estimate.
+
+        The list is empty if every setting was excluded.
+        """
+        runs = self._ranking.results.runs
+        return [dict(runs[place].setting) for place in self._ranking.candidates]
+
+    @property
+    def more_seeds(self) -> int | None:
+        """Roughly how many more seeds would separate the first setting from the rest.
+
+        It is 0 if only one is left. Settings that are tied, too close to separate or without an
+        interval are ignored, and it is ``None`` if all of them are.
+        """
+        return self._ranking.more_seeds
+
+    @cached_property
+    def frame(self) -> pl.DataFrame:
+        """One row per setting, from best to worst, with the excluded settings last.
+
+        After the varied parameters, the columns are:
+
+        - `verdict`: ``best``, ``could be best``, ``worse`` or ``excluded``.
+        - `estimate`, `low`, `high`: the metric and its confidence interval.
+        - `difference`, `difference_low`, `difference_high`: the paired difference from the first
+          row, with an interval that is corrected for the number of settings.
+        - `success`: the success rate of the work that the metric describes.
+        - `more_seeds`: the further seeds needed to separate this setting from the first row.
+        - `reason`: why the setting was excluded.
+        """
+        ranking = self._ranking
+        rows = [
+            (
+                ranking.verdict(place),
+                *ranking.estimates[place][:3],
+                *standing.difference[:3],
+                ranking.eligibility.success_rates.get(place),
+                standing.more_seeds,
+                ranking.eligibility.excluded.get(place),
+            )
+            for place, standing in ranking.rows.items()
+        ]
+        units = dict.fromkeys(_VALUES, KIND_OF_UNIT[ranking.metric.unit]) | {"success": "share"}
+        return with_units(ranking.results._table(list(ranking.rows), rows, _SCHEMA), units)
+
+    @property
+    def headline(self) -> str:
+        """A one-sentence summary of the result."""
+        return self._card.headline
+
+    @property
+    def cautions(self) -> list[str]:
+        """Caveats about excluded settings, failures and small samples."""
+        return list(self._card.cautions)
+
+    @property
+    def footer(self) -> str:
+        """The runs and the confidence level behind the result."""
+        return self._card.footer_line
+
+    def plot(
+        self, *, title: str | None = None, labels: Mapping[str, str] | None = None
+    ) -> go.Figure:
+        """Draw a forest plot of the settings, from best to worst and coloured by verdict.
+
+        Args:
+            title: Chart title. Defaults to the headline.
+            labels: Display names by parameter or metric, as in `Results.plot`.
+        """
+        from foundation_lab.reporting.plotly.figure import figure_of  # noqa: PLC0415  (plotly is heavy)
+
+        return figure_of(self._chart(title=title, labels=labels))
+
+    def __repr__(self) -> str:
+        return self._card.text()
+
+    def _repr_html_(self) -> str:
+        return self._card.html()
+
+    @cached_property
+    def _card(self) -> Card:
+        return card_of(self._ranking)
+
+    def _chart(self, **options: Any) -> Chart:
+        """Return the chart of `plot`, which `lab.plot` draws too."""
+        from foundation_lab.experiments.selection.plot import chart_of  # noqa: PLC0415  (slow)
+
+        refuse_unknown_keywords(self.plot, options)
+        return chart_of(self._ranking, self._card, **options)

@@ -1,0 +1,133 @@
+"""Excludes the settings whose value for a metric is misleading, or that miss a limit.
+
+Latency covers successful work only, so the easiest way to lower it is to reject, drop or never
+finish the slow work. Likewise, a setting that crashes on the hardest seeds has a flattering mean.
+"""
+
+from __future__ import annotations
+
+import math
+from typing import TYPE_CHECKING, NamedTuple
+
+from foundation_lab.experiments.cautions.listing import work_in
+from foundation_lab.experiments.comparison.verdicts import MOST_SUCCEED
+from foundation_lab.experiments.metrics import why_no_limit_is_met
+from foundation_lab.experiments.outcome import BUILT_IN, Outcome
+from foundation_lab.experiments.selection.direction import is_duration
+from foundation_lab.formatting import count_text, share_text
+from foundation_lab.recording.objectives import names
+
+if TYPE_CHECKING:
+    from collections.abc import Sequence
+
+    from foundation_lab.experiments.metrics import Limit, Metric
+    from foundation_lab.experiments.results import Results, Runs
+
+
+class Eligibility(NamedTuple):
+    """Which settings may be ranked. Settings are identified by their position in the sweep.
+
+    Attributes:
+        excluded: The reason for each setting that may not.
+        success: The success rate of the work behind the metric, if the model has one.
+        success_rates: Its estimate for each setting.
+        failing: The settings that are ranked, although failures may flatter them.
+    """
+
+    excluded: dict[int, str]
+    success: Metric | None
+    success_rates: dict[int, float]
+    failing: set[int]
+
+
+def eligibility_of(
+    results: Results, metric: Metric, limits: Sequence[Limit], confidence: float
+) -> Eligibility:
+    """Return which settings may be ranked by a metric."""
+    limited = [(limit, results._metric(limit.metric)) for limit in limits]
+    # A seed that gave no value for any setting favours none of them.
+    usable_seeds = {seed for _, seed, outcome in results._rows if metric.value(outcome) is not None}
+    excluded = {
+        place: reason
+        for place, runs in enumerate(results.runs)
+        if (reason := _flaw(runs, metric, usable_seeds) or _missed_limit(runs, limited))
+    }
+
+    success = _success_behind(metric, results)
+    if success is None:
+        return Eligibility(excluded, None, {}, set())
+    estimates = (success.estimate(runs.finished).estimate for runs in results.runs)
+    rates = {place: rate for place, rate in enumerate(estimates) if rate is not None}
+    ranked = [place for place in rates if place not in excluded]
+    whose, _ = names.split(success.name)
+    aliases = ["", *results.clients] if len(results.clients) == 1 else []  # one client is the total
+    on_failures = {
+        names.join(stream, key)
+        for stream in (aliases if whose in aliases else [whose])
+        for key in ("success", "error_rate", "failed")
+    }
+    is_declared = not on_failures.isdisjoint([metric.name, *(limit.metric for limit in limits)])
+    if is_declared or not ranked:
+        return Eligibility(excluded, success, rates, set())
+
+    # An outage that hits all settings alike excludes none, so compare with the most reliable one.
+    most_reliable = results.runs[max(ranked, key=rates.__getitem__)]
+    level = 1 - (1 - confidence) / max(len(ranked) - 1, 1)
+    failing = set()
+    for place in ranked:
+        change = success.difference(most_reliable.paired_with(results.runs[place]), level)
+        fails_more = change.high is not None and change.high < 0
+        fails_often = rates[place] < MOST_SUCCEED
+        # If 2 % more of the work fails, that may be all the work beyond the true p99.
+        may_hide_tail = -(change.estimate or 0) > 1 - metric.q
+        if fails_more and fails_often and is_duration(metric):
+            excluded[place] = f"{share_text(1 - rates[place])} of its work failed"
+        elif fails_more or fails_often or may_hide_tail:
+            failing.add(place)
+    return Eligibility(excluded, success, rates, failing)
+
+
+def _flaw(runs: Runs, metric: Metric, usable_seeds: set[int]) -> str | None:
+    """Return why the runs of a setting do not give a sound estimate."""
+    reasons = []
+    for seed, outcome in sorted(runs.outcomes.items()):
+        if usable_seeds and seed not in usable_seeds:
+            continue
+        if outcome.error:
+            reasons.append("the model raised an error")
+        elif objection := why_no_limit_is_met(metric, outcome):
+            reasons.append(objection)
+        elif not metric.whose and _has_stalled_stream(outcome):
+            reasons.append("some of its work stalled")
+        elif metric.value(outcome) is None:
+            reasons.append("there was no value")
+    if reasons:
+        return f"{reasons[0]} ({len(reasons):,} of {count_text(len(runs.outcomes), 'run')})"
+    estimate = metric.estimate(runs.finished).estimate
+    return "it has no estimate" if estimate is None or math.isnan(estimate) else None
+
+
+def _has_stalled_stream(outcome: Outcome) -> bool:
+    """Return whether any stream stalled. Totals improve when the slowest one drops out of them."""
+    return any(work.standstill is not None for work in work_in(outcome).values())
+
+
+def _missed_limit(runs: Runs, limited: Sequence[tuple[Limit, Metric]]) -> str | None:
+    complete = [outcome for outcome in runs.finished if not outcome.error]
+    for limit, metric in limited:
+        estimate = metric.estimate(complete).estimate
+        if not limit.allows(estimate):
+            return f"it misses the limit {limit.text(metric)}, with {metric.text(estimate)}"
+        for outcome in complete:
+            if objection := why_no_limit_is_met(metric, outcome, limit):
+                return f"the limit {limit.text(metric)} is inconclusive: {objection}"
+    return None
+
+
+def _success_behind(metric: Metric, results: Results) -> Metric | None:
+    """Return the success rate of the metric's own stream, or else that of the main work."""
+    own = names.join(names.split(metric.name.removeprefix(BUILT_IN))[0], "success")
+    for name in (BUILT_IN + own, own, f"{BUILT_IN}success", "success"):
+        if any(name in run.figures and name not in run.measured for run in results._outcomes):
+            return results._metric(name)
+    return None

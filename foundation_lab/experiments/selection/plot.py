@@ -1,0 +1,49 @@
+"""The forest plot of a ranking."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+from typing import TYPE_CHECKING, Final
+
+from foundation_lab.experiments.comparison.forest import MOST_ROWS, Column, Style, forest_chart
+from foundation_lab.experiments.comparison.plot import Options, named
+from foundation_lab.experiments.selection.ranking import BEST, COULD_BE_BEST, EXCLUDED, WORSE
+from foundation_lab.presentation.prose import plain, statements_of
+from foundation_lab.reporting.drawing.texts import as_title
+from foundation_lab.reporting.palette import GREEN, GREY, RED
+
+if TYPE_CHECKING:
+    from collections.abc import Mapping
+
+    from foundation_lab.experiments.selection.ranking import Ranking
+    from foundation_lab.presentation.card import Card
+    from foundation_lab.reporting.drawing.chart import Chart
+
+_STYLES: Final[dict[str | None, Style]] = {
+    BEST: (BEST, GREEN, "diamond"),
+    COULD_BE_BEST: (COULD_BE_BEST, GREEN, "diamond"),
+    WORSE: (WORSE, GREY, "circle"),
+    EXCLUDED: (EXCLUDED, RED, "x"),
+}
+
+
+def chart_of(
+    ranking: Ranking, card: Card, title: str | None = None, labels: Mapping[str, str] | None = None
+) -> Chart:
+    """Return the chart of `Best.plot`."""
+    results = ranking.results
+    places = list(ranking.rows)[:MOST_ROWS]
+    chart = forest_chart(
+        replace(results, runs=[results.runs[place] for place in places]),
+        [Column(ranking.metric, list(map(ranking.verdict, places)), _STYLES)],
+        title or named(results, f"settings ranked by {ranking.metric.title}"),
+        Options(confidence=ranking.confidence, labels=labels),
+    )
+    notes = [*map(plain, statements_of(card.findings)), *chart.notes]
+    notes.append("verdicts use paired differences, so intervals may overlap")
+    if len(places) < len(results.runs):
+        notes.append(f"the first {len(places)} of {len(results.runs):,} settings")
+    finding = as_title(card.headline.removesuffix("."))
+    if title:
+        return replace(chart, notes=(finding, *notes))
+    return replace(chart, finding=finding, notes=tuple(notes))

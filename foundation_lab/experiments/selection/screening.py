@@ -1,0 +1,131 @@
+"""Subset selection: keep every setting that no other setting clearly beats.
+
+The true best of k settings is lost only if one of its k - 1 rivals seems to beat it. So each paired
+interval may err with probability (1 - confidence) / (k - 1), by Bonferroni's inequality. For three
+settings at 95 %, these would be the 97.5 % intervals:
+
+    setting   p99      difference from a
+    a         100 ms                        could be best
+    b         104 ms   -3 to +11 ms         could be best
+    c         150 ms   +38 to +62 ms        worse
+
+One-sided intervals would suffice for normal data. Two-sided ones leave a margin for the skewed
+output of queues, on which t intervals err more often than they state.
+"""
+
+from __future__ import annotations
+
+import math
+from bisect import bisect_left
+from functools import cache
+from typing import TYPE_CHECKING, Final, NamedTuple
+
+from foundation_lab.recording.aggregates.intervals import Interval
+
+if TYPE_CHECKING:
+    from collections.abc import Mapping
+
+    from foundation_lab.experiments.comparison.verdicts import Direction
+    from foundation_lab.experiments.metrics import Metric
+    from foundation_lab.experiments.results import Runs
+
+MOST_SEEDS: Final = 10_000
+"""A difference that needs more seeds than this is reported as too small to resolve."""
+
+_POWER: Final = 0.8
+"""The conventional probability with which a planned sample should detect a difference."""
+
+_HALF_BUCKET: Final = 1 / 128
+"""Half of a sketch's widest bucket, relative to its values. `intervals.percentile_difference` never
+reports a standard error below half a bucket."""
+
+_MOST_RIVALS: Final = 20
+"""Only this many leading settings are tried as rivals, so that large grids take linear time.
+Skipping a rival can only keep a setting in the set, so the confidence level still holds."""
+
+
+class Standing(NamedTuple):
+    """How a setting compares with the leader, which is the setting with the best estimate.
+
+    Attributes:
+        difference: Its value minus the leader's, with the corrected interval.
+        beaten_by: The position of a setting that is clearly better, if there is one.
+        more_seeds: The further seeds that would probably separate it from the leader.
+    """
+
+    difference: Interval = Interval()
+    beaten_by: int | None = None
+    more_seeds: int | None = None
+
+    @property
+    def is_tied(self) -> bool:
+        """Whether it equalled the leader with every seed."""
+        return self.difference.low == self.difference.high == 0
+
+
+def screen(
+    settings: Mapping[int, Runs], metric: Metric, direction: Direction, confidence: float
+) -> dict[int, Standing]:
+    """Return the standing of each setting by its position, from the best estimate to the worst."""
+    sign = 1 if direction == "min" else -1
+    level = 1 - (1 - confidence) / max(len(settings) - 1, 1)
+    intervals = {place: metric.estimate(runs.finished, level) for place, runs in settings.items()}
+    estimates = {place: interval.estimate or 0 for place, interval in intervals.items()}
+    order = sorted(settings, key=lambda place: sign * estimates[place])
+
+    @cache
+    def difference(place: int, rival: int) -> Interval:
+        return metric.difference(settings[rival].paired_with(settings[place]), level)
+
+    def is_beaten(place: int, rival: int) -> bool:
+        estimate, low, high, _ = difference(place, rival)
+        if low is None or high is None:
+            return estimate == sign * math.inf
+        if min(sign * low, sign * high) > 0:
+            return True
+        # One extreme run of a busy queue widens the paired interval on both sides, so a p99 that
+        # is ten times the leader's could survive. A percentile's own interval is asymmetric, and
+        # requiring two of them to be disjoint is so strict that it adds almost no errors.
+        return metric.kind == "percentile" and _are_disjoint(intervals[place], intervals[rival])
+
+    standings = dict.fromkeys(order[:1], Standing())
+    for rank, place in enumerate(order[1:], start=1):
+        rivals = order[: min(rank, _MOST_RIVALS)]
+        beaten_by = next((rival for rival in rivals if is_beaten(place, rival)), None)
+        gap, more_seeds = difference(place, order[0]), None
+        if beaten_by is None:
+            seeds = min(len(metric.values(settings[at].finished)) for at in (place, order[0]))
+            resolution = _HALF_BUCKET * abs(estimates[place]) * (metric.kind == "percentile")
+            more_seeds = seeds_to_separate(gap, seeds, level, resolution)
+        standings[place] = Standing(gap, beaten_by, more_seeds)
+    return standings
+
+
+def seeds_to_separate(gap: Interval, seeds: int, level: float, resolution: float) -> int | None:
+    """Return the further seeds that would detect a difference, if it is as large as it seems.
+
+    The standard error shrinks with the square root of the number of seeds, but not below the
+    `resolution` of a quantile sketch. Returns ``None`` if there is no interval, or if `MOST_SEEDS`
+    would not be enough.
+    """
+    from scipy.special import stdtrit  # noqa: PLC0415  (heavy)
+
+    if not gap.estimate or gap.low is None or gap.high is None:
+        return None
+    size, upper = abs(gap.estimate), (1 + level) / 2
+    error_now = (gap.high - gap.low) / 2 / stdtrit(seeds - 1, upper)
+
+    def is_enough(total: int) -> bool:
+        error = error_now * math.sqrt(seeds / total)
+        half_width = stdtrit(total - 1, upper) * max(error, min(resolution, error_now))
+        return bool(half_width + stdtrit(total - 1, _POWER) * error < size)
+
+    totals = range(seeds + 1, MOST_SEEDS + 1)
+    first = bisect_left(totals, x=True, key=is_enough)
+    return totals[first] - seeds if first < len(totals) else None
+
+
+def _are_disjoint(first: Interval, second: Interval) -> bool:
+    if first.low is None or first.high is None or second.low is None or second.high is None:
+        return False
+    return first.high < second.low or second.high < first.low

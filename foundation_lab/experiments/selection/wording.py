@@ -1,0 +1,189 @@
+"""The headline, table, caveats and footer of a ranking."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, Final
+
+from foundation_lab.experiments.cautions import sample_size
+from foundation_lab.experiments.comparison.conclusion import listed, metric_words
+from foundation_lab.experiments.selection.direction import is_duration
+from foundation_lab.experiments.settings import SEEDS
+from foundation_lab.formatting import count_text, share_text
+from foundation_lab.presentation.card import Card
+from foundation_lab.presentation.cells import MOST_ROWS
+from foundation_lab.presentation.prose import Note, code, plain, printable_note, sentence
+from foundation_lab.presentation.table import Strong, TextTable
+
+if TYPE_CHECKING:
+    from collections.abc import Iterable, Iterator
+
+    from foundation_lab.experiments.metrics import Metric
+    from foundation_lab.experiments.selection.ranking import Ranking
+    from foundation_lab.recording.aggregates.intervals import Interval
+
+_MOST_EXPLAINED: Final = 5
+"""The excluded settings that get a caveat each. The frame has the reasons for all of them."""
+
+
+def card_of(ranking: Ranking) -> Card:
+    """Return a ranking formatted for display."""
+    return Card(
+        sentence(_answer(ranking) + _qualification(ranking)),
+        _table(ranking),
+        footer=list(_footer(ranking)),
+        cautions=list(map(printable_note, filter(None, _cautions(ranking)))),
+        findings=list(_next_steps(ranking)),
+    )
+
+
+def _answer(ranking: Ranking) -> str:
+    metric, candidates, contenders = ranking.metric, ranking.candidates, ranking.contenders
+    subject = metric_words(metric)
+    if not candidates:
+        return f"no setting can be ranked by {subject}"
+    names = _names(ranking, candidates)
+    best = f"the {'lowest' if ranking.direction == 'min' else 'highest'} {subject}"
+    values = [ranking.estimates[place].estimate or 0 for place in candidates]
+    value = metric.range_text(min(values), max(values))
+    if len(ranking.standings) == 1:
+        return f"{names} is the only eligible setting, with {subject} {value}"
+    if not contenders:
+        return f"{names} has {best} ({value})"
+    if all(each.is_tied for each in contenders):
+        return f"{names} tie for {best} ({value})"
+    if all(each.difference.low is None for each in contenders):
+        return f"there is too little data to tell which of {names} has {best} ({value})"
+    return f"{names} could each have {best} ({value})"
+
+
+def _qualification(ranking: Ranking) -> str:
+    """Return what a reader of the headline alone must know about failures and exclusions."""
+    text, eligibility = "", ranking.eligibility
+    if failing := _failing(ranking):
+        place = min(failing, key=eligibility.success_rates.__getitem__)
+        whose = f"the work with {_names(ranking, [place])}" if ranking.contenders else "its work"
+        text = f", but {share_text(1 - eligibility.success_rates[place])} of {whose} failed"
+    if (excluded := eligibility.excluded) and ranking.candidates:
+        which = f"{len(excluded):,} settings are" if len(excluded) > 1 else ""
+        text += f"; {which or f'{_names(ranking, excluded)} is'} excluded"
+    return text
+
+
+def _next_steps(ranking: Ranking) -> Iterator[str]:
+    """Yield what it would take to separate each candidate from the leader."""
+    leader = _names(ranking, ranking.candidates[:1])
+    seeds = max(len(runs.seeds) for runs in ranking.results.runs)
+    needed, tied, too_close = [], [], []
+    for place, standing in zip(ranking.candidates[1:], ranking.contenders, strict=True):
+        if standing.more_seeds is not None:
+            needed.append(place)
+        elif standing.is_tied:
+            tied.append(place)
+        elif standing.difference.low is not None:
+            too_close.append(place)
+    if more := ranking.more_seeds:
+        yield Note(
+            f"about {count_text(more, 'more seed')} would separate {leader} from "
+            f"{_names(ranking, needed)}, if the estimates hold",
+            f"rerun the sweep with `seeds={seeds + more}`",
+        )
+    if tied:
+        yield f"{_names(ranking, tied)} matched {leader} with every seed"
+    if too_close:
+        yield (
+            f"more seeds are unlikely to separate {leader} from {_names(ranking, too_close)}, "
+            "unless the estimates move apart"
+        )
+    if seeds == 1 and ranking.contenders:
+        yield Note("one seed gives no confidence intervals", f"pass `seeds={SEEDS}` to the sweep")
+
+
+def _table(ranking: Ranking) -> TextTable:
+    metric, labels = ranking.metric, ranking.results.labels
+    rates = ranking.eligibility.success_rates
+    shows_success = bool(rates) and ranking.eligibility.success != metric
+    rows = []
+    for place, standing in list(ranking.rows.items())[:MOST_ROWS]:
+        verdict, rival = ranking.verdict(place), standing.beaten_by
+        if rival is not None and rival != ranking.candidates[0]:
+            verdict += f" than {labels[rival]}"
+        success = share_text(rates[place]) if place in rates else ""
+        rows.append(
+            [
+                labels[place],
+                metric.text(ranking.estimates[place].estimate),
+                _difference(metric, standing.difference),
+                *[success] * shows_success,
+                Strong(verdict) if place in ranking.candidates else verdict,
+            ]
+        )
+    numeric = [plain(metric_words(metric)), "difference", *["success rate"] * shows_success]
+    return TextTable(["setting", *numeric, "verdict"], rows, numeric)
+
+
+def _difference(metric: Metric, difference: Interval) -> str:
+    estimate, low, high, _ = difference
+    text = "" if estimate is None else metric.text(estimate, signed=True)
+    return text if low == high else f"{text} [{metric.range_text(low, high)}]"
+
+
+def _cautions(ranking: Ranking) -> Iterator[str]:
+    results, metric, eligibility = ranking.results, ranking.metric, ranking.eligibility
+    for place, reason in sorted(eligibility.excluded.items())[:_MOST_EXPLAINED]:
+        yield f"{_names(ranking, [place])} is excluded because {reason}"
+    if (failing := _failing(ranking)) and eligibility.success is not None:
+        limit = code(f"at_least={ {eligibility.success.name: 0.99} }")
+        yield Note(
+            f"failures may make {_names(ranking, failing)} look better",
+            f"pass the success rate that you need to `best`, such as {limit}",
+        )
+    yield from _on_limits(ranking)
+    yield results.shortfall
+    yield from results._cautions_on_runs
+    candidates = {results.labels[at]: results.runs[at].finished for at in ranking.candidates}
+    yield from sample_size.on_missing_intervals(candidates, [metric])
+    yield from sample_size.on_clustered_tails(candidates, [metric])
+    if all(runs.are_all_the_same for runs in results.runs):
+        yield "all seeds gave the same run, so the ranking does not allow for randomness"
+    else:
+        yield from sample_size.on_few_seeds(candidates, metric)
+
+
+def _on_limits(ranking: Ranking) -> Iterator[str]:
+    results = ranking.results
+    for limit in ranking.limits:
+        metric = results._metric(limit.metric)
+        borderline = []
+        for place, runs in enumerate(results.runs):
+            _, low, high, _ = metric.estimate(runs.finished, ranking.confidence)
+            if limit.allows(low) != limit.allows(high):
+                borderline.append(place)
+        if borderline:
+            names = _names(ranking, borderline)
+            yield f"the limit {limit.text(metric)} is too close to call for {names}"
+    missing = [
+        place
+        for place in ranking.candidates
+        if not all(results._met(run) for run in results.runs[place].finished if not run.error)
+    ]
+    if missing and results._has_objectives:
+        yield f"{_names(ranking, missing)} missed the sweep's objectives or limits in some runs"
+
+
+def _footer(ranking: Ranking) -> Iterator[str]:
+    yield ranking.results._scope
+    if len(ranking.results.runs) > MOST_ROWS:
+        yield Note(f"the first {MOST_ROWS} settings are shown", "`.frame` has all of them")
+    if any(each.difference.low is not None for each in ranking.standings.values()):
+        confidence = f"{100 * ranking.confidence:g} %"
+        yield f"differences from the first row are paired by seed, at {confidence} joint confidence"
+    if is_duration(ranking.metric) and ranking.eligibility.success_rates:
+        yield "latency excludes failures"
+
+
+def _failing(ranking: Ranking) -> list[int]:
+    return [place for place in ranking.candidates if place in ranking.eligibility.failing]
+
+
+def _names(ranking: Ranking, places: Iterable[int]) -> str:
+    return listed([code(ranking.results.labels[place]) for place in places])

@@ -1,0 +1,72 @@
+import numpy as np
+import pytest
+
+from foundation_lab import Backend, Simulation, Workload, analytics, exponential, lab, poisson
+from foundation_lab.experiments.across_seeds.mean_curves import Course
+from foundation_lab.experiments.across_seeds.warm_up import cut_off
+
+TIME = np.arange(100.0)
+COLD = np.where(TIME < 20, 30.0, 10.0)
+
+
+def curves(shape, seeds=5, noise=1.0):
+    values = shape + np.random.default_rng(1).normal(0, noise, (seeds, len(TIME)))
+    return [Course(np.arange(101.0), own) for own in values]
+
+
+@pytest.mark.parametrize("noise", [0, 1])
+def test_cut_off_is_the_end_of_the_transient(noise):
+    assert cut_off(curves(COLD, noise=noise)) == ("settled", pytest.approx(21, abs=1))
+
+
+@pytest.mark.parametrize(
+    "shape",
+    [TIME, COLD[::-1], 10 + 5 * np.sin(TIME / 8), np.where(TIME < 70, 30, 10)],
+    ids=["growth", "late step", "cycle", "long transient"],
+)
+def test_curve_that_never_settles_has_no_cut_off(shape):
+    assert cut_off(curves(shape)) == ("not settled", None)
+
+
+@pytest.mark.parametrize(
+    "given",
+    [
+        curves(COLD, seeds=1),
+        curves(np.where(TIME < 60, COLD, np.nan)),
+        curves(TIME * np.nan),
+        curves(COLD + np.arange(-40, 41, 20)[:, None], noise=5),
+    ],
+    ids=["one seed", "stall", "no values", "seeds stay apart"],
+)
+def test_too_little_evidence_is_undecided(given):
+    assert cut_off(given) == ("undecided", None)
+
+
+def test_negligible_drift_needs_no_warm_up():
+    assert cut_off(curves(10 + TIME / 1000, noise=0)) == ("settled", 0)
+
+
+def test_lists_are_cut_by_position_and_plotted_with_their_cut_off():
+    def model(seed, cold):
+        return {"wait": [9.0] * cold + [1.0] * (1001 - cold)}
+
+    found = analytics.warm_up(lab.sweep(model, {"cold": [0, 100, 200]}, seeds=2, workers=0))
+    assert found["warm_up"].to_list() == [0, 100, 200]
+    assert analytics.conclusion(found).outcome == "found"
+    figure = lab.plot(found)
+    assert [shape.x0 for shape in figure.layout.shapes if shape.type == "line"] == [100, 200]
+    assert "cold=200" in figure.layout.title.text
+
+
+def test_overload_leads_the_result_and_an_earlier_warm_up_is_ignored():
+    def shop(seed, slots):
+        sim = Simulation(seed)
+        db = Backend(sim, "db", concurrency=slots, service_time=exponential(0.1))
+        Workload(sim, "web", poisson(20), db.request)
+        return sim
+
+    results = lab.sweep(shop, {"slots": [8, 1]}, seeds=3, until=20, warm_up=15, workers=0)
+    found = analytics.warm_up(results)
+    assert found["verdict"].to_list() == ["settled", "not settled"]
+    assert analytics.conclusion(found).outcome == "not found"
+    assert min(lab.plot(found).data[-1].x) < 1

@@ -1,0 +1,42 @@
+import numpy as np
+import pytest
+
+from foundation_lab.experiments.outcome import Outcome
+from foundation_lab.recording.aggregates.sketch import Sample
+from tests.experiments.comparison.by_hand import costs
+from tests.experiments.made_up import results_of
+
+
+def runs(slow, seeds, size=1000):
+    """Return runs of which the first `slow` hold the whole upper tail."""
+    values = (np.linspace(1, 9 if seed < slow else 2, size) for seed in range(seeds))
+    return [Outcome(samples={"value": Sample.of(own)}) for own in values]
+
+
+@pytest.mark.parametrize(
+    ("slow", "seeds", "size", "cautions"),
+    [
+        (3, 5, 1000, 1),
+        (4, 5, 1000, 0),
+        (4, 20, 1000, 1),
+        (5, 20, 1000, 0),
+        (1, 2, 1000, 1),
+        (1, 1, 1000, 0),
+        (2, 3, 200, 0),  # six independent values often miss one of three runs
+    ],
+)
+def test_tail_from_few_seeds_gets_a_caution(slow, seeds, size, cautions):
+    assert len(results_of(runs(slow, seeds, size), chosen=["p99"]).cautions) == cautions
+
+
+@pytest.mark.parametrize("size", [99, 100])
+def test_requested_percentile_has_an_interval_or_a_caution(size):
+    results = results_of(runs(0, 5, size), chosen=["p99"])
+    assert bool(results.cautions) == (results.summary()["low"][0] is None) == (size == 99)
+
+
+@pytest.mark.parametrize(("seeds", "cautions"), [(1, 0), (2, 1), (4, 1), (5, 0)])
+def test_ranking_from_few_seeds_gets_a_caution(seeds, cautions):
+    results = costs(list(range(seeds)), list(range(9, 9 + seeds)))
+    assert len(results.best("cost", direction="min").cautions) == cautions
+    assert not results.cautions

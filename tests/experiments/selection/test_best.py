@@ -1,0 +1,178 @@
+import math
+import pickle
+
+import numpy as np
+import pytest
+
+from foundation_lab import Backend, Simulation, Workload, exponential, lab, poisson
+from foundation_lab.experiments.outcome import Outcome
+from foundation_lab.experiments.selection.screening import seeds_to_separate
+from foundation_lab.recording.aggregates.intervals import Interval
+from foundation_lab.recording.aggregates.sketch import Sample
+from tests.experiments.comparison.by_hand import costs, measured, over_n, served
+from tests.experiments.made_up import client, shifted
+
+CRASH = Outcome("RuntimeError: broken")
+
+
+def cheapest(results, **options):
+    return results.best("cost", direction="min", **options)
+
+
+def kept(best):
+    return [setting["n"] for setting in best.settings]
+
+
+def shop(seed, service=0.05, errors=0.0):
+    sim = Simulation(seed, keep="aggregates")
+    db = Backend(sim, "db", concurrency=4, service_time=exponential(service), error_rate=errors)
+    Workload(sim, "web", poisson(20), db.request)
+    return sim
+
+
+@pytest.fixture(scope="module")
+def shops():
+    settings = [{}, {"service": 0.002, "errors": 0.4}, {"service": 0.01}]
+    return lab.sweep(shop, settings, seeds=5, until=10, workers=0, metrics="web.error_rate")
+
+
+def test_pairing_separates_settings_whose_intervals_overlap():
+    results = costs([11, 51, 91, 31, 71], [10, 50, 90, 30, 70])
+    best = cheapest(results)
+    assert (kept(best), best.more_seeds, best.cautions) == ([2], 0, [])
+    assert best.frame.select("n", "verdict", "estimate", "difference").rows() == [
+        (2, "best", 50, None),
+        (1, "worse", 51, 1),
+    ]
+    assert kept(results.best("cost", direction="max")) == [1]
+    assert kept(pickle.loads(pickle.dumps(best))) == [2]
+
+
+@pytest.mark.parametrize(("p_value", "expected"), [(0.024, [1]), (0.026, [1, 2])])
+def test_error_rate_is_divided_among_the_rivals(p_value, expected):
+    results = costs([0.0] * 4, [float(shifted(p_value, seed)) for seed in range(4)], [99.0] * 4)
+    assert kept(cheapest(results)) == expected
+    assert kept(cheapest(results, confidence=0.9)) == [1]
+
+
+def test_setting_may_be_beaten_by_another_than_the_leader():
+    assert kept(cheapest(costs([-50, 50, 0], [1, 2, 3], [2, 3, 4]))) == [1, 2]
+
+
+def test_one_extreme_run_does_not_keep_a_far_worse_percentile():
+    def runs(*scales):
+        return [Outcome(samples={"value": Sample.of(np.linspace(1, 2, 500) * s)}) for s in scales]
+
+    results = over_n(runs(*[1] * 10), runs(*[10] * 9, 100))
+    best = results.best("p99", direction="min")
+    assert best.frame["difference_low"][1] < 0
+    assert kept(best) == [1]
+
+
+@pytest.mark.parametrize(
+    ("values", "expected"),
+    [(([3, 4], [1, 2], [1, 2]), [2, 3]), ((9, 1), [2, 1]), (([None], [None]), [])],
+    ids=["tie", "one seed", "no values"],
+)
+def test_no_winner_and_no_seed_count_is_invented(values, expected):
+    best = cheapest(costs(*values))
+    assert (kept(best), best.more_seeds) == (expected, None)
+    assert "best" not in best.frame["verdict"]
+    assert best.headline in repr(best)
+    best.plot()
+
+
+def test_infinite_cost_loses():
+    assert kept(cheapest(costs([1.0, math.inf], [1.0, 2.0]))) == [2]
+
+
+def test_more_seeds_follows_the_power_of_a_paired_t_test():
+    # Detecting half a standard deviation with 80 % power takes 34 pairs.
+    best = cheapest(costs([0.0] * 3, [-0.5, 0.5, 1.5]))
+    assert best.more_seeds == 34 - 3
+    assert best.frame["more_seeds"].to_list() == [None, 31]
+    assert "seeds=34" in repr(best)
+
+
+def test_no_number_of_seeds_resolves_less_than_a_sketch_does():
+    gap = Interval(1, -4, 6)
+    assert seeds_to_separate(gap, 5, 0.95, resolution=0.4) is not None
+    assert seeds_to_separate(gap, 5, 0.95, resolution=0.6) is None
+
+
+@pytest.mark.parametrize("name", ["cost", "p99", "success", "error_rate", "mean_wait"])
+def test_direction_of_own_metric_is_never_guessed(name):
+    with pytest.raises(ValueError, match="direction="):
+        over_n(measured(**{name: 0.5})).best(name)
+
+
+@pytest.mark.parametrize(
+    "options", [{"direction": "low"}, {"confidence": 95}, {"at_most": {"cost": "little"}}]
+)
+def test_invalid_arguments_are_rejected(options):
+    with pytest.raises(ValueError, match=r"low|95|little"):
+        costs(1, 2).best("cost", **{"direction": "min"} | options)
+
+
+@pytest.mark.parametrize("lost", [CRASH, measured(cost=None)])
+def test_losing_a_seed_excludes_a_setting_unless_all_lose_it(lost):
+    cheap, dear = [measured(cost=1)] * 2, [measured(cost=2)] * 2
+    best = cheapest(over_n([*cheap, lost], [*dear, measured(cost=9)]))
+    assert best.frame.select("n", "verdict").rows() == [(2, "best"), (1, "excluded")]
+    assert "n=1" in best.headline
+    assert kept(cheapest(over_n([*cheap, lost], [*dear, lost]))) == [1]
+
+
+@pytest.mark.parametrize("field", ["total", "clients"])
+def test_stalled_setting_does_not_win(field):
+    stalled, work = served(mean=0.01), client(standstill=5.0)
+    setattr(stalled, field, work if field == "total" else (work, client("app")))
+    assert kept(over_n([stalled] * 3, [served()] * 3).best("mean")) == [2]
+
+
+@pytest.mark.parametrize("metric", ["p99", "web.mean"])
+def test_failing_fast_wins_only_if_the_user_accepts_it(shops, metric):
+    assert shops.best(metric).settings == [{"service": 0.01}]
+    assert shops.best(metric, at_least={"success": "50%"}).settings[0]["errors"] == 0.4
+
+
+@pytest.mark.parametrize("metric", ["success", "web.error_rate"])
+def test_built_in_rates_have_a_direction(shops, metric):
+    assert shops.best(metric).settings == [{}, {"service": 0.01}]
+
+
+def test_requested_error_rate_has_a_column_and_a_rating(shops):
+    assert shops.frame["web.error_rate"].to_list() == pytest.approx(
+        list(1 - shops.frame["success"])
+    )
+    assert "worse" in [trace.name for trace in shops.plot().data]
+
+
+@pytest.mark.parametrize(("own", "other", "shown"), [(0.97, 1.0, "3 %"), (0.8, 0.8, "20 %")])
+def test_headline_states_the_failures_of_a_winner(own, other, shown):
+    best = over_n([served(own, mean=0.01)] * 5, [served(other)] * 5).best("mean")
+    assert kept(best) == [1]
+    assert shown in best.headline
+    assert "at_least=" in best.cautions[0]
+
+
+def test_limits_choose_among_the_settings_that_meet_them():
+    runs = [
+        [served(mean=mean + seed / 100, cost=cost) for seed in range(5)]
+        for cost, mean in enumerate([0.9, 0.3, 0.1])
+    ]
+    clear, close = (cheapest(over_n(*runs), at_most={"mean": limit}) for limit in ("500ms", 0.325))
+    assert kept(clear) == kept(close) == [2]
+    assert (len(clear.cautions), len(close.cautions)) == (1, 2)
+
+
+def test_forest_plot_ranks_and_colours_the_settings(shops):
+    figure = lab.plot(shops.best("p99"), title="Shops")
+    rows = {trace.name: list(trace.y) for trace in figure.data if trace.name}
+    assert rows == {"best": [0], "worse": [1], "excluded": [2]}
+    assert list(figure.layout.yaxis.ticktext)[:2] == ["service=0.01", "baseline"]
+
+
+def test_names_stay_text_in_html():
+    best = over_n(measured(**{"<i>": 1})).best("<i>", direction="max")
+    assert "<i>" not in best._repr_html_()
