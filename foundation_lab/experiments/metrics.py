@@ -505,6 +505,8 @@ def _unknown_of_service(name: str, outcomes: Sequence[Outcome]) -> UnknownName |
     of_resource = [each for each in known if each.rpartition(".")[0] == resource]
     if of_resource and figure in OF_SERVICES:
         return UnknownName(f"the metric {name!r} needs the times of events; give keep='events'")
+    if vocabulary.suggestion_for(name):
+        return None
     if similar := of_resource or [each for each in known if _last_key(each) == figure]:
         return UnknownName.among("metric", name, [*similar, *_numeric_names(outcomes)])
     return None

@@ -88,7 +88,8 @@ def wrapped(text: str, width: float) -> str:
 
 def sentence(clause: str) -> str:
     """Capitalise a clause and end it with a full stop. An empty string is returned unchanged."""
-    return clause and f"{clause[0].upper()}{clause[1:].removesuffix('.')}."
+    stop = "" if clause.endswith((".", "?")) else "."
+    return clause and f"{clause[0].upper()}{clause[1:]}{stop}"
 
 
 def sentences(clauses: Iterable[str]) -> str:

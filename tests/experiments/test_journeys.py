@@ -157,7 +157,13 @@ def test_results_without_journeys_name_the_option(shop):
 @pytest.mark.parametrize("journeys", [False, True])
 def test_guess_at_the_metric_of_an_entity_gets_its_spelling(journeys):
     with pytest.raises(UnknownName, match=r"'journeys\.patient\.p95'"):
-        sweep(clinic, journeys=journeys, at_most={"patient.p95": 9})
+        sweep(clinic, journeys=journeys).summary("patient.p95")
+
+
+def test_entity_has_the_name_that_the_analyses_print():
+    results = sweep(clinic, at_most={"patient.p95": 9})
+    printed = lab.percentiles(results.recording(0), stream="patient").frame["p95"].item()
+    assert results.frame["patient.p95"][0] == pytest.approx(printed)
 
 
 def test_misspelled_client_is_refused(shop):

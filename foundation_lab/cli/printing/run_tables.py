@@ -41,7 +41,6 @@ class Section(NamedTuple):
     title: str
     table: TextTable
     note: str = ""
-    is_bad: bool = False
 
 
 def tables_of_recording(recording: Recording, summary: Summary, card: Card) -> Iterator[Section]:

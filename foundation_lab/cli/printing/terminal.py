@@ -101,7 +101,7 @@ def _page(verdicts: VerdictTable | None, card: Card, run: Run, sections: Iterabl
     add_line(None if run.estimate in card.cautions else run.estimate, "yellow")
     for section in sections:
         if section.table.rows:
-            page.append(f"\n\n{section.title}", "bold red" if section.is_bad else "bold cyan")
+            page.append(f"\n\n{section.title}", "bold cyan")
             page.append(f"\n{section.table.text(width)}")
             add_line(section.note, "dim")
     page.append("\n")

@@ -142,10 +142,12 @@ def title(key: str) -> str:
     """Return a key as it reads in a sentence.
 
     >>> title("p99"), title("error_rate"), title("success_within_2s")
-    ('p99 latency', 'error rate', 'success within 2s')
+    ('p99 latency', 'error rate', 'success within 2 s')
     """
     if quantile_of(key) is not None:
         return f"{key} latency"
+    if deadline_of(key):
+        key = re.sub(r"(?<=\d)(?=[a-z]+$)", " ", key)
     return _TITLES.get(key, key.replace("_", " "))
 
 

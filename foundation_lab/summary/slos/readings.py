@@ -92,7 +92,8 @@ class Meter:
         if names.deadline_of(objective.key):
             return Reading(items_of(run, objective).good_share, work, run.facts.defects)
         usage, index = resource_of(run, objective)
-        figures = {names.join(objective.client, k): v for k, v in usage.rows[index].items()}
+        known = ((key, value) for key, value in usage.rows[index].items() if value is not None)
+        figures = {names.join(objective.client, key): value for key, value in known}
         obstacle = NOT_GRANTED if too_few_granted(objective.name, figures) else None
         return Reading(figures.get(objective.name), work, run.facts.defects, obstacle=obstacle)
 

@@ -12,6 +12,7 @@ from foundation_lab.errors import UnknownName
 from foundation_lab.formatting import first_few
 from foundation_lab.recording.objectives.declaring import OF_JOURNEYS, Objective
 from foundation_lab.recording.work import kinds
+from foundation_lab.recording.work.custom_services import undeclared_services
 from foundation_lab.recording.work.declared.entities import leading_work
 from foundation_lab.recording.work.kinds import JOURNEYS, MESSAGES, REQUESTS, Work
 from foundation_lab.telemetry.events import queue
@@ -76,10 +77,16 @@ def resource_of(run: Recording, objective: Objective) -> tuple[Usage, int]:
 
     Raises:
         UnknownName: The run has no such resource.
+        Unmeasurable: It is a custom service that does not declare its jobs.
     """
     usage = Usage.of(run)
     known = [resource.name for resource in usage.history.resources]
     if objective.client not in known:
+        if objective.client in undeclared_services(run):
+            raise Unmeasurable(
+                f"{objective.client!r} does not record when it starts a job; use "
+                "self.work(seconds, jobs=[job])"
+            )
         raise UnknownName.among("resource", objective.client, known)
     if objective.has_period:
         first = run.horizon[0] if objective.start is None else objective.start

@@ -117,13 +117,13 @@ def table_of(
 def _headline(verdicts: Sequence[Verdict], clock: Clock) -> str:
     total = count_text(len(verdicts), "objective")
     missed = [verdict for verdict in verdicts if verdict.verdict == "missed"]
+    unknown = sum(bool(verdict.undecided) for verdict in verdicts)
+    others = f", {unknown} without a verdict" if unknown else ""
     if missed:
         worst = max(missed, key=_overspending)
         fact = f"{_subject(worst)} was {worst.observed_text}{_period(worst, clock)}"
-        return f"{len(missed)} of {total} missed: {fact}."
-    met = sum(verdict.met for verdict in verdicts)
-    others = f", {len(verdicts) - met} without a verdict" if met < len(verdicts) else ""
-    return f"{met} of {total} met{others}."
+        return f"{len(missed)} of {total} missed{others}: {fact}."
+    return f"{len(verdicts) - unknown} of {total} met{others}."
 
 
 def _overspending(verdict: Verdict) -> float:
@@ -169,9 +169,10 @@ def _period(verdict: Verdict, clock: Clock) -> str:
 
 def _charges(charges: Sequence[Charge], budget: Budget, clock: Clock) -> Iterator[str]:
     named = [name_faults((each.kind, each.target) for each in charge.faults) for charge in charges]
+    charges = [charge for charge in charges if round(charge.share, _DIGITS)]  # zeros come last
     for charge, name in zip(charges[:_MOST_CHARGES], named, strict=False):
         when = f" at {clock.text(charge.faults[0].start)}" if named.count(name) > 1 else ""
-        together = " together" if len({fault.plan for fault in charge.faults}) > 1 else ""
+        together = " together" if len({fault.kind for fault in charge.faults}) > 1 else ""
         yield f"{plain(name)}{when}{together}: {_used(charge.share, budget)}"
     if rest := charges[_MOST_CHARGES:]:
         yield f"other faults: {_used(sum(charge.share for charge in rest), budget)}"

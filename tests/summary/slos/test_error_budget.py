@@ -1,0 +1,77 @@
+"""The error budget, in total and by fault."""
+
+import pytest
+
+from foundation_lab import lab
+from foundation_lab.cli.printing import terminal
+from foundation_lab.presentation.card import Card
+from foundation_lab.reporting import summarise
+from foundation_lab.reporting.views.evidence import Evidence
+from foundation_lab.summary.slos.table import splits_of, verdict_table
+from tests.summary.slos.models import shop
+
+TERMS = {"at_most": {"web.error_rate": "20%"}, "at_least": {"web.success_within_0.1": "50%"}}
+
+
+def run_with(*outages, **others):
+    return lab.run(shop, until=200.9, overrides={"outages": outages, "declared": TERMS, **others})
+
+
+def bad_requests(run, *, may_rerun):
+    faults = Evidence(run, may_call_function=may_rerun).faults
+    return [
+        split and {tuple(f.start for f in each.faults): 200 * each.share for each in split.charges}
+        for split in splits_of(run, faults.findings, faults.counterfactual).values()
+    ]
+
+
+@pytest.mark.parametrize("mail_time", [0.5, 1.05])
+@pytest.mark.parametrize(("may_rerun", "tolerance"), [(True, 1e-9), (False, 1.5)])
+def test_a_fault_is_charged_only_for_what_would_have_been_good(may_rerun, tolerance, mail_time):
+    run = run_with((40.5, 10), (120.5, 30), mail_time=mail_time)
+    assert bad_requests(run, may_rerun=may_rerun) == [
+        pytest.approx({(120.5,): 27, (40.5,): 9}, abs=tolerance),
+        pytest.approx({(120.5,): 21, (40.5,): 7}, abs=tolerance),
+    ]
+
+
+def test_overlapping_faults_are_charged_together():
+    charged, _ = bad_requests(run_with((40.5, 20), (50.5, 20)), may_rerun=True)
+    assert charged == pytest.approx({(40.5, 50.5): 27})
+
+
+def test_a_fault_that_fills_the_run_needs_a_rerun():
+    run = run_with((0, 300))
+    assert bad_requests(run, may_rerun=False) == [None, None]
+    assert bad_requests(run, may_rerun=True)[0] == pytest.approx({(0,): 180})
+
+
+def test_the_shares_add_up_to_the_budget_used():
+    run = run_with((120.5, 30))
+    verdicts = verdict_table(run, Evidence(run).faults)
+    assert not verdicts.all_met
+    assert verdicts.table.rows[1][1:] == [
+        "59.5 %",
+        "met",
+        "81 %",
+        "db outage: 21 %; other causes: 60 %",
+    ]
+
+
+def test_only_a_limit_on_bad_work_has_a_budget():
+    run = lab.run(shop, until=20.9)
+    assert verdict_table(run) is None
+    limits = {"at_most": {"p99": 1, "success": 1, "db.utilisation": 0.5}}
+    verdicts = verdict_table(run.with_objectives(**limits))
+    assert (verdicts.all_met, len(verdicts.table.headings)) == (True, 3)
+    rows = verdict_table(
+        run.with_objectives(at_least={"success": 1, "web.success": 0.99})
+    ).table.rows
+    assert [row[3] for row in rows] == ["no budget", "1,000 %"]
+
+
+def test_the_cell_and_the_terminal_open_with_the_verdicts():
+    run = run_with((120.5, 30))
+    assert "118 %" in run._repr_html_().partition("</table>")[0]
+    text = terminal.render(Card("The findings."), run, summarise(run)).plain
+    assert "118 %" in text.partition("The findings.")[0]
