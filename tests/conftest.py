@@ -174,9 +174,13 @@ def without_forks(monkeypatch: pytest.MonkeyPatch) -> None:
 NEEDS = ("browser", "server", "download", "trials")
 """The marks that keep a test out of the default run. Each of them also gives it `special`."""
 
-FORKING = ("tests/testing/plugin/", "tests/testing/race_search/")
-"""The tests that run first. Each search for races forks this process, and a fork costs more after
-the other tests have filled the memory."""
+FIRST = (
+    "tests/virtual_runtime/threads/test_preexisting_locks.py",  # waits for leftover threads
+    "tests/simulation/asyncio_loop/clocks/test_kept_times.py",  # searches the whole heap
+    "tests/testing/plugin/",  # these two fork the process, with all its memory
+    "tests/testing/race_search/",
+)
+"""The tests that run first, in this order, because what other tests leave behind slows them."""
 
 
 def runs_default_tests(config: pytest.Config) -> bool:
@@ -249,7 +253,7 @@ def pytest_runtest_protocol() -> Generator[None, object, object]:
 
 @pytest.hookimpl(tryfirst=True)  # before -m selects by the marks that are added here
 def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item]) -> None:
-    items.sort(key=lambda item: not item.nodeid.startswith(FORKING))
+    items.sort(key=lambda item: [not item.nodeid.startswith(path) for path in FIRST])
     for item in further_cases_of_grids(items):
         item.add_marker(pytest.mark.trials)
     reasons_to_skip = {
