@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING
 
 from foundation_lab.clock import Clock
 from foundation_lab.formatting import printable
+from foundation_lab.presentation.prose import plain
 from foundation_lab.recording.schema import INCOMPLETE
 
 if TYPE_CHECKING:
@@ -90,9 +91,10 @@ def page(
     )
     about = [f"seed {facts.seed}", f"{events:,} events", f"{facts.until:g} virtual seconds"]
     about.append(facts.status)
+    cautions = "".join(f"<p>{html.escape(plain(each.note))}</p>" for each in facts.cautions)
     return (
         f"<div><b>{kind}</b> {' &middot; '.join(map(html.escape, [facts.name, *about]))}"
-        f"<table><thead><tr><th style='text-align:left'>event</th>{headings}</tr></thead>"
+        f"{cautions}<table><thead><tr><th style='text-align:left'>event</th>{headings}</tr></thead>"
         f"<tbody>{body}</tbody></table></div>"
     )
 

@@ -766,7 +766,9 @@ def test_fault_after_the_horizon_is_valid_with_a_note(tmp_path: Path) -> None:
     done = command_line("validate", "shop.yaml", folder=tmp_path)
     assert (done.returncode, done.stderr) == (0, f"shop.yaml: {note}")
     run = ("run", "shop.yaml", "--no-report", "--force", "--out", "r")
-    assert command_line(*run, folder=tmp_path).stderr.startswith(note)
+    for keep in ("events", "aggregates"):
+        done = command_line(*run[:-1], keep, "--keep", keep, folder=tmp_path)
+        assert (done.stdout + done.stderr).count("too early for") == 1
     for option in (("--until", 1), ("-q",)):
         assert "note" not in command_line(*run, *option, folder=tmp_path).stderr
 

@@ -11,9 +11,10 @@ from collections import defaultdict
 from collections.abc import Collection, Iterable, Iterator, Sequence
 from typing import Final, NamedTuple
 
+from foundation_lab.analytics.metrics.backlog import is_backlog_in_queue
 from foundation_lab.experiments.journeys import uses_name
 from foundation_lab.experiments.metrics import Limit
-from foundation_lab.experiments.outcome import Outcome
+from foundation_lab.experiments.outcome import OF_AGENTS, Outcome
 from foundation_lab.experiments.resources import on_idle_workers, overload_cautions
 from foundation_lab.formatting import count_text, moment_text, share_text
 from foundation_lab.presentation.prose import Note, code
@@ -58,7 +59,7 @@ def uncovered_losses(runs: Collection[Outcome], limits: Sequence[Limit]) -> list
         problems = (_StreamCheck(stream, own, cover).problem() for stream, own in found.items())
         if cautions := list(filter(None, problems)):
             return cautions
-    return []
+    return list(_background_backlogs(runs, cover))
 
 
 def unserved_at_resources(runs: Collection[Outcome], limits: Sequence[Limit]) -> list[str]:
@@ -232,7 +233,9 @@ class _StreamCheck:
 
     def _stall(self) -> str | None:
         times = [work.standstill for _, work in self._runs if work.standstill is not None]
-        if not times or any(not each.has_period for each in self._own):  # any limit notices it
+        # Any limit on the stream itself fails, but one on its journeys or on a period may not.
+        is_noticed = any(not (each.has_period or uses_name([each.whose])) for each in self._own)
+        if is_noticed or not times:
             return None
         statement = f"{self._stream.subject} stalled at {moment_text(min(times))}"
         return self._note(f"{statement} in {self._of_runs(len(times))}", "success")
@@ -242,7 +245,9 @@ class _StreamCheck:
         bounds = [*self._own, *(each for each in self._of_totals if each.has_period)]
         if any(each.covers_failures for each in bounds):
             return None
-        counts = [(_lost(work), work.finished + work.overdue) for _, work in self._runs]
+        counts = [
+            (self._unhandled(run, work), work.finished + work.overdue) for run, work in self._runs
+        ]
         lost, total = map(sum, zip(*counts, strict=True))
         in_journeys = (
             work
@@ -258,6 +263,12 @@ class _StreamCheck:
             return None
         statement = f"{lost:,} of {total:,} {self._stream.subject} failed or got stuck"
         return self._note(f"{statement} ({share_text(lost / total)})", "success")
+
+    def _unhandled(self, run: Outcome, work: Client) -> int:
+        """Return the lost work, without failed sessions that were retried or otherwise handled."""
+        if run.lost_journeys is None or self._stream.name not in OF_AGENTS:
+            return _lost(work)
+        return min(_lost(work), run.lost_journeys)
 
     def _hung_callers(self) -> str | None:
         # A closed-loop user who hangs sends no more requests. Losing five of ten users may thus
@@ -293,7 +304,7 @@ class _StreamCheck:
         in_journeys = (
             work for work, bounds in self._journeys() if any(each.covers_delays for each in bounds)
         )
-        is_common = 2 * len(left) >= len(self._runs)  # a busy queue ends some runs on a peak
+        is_common = _is_common(len(left), len(self._runs))
         if not is_common or sum(left) <= sum(work.in_flight for work in in_journeys):
             return None
         statement = f"{self._stream.subject} piled up in {self._of_runs(len(left))}"
@@ -315,6 +326,33 @@ class _StreamCheck:
     def _note(self, statement: str, key: str) -> Note:
         advice = f"set a limit on {code(names.join(self._stream.name, key))}."
         return Note(statement[0].upper() + statement[1:], advice)
+
+
+def _background_backlogs(runs: Collection[Outcome], cover: _Cover) -> Iterator[str]:
+    """Yield a caution on each service with a backlog of calls that nobody waits for."""
+    left: dict[str, list[float]] = defaultdict(list)
+    for run in runs:
+        if run.journeys or uses_name(each.whose for each in cover.bounds):  # they include the calls
+            return
+        # With 100 calls queued and 2 requests in flight, 98 calls belong to no stream.
+        awaited = sum(work.in_flight for _, work in _parts_of(run))
+        for metric, waiting in run.usage.items():
+            service, key = names.split(metric)
+            if key == "still_waiting" and waiting and not cover.on(service):
+                calls = run.usage.get(f"{service}.requests") or 0
+                if is_backlog_in_queue(waiting - awaited, calls):
+                    left[service].append(waiting)
+    for service, counts in left.items():
+        if _is_common(len(counts), len(runs)):
+            yield Note(
+                f"Calls piled up at {code(service)}, leaving up to {max(counts):,.0f} waiting",
+                f"set a limit on {code(f'{service}.still_waiting')}.",
+            )
+
+
+def _is_common(count: int, runs: int) -> bool:
+    """Return whether enough runs have a backlog, given that a busy queue ends some on a peak."""
+    return 2 * count >= runs
 
 
 def _lost(work: Client) -> int:

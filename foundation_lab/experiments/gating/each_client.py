@@ -14,8 +14,8 @@ from foundation_lab.experiments.cautions.coverage import declared_limits
 from foundation_lab.experiments.metrics import Limit, Metric, names_of_journeys
 from foundation_lab.experiments.outcome import Outcome
 from foundation_lab.recording.objectives import names
-from foundation_lab.recording.work.kinds import JOURNEYS
-from foundation_lab.summary.judge import Judgement
+from foundation_lab.recording.work.kinds import JOURNEYS, MODEL_CALLS
+from foundation_lab.summary.judge import Judgement, Reading, objection
 
 _COMPLEMENTS: Final = {"success": "error_rate", "error_rate": "success"}
 
@@ -32,7 +32,13 @@ class ClientLimit(Limit):
         needs_traffic = not self.is_upper and not names.is_share(key)
         if active and whose not in active and not needs_traffic:
             return Judgement(met=True, undecided="no requests in some runs")
-        return super().judge(metric, outcome)
+        judgement = super().judge(metric, outcome)
+        # When all users of a closed loop hang, few journeys fail. Only its requests show the stall.
+        for client in outcome.clients:
+            if judgement.met and whose == names.join(outcome.journeys[0].name, client.name):
+                stall = objection(Reading(None, client))
+                return Judgement(met=False, undecided=stall) if stall else judgement
+        return judgement
 
 
 def is_general(metric: str) -> bool:
@@ -58,6 +64,13 @@ def _per_client(limit: Limit, every: Sequence[Limit], runs: Sequence[Outcome]) -
     is_measured = any(limit.metric in run.measured for run in runs)
     if whose not in {"", total} or not names.is_of_work(key) or is_measured:
         return
+    if not whose and (entities := sorted({name for run in runs for name in run.declared})):
+        # A SimPy model's declared entities replace its inferred journeys.
+        unlimited = (name for name in entities if not _same_limit_on(name, limit, every))
+        yield from (limit._replace(metric=names.join(name, key)) for name in unlimited)
+        return
+    if not whose and any(run.work and (run.work.is_own or run.work == MODEL_CALLS) for run in runs):
+        yield limit  # the main work belongs to no journey
     # Beside ``journeys.p99``, plain ``p99`` can only mean the response time.
     is_of_responses = not whose and bool(_same_limit_on(total, limit, every))
     responding = {client.name for run in runs for client in run.clients}

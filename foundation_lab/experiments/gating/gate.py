@@ -155,8 +155,11 @@ def gate(
         **options,
     )
     results = run(seeds=seeds) if has_checks or scenario else _if_it_has_objectives(run, seeds)
+    _require_valid_error_rates(limits, results.runs[0].finished)
     if each:
         results = replace(results, limits=limits_for_each(limits, results.runs[0].finished))
+        if options.get("out") is not None and not results.interrupted:
+            results.save(options["out"], force=True)  # the sweep saved them without these limits
     verdicts = Verdicts(results)
     _warn_of_doubtful_metrics(results)
     if verdicts:
@@ -181,6 +184,14 @@ def _require_valid_shares(limits: Sequence[Limit]) -> None:
         if names_a_share(metric) and value > 1:
             remedy = f"write {value / 100:g} or {value:g}%"
             raise ValueError(f"{value:g} is not a limit for {metric}, a share; {remedy}")
+
+
+def _require_valid_error_rates(limits: Sequence[Limit], runs: Sequence[Outcome]) -> None:
+    """Reject ``error_rate=5``, which every run meets, unless it is the user's own measure."""
+    of_errors = [limit for limit in limits if names.split(limit.metric)[1] == "error_rate"]
+    if simulated := [run for run in runs if run.digest]:
+        measured = {name for run in simulated for name in run.measured}
+        _require_valid_shares([limit for limit in of_errors if limit.metric not in measured])
 
 
 def _if_it_has_objectives(run: Callable[..., Results], seeds: int | Iterable[int]) -> Results:

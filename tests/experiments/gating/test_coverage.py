@@ -11,6 +11,7 @@ from foundation_lab import (
     Consumer,
     Crash,
     Queue,
+    Retry,
     ServiceError,
     Simulation,
     Workload,
@@ -18,9 +19,11 @@ from foundation_lab import (
     inject,
     lab,
 )
+from foundation_lab.agents import AgentRegistry, Coordinator, MajorityVote, Network
 from foundation_lab.experiments.cautions.coverage import uncovered_losses
+from foundation_lab.experiments.gating.each_client import limits_for_each
 from foundation_lab.experiments.gating.gate import IncompleteGate
-from foundation_lab.experiments.metrics import limits_of
+from foundation_lab.experiments.metrics import limits_of, metric_named
 from foundation_lab.experiments.outcome import Outcome
 from tests.experiments.made_up import client
 
@@ -170,6 +173,43 @@ def test_batch_consumer_has_no_backlog_unless_it_never_reads(every, expected):
     assert gate(batches, USUAL)[1] == expected
 
 
+@pytest.mark.parametrize(
+    ("in_flight", "at_most", "warns"),
+    [(0, {}, True), (95, {}, False), (0, {"db.max_queue": 200}, False)],
+)
+def test_backlog_of_calls_that_nobody_awaits_needs_a_limit(in_flight, at_most, warns):
+    usage = {"db.still_waiting": 100, "db.requests": 1000}
+    runs = [Outcome(clients=(client(in_flight=in_flight),), usage=usage)]
+    assert (
+        advised(uncovered_losses(runs, limits_of(at_most, USUAL))) == ["db.still_waiting"] * warns
+    )
+
+
+@pytest.mark.parametrize("is_retried", [True, False])
+def test_failed_session_is_lost_unless_it_is_retried(is_retried):
+    def votes(seed):
+        sim = Simulation(seed)
+        registry = AgentRegistry(sim, network=Network(sim, latency=0.02, loss=0.2))
+        panel = [registry.register(name).name for name in "abc"]
+        chair, retry = Coordinator(sim, registry), Retry(sim, "retry", max_attempts=8)
+
+        def vote():
+            return chair.coordinate(panel, MajorityVote("pay?", ["yes"]), timeout=0.2)
+
+        def claim():
+            if is_retried:
+                yield from retry.call(lambda: vote().wait())
+            else:
+                vote()
+
+        Workload(sim, "web", constant_rate(0.3), claim)
+        return sim
+
+    verdicts, metrics = gate(votes, USUAL)
+    assert verdicts.results.frame["sessions.success"].item() < 0.99
+    assert (bool(verdicts), metrics) == (True, [] if is_retried else ["sessions.success"])
+
+
 def test_overloaded_simpy_resource_needs_a_limit():
     def clinic():
         env = simpy.Environment()
@@ -224,6 +264,31 @@ def test_each_client_gets_the_general_limits_unless_it_has_looser_ones(at_least,
 def test_client_that_is_idle_with_one_seed_misses_only_a_minimum_volume():
     assert gate(uploads, USUAL, {"p99": 5}, each=True, seeds=2, bulk=0)[0]
     assert not gate(uploads, {"count": 1}, each=True, seeds=2, bulk=0)[0]
+
+
+def test_stalled_client_is_noticed_although_few_of_its_journeys_fail():
+    web = client(in_flight=3, overdue=3, standstill=90)
+    journeys = client("journeys"), client("journeys.web")
+    run = Outcome(clients=(web,), journeys=journeys, figures={"journeys.web.success": 0.997})
+    (limit,) = limits_for_each(limits_of(None, USUAL), [run])
+    assert not limit.judge(metric_named(limit.metric, [run]), run).met
+    assert advised(uncovered_losses([run], [limit])) == ["web.success"]
+
+
+def test_each_prefers_declared_entities_to_inferred_journeys():
+    run = Outcome(declared=("visit",), journeys=(client("journeys"), client("journeys.patient")))
+    (limit,) = limits_for_each(limits_of(None, USUAL), [run])
+    assert limit.metric == "visit.success"
+
+
+def test_error_rate_in_percent_needs_its_sign():
+    with pytest.raises(ValueError, match="5%"):
+        gate(uploads, at_most={"error_rate": 5}, each=True)
+
+
+def test_saved_gate_has_the_limits_of_each_client(tmp_path):
+    lab.gate(uploads, each=True, at_least=USUAL, seeds=1, until=2, workers=0, out=tmp_path)
+    assert [limit.metric for limit in lab.load(tmp_path).limits] == ["journeys.web.success"]
 
 
 def test_each_applies_declared_objectives_too():

@@ -21,7 +21,7 @@ gate = partial(lab.gate, workers=0, progress=False)
 
 SUCCESS = "objectives: [{client: web, metric: success, at_least: 0.9}]\n"
 MARKUP = "a|b\\|`c` *d* [e](f) <g>&amp; ]]> ``` @h $i$"
-MANUAL = (ROOT / "docs/objectives.md").read_text(encoding="utf-8")
+MANUAL = (ROOT / "docs/gates.md").read_text(encoding="utf-8")
 
 
 def waiting(seed):
@@ -200,13 +200,12 @@ def test_closed_pipe_does_not_hide_a_miss(run, monkeypatch):
 def test_recipes_of_the_manual_pass(tmp_path):
     names = {}
     exec(re.search("```python\n(.*?)```", MANUAL, re.DOTALL)[1], names)
-    names["test_shop_meets_its_objectives"]()
+    names["test_uploads_are_processed"]()
 
-    shop(tmp_path, SUCCESS)
     command = re.search("^foundation-lab (gate .*)", MANUAL, re.MULTILINE)[1]
-    arguments = shlex.split(command.replace("$GITHUB_STEP_SUMMARY", "summary"))
+    arguments = shlex.split(command)
     assert command_line(*arguments, folder=tmp_path).returncode == 0
-    assert "20 of 20" in (tmp_path / "summary").read_text()
+    assert "journeys." in (tmp_path / "gate.md").read_text(encoding="utf-8")
 
 
 def test_limit_of_a_share_may_be_a_percentage():
