@@ -160,7 +160,7 @@ def sweep(
     output = None if page is None else context.with_resource(reserved(page, VIEW, cli=True))
     if page is not None and not is_function(given):  # a function decides itself what it keeps
         options["keep"] = "events"
-    with reported() as problems:
+    with reported(prints_cautions=not as_json) as problems:
         results = lab.sweep(
             given,
             {key: _values(text) for key, text in _pairs("--vary", vary).items()} or None,
@@ -229,7 +229,7 @@ def find(
     options = execution(
         context, scenario, overrides, seed, until, workers, scheduler, out, warm_up=warm_up
     )
-    with reported() as problems:
+    with reported(prints_cautions=not as_json) as problems:
         found = lab.find(
             given,
             key,
@@ -352,10 +352,8 @@ def gate(
     """
     from foundation_lab import lab
     from foundation_lab.cli.printing.sweep_tables import render_tables
-    from foundation_lab.experiments.gating.gate import IncompleteGate
     from foundation_lab.output.ownership import GATE_SUMMARY
     from foundation_lab.output.reservation import reserved
-    from foundation_lab.simulation.ending.plausibility import LostWait
 
     if markdown is not None and markdown == junit:
         refuse(f"--markdown and --junit are both {junit}; give each its own file")
@@ -369,9 +367,7 @@ def gate(
         context, scenario, overrides, seed, until, workers, scheduler, warm_up=warm_up
     )
     options["out"] = None
-    with reported():
-        for category in (IncompleteGate, LostWait):  # the table is followed by the same cautions
-            warnings.simplefilter("ignore", category)
+    with reported(prints_cautions=True):
         verdicts = lab.gate(
             given,
             each=each,
@@ -430,15 +426,20 @@ def execution(
 
 
 @contextmanager
-def reported() -> Iterator[list[Problem]]:
+def reported(*, prints_cautions: bool = False) -> Iterator[list[Problem]]:
     """Print warnings as they occur, and refuse wrong arguments; the errors of runs are rows.
+
+    Args:
+        prints_cautions: Whether the command prints cautions, so that warnings need not repeat them.
 
     Yields:
         A list that receives the warnings which are errors for a command.
     """
     from foundation_lab.errors import ModelFailed
     from foundation_lab.experiments.experiment import TableNotWritten
+    from foundation_lab.experiments.gating.gate import IncompleteGate
     from foundation_lab.experiments.sensitivity import RunsFailed
+    from foundation_lab.simulation.ending.plausibility import LostWait
 
     codes: dict[type[Warning], int] = {RunsFailed: FAILED, TableNotWritten: UNUSABLE}
     problems: list[Problem] = []
@@ -452,6 +453,8 @@ def reported() -> Iterator[list[Problem]]:
     with warnings.catch_warnings():
         for category in (*codes, ModelFailed):
             warnings.simplefilter("always", category)
+        for repeated in (IncompleteGate, LostWait) if prints_cautions else ():
+            warnings.simplefilter("ignore", repeated)
         warnings.showwarning = report
         with users_code():
             yield problems

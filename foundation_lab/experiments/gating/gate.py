@@ -137,7 +137,7 @@ def gate(
     if scenario := source.declared_for(setting):
         if not (has_checks or scenario.objectives):
             raise ValueError(_NOTHING_TO_CHECK)
-        _require_valid_shares(limits)
+        _require_valid_shares([limit for limit in limits if names_a_share(limit.metric)])
         # A sweep would keep aggregates, whose percentiles can be on the other side of a limit.
         taken = {*scenario.workloads, *Layout.of(scenario).consumers}
         limited = [limit.metric for limit in limits]
@@ -181,7 +181,7 @@ def _before_clients_are_known(limits: Limits | None) -> Limits:
 def _require_valid_shares(limits: Sequence[Limit]) -> None:
     for limit in limits:
         metric, value = limit.metric, limit.value
-        if names_a_share(metric) and value > 1:
+        if value > 1:
             remedy = f"write {value / 100:g} or {value:g}%"
             raise ValueError(f"{value:g} is not a limit for {metric}, a share; {remedy}")
 
