@@ -527,7 +527,8 @@ def _add_recording(outcome: Outcome, recording: Recording) -> None:
         own = account.successful(client.name).to_numpy()
         outcome.samples[f"{client.name}.{LATENCY}"] = Sample.of(own)
         outcome.windows[client.name] = _windows(times[is_own], times[is_own & is_ok], edges)
-        outcome.is_too_short |= _is_unsettled(own, client, account.work, client.name)
+        if fault.Injected.event_name not in recording.counts:  # otherwise there is no steady state
+            outcome.is_too_short |= _is_unsettled(own, client, account.work, client.name)
     if total.overdue:
         for client in requests.clients(recording, start=edges[-FINAL_WINDOWS - 1]):
             # Users who hang begin no more requests, but are not served either.
