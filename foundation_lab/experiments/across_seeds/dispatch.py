@@ -15,6 +15,7 @@ from foundation_lab.experiments.across_seeds.detections import change_points
 from foundation_lab.experiments.across_seeds.percentiles import percentiles
 from foundation_lab.experiments.across_seeds.time_series import time_series
 from foundation_lab.experiments.across_seeds.trends import trends
+from foundation_lab.experiments.across_seeds.warm_up import warm_up
 
 if TYPE_CHECKING:
     from foundation_lab.experiments.results import Results
@@ -28,6 +29,7 @@ _BY_NAME: Final[dict[str, Callable[..., object]]] = {
         percentiles,
         time_series,
         trends,
+        warm_up,
         what_changed,
     )
 }

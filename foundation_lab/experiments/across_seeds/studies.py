@@ -10,13 +10,15 @@ from weakref import WeakKeyDictionary
 
 import polars as pl
 
+from foundation_lab.analytics.explore import percentiles
 from foundation_lab.analytics.explore.query import Query, Scope
 from foundation_lab.analytics.explore.source import Source
 from foundation_lab.analytics.explore.study import Study, Variant
 from foundation_lab.experiments.across_seeds import result_frames
 from foundation_lab.experiments.across_seeds.reruns import Run, repeat
+from foundation_lab.experiments.cautions.sample_size import on_clustered_tails
 from foundation_lab.formatting import count_text
-from foundation_lab.presentation.prose import code
+from foundation_lab.presentation.prose import code, printable_note
 
 if TYPE_CHECKING:
     from foundation_lab.analytics.explore.study import Summary
@@ -78,9 +80,10 @@ def _rerun(results: Results, query: Query, examine: _Examiner) -> Study[_Examine
                 Variant(index, name, name and f"with {code(name)}", scope, runs, is_same)
             )
     settings = pl.DataFrame(results._varied_columns(list(range(len(results.runs)))))
-    return Study(
-        query, variants, settings, is_sweep=True, cautions=result_frames.cautions_on_runs(repeats)
-    )
+    cautions = result_frames.cautions_on_runs(repeats)
+    if examine is percentiles.examine:
+        cautions += map(printable_note, on_clustered_tails(results._by_label, results.metrics()))
+    return Study(query, variants, settings, is_sweep=True, cautions=cautions)
 
 
 def _examine(run: Run, query: Query, examine: _Examiner) -> _Examined:
