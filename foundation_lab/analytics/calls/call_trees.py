@@ -22,6 +22,7 @@ from foundation_lab.analytics.arguments import (
     require_columns,
     require_unused_names,
 )
+from foundation_lab.analytics.calls.agent_calls import AGENT, with_agents_as_callers
 from foundation_lab.analytics.calls.groups import (
     BALANCER,
     balancers,
@@ -260,7 +261,8 @@ def service_map(calls: Rows[Frame], pools: Any = None) -> Frame:
     """Return which service calls which, how often, with which errors and how long.
 
     The plot of a recording's result also shows what has no row: it folds the replicas behind each
-    load balancer, and adds the agents of each protocol and the largest backlog of each queue.
+    load balancer, and adds the agents of each protocol and the largest backlog of each queue. It
+    draws an agent's calls from that agent, whereas the rows count them for the enclosing request.
 
     Args:
         calls: A recording, or `Recording.calls`. Only a recording has the attributes that name the
@@ -364,7 +366,10 @@ def _as_drawn(recording: Recording, rows: pl.DataFrame, result: pl.DataFrame) ->
     )
     rows = rows.filter(~is_folded | pl.col("sequence").is_in(recording.calls["sequence"].implode()))
     folded = with_replicas_folded(recording, rows.select(sessions.columns), replicas)
-    pairs = _pairs(pl.concat([_without_unfinished(folded), sessions]), _callers(recording, folded))
+    drawn = pl.concat([with_agents_as_callers(recording, _without_unfinished(folded)), sessions])
+    # An agent gets an arrow from its session, but has no requests of its own to count.
+    has_arrow = (pl.col("kind") != AGENT) | pl.col("parent").is_in(sessions["sequence"].implode())
+    pairs = _pairs(drawn.filter(has_arrow), _callers(recording, pl.concat([folded, drawn])))
     if "utilisation" in result.columns:  # a balancer gets the mean of its replicas
         balancer_of = {
             f"server:{member}": f"{group.kind}:{group.name}"

@@ -1,6 +1,6 @@
 """What maps draw as one: the replicas behind a load balancer, and the agents of a protocol.
 
-Neither a balancer nor an agent makes calls, so `Recording.calls` shows neither. Here the replicas
+Neither a balancer nor a session is a call, so `Recording.calls` shows neither. Here the replicas
 get the name of their balancer, and each session of agents becomes a call of its protocol.
 """
 

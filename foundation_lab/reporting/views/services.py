@@ -13,6 +13,7 @@ from typing import TYPE_CHECKING, Final, NamedTuple
 import numpy as np
 import polars as pl
 
+from foundation_lab.analytics.calls.agent_calls import with_agents_as_callers
 from foundation_lab.analytics.calls.groups import AGENTS, work_of_agents
 from foundation_lab.formatting import duration_text
 from foundation_lab.recording.overview import sample_text
@@ -175,6 +176,8 @@ def playback_of(
     sessions, teams = work_of_agents(recording, calls)
     if weight > 1:  # the sample is one of requests, so only their sessions belong to it
         sessions = sessions.drop_nulls("parent")
+    elif teams:  # the map has few boxes, and single agents would displace services
+        calls = with_agents_as_callers(recording, calls, most_agents=1)
     if len(sessions):
         calls = pl.concat([calls.select(sessions.columns), sessions])
     if calls.is_empty():
