@@ -40,6 +40,12 @@ def _counterfactual_for_report(run):  # noqa: ANN001, ANN202  (`repeats` has the
     return counterfactual_for_report(run)
 
 
+def _with_other_seeds(run, count):  # noqa: ANN001, ANN202  (`repeats` has the types)
+    from foundation_lab.experiments.replays.other_seeds import with_other_seeds  # noqa: PLC0415  (heavy)
+
+    return with_other_seeds(run, count)
+
+
 def _load_sweep(folder):  # noqa: ANN001, ANN202  (`saved_sweeps` has the types)
     from foundation_lab.experiments.results import Results  # noqa: PLC0415  (heavy)
 
@@ -48,6 +54,7 @@ def _load_sweep(folder):  # noqa: ANN001, ANN202  (`saved_sweeps` has the types)
 
 saved_sweeps.load = _load_sweep
 repeats.counterfactual_for_report = _counterfactual_for_report
+repeats.with_other_seeds = _with_other_seeds
 sys.meta_path.insert(0, FormerModules())
 sys.meta_path.append(MissingDependencies())
 

@@ -1,7 +1,7 @@
-"""The one service that a report needs from a higher layer: a repeat of its run without faults.
+"""Reruns of a model: without faults for a report, and with other seeds for `lab.anomalies`.
 
-`reporting` cannot simulate, so it depends only on this interface. The root of the package, which
-knows all layers, provides the function of `experiments`.
+`reporting` and `analytics` cannot simulate, so they depend only on this interface. The root of the
+package, which knows all layers, provides the functions of `experiments`.
 """
 
 from __future__ import annotations
@@ -9,10 +9,13 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 if TYPE_CHECKING:
-    from collections.abc import Callable
+    from collections.abc import Callable, Iterator
 
     from foundation_lab.recording.recording import Recording
     from foundation_lab.summary.faults import Counterfactual
 
 counterfactual_for_report: Callable[[Recording], Counterfactual | str]
 """Returns the repeat of a run without any fault, or else a clause that says why it has none."""
+
+with_other_seeds: Callable[[Recording, int], Iterator[Recording]]
+"""Yields the given number of reruns, each with a different seed."""

@@ -9,6 +9,8 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Any, Final, Protocol
 from weakref import WeakKeyDictionary
 
+from foundation_lab.recording.excerpt import whole_run
+
 if TYPE_CHECKING:
     from collections.abc import Callable
 
@@ -51,3 +53,25 @@ def made_by(model: Repeatable, recording: Recording) -> Recording:
     """Note the model of a recording, and return the recording."""
     _MODELS[recording] = model
     return recording
+
+
+def obstacle_to_other_seeds(recording: Recording) -> str | None:
+    """Return why a run cannot be rerun with other seeds and what to do, or ``None`` if it can.
+
+    The text continues a sentence that begins with "the recording".
+    """
+    facts = recording.facts
+    if not facts.is_simulated:
+        return "comes from a real system. Omit seeds="
+    if whole_run(recording) is not recording:
+        return "is only part of a run. Pass the whole run, with start= and end="
+    if model_of(recording) is None and facts.function is not None:
+        return "was stored without its model function. Open it with lab.load(path, model)"
+    if model_of(recording) is None and facts.scenario is None:
+        return (
+            "has no model function. Pass lab.run the function that builds the simulation, as in "
+            f"lab.run(model, until={facts.until:g})"
+        )
+    if facts.status != "complete":
+        return "did not run to its end. Omit seeds=, or run the model again"
+    return None

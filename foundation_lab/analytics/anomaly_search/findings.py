@@ -47,6 +47,7 @@ class Anomaly(NamedTuple):
         is_of_series: Whether the values are samples of a series, whose tail is not meaningful.
         seed: A seed that shows the anomaly, if known.
         completed: For a drop in throughput, the completion rate if it differs materially.
+        may_be_backlog: Whether the run shows no cause other than ordinary queueing.
     """
 
     kind: str
@@ -58,6 +59,7 @@ class Anomaly(NamedTuple):
     is_of_series: bool = False
     seed: int | None = None
     completed: float | None = None
+    may_be_backlog: bool = False
 
     @property
     def metric(self) -> str:
@@ -89,6 +91,13 @@ class Anomaly(NamedTuple):
         """Whether it is large enough to report without being statistically significant."""
         is_large = is_large_change_of_share if self.kind == ERROR_RATE else is_large_change
         return is_large(*self.levels)
+
+    @property
+    def has_cause(self) -> bool:
+        """Whether its own run shows that it is more than a backlog or a wandering level."""
+        if self.is_of_series:
+            return self.outcome is Outcome.FOUND
+        return not self.may_be_backlog
 
     @property
     def extra_failures(self) -> float:

@@ -20,10 +20,10 @@ if TYPE_CHECKING:
     from foundation_lab.analytics.floats import Numbers
 
 _WINDOWS: Final = 60
-_SHORTEST: Final = 4
+SHORTEST: Final = 4
 """The minimum length of a peak, in windows. Shorter bursts count as normal traffic."""
 
-_LEAST_RISE: Final = 0.2
+LEAST_RISE: Final = 0.2
 """The minimum fraction by which a peak exceeds the mean arrival rate."""
 
 _LEAST_DELAY: Final = math.log(1.6)
@@ -40,9 +40,9 @@ def find_slow_peaks(starts: Numbers, slowness: Numbers) -> list[Period]:
     peaks = [
         Period(np.arange(positions[own.start], positions[own.stop]), 0.0, frozenset({SLOW}))
         for own in find_candidates(
-            counts, bounds, mean, OF_LOGARITHMS._replace(least_rise=_LEAST_RISE * mean)
+            counts, bounds, mean, OF_LOGARITHMS._replace(least_rise=LEAST_RISE * mean)
         )
-        if own.stop - own.start >= _SHORTEST
+        if own.stop - own.start >= SHORTEST
     ]
     usual, periods = slowness[outside(peaks, len(starts)) & ~np.isnan(slowness)], []
     for peak in peaks:

@@ -1,9 +1,9 @@
-"""Finds the anomalies of one subject across the seeds of a sweep.
+"""Finds the anomalies of one subject across seeds, for a sweep or for `seeds=`.
 
-Candidate intervals come from the mean of the seeds' profiles. `mean_effect` then tests each one
-with the seeds as replications, so more seeds can reveal smaller anomalies. An incident that the
-single runs already detect keeps their timing, which is finer than a window. Incidents that occur at
-random times can only be counted.
+Candidate intervals come from the single runs, whose timing is finer than a window, and from the
+mean of the seeds' profiles, in which more seeds reveal smaller anomalies. The `rotation` test
+decides whether they are more than chance. It is blind to incidents at random times, so those must
+be clear in the single runs, and are counted.
 """
 
 from __future__ import annotations
@@ -14,6 +14,7 @@ from typing import TYPE_CHECKING, Final
 
 import numpy as np
 
+from foundation_lab.analytics.anomaly_search import rotation
 from foundation_lab.analytics.anomaly_search.coincidences import NEARLY_ALL, SOME, Span, coinciding
 from foundation_lab.analytics.anomaly_search.findings import (
     DROP,
@@ -21,12 +22,11 @@ from foundation_lab.analytics.anomaly_search.findings import (
     RISE,
     Anomaly,
     Findings,
-    Interval,
     measure_outside,
 )
 from foundation_lab.analytics.anomaly_search.profiles import WINDOWS, aligned
+from foundation_lab.analytics.anomaly_search.series_anomalies import WARM_UP
 from foundation_lab.analytics.metrics.definitions import measure
-from foundation_lab.analytics.metrics.significance import mean_effect
 from foundation_lab.analytics.outcomes import Outcome
 from foundation_lab.analytics.series.excursions import (
     LASTING,
@@ -42,6 +42,7 @@ if TYPE_CHECKING:
     from collections.abc import Iterator, Sequence
 
     from foundation_lab.analytics.floats import Numbers
+    from foundation_lab.analytics.metrics.ledger import Pieces
 
 _LEVEL: Final = 0.05
 
@@ -63,15 +64,23 @@ def across_seeds(seeds: Sequence[Findings], subjects: int) -> list[Anomaly]:
     if len(seeds) == 1:
         return list(seeds[0].anomalies)
     length = median(float(np.ptp(seed.profile.edges)) for seed in seeds)
-    shared, scattered = _of_single_runs(seeds, length)
-    dated = [each for each in shared if len(each.inside) >= NEARLY_ALL * len(seeds)]
+    shared, scattered = _of_single_runs(seeds, length, subjects)
+    dated = [
+        each
+        for each in shared
+        if each.outcome is Outcome.FOUND and len(each.inside) >= NEARLY_ALL * len(seeds)
+    ]
     tested = _tested(seeds, subjects)
     significant = [each for each in tested if each.outcome is Outcome.FOUND]
     anomalies = [*dated, *(each for each in significant if not _is_covered(each, dated, length))]
     for weaker in (shared, tested):
         anomalies += [each for each in weaker if not any(map(each.overlaps, anomalies))]
     for spans in scattered:
-        if rest := [span for span in spans if not any(map(span.row.overlaps, anomalies))]:
+        rest = [span for span in spans if not any(map(span.row.overlaps, anomalies))]
+        # Every seed of a busy queue has backlogs, so they count only beside clear incidents.
+        if not _are_mostly_clear(rest):
+            rest = [span for span in rest if _is_clear(span) or span.row.has_cause]
+        if any(map(_is_clear, rest)) or len({span.seed for span in rest}) >= LEAST_RUNS:
             counted = _at_random_times(rest, len(seeds), length)
             is_largest = all(
                 counted.size > each.size + math.log(2)
@@ -79,6 +88,51 @@ def across_seeds(seeds: Sequence[Findings], subjects: int) -> list[Anomaly]:
             )
             anomalies += [counted] if is_largest or counted.outcome is Outcome.FOUND else []
     return anomalies
+
+
+def decided_by_seeds(
+    own: Findings, others: Sequence[Findings], work: Pieces, subjects: int
+) -> Findings:
+    """Return one run's findings as other seeds decide them. All values come from its own `work`."""
+    if 1 + len(others) < rotation.FEWEST_SEEDS:
+        return own
+    common = across_seeds([own, *others], subjects)
+    common = [each for each in common if each.outcome is not Outcome.NOT_FOUND]
+    judged = [each._replace(outcome=_outcome_among(common, each, own)) for each in own.anomalies]
+    kept = [each for each in judged if each.outcome is not Outcome.NOT_FOUND]
+    dismissed = [each for each in judged if each.outcome is Outcome.NOT_FOUND]
+
+    horizon = float(own.profile.edges[0]), float(own.profile.edges[-1])
+    warm_up = horizon[0] + WARM_UP * (horizon[1] - horizon[0])  # every seed starts cold
+    missed = [
+        each._replace(inside=[measure(work, horizon, each.start, each.end)], outside=[own.baseline])
+        for each in common
+        if each.start < horizon[1] and each.end > warm_up  # random times are NaN
+        if each.outcome is Outcome.FOUND and not any(map(each.overlaps, kept))
+    ]
+    kept += [each for each in missed if each.size > 0]
+    baseline = measure_outside(work, horizon, [(each.start, each.end) for each in kept])
+    anomalies = [*(each._replace(outside=[baseline]) for each in kept), *dismissed]
+    return own._replace(anomalies=anomalies, baseline=baseline)
+
+
+def _outcome_among(common: Sequence[Anomaly], anomaly: Anomaly, run: Findings) -> Outcome:
+    """Return the outcome of one run's anomaly, given those that were found across seeds."""
+    # A finding at random times stands for the largest anomaly of each run, not for all of them.
+    is_largest = all(anomaly.size >= own.size for own in run.anomalies if own.kind == anomaly.kind)
+    outcomes = [
+        each.outcome
+        for each in filter(anomaly.overlaps, common)
+        if is_largest or not math.isnan(each.start)
+    ]
+    if anomaly.has_cause:  # an incident is real, however rare
+        outcomes.append(anomaly.outcome)
+    return Outcome.of_all(outcomes) or Outcome.NOT_FOUND
+
+
+def _corrected_level(seeds: Sequence[Findings], subjects: int) -> float:
+    """Apply Bonferroni's correction. Each signal is tested in the profiles and in the findings."""
+    return _LEVEL / (2 * len(seeds[0].profile.signals) * subjects)
 
 
 def _is_covered(anomaly: Anomaly, others: Sequence[Anomaly], length: float) -> bool:
@@ -96,50 +150,72 @@ def _tested(seeds: Sequence[Findings], subjects: int) -> list[Anomaly]:
     """Return the intervals in which a signal's rise is significant, or at least large."""
     profiles = [seed.profile for seed in seeds]
     names = profiles[0].signals
+    level = _corrected_level(seeds, subjects)
+    _, counts = aligned([(each.edges, each.successes + each.failures) for each in profiles])
     proposed = []
     for name in names:
         kind, least = _SIGNALS[name]
         edges, signal = aligned([(each.edges, each.signals[name]) for each in profiles])
-        raised = _raised(
-            edges,
-            signal,
-            least,
-            0.5 if DROP in names else USUAL_SHARE,
-            is_share=least == _LEAST_SHARE,
-        )
-        proposed += [(p_value, kind, interval) for p_value, interval in raised if p_value < _LEVEL]
+        # Windows that too few seeds have any work in are left out.
+        windows = np.flatnonzero(np.isfinite(signal).sum(axis=0) >= LEAST_RUNS)
+        if len(windows) < LEAST_RUNS:
+            continue
+        signal = signal[:, windows] - _means(signal)[:, None]
+        if least != _LEAST_SHARE:
+            signal -= fit_drift(_means(signal.T))
+        stretches = _raised(signal, least, 0.5 if DROP in names else USUAL_SHARE)
+        for p_value, own in _step_down(signal, counts[:, windows], stretches, level):
+            interval = float(edges[windows[own][0]]), float(edges[windows[own][-1] + 1])
+            proposed.append((p_value, kind, interval))
     if not proposed:
         return []
 
     runs = [(each.restored(), (each.edges[0], each.edges[-1])) for each in profiles]
     outside = [measure_outside(*run, [interval for _, _, interval in proposed]) for run in runs]
     anomalies: list[Anomaly] = []
-    # Each interval was selected from all windows, so the Bonferroni correction counts them all.
-    level = _LEVEL / (WINDOWS * subjects)
     curvature = abs(median(seed.drift for seed in seeds)) / 2  # drift is never exactly linear
-    for p_value, kind, interval in sorted(proposed):
+    for p_value, kind, interval in sorted(proposed, key=lambda each: each[0]):
         inside = [measure(*run, *interval) for run in runs]
         anomaly = Anomaly(kind, *interval, inside, outside, is_of_series=RISE in names)
         if anomaly.size < _LEAST_CHANGE + (0 if kind == ERROR_RATE else curvature):
             continue
-        is_large = anomaly.is_large and p_value < _LEVEL / (len(seeds) * subjects)
+        is_large = anomaly.is_large and p_value < _LEVEL / subjects
         outcome = Outcome.of(is_significant=p_value < level, is_large=is_large)
         if outcome is not Outcome.NOT_FOUND and not any(map(anomaly.overlaps, anomalies)):
             anomalies.append(anomaly._replace(outcome=outcome))
     return anomalies
 
 
-def _raised(
-    edges: Numbers, signal: Numbers, least: float, quantile: float, *, is_share: bool
-) -> Iterator[tuple[float, Interval]]:
-    """Yield the p-value of each interval in which a signal's mean exceeds one of its quantiles."""
-    windows = np.flatnonzero(np.isfinite(signal).sum(axis=0) >= LEAST_RUNS)
-    if len(windows) < LEAST_RUNS:
-        return
-    signal = signal[:, windows] - _means(signal)[:, None]
-    drift = fit_drift(_means(signal.T))
-    if not is_share:
-        signal -= drift
+def _step_down(
+    signal: Numbers, counts: Numbers, stretches: Sequence[slice], level: float
+) -> Iterator[tuple[float, slice]]:
+    """Yield the stretches with their p-values, strongest first, until one may well be chance."""
+    rest, p_value = signal.copy(), 0.0
+    peaks = _equal_peaks(signal, stretches)
+    tests = 2 if peaks else 1  # a peak may pass on its own, or as part of the pattern
+    of_pattern = rotation.p_value_of_pattern(signal, level / tests, counts) if peaks else 1.0
+    if tests * of_pattern < level:
+        for peak in peaks:
+            yield tests * of_pattern, peak
+            rest[:, peak] = np.nan
+        stretches = [each for each in stretches if each not in peaks]
+    for stretch in stretches:
+        p_value = max(p_value, tests * rotation.p_value(rest, stretch, level / tests, counts))
+        if p_value >= _LEVEL:
+            return
+        yield p_value, stretch
+        rest[:, stretch] = np.nan  # in the rotations, a large incident would drown out the next
+
+
+def _equal_peaks(signal: Numbers, stretches: Sequence[slice]) -> list[slice]:
+    """Return the stretches that are over half as high as the highest, if there are several."""
+    heights = [float(np.nanmean(signal[:, each]) - np.nanmean(signal)) for each in stretches]
+    peaks = [each for each, own in zip(stretches, heights, strict=True) if 2 * own > max(heights)]
+    return peaks if len(peaks) > 1 else []
+
+
+def _raised(signal: Numbers, least: float, quantile: float) -> list[slice]:
+    """Return the stretches in which the seeds' mean exceeds a quantile, strongest first."""
     mean = _means(signal.T)
     variance = np.mean(np.nanvar(signal, axis=0, ddof=1) / np.isfinite(signal).sum(axis=0))
     penalty = 2 * float(variance) * math.log(len(mean))
@@ -152,13 +228,7 @@ def _raised(
         if not is_raised[max(own.start - 1, 0) : own.stop + 1].any():  # skip the flanks of a peak
             stretches.append(own)
         is_raised[own] = True
-    for own in stretches:
-        effect = mean_effect(_means(signal[:, own]) - _means(signal[:, ~is_raised]), 1 - _LEVEL)
-        if effect.p_value is not None:
-            yield (
-                effect.p_value,
-                (float(edges[windows[own][0]]), float(edges[windows[own][-1] + 1])),
-            )
+    return stretches
 
 
 def _means(rows: Numbers) -> Numbers:
@@ -171,7 +241,7 @@ def _means(rows: Numbers) -> Numbers:
 
 
 def _of_single_runs(
-    seeds: Sequence[Findings], length: float
+    seeds: Sequence[Findings], length: float, subjects: int
 ) -> tuple[list[Anomaly], list[list[Span]]]:
     """Return the anomalies that coincide across seeds, and the remaining ones grouped by kind."""
     by_kind: dict[str, list[Span]] = {}
@@ -183,9 +253,47 @@ def _of_single_runs(
     shared, scattered = [], []
     for spans in by_kind.values():
         groups, rest = coinciding(spans, len(seeds), length)
-        shared += [_combined([span.row for span in group]) for group in groups]
-        scattered.append([span for span in rest if span.row.outcome is Outcome.FOUND])
+        for group in groups:
+            anomaly = _combined([span.row for span in group])
+            if not _are_mostly_clear(group):
+                anomaly = anomaly._replace(
+                    outcome=_outcome_of_timing(anomaly, spans, seeds, subjects)
+                )
+            if anomaly.outcome is not Outcome.NOT_FOUND:
+                shared.append(anomaly)
+            else:
+                rest += group
+        scattered.append(rest)
     return shared, scattered
+
+
+def _is_clear(span: Span) -> bool:
+    return span.row.outcome is Outcome.FOUND
+
+
+def _are_mostly_clear(spans: Sequence[Span]) -> bool:
+    """Return whether at least half of the seeds among `spans` found an anomaly on their own."""
+    clear = {span.seed for span in spans if _is_clear(span)}
+    return 2 * len(clear) >= len({span.seed for span in spans})
+
+
+def _outcome_of_timing(
+    anomaly: Anomaly, spans: Sequence[Span], seeds: Sequence[Findings], subjects: int
+) -> Outcome:
+    """Test whether the runs' findings agree on an interval better than they would by chance."""
+    cuts = max((seed.profile.edges for seed in seeds), key=lambda own: own[-1])[1:-1]
+
+    def windows_of(each: Anomaly) -> slice:
+        return slice(cuts.searchsorted(each.start, "right"), cuts.searchsorted(each.end) + 1)
+
+    flagged = np.zeros((len(seeds), WINDOWS))
+    for span in spans:
+        flagged[span.seed, windows_of(span.row)] = 1
+    level = _corrected_level(seeds, subjects)
+    p_value = rotation.p_value(flagged, windows_of(anomaly), level)
+    # Few seeds have few distinct rotations, so an anomaly that all of them share is not dismissed.
+    is_notable = p_value < _LEVEL / subjects or len(anomaly.inside) == len(seeds)
+    return Outcome.of(is_significant=p_value < level, is_large=is_notable)
 
 
 def _combined(seeds: Sequence[Anomaly]) -> Anomaly:
@@ -203,8 +311,9 @@ def _at_random_times(spans: Sequence[Span], seeds: int, length: float) -> Anomal
     largest = {span.seed: span.row for span in sorted(spans, key=lambda span: span.row.size)}
     large = [span for span in spans if span.row.is_large]
     is_common = len({span.seed for span in large}) >= max(SOME * seeds, LEAST_RUNS)
-    is_lasting = any(span.end - span.start >= LASTING * length for span in large)
+    is_lasting = any(span.end - span.start >= LASTING * length for span in filter(_is_clear, large))
     outcome = Outcome.of(
-        is_significant=len(largest) >= NEARLY_ALL * seeds, is_large=is_common or is_lasting
+        is_significant=len(largest) >= NEARLY_ALL * seeds and _are_mostly_clear(spans),
+        is_large=is_common or is_lasting,
     )
     return _combined(list(largest.values()))._replace(start=math.nan, end=math.nan, outcome=outcome)

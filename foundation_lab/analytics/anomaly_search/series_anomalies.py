@@ -45,7 +45,7 @@ _LATENCY_OR_ERRORS: Final = re.compile(
 
 _MOST_WINDOWS: Final = 200
 
-_WARM_UP: Final = 0.05
+WARM_UP: Final = 0.05
 """A high start up to this fraction of the length is a warm-up, unless the series then collapses."""
 
 _COLLAPSE: Final = 10
@@ -164,7 +164,7 @@ def _lasting_drop(values: Numbers, shifts: list[Excursion]) -> list[Excursion]:
         return []
     begin, end = rises[0].start, rises[0].stop
     first, second = (float(np.median(half)) for half in np.array_split(values[begin:end], 2))
-    rest, warm_up = float(np.median(values[end:])), _WARM_UP * len(values)
+    rest, warm_up = float(np.median(values[end:])), WARM_UP * len(values)
     is_opening = begin <= min(warm_up, end / 10)  # it may have ramped up
     is_steady = first - second < second - rest
     if is_opening and is_steady and (end > warm_up or second >= _COLLAPSE * abs(rest)):

@@ -8,7 +8,11 @@ from typing import TYPE_CHECKING, Final, NamedTuple
 
 import numpy as np
 
-from foundation_lab.analytics.anomaly_search.backlogs import has_heavy_tail, is_random_backlog
+from foundation_lab.analytics.anomaly_search.backlogs import (
+    are_random_overflows,
+    has_heavy_tail,
+    is_random_backlog,
+)
 from foundation_lab.analytics.anomaly_search.findings import (
     ERROR_RATE,
     RISE,
@@ -22,6 +26,7 @@ from foundation_lab.analytics.anomaly_search.findings import (
     strictness,
 )
 from foundation_lab.analytics.anomaly_search.load_peaks import find_slow_peaks
+from foundation_lab.analytics.anomaly_search.near_misses import find_near_misses
 from foundation_lab.analytics.anomaly_search.profiles import Profile
 from foundation_lab.analytics.anomaly_search.tails import find_slow_tails
 from foundation_lab.analytics.metrics.completions import completion_rates, differing_completion_rate
@@ -86,6 +91,7 @@ class _Candidate(NamedTuple):
     kind: str
     period: Period
     outcome: Outcome
+    may_be_backlog: bool = False
 
 
 def calls_of(work: Pieces, route: int = 0, *, has_ends: bool = True) -> Calls:
@@ -140,16 +146,22 @@ def search_work(
 
     search = find_periods(judged, blocks)
     residuals = search.slowness - search.drift
-    candidates = _candidates(_all_periods(judged, search.periods, residuals))
+    candidates = _candidates(_all_periods(judged, search.periods, residuals), judged.start)
     blockage = _blockage(calls, horizon)
     if blockage and not any(
-        kind == ERROR_RATE and own.end > blockage.begin for kind, own, _ in candidates
+        each.kind == ERROR_RATE and each.period.end > blockage.begin for each in candidates
     ):
         candidates.append(_Candidate(THROUGHPUT, blockage, Outcome.FOUND))
     candidates = candidates or _undecided(judged.failed, residuals, subjects)
-    is_chance = _are_backlogs(candidates, drained, subjects, is_sharp=bool(search.periods))
-    if is_chance and not any(_meets_fault(calls[own.calls], backdrop) for _, own, _ in candidates):
-        candidates = [each._replace(outcome=Outcome.NOT_FOUND) for each in candidates]
+    is_sharp = any(SLOW in each.findings for each in search.periods)
+    candidates = _with_doubts(candidates, drained, subjects, backdrop, is_sharp=is_sharp)
+    if not any(each.outcome is Outcome.FOUND for each in candidates):
+        is_new = outside([each.period for each in candidates if each.kind == RISE], len(calls))
+        candidates += [
+            _Candidate(RISE, Period(own, 0.0, frozenset()), Outcome.UNDECIDED)
+            for own in find_near_misses(judged, search.slowness)
+            if is_new[own].all()
+        ]
 
     work = _as_work(calls, horizon)
     starts = np.sort(judged.start, kind="stable")
@@ -161,8 +173,15 @@ def search_work(
     ]
     baseline = measure_outside(work, horizon, intervals)
     anomalies = [
-        Anomaly(kind, *interval, [measure(work, horizon, *interval)], [baseline], outcome)
-        for (kind, _, outcome), interval in zip(candidates, intervals, strict=True)
+        Anomaly(
+            kind,
+            *interval,
+            [measure(work, horizon, *interval)],
+            [baseline],
+            outcome,
+            may_be_backlog=may_be_backlog,
+        )
+        for (kind, _, outcome, may_be_backlog), interval in zip(candidates, intervals, strict=True)
     ]
     timed = residuals[judged.has_latency]
     tail = np.quantile(timed, 0.99) if len(timed) else 0.0
@@ -170,7 +189,7 @@ def search_work(
     signals = {"error_rate": judged.failed, "p50": search.slowness, "p99": is_in_tail}
     windows = min(max(len(work) // _IN_WINDOW, _IN_WINDOW), _MOST_WINDOWS)
     findings = Findings(
-        [anomaly for anomaly in anomalies if anomaly.size > 0],
+        [_unless_small(anomaly) for anomaly in anomalies if anomaly.size > 0],
         baseline,
         len(judged) >= FEWEST_VALUES,
         _confirmed_drift(search),
@@ -243,29 +262,94 @@ def _is_open(calls: Calls, horizon: Interval) -> Numbers:
     return np.asarray(is_stuck | np.isnan(calls.failed))
 
 
-def _candidates(periods: list[Period]) -> list[_Candidate]:
+def _candidates(periods: list[Period], starts: Numbers) -> list[_Candidate]:
     """Merge the periods by kind, so that failures and slowdowns are timed separately."""
+    failing, slow = ([own for own in periods if each in own.findings] for each in (FAILING, SLOW))
     return [
-        _Candidate(kind, period, Outcome.FOUND)
-        for finding, kind, reach in ((FAILING, ERROR_RATE, 0), (SLOW, RISE, _BRIEF_DIP))
-        for period in merge_overlaps([own for own in periods if finding in own.findings], reach)
+        *(_Candidate(ERROR_RATE, own, Outcome.FOUND) for own in merge_overlaps(failing)),
+        *(_Candidate(RISE, own, Outcome.FOUND) for own in _across_dips(slow, starts)),
     ]
 
 
-def _are_backlogs(
-    candidates: list[_Candidate], calls: Calls, subjects: int, *, is_sharp: bool
-) -> bool:
-    """Return whether ordinary queueing explains all candidates.
+def _across_dips(periods: list[Period], starts: Numbers) -> list[Period]:
+    """Merge slow periods across brief dips.
 
-    The search for sharp periods already accounts for queueing, unless the tail is heavy.
+    Few calls arrive in the night between two daily peaks, so a dip must also be short in time.
     """
-    if {each.kind for each in candidates} != {RISE}:
-        return False
-    periods = [each.period for each in candidates]
-    is_usual = outside(periods, len(calls))
-    if is_sharp and not has_heavy_tail(calls.duration[is_usual & calls.has_latency]):
-        return False
-    return all(is_random_backlog(calls, own.calls, is_usual, subjects) for own in periods)
+    merged: list[Period] = []
+    for period in sorted(periods, key=lambda own: own.begin):
+        pair = [*merged[-1:], period]
+        gap = starts[period.begin] - starts[pair[0].end - 1]
+        is_brief = gap <= _BRIEF_DIP * max(np.ptp(starts[own.calls]) for own in pair)
+        merged[-1:] = merge_overlaps(pair, _BRIEF_DIP if is_brief else 0)
+    return merged
+
+
+def _with_doubts(
+    candidates: list[_Candidate],
+    calls: Calls,
+    subjects: int,
+    backdrop: Backdrop | None,
+    *,
+    is_sharp: bool,
+) -> list[_Candidate]:
+    """Downgrade the candidates that ordinary queueing can explain."""
+    is_usual = outside([each.period for each in candidates], len(calls))
+    doubts = _possible_backlogs(candidates, calls, is_usual, subjects, backdrop)
+    if not any(doubts):
+        return candidates
+    # The search for sharp rises already accounts for queueing, unless the tail is heavy.
+    is_proven = is_sharp and not has_heavy_tail(calls.duration[is_usual & calls.has_latency])
+    # If most failures lie outside the clusters, overflowing is this queue's normal behaviour.
+    is_routine = np.nansum(calls.failed[is_usual]) > np.nansum(calls.failed[~is_usual])
+    outcomes = {
+        RISE: Outcome.FOUND if is_proven else Outcome.UNDECIDED,
+        ERROR_RATE: Outcome.NOT_FOUND if is_routine else Outcome.UNDECIDED,
+    }
+    return [
+        each._replace(outcome=outcomes[each.kind], may_be_backlog=True) if is_doubted else each
+        for each, is_doubted in zip(candidates, doubts, strict=True)
+    ]
+
+
+def _possible_backlogs(
+    candidates: list[_Candidate],
+    calls: Calls,
+    is_usual: Numbers,
+    subjects: int,
+    backdrop: Backdrop | None,
+) -> list[bool]:
+    """Return which candidates have no evident cause, such as a fault, more load or slow service."""
+    clusters = [each.period.calls for each in candidates if each.kind == ERROR_RATE]
+    overflows = iter(are_random_overflows(calls, clusters, is_usual))
+    are_random = [
+        next(overflows) if each.kind == ERROR_RATE else each.kind == RISE for each in candidates
+    ]
+    are_random = [
+        is_random and not _meets_fault(calls[each.period.calls], backdrop)
+        for each, is_random in zip(candidates, are_random, strict=True)
+    ]
+    rises = [each.period.calls for each in candidates if each.kind == RISE]
+    if all(are_random) and all(is_random_backlog(calls, own, is_usual, subjects) for own in rises):
+        return are_random
+    # There was an incident, and any rise may be its aftermath. Only separate clusters are in doubt.
+    incidents = [
+        each.period
+        for each, is_random in zip(candidates, are_random, strict=True)
+        if each.kind == RISE or not is_random
+    ]
+    is_apart = outside(incidents, len(calls))
+    return [bool(is_apart[each.period.calls].all()) for each in candidates]
+
+
+def _unless_small(anomaly: Anomaly) -> Anomaly:
+    """Dismiss a possible backlog that is neither significant nor large."""
+    is_doubted = anomaly.may_be_backlog and anomaly.outcome is Outcome.UNDECIDED
+    return (
+        anomaly._replace(outcome=Outcome.NOT_FOUND)
+        if is_doubted and not anomaly.is_large
+        else anomaly
+    )
 
 
 def _meets_fault(calls: Calls, backdrop: Backdrop | None) -> bool:

@@ -38,6 +38,7 @@ from foundation_lab.analytics.outcomes import Outcome, is_large_change
 from foundation_lab.analytics.series.excursions import MOST_BLOCKS
 from foundation_lab.analytics.series.unusual_periods import (
     COLUMNS,
+    FAILING,
     ROW,
     Calls,
     describe_periods,
@@ -257,7 +258,8 @@ def _search(
         within = search(replace(calls, duration=np.where(late, np.nan, calls.duration)))
         if within.periods:
             described, periods, order = calls, within.periods, within.order
-    is_backlog = any(each.outcome is Outcome.NOT_FOUND for each in findings.anomalies)
+    is_found = any(each.outcome is Outcome.FOUND for each in findings.anomalies)
+    is_backlog = not is_found and any(each.may_be_backlog for each in findings.anomalies)
     rows = [
         row | {ROW: int(order[row[ROW]]), _IS_BACKLOG: is_backlog}
         for row in describe_periods(described[order], periods)
@@ -283,7 +285,8 @@ def _combine(whole: _Searched, streams: list[_Searched], ended: int) -> list[_Ro
         rows.append(row if clearest is None else row | _figures_of_stream(*clearest))
     for own, period in sorted(of_streams, key=lambda pair: pair[1]["time"]):
         intervals = ({"time": each.start, "end": each.end} for each in own.findings.anomalies)
-        is_found = not period[_IS_BACKLOG] and any(_overlap(period, each) for each in intervals)
+        is_listed = FAILING in period["finding"] or not period[_IS_BACKLOG]
+        is_found = is_listed and any(_overlap(period, each) for each in intervals)
         is_reported = is_found or is_large_change(period["baseline"] or 0, period["duration"] or 0)
         if is_reported and not any(_overlap(period, shared) for shared in whole.periods):
             rows.append(
@@ -332,7 +335,7 @@ def _concluded(
     missing = [] if has_stuck_work else overdue
     headline, outcome = wording.headline(verdict), verdict.outcome
     if periods and outcome is not Outcome.FOUND:
-        # Either one operation was slow but not its stream, or a heavy tail built a backlog.
+        # Either one operation was slow but not its stream, or a backlog may have formed by chance.
         headline, outcome = count_text(len(periods), "unusual period"), Outcome.FOUND
         if all(row[_IS_BACKLOG] for row in periods):
             headline, outcome = wording.unproven(headline), Outcome.UNDECIDED

@@ -11,6 +11,7 @@ with one replication, so sweeps need no separate code path. Start with `api`.
 - `user_call`: writes code for cautions, with the user's own names and library.
 - `subjects`: splits a source into the streams, groups or series that get one row each.
 - `study`: collects the summaries of all runs.
+- `other_seeds`: reruns a model for `lab.anomalies(run, seeds=6)`.
 - `referrals`: checks that another analysis agrees before a result points to it.
 - `result`: the `Analysis` class.
 """

@@ -3,6 +3,8 @@
 from __future__ import annotations
 
 import math
+from functools import partial
+from itertools import groupby
 from statistics import fmean
 from typing import TYPE_CHECKING, Final, NamedTuple
 
@@ -31,10 +33,12 @@ from foundation_lab.analytics.metrics.table import (
     KEY_TAILS,
 )
 from foundation_lab.analytics.outcomes import Outcome, is_large_change_of_share
-from foundation_lab.analytics.series.excursions import FEWEST_AFFECTED
+from foundation_lab.analytics.series.excursions import FEWEST_AFFECTED, LASTING
 from foundation_lab.analytics.series.unusual_periods import Calls
 from foundation_lab.analytics.wording import anomalies as wording
 from foundation_lab.presentation.values import COUNT, SECONDS, TEXT, TIME
+from foundation_lab.recording.origin import obstacle_to_other_seeds
+from foundation_lab.recording.recording import Recording
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Sequence
@@ -65,11 +69,14 @@ _REGULAR: Final = 0.15
 class Summary(NamedTuple):
     """The findings for each subject, and for `pools` of all subjects with the same kind of work.
 
-    Pooling reveals incidents that are spread too thinly across many small streams.
+    Pooling reveals incidents that are spread too thinly across many small streams. `seeds` is
+    the number of runs that decided the findings, and `can_rerun` is whether `seeds=` would work.
     """
 
     subjects: dict[Label, Findings]
     pools: dict[Label, Findings]
+    can_rerun: bool = False
+    seeds: int = 1
 
 
 class Tested(NamedTuple):
@@ -102,6 +109,11 @@ class Tested(NamedTuple):
             for label, work in self.variant.unfinished.items()
         )
 
+    @property
+    def summary(self) -> Summary:
+        """The summary of the variant's first run."""
+        return self.variant.replicates[0]
+
     def unit_of(self, metric: str) -> str:
         """Return the unit of one of the subject's metrics."""
         return UNITS[metric] if metric in {ERROR_RATE, THROUGHPUT} else self.label.unit
@@ -128,6 +140,7 @@ class Verdict(NamedTuple):
         has_data: Whether anything could be tested.
         backlogs: The streams with a growing backlog.
         is_drift_confirmed: Whether `lab.trends` is known to agree on the `drifting` subjects.
+        is_sweep: Whether the runs come from a sweep.
     """
 
     subjects: Sequence[Tested]
@@ -140,6 +153,7 @@ class Verdict(NamedTuple):
     has_data: bool
     backlogs: Sequence[Leftover] = ()
     is_drift_confirmed: bool = False
+    is_sweep: bool = False
 
     @property
     def outcome(self) -> Outcome:
@@ -199,7 +213,9 @@ def examine(source: Source) -> Summary:
         if sum(len(part) < _SMALL_STREAM for part in parts) > 1
     }
     seed = source.scope.seed
-    return Summary({label: own._replace(seed=seed) for label, own in found.items()}, pooled)
+    can_rerun = isinstance(source.data, Recording) and not obstacle_to_other_seeds(source.data)
+    found = {label: own._replace(seed=seed) for label, own in found.items()}
+    return Summary(found, pooled, can_rerun)
 
 
 def conclude(
@@ -232,7 +248,7 @@ def judge(study: Study[Summary]) -> Verdict:
         for group in (subjects, pools)
     )
     entries = [*(each for each in of_pools if _adds_to(of_subjects, *each)), *of_subjects]
-    entries.sort(key=_rank)
+    entries = _ranked(entries)
     shown = [each for each in entries if each.anomaly.outcome is not Outcome.NOT_FOUND]
     dismissed = [each for each in entries if each.anomaly.outcome is Outcome.NOT_FOUND]
     failing = [
@@ -252,6 +268,7 @@ def judge(study: Study[Summary]) -> Verdict:
         untested=[own for own in subjects if not any(seed.is_testable for seed in own.seeds)],
         has_data=any(seed.is_testable for own in (*subjects, *pools) for seed in own.seeds),
         backlogs=[one for one in study.leftovers if one.work.is_growing],
+        is_sweep=study.is_sweep,
     )
 
 
@@ -270,10 +287,36 @@ def curve_of(subject: Tested, metric: str) -> Curve:
     return Curve(panel, subject.variant.name, subject.unit_of(metric), middles(edges), values, band)
 
 
-def _rank(entry: Entry) -> tuple[bool, bool, float]:
+def _ranked(entries: Sequence[Entry]) -> list[Entry]:
+    """Sort by outcome and then by size, but move blips behind the main anomaly."""
+    by_size = sorted(entries, key=lambda each: (_tier(each), -each.anomaly.size))
+    ranked = []
+    for _, group in groupby(by_size, _tier):
+        tier = list(group)
+        main = max((each.anomaly for each in tier), key=_weight)
+        place = next(place for place, each in enumerate(tier, 1) if each.anomaly is main)
+        ranked += [*sorted(tier[:place], key=partial(_is_blip, beside=main)), *tier[place:]]
+    return ranked
+
+
+def _tier(entry: Entry) -> tuple[int, bool]:
     subject, anomaly = entry
-    leads = subject.variant.scope.leads(subject.label)
-    return anomaly.outcome is not Outcome.FOUND, not leads, -anomaly.size
+    return list(Outcome).index(anomaly.outcome), not subject.variant.scope.leads(subject.label)
+
+
+def _weight(anomaly: Anomaly) -> float:
+    """Weight a large anomaly's size by the square root of its duration, as the search does.
+
+    A tenfold latency for 100 s (2.3 * 10) outweighs a twentyfold one for 4 s (3.0 * 2).
+    """
+    duration = anomaly.end - anomaly.start
+    return anomaly.size * math.sqrt(duration) if anomaly.is_large and duration > 0 else 0.0
+
+
+def _is_blip(entry: Entry, beside: Anomaly) -> bool:
+    anomaly = entry.anomaly
+    is_brief = anomaly.end - anomaly.start < LASTING * (beside.end - beside.start)
+    return is_brief and not anomaly.is_of_series
 
 
 def _adds_to(entries: Sequence[Entry], pool: Tested, anomaly: Anomaly) -> bool:

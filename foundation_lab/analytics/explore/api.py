@@ -14,6 +14,7 @@ from foundation_lab._interface.suggestions import explains_keywords
 from foundation_lab.analytics.explore import (
     anomalies as _anomalies,
     correlations as _correlations,
+    other_seeds,
     percentiles as _percentiles,
     referrals,
     trends as _trends,
@@ -237,13 +238,17 @@ def anomalies(
     time: str = "time",
     kind: Literal["requests"] | None = None,
     failed: Failed = None,
+    seeds: int | None = None,
 ) -> Analysis:
     """Find the intervals in which a stream or time series deviates from its baseline.
 
     Streams are checked for stalls and for increases in error rate, typical latency and tail
     latency. Stuck work counts as failed. Time series are checked for rises, and also for drops
-    unless they measure latency or errors. With a sweep, more seeds make smaller anomalies
-    detectable.
+    unless they measure latency or errors.
+
+    One run cannot always tell an incident from a backlog that formed by chance, and the outcome is
+    then ``"undecided"``. Pass `seeds` or a sweep to decide by a randomisation test across seeds.
+    More seeds also make smaller anomalies detectable.
 
     Args:
         data: A recording, a dict of recordings, the results of `lab.sweep`, or a polars or pandas
@@ -263,6 +268,9 @@ def anomalies(
             latency, in the unit given by its name (``latency_ms``), its dtype or a known tool.
         failed: Which rows are failed requests: a boolean column's name, Series or array, a polars
             expression, or a function of the dataframe. Implies ``kind="requests"``.
+        seeds: Number of runs to decide by, including the given one. The minimum is 3, and 6 is
+            usually enough. The model is rerun with the seeds that follow the run's own, but the
+            rows still describe the given run.
 
     Returns:
         An `Analysis` whose frame has the columns `stream`, `metric` (the one that changed most),
@@ -272,6 +280,8 @@ def anomalies(
 
     Raises:
         ValueError: If a name is unknown, the selection is empty, or the data has no timestamps.
+        TypeError: If `seeds` is passed with a dataframe or a sweep.
+        InvalidRecording: If `seeds` is passed with a recording that cannot be rerun.
 
     Examples:
         >>> from foundation_lab import lab
@@ -285,7 +295,11 @@ def anomalies(
     query = Query(_names(stream), _names(by), start, end, column, time, series=_names(series))
     query = replace(query, kind=kind, failed=failed)
     with_trend = partial(referrals.shown_by_trends, data, query)
-    return _anomalies.conclude(study_of(data, query, _anomalies.examine), with_trend)
+    if seeds is None:
+        return _anomalies.conclude(study_of(data, query, _anomalies.examine), with_trend)
+    other_seeds.require_reruns(data, seeds)
+    study = other_seeds.with_other_seeds(study_of(data, query, _anomalies.examine), data, seeds)
+    return _anomalies.conclude(study, with_trend)
 
 
 def _names(names: Names) -> tuple[str, ...]:

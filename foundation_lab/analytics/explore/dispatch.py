@@ -4,11 +4,10 @@ from __future__ import annotations
 
 from collections.abc import Callable, Mapping
 from dataclasses import replace
-from typing import TYPE_CHECKING, Any, Final
+from typing import TYPE_CHECKING, Any
 
 import polars as pl
 
-from foundation_lab.analytics.explore import anomalies, correlations, percentiles, trends
 from foundation_lab.analytics.explore.query import Query, Scope
 from foundation_lab.analytics.explore.source import Source
 from foundation_lab.analytics.explore.study import Study, Variant
@@ -20,17 +19,9 @@ from foundation_lab.recording.recording import Recording
 if TYPE_CHECKING:
     from foundation_lab.analytics.explore.study import Summary
 
-EXAMINERS: Final[tuple[Callable[[Source], Any], ...]] = (
-    percentiles.examine,
-    trends.examine,
-    correlations.examine,
-    anomalies.examine,
-)
-"""A sweep keeps no events, so each run is rerun once and all of these summaries are computed."""
-
 
 def study_of(data: Any, query: Query, examine: Callable[[Source], Summary]) -> Study[Summary]:
-    """Apply one of the `EXAMINERS` to each run in `data`, and return the summaries as a study."""
+    """Apply `examine` to each run in `data`, and return the summaries as a study."""
     _require_valid_kind(data, query)
     if isinstance(data, Sweep):
         study: Study[Summary] = data._study(query, examine)

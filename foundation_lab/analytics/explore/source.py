@@ -265,6 +265,7 @@ def _scope_of(run: Recording, keys: tuple[str, ...], work: Iterable[Pieces]) -> 
         cautions=(
             *cautions_on_missing_events(run.facts),
             *(defect.text for defect in run.facts.defects),
+            *(caution.note for caution in run.facts.cautions),
         ),
     )
 

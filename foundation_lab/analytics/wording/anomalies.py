@@ -31,7 +31,13 @@ ONLY_SINGLE_VALUES: Final = Note(
     "omit them to find periods, or confirm with `method='values'`",
 )
 
+SEED_HAS_NO_EFFECT: Final = Note(
+    "another seed produced an identical run, so the result rests on one run",
+    "if the model is random, give it a `seed` parameter and use `Simulation(seed=seed)`",
+)
+
 _MOST_NAMED: Final = 3
+_GROWING: Final = "and the backlog is growing"
 _SEE_TRENDS: Final = "see `lab.trends`"
 
 
@@ -48,7 +54,8 @@ def headline(verdict: Verdict) -> str:
     if math.isnan(anomaly.start):
         return clause
     if anomaly.outcome is Outcome.UNDECIDED:
-        return unproven(clause)
+        is_growing = anomaly.may_be_backlog and subject.has_backlog
+        return f"{clause}, {_GROWING}" if is_growing else unproven(clause)
     if gap is None:
         return f"{clause} (largest of {count:,} periods)" if count > 1 else clause
     apart = subject.variant.scope.write.value(float(f"{gap:.2g}"), SECONDS)
@@ -118,10 +125,14 @@ def pool_name(noun: str) -> str:
 
 def footer(verdict: Verdict) -> list[str]:
     """Explain the values in the table, or suggest another analysis if it is empty."""
+    seeds = min((own.summary.seeds for own in verdict.subjects), default=1)
+    tested = [f"tested across {seeds:,} seeds"] * (seeds > 1)
     if not verdict.entries:
-        return [Note("", _SEE_TRENDS)] * (verdict.is_drift_confirmed and _leads_with_drift(verdict))
+        refers = verdict.is_drift_confirmed and _leads_with_drift(verdict)
+        return tested + [Note("", _SEE_TRENDS)] * refers
     has_seeds = any(len(own.seeds) > 1 for own in verdict.subjects)
     return [
+        *tested,
         "the baseline is the time outside anomalies",
         *["values are means across seeds"] * has_seeds,
         *on_completions(
@@ -136,25 +147,50 @@ def cautions(verdict: Verdict, *, with_stuck_work: bool = True) -> list[str]:
     """Return caveats for the problems that the table does not show."""
     problems = _lasting_problems(verdict if with_stuck_work else verdict._replace(stuck=()))
     texts = problems[1 if _leads_with_drift(verdict) else 0 :]
-    for entry in verdict.dismissed[:1]:
-        reason = "" if len(entry.subject.seeds) > 1 else ", which ordinary queueing can explain"
-        reason = ", and the backlog is growing" if entry.subject.has_backlog else reason
-        texts.append(with_variant(entry.subject.variant.phrase, describe(entry) + reason))
+    texts += [_on_dismissed(entry, verdict) for entry in verdict.dismissed[:1]]
     if verdict.untested:
         names = first_few(
             (_in_variant(code(own.label.name), own) for own in verdict.untested), _MOST_NAMED
         )
         texts.append(Note(f"too little data to test {names}", "analyse a longer period"))
     if verdict.entries and verdict.outcome is Outcome.UNDECIDED:
-        subject = verdict.entries[0].subject
-        more = "more data" if subject.variant.scope.seed is None else "`lab.sweep(model, seeds=10)`"
-        texts.append(on_undecided("more seeds" if len(subject.seeds) > 1 else more))
+        (subject, anomaly), remedy = verdict.entries[0], _more_evidence(verdict)
+        if anomaly.may_be_backlog and not subject.has_backlog:
+            texts.append(Note("this could be ordinary queueing", f"use {remedy} to decide"))
+        else:
+            texts.append(on_undecided(remedy))
     return texts
 
 
 def on_undecided(remedy: str) -> str:
     """Return the caveat for a result whose largest change is inconclusive."""
     return Note("the change is large but not statistically significant", f"use {remedy} to decide")
+
+
+def on_skipped_seeds(errors: list[str]) -> str:
+    """Return the caveat for reruns that could not be analysed."""
+    return f"{count_text(len(errors), 'rerun')} could not be analysed: {errors[0]}"
+
+
+def _on_dismissed(entry: Entry, verdict: Verdict) -> str:
+    subject = entry.subject
+    text = with_variant(subject.variant.phrase, describe(entry))
+    if subject.has_backlog:
+        return f"{text}, {_GROWING}"
+    if len(subject.seeds) > 1:
+        return text
+    if subject.summary.seeds > 1:
+        return f"{text}, but other seeds do not confirm it"
+    remedy = "" if verdict.entries else f"use {_more_evidence(verdict)} to check"
+    return Note(f"{text}, which ordinary queueing can explain", remedy)
+
+
+def _more_evidence(verdict: Verdict) -> str:
+    """Return what would decide a doubtful result. Only a known model can be rerun."""
+    runs = [own.summary for own in verdict.subjects]
+    if verdict.is_sweep or any(run.seeds > 1 for run in runs):
+        return "more seeds"
+    return "`lab.anomalies(run, seeds=6)`" if all(run.can_rerun for run in runs) else "more data"
 
 
 def _times(interval: tuple[float, float], write: Formatter) -> str:

@@ -3,7 +3,8 @@
 import numpy as np
 import pytest
 
-from foundation_lab.analytics.anomaly_search.replicates import across_seeds
+from foundation_lab.analytics.anomaly_search.replicates import across_seeds, decided_by_seeds
+from foundation_lab.analytics.outcomes import Outcome
 from tests.analytics.anomaly_search.by_hand import TIMES, anomaly, during, findings
 
 
@@ -59,10 +60,58 @@ def test_a_rise_must_exceed_a_tenth_and_half_of_the_drift(factor, drift, is_foun
     assert rows(seeds) == [((200, 300), pytest.approx(factor), "found")] * is_found
 
 
-@pytest.mark.parametrize(("subjects", "outcomes"), [(1, ["found"]), (2, ["undecided"]), (40, [])])
-def test_the_level_is_corrected_for_windows_and_subjects(subjects, outcomes):
-    seeds = [slow(factor) for factor in np.exp([0.96, 1, 1.04])]  # p = 0.00053
+@pytest.mark.parametrize(
+    ("subjects", "outcomes"), [(1, ["found"]), (100, ["undecided"]), (1000, [])]
+)
+def test_the_level_is_corrected_for_subjects(subjects, outcomes):
+    seeds = [slow(factor) for factor in np.exp([0.96, 1, 1.04])]  # 1 in 3,600 rotations aligns all
     assert [outcome for *_, outcome in rows(seeds, subjects)] == outcomes
+
+
+def backlog(start, **metrics):
+    found = anomaly(start, start + 20, **{"p50": 3} | metrics)
+    return found._replace(outcome=Outcome.UNDECIDED, may_be_backlog=True)
+
+
+@pytest.mark.parametrize(("seeds", "outcome"), [(2, "undecided"), (4, "found")])
+def test_backlogs_at_the_same_time_need_enough_seeds(seeds, outcome):
+    assert rows([findings(backlog(100))] * seeds) == [((100, 120), 3, outcome)]
+
+
+@pytest.mark.parametrize(("clear", "outcomes"), [(0, []), (2, ["undecided"]), (3, ["found"])])
+def test_backlogs_at_random_times_count_only_beside_clear_incidents(clear, outcomes):
+    seeds = [
+        findings(anomaly(90 * n, 90 * n + 20, p50=3) if n < clear else backlog(90 * n))
+        for n in range(6)
+    ]
+    assert [outcome for *_, outcome in rows(seeds)] == outcomes
+
+
+def decided(own, others):
+    found = decided_by_seeds(own, others, own.profile.restored(), 1)
+    return [(each.start, each.outcome) for each in found.anomalies]
+
+
+def test_healthy_seeds_dismiss_a_backlog_but_not_a_clear_incident():
+    own = findings(anomaly(p50=3), backlog(400))
+    assert decided(own, [findings()] * 5) == [(100, "found"), (400, "not found")]
+
+
+def test_incidents_at_random_times_confirm_only_the_largest_backlog():
+    others = [findings(anomaly(50 * n, 50 * n + 20, p50=9)) for n in range(5)]
+    own = findings(backlog(400), backlog(500, p50=9))
+    assert decided(own, others) == [(500, "found"), (400, "not found")]
+
+
+@pytest.mark.parametrize(("start", "expected"), [(0, []), (200, [(200, "found")])])
+def test_other_seeds_add_a_missed_period_unless_it_is_the_warm_up(start, expected):
+    own = findings(latency=np.where(during(start, start + 20), 1.5, 1))
+    assert decided(own, [own] * 3) == expected
+
+
+def test_a_large_incident_does_not_hide_a_small_one():
+    seed = findings(latency=1 + 50 * during(100, 200) + 0.5 * during(400, 420))
+    assert [interval for interval, *_ in rows([seed] * 4)] == [(100, 200), (400, 420)]
 
 
 def test_a_latency_drift_does_not_hide_failures():

@@ -1,0 +1,52 @@
+"""Reruns the model of a recording with other seeds, for `lab.anomalies(run, seeds=6)`."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+from typing import TYPE_CHECKING, cast
+
+from foundation_lab.errors import InvalidRecording, ignoring_warnings
+from foundation_lab.experiments.models.function import FunctionSource
+from foundation_lab.experiments.models.source import source_of
+from foundation_lab.experiments.outcome import with_warm_up
+from foundation_lab.output.progress import Progress
+from foundation_lab.recording.origin import model_of
+
+if TYPE_CHECKING:
+    from collections.abc import Callable, Iterator
+
+    from foundation_lab.recording.recording import Recording
+
+
+def with_other_seeds(run: Recording, count: int) -> Iterator[Recording]:
+    """Yield reruns with the `count` seeds after the run's own. They send no notifications.
+
+    Raises:
+        InvalidRecording: The model is unknown, or has been edited since the run.
+    """
+    first, rerun = _seed_and_model(run)
+    warm_up = run.facts.warm_up
+    with Progress(run.facts.name, "runs") as bar:
+        for done, seed in enumerate(range(first + 1, first + 1 + count), start=1):
+            try:
+                with ignoring_warnings():  # the first run has given the model's warnings
+                    other = rerun(seed)
+            except Exception as error:  # the user's model may raise anything
+                error.add_note(f"This happened in the rerun with seed {seed}.")
+                raise
+            yield with_warm_up(other, warm_up) if warm_up and not other.facts.warm_up else other
+            bar.update(done, count)
+
+
+def _seed_and_model(run: Recording) -> tuple[int, Callable[[int], Recording]]:
+    function = model_of(run)
+    if not isinstance(function, FunctionSource):
+        with ignoring_warnings():
+            scenario = source_of(run).model({}, needs_events=True)
+        return scenario.first_seed, lambda seed: cast("Recording", scenario.run(seed, events=True))
+    if edits := function.edits():
+        raise InvalidRecording(
+            f"The model has changed since this run was made ({', '.join(edits)}), so other seeds "
+            "would not be comparable. Run the model again, and analyse the new run."
+        )
+    return function.effective_seed, lambda seed: replace(function, seed=seed).repeat(is_muted=True)
