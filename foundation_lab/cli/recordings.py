@@ -46,6 +46,9 @@ def report(
         ),
     ] = None,
     model: Model = None,
+    no_appendix: Annotated[
+        bool, typer.Option("--no-appendix", help="Omit the appendix from a page or a PDF.")
+    ] = False,
 ) -> None:
     """Write a self-contained report for a recording or sweep.
 
@@ -60,7 +63,7 @@ def report(
         folder, _ = load_recording(folder)
     target = folder / "report.html" if out is None else out
     with warnings_said(), users_code() if model else nullcontext():
-        page = lab.report(lab.load(folder, model), target)
+        page = lab.report(lab.load(folder, model), target, appendix=not no_appendix)
     show(page)
 
 

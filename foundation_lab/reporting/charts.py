@@ -28,7 +28,6 @@ from foundation_lab._interface.suggestions import (
     refuse_unknown_keywords,
     unknown_attribute,
 )
-from foundation_lab.analytics.runs import Sweep
 from foundation_lab.recording.recording import frames_by_guess, opened_result
 from foundation_lab.reporting.drawing.chart import Chart
 from foundation_lab.reporting.plotly.figure import as_figure
@@ -74,7 +73,7 @@ __all__ = [
 def _any_plot(result: Any, *arguments: Any, **options: Any) -> Chart:
     """Let the results of a sweep draw themselves."""
     result = opened_result(result)
-    if isinstance(result, Sweep):
+    if hasattr(type(result), "_chart"):
         chart: Chart = result._chart(*arguments, **options)
         return chart
     refuse_unknown_keywords(plots.plot, options)

@@ -1,7 +1,8 @@
 """Reports, which present a recording as a single self-contained HTML page.
 
-The first screen shows the main finding, the key metrics and one chart. Further findings, tables and
-views follow, and then a collapsed appendix. The summary is embedded in the page as JSON.
+The body is what a decision needs: the SLO verdicts, the main finding, the key metrics, one
+timeline, the author's sections, further findings and the latency breakdown. All other tables and
+charts are in a collapsed appendix. The summary is embedded in the page as JSON.
 
 The same recording always produces the same bytes, even after saving and loading. The exception is a
 saved run of a model function, which needs that function to measure the effect of its faults.
@@ -26,7 +27,9 @@ from foundation_lab.output.ownership import REPORT
 from foundation_lab.output.pages import write_page
 from foundation_lab.output.reservation import expanded, reserved
 from foundation_lab.presentation import markup
+from foundation_lab.presentation.card import Card
 from foundation_lab.presentation.prose import plain, sentence
+from foundation_lab.presentation.table import TextTable
 from foundation_lab.recording.calls import imported_calls
 from foundation_lab.recording.overview import sample_text
 from foundation_lab.recording.recording import Recording, opened_result
@@ -34,10 +37,10 @@ from foundation_lab.recording.texts.redaction import HIDDEN
 from foundation_lab.recording.work.kinds import (
     MESSAGES,
     OF_SIMPY_MODELS,
-    REQUESTS,
     SESSIONS,
 )
 from foundation_lab.reporting.agent_sections.tables import for_agents
+from foundation_lab.reporting.documents.labels import labelled
 from foundation_lab.reporting.impact.table import fault_frame
 from foundation_lab.reporting.imported_tables import for_imports
 from foundation_lab.reporting.key_findings import answer, reasons
@@ -55,7 +58,6 @@ if TYPE_CHECKING:
     from foundation_lab.analytics.explore.result import Analysis
     from foundation_lab.reporting.documents.sections import Sections
     from foundation_lab.reporting.drawing.chart import Chart
-    from foundation_lab.reporting.key_findings.wording import Line
     from foundation_lab.reporting.tables import Table
     from foundation_lab.reporting.views.evidence import Evidence
     from foundation_lab.reporting.views.view import View
@@ -72,17 +74,8 @@ _BYTES_OF_REQUEST = 400
 _BYTES_OF_CALL = 1500
 """The memory that it needs for each call, if it loads all of them."""
 
-_FIRST_ROWS = 12
-"""The rows that a table shows at first, outside the appendix; a click shows the others."""
-
 _CHARTED_SPANS = 4
 """The named spans in the first chart. This leaves room for the stream that failed most."""
-
-_ON_THE_METHOD = {"Sources", "Reach", "Basis"}
-"""The headings of those reasons that describe the method, and not what was found."""
-
-_DETAILS = {"durations", "errors", "faults", "model_processes"}
-"""The tables that only the page folds; a workbook has them before those of the components."""
 
 _QUOTATION = re.compile(r"""(?<!\w)b?(['"])(?:\\.|(?!\1).)*+(?:\1|$)""")
 """Matches the `repr` of a text, also if its end was cut off."""
@@ -107,6 +100,7 @@ def write_report(
     *,
     sections: object = (),
     title: str | None = None,
+    appendix: bool = True,
     command: str | None = None,
     wall_clock: bool | None = None,
     metrics: Sequence[Metric] = (),
@@ -127,14 +121,16 @@ def write_report(
         recording: What to report on. Accepts a recording, sweep results, a comparison, an analysis
             result such as that of `lab.trends`, a view, or the directory of a recording or sweep.
         path: Output file, such as ``report.html``. ``~`` is expanded.
-        sections: Custom content to add after the findings, as a list or as a dict keyed by heading.
+        sections: Custom content to add after the timeline, as a list or as a dict keyed by heading.
             Strings are rendered as Markdown with HTML escaped, and a heading starts a new section.
             Dataframes, results, views, and plotly or matplotlib figures appear as in a notebook.
         title: Page title. Defaults to the name of the recording.
+        appendix: Whether the page or PDF of a recording includes the appendix. A workbook always
+            has all its sheets.
         command: Command shown on the page for reproducing the run. Defaults to
             ``foundation-lab reproduce``.
         wall_clock: Whether to show wall-clock time. Defaults to true if the recording has it.
-        metrics: Declared metrics to plot after the standard charts.
+        metrics: Declared metrics to plot after your sections.
         summary: A precomputed result of `summarise`, to avoid computing it again.
         evidence: Precomputed evidence for the findings, for the same purpose.
 
@@ -168,12 +164,12 @@ def write_report(
         objectives and alerts. A report on an application names and charts the inner spans that
         slowed down, or else those in which the slowest requests spend the most time.
 
-        **Layout.** The first screen also has the key metrics, and a chart of the degraded streams
-        or else of the main kind of work. It is followed by further findings (a line each on
-        percentiles, trend, correlations and anomalies), a latency breakdown for journeys that
-        outlast their response, the incidents in an import, your own sections, tables, service and
-        component charts, and the slowest requests. Everything else is in a collapsed appendix. Up
-        to 24 imported metrics get a chart each, with counters shown as rates per second.
+        **Layout.** If the run has objectives, their verdicts and error budgets precede the summary.
+        The first screen also has the key metrics, and a chart of the degraded streams or else of
+        the main kind of work. It is followed by the incidents in an import, your own sections and
+        metrics, any findings that add to the summary, and a latency breakdown for journeys that
+        outlast their response. Everything else is in a collapsed appendix. Up to 24 imported
+        metrics get a chart each, with counters shown as rates per second.
 
         **Interaction.** The page is readable without JavaScript. Click an incident to select its
         time range, hover or use the arrow keys to read values, and drag or press ``+`` and ``-`` to
@@ -197,7 +193,9 @@ def write_report(
     for_page: dict[str, Any] = {"command": command, "wall_clock": wall_clock, "metrics": metrics}
     with reserved(target, REPORT) as output:
         if isinstance(recording, Recording):
-            page = partial(render, recording, sections=own, **options, **for_page)
+            page = partial(
+                render, recording, sections=own, appendix=appendix, **options, **for_page
+            )
             write_page(output, page, partial(_workbook, recording, own, **options))
             return target
         view = _view_of(recording, title)
@@ -214,6 +212,7 @@ def render(
     *,
     sections: Sections | None = None,
     title: str | None = None,
+    appendix: bool = True,
     command: str | None = None,
     wall_clock: bool | None = None,
     metrics: Sequence[Metric] = (),
@@ -223,19 +222,26 @@ def render(
     """Return the HTML page that `write_report` writes; see there for arguments and errors."""
     from jinja2 import Environment, PackageLoader, StrictUndefined
 
-    from foundation_lab.reporting.documents.patterns import patterns
+    from foundation_lab.reporting.documents.findings import findings_of
     from foundation_lab.reporting.svg.elements import theme_rules
     from foundation_lab.reporting.template_cache import template_cache
     from foundation_lab.reporting.views.view import in_script, page
+    from foundation_lab.summary.slos.table import verdict_table
 
     if wall_clock:
         recording.clock.origin("wall_clock=True")
     clock = Clock() if wall_clock is False else recording.clock
     summary, evidence = _basis(recording, summary, evidence)
     recording = evidence.recording
-    picture, figures, folded_figures = _figures(evidence, summary, metrics, clock)
-    main_tables, folded_tables = _tables_of_page(evidence, summary)
-    findings, method = _findings(evidence, summary)
+    picture, own_figures, figures = _figures(evidence, summary, metrics, clock)
+    breakdown, stages = _breakdown(evidence, clock)
+    verdicts = verdict_table(recording, evidence.faults)
+    tables = [
+        labelled(table)
+        for part in _tables(recording, summary)
+        for table in part
+        if table.name != "objectives"
+    ]
 
     def cell(value: Any, kind: Kind) -> str:
         return clock.text(value) if kind == "time" and value is not None else cell_text(value, kind)
@@ -259,11 +265,10 @@ def render(
     facts = recording.facts
     title = facts.name if title is None else title
     scenario = None if facts.scenario is None else msgspec.json.encode(facts.scenario)
-    opening = with_short_table(answer(evidence, summary), evidence)
-    findings_of_analyses = [
-        (heading, card.without_advice().without_cautions_of(opening.card))
-        for heading, card in patterns(evidence)
-    ]
+    # The verdicts stand right above the answer, which therefore need not list missed objectives.
+    found = answer(evidence, msgspec.structs.replace(summary, objectives=()))
+    opening = with_short_table(found, evidence)
+    findings, details = findings_of(evidence, summary, opening.card)
     body = environment.get_template("report.html.j2").render(
         title=title,
         run=summary.run,
@@ -272,19 +277,19 @@ def render(
         answer=opening,
         cards=tiles(evidence, summary),
         picture=picture,
-        reasons=findings,
-        patterns=findings_of_analyses,
-        breakdown=_breakdown(evidence, clock),
+        verdicts=verdicts,
+        findings=findings,
+        breakdown=breakdown,
         incidents=_incidents(evidence, clock),
         own="" if sections is None else sections.html(),
-        tables=main_tables,
+        own_figures=own_figures,
+        has_appendix=appendix,
+        details=details,
+        stages=stages,
+        tables=tables,
         figures=figures,
-        folded_figures=folded_figures,
-        folded_tables=folded_tables,
-        method=method,
         chart_colours=theme_rules(),
         most_rows=MAX_ROWS,
-        first_rows=_FIRST_ROWS,
         command="foundation-lab reproduce RECORDING" if command is None else command,
         function=facts.function,
         placeholder=command is None,
@@ -310,11 +315,12 @@ def _workbook(
 ) -> bytes:
     """Return the report for Excel: the answer, the user's own tables, and those of the summary."""
     from foundation_lab.reporting.documents.cards import sheet_of, text_without_table
+    from foundation_lab.reporting.documents.error_budget import budget_sheets
     from foundation_lab.reporting.documents.patterns import patterns
 
     summary, evidence = _basis(recording, summary, evidence)
     recording, found = evidence.recording, answer(evidence, summary)
-    facts, (texts, own_tables) = recording.facts, sections.for_workbook()
+    facts, (texts, own_tables, last) = recording.facts, sections.for_workbook()
     cautions = [*facts.doubts, *_unquoted(facts.unread[:1]), *filter(None, [sample_text(facts)])]
     cautions += filter(None, [summary.run.estimate])
     if summary.run.status != "complete":
@@ -337,14 +343,17 @@ def _workbook(
             f"{facts.name if title is None else title}, {_period(recording, recording.clock)}",
         ),
     ]
-    main_tables, appendix = _tables(recording, summary, as_sheets=True)
+    main_tables, components = _tables(recording, summary, as_sheets=True)
     lists = {"answer": rows, "run": list(msgspec.to_builtins(summary.run).items())}
     of_analyses = [sheet_of(heading, card) for heading, card in analyses if card.table.rows]
     effects = (
         [table_of(fault_frame(evidence.faults.rows), "impact")] if evidence.faults.rows else []
     )
+    budgets = budget_sheets(evidence, summary)
     return workbook(
-        lists, [*own_tables, *main_tables, *effects, *of_analyses, *appendix], is_report=True
+        lists,
+        [*own_tables, *main_tables, *effects, *of_analyses, *components, *budgets, *last],
+        is_report=True,
     )
 
 
@@ -403,7 +412,7 @@ def _basis(
 def _tables(
     recording: Recording, summary: Summary, *, as_sheets: bool = False
 ) -> tuple[list[Table], list[Table]]:
-    """Return the main tables, and those of components and events, which form the appendix."""
+    """Return the main tables, and those of components and events."""
     every = list(displayed_tables(recording, summary, as_sheets=as_sheets))
     if recording.facts.files:
         every = for_imports(every, summary)
@@ -412,20 +421,6 @@ def _tables(
     return (
         [each for each in every if each.name not in folded],
         [each for each in every if each.name in folded],
-    )
-
-
-def _tables_of_page(evidence: Evidence, summary: Summary) -> tuple[list[Table], list[Table]]:
-    """Return the tables above the appendix, and those within it."""
-    main, components = _tables(evidence.recording, summary)
-    folded = set(_DETAILS)
-    if len(summary.clients) == 1:  # the key figures say the same
-        folded.add("clients")
-    if evidence.work is not None and evidence.work[0] != REQUESTS:  # they may only publish
-        folded.add("clients")
-    return (
-        [each for each in main if each.name not in folded],
-        [*(each for each in main if each.name in folded), *components],
     )
 
 
@@ -463,39 +458,35 @@ def _within_memory(recording: Recording) -> Recording:
     return sample
 
 
-def _findings(evidence: Evidence, summary: Summary) -> tuple[list[Line], list[Line]]:
-    """Return what was found beside the answer, and the notes on the method."""
-    findings: list[Line] = []
-    method: list[Line] = []
-    for heading, text in reasons(evidence, summary):
-        if heading in _ON_THE_METHOD:
-            method.append(("Basis", text))
-        else:
-            findings.append((heading, text))
-    return findings, method
-
-
-def _breakdown(evidence: Evidence, clock: Clock) -> list[Section]:
+def _breakdown(evidence: Evidence, clock: Clock) -> tuple[list[Section], list[Section]]:
+    """Return the headline and chart of the latency breakdown, and its table for the appendix."""
     from foundation_lab.reporting.result_plots.analysis_plots import analysis_chart
 
     if (result := evidence.breakdown) is None:
-        return []
+        return [], []
     chart = _drawn("breakdown", replace(analysis_chart(result), notes=()), evidence, clock)
     card = result._card.without_advice()
-    return [Section("breakdown", "Latency breakdown", card.html() + chart.html)]
+    # The footer defines the chart's "typical" and "slowest", but the chart has all rows.
+    scope = [clause for clause in card.footer if not clause.endswith(" rows")]
+    brief = replace(card, table=TextTable(), footer=scope)
+    table = Card("", card.table, card.footer)
+    return (
+        [Section("breakdown", "Latency breakdown", brief.html() + chart.html)],
+        [Section("stages", "Latency by stage", table.html())],
+    )
 
 
 def _incidents(evidence: Evidence, clock: Clock) -> list[Section]:
     from foundation_lab.reporting.views.incidents import timeline
 
     view = timeline(evidence, clock) if evidence.is_searched else None
-    return [] if view is None else [Section("timeline", view.title, view.fragment())]
+    return [] if view is None else [Section("timeline", "Incident timeline", view.fragment())]
 
 
 def _figures(
     evidence: Evidence, summary: Summary, metrics: Sequence[Metric], clock: Clock
 ) -> tuple[list[Section], list[Section], list[Section]]:
-    """Return the picture of the first screen, the figures below it, and those of the appendix."""
+    """Return the timeline, the charts of the author's metrics, and the figures of the appendix."""
     from foundation_lab.reporting.agent_sections.example import example_of
     from foundation_lab.reporting.recording_charts.in_report import charts_in_report
     from foundation_lab.reporting.views.resources import resources_of
@@ -510,6 +501,7 @@ def _figures(
     }
     # The other charts show faults and alerts, too.
     folded = [charts.pop("incidents")] if "incidents" in charts else []
+    own = [charts.pop(f"metric_{number}") for number in range(len(metrics))]
     figures = list(charts.values())
     if resources is not None:
         figures.insert(0, Section("resources-over-time", resources.title, resources.fragment()))
@@ -519,9 +511,8 @@ def _figures(
         figures.append(Section("one-session", *example))
     if services is not None:
         figures.insert(0, services)
-        # The requests of an import are the evidence for its incidents, and have ids to look up.
-        (figures if evidence.is_searched else folded).append(_slowest_requests(evidence))
-    return picture, figures, folded
+        folded.append(_slowest_requests(evidence))
+    return picture, own, [*figures, *folded]
 
 
 def _picture(evidence: Evidence, clock: Clock) -> list[Section]:
@@ -574,7 +565,7 @@ def _slowest_requests(evidence: Evidence) -> Section:
     has_all_calls = evidence.weight == 1
     filters = filters_of(recording, requests) if has_all_calls else Filters()
     view = explore_of(recording, requests, evidence.examples, filters, is_in_report=True)
-    return Section("explore", "Single requests", view.fragment())
+    return Section("explore", "Request explorer", view.fragment())
 
 
 def _scenario_text(scenario: bytes) -> str:

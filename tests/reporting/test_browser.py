@@ -51,7 +51,8 @@ def page(browser):
 
 @pytest.mark.parametrize("name", ["five", "thirty", "markup"])
 def test_report_fits_screens_and_paper_in_both_themes(page, recordings, tmp_path, name):
-    page.goto(write_report(recordings[name], tmp_path / "report.html").as_uri())
+    page.goto(write_report(recordings[name], tmp_path / "report.html").as_uri() + "#playback")
+    assert page.locator("#playback").is_visible()
     for width, media, scheme in (
         (1400, "screen", "light"),
         (700, "screen", "dark"),
@@ -118,6 +119,7 @@ def test_click_on_an_incident_of_a_report_zooms_and_selects_its_requests(page, t
         incident().requests.select("time", "duration", "outcome"), unit="s"
     )
     page.goto(write_report(recording, tmp_path / "report.html").as_uri())
+    page.locator("#appendix").click()
     whole = page.locator(".count").inner_text()
     page.locator(".timeline button").first.press("Enter")
     assert page.locator("#overview").get_by_role("button").is_visible()

@@ -75,7 +75,7 @@ def test_first_screen_has_the_answer_the_key_figures_and_one_picture(
     shop: Recording, html: str
 ) -> None:
     page = BeautifulSoup(html, "html.parser")
-    first = [each.get("id") or each["class"][0] for each in page.select("main > *")[:3]]
+    first = [each.get("id") or each["class"][0] for each in page.select("section, .cards")[:3]]
     assert first == ["answer", "cards", "overview"]
     ended = shop.requests
     good = ended.filter(outcome="ok")["duration"]
@@ -97,25 +97,19 @@ def test_page_draws_latency_once_and_folds_what_only_a_programmer_needs(
         "answer",
         "overview",
         "evidence",
+    ]
+    assert [each["id"] for each in appendix.select("section[id]")] == [
+        "analyses",
+        "method",
         "clients",
         "periods",
         "usage",
-        "alerts",
-        "sessions",
-        "agents",
-        "playback",
-        "chart-coordination",
-        "chart-utilisation",
-        "chart-breakers",
-        "chart-pools",
-        "one-session",
-    ]
-    assert [each["id"] for each in appendix.select("section[id]")] == [
-        "chart-incidents",
-        "explore",
         "durations",
         "errors",
         "faults",
+        "alerts",
+        "sessions",
+        "agents",
         "services",
         "breakers",
         "pools",
@@ -124,6 +118,14 @@ def test_page_draws_latency_once_and_folds_what_only_a_programmer_needs(
         "limiters",
         "notifiers",
         "events",
+        "playback",
+        "chart-coordination",
+        "chart-utilisation",
+        "chart-breakers",
+        "chart-pools",
+        "one-session",
+        "chart-incidents",
+        "explore",
         "again",
     ]
     assert "2026-01-31" in page.text.partition("What went wrong")[0]
@@ -302,11 +304,9 @@ def test_page_shows_objectives_first() -> None:
         {"client": "web", "metric": "success", "at_least": 0.9, "at_most": None},
     ]
     facts = msgspec.structs.replace(recording.facts, scenario={"objectives": objectives})
-    page = Page(render(Recording(recording._parts, facts)))
-    assert page.text.index("p99 of web at most 200 ms") < page.text.index("Requests by client")
-    words = [a.get("class") for tag, a in page.elements if tag == "td"]
-    assert words.count("missed") == words.count("met") == 1
-    assert "250 ms" in page.text
+    page = BeautifulSoup(render(Recording(recording._parts, facts)), "html.parser")
+    rows = [[cell.text for cell in row.select("td")] for row in page.section.select("tbody tr")]
+    assert [row[1:3] for row in rows] == [["250 ms", "missed"], ["100 %", "met"]]
 
 
 def test_picture_has_the_percentiles_of_the_successes_and_the_rates_of_all() -> None:
@@ -342,8 +342,8 @@ def test_page_of_requests_marks_failures_and_folds_the_table_of_an_only_client()
             ["Latency p50", "100 ms", "of successful requests"],
             ["Latency p99", "100 ms", "of successful requests"],
         ],
-        ["answer", "overview", "evidence", "playback"],
-        ["explore", "clients", "events", "again"],
+        ["answer", "overview"],
+        ["analyses", "method", "clients", "events", "playback", "explore", "again"],
     )
 
 
@@ -357,8 +357,8 @@ def test_page_of_own_events_names_them_and_claims_no_success() -> None:
             ["Latency p50", "1 s", "of shop.sold events, by their duration"],
             ["Latency p99", "1 s", "of shop.sold events, by their duration"],
         ],
-        ["answer", "overview", "evidence"],
-        ["events", "again"],
+        ["answer", "overview"],
+        ["analyses", "events", "again"],
     )
 
 
@@ -386,39 +386,25 @@ def test_page_of_agents_or_of_resources_opens_with_their_own_picture() -> None:
         "answer",
         "chart-coordination",
         "evidence",
-        "sessions",
-        "agents",
-        "one-session",
     ]
     assert parts_of(kinds.simpy_model())[1] == [
         "answer",
         "resources-over-time",
         "evidence",
         "breakdown",
-        "model_resources",
     ]
 
 
-def test_table_of_several_clients_is_not_folded() -> None:
-    ends = [(1.0, e.request.Finished(f"client{n}", "ok", None, 0.1)) for n in range(2)]
-    assert "clients" in parts_of(play(ends, until=2.0))[1]
-
-
-@pytest.mark.parametrize(
-    ("routes", "folded"), [("ghijklmnopqrs", []), ("ghijklmnopqrst", ["2 more"])]
-)
-def test_page_of_an_import_shows_its_requests_with_filters_and_the_first_rows_of_a_table(
-    routes, folded
-) -> None:
+def test_appendix_of_an_import_has_its_requests_with_filters_and_all_routes() -> None:
+    routes = "ghijklmnopqrst"
     rows = {
         "time": np.arange(5 * len(routes)) + 0.5,
         "duration": 0.1,
         "path": [f"/{each}" for each in routes] * 5,
     }
     page = BeautifulSoup(render(formats.read_calls(pl.DataFrame(rows), unit="s")), "html.parser")
-    page.select_one("details.appendix").extract()
-    assert "/s" in str(page.select_one("#explore"))
-    assert [line.text for line in page.select("#routes details summary")] == folded
+    assert "/s" in str(page.select_one(".appendix #explore"))
+    assert len(page.select(".appendix #routes tbody tr")) == len(routes)
 
 
 def test_key_figures_say_why_they_have_no_latency_and_count_what_has_not_ended() -> None:

@@ -1,4 +1,4 @@
-"""The tables of a report on agents: the sessions of each protocol, and each agent's part."""
+"""The tables of a report on agents: sessions by protocol, and messages by agent."""
 
 from __future__ import annotations
 
@@ -101,9 +101,9 @@ def _agents(recording: Recording) -> list[Table]:
         order = [pl.col("down for").fill_null(0), *order, lost]
     rows = rows.sort(order, descending=True, maintain_order=True).select(names)
     columns = tuple(Column(name, _OF_AGENTS[name]) for name in names)
-    note = "An answer is in time if it reached the leader of the session before the end."
+    note = "A reply is on time if it reached the session's leader before the session ended."
     table = Table(
-        "agents", "Each agent's part", columns, tuple(rows.rows()), note * bool(len(ended))
+        "agents", "Messages by agent", columns, tuple(rows.rows()), note * bool(len(ended))
     )
     return [table] if len(rows) else []
 

@@ -29,6 +29,7 @@ from foundation_lab.recording import dataframes
 from foundation_lab.reporting.documents.comparison import comparison
 from foundation_lab.reporting.documents.foreign_html import inert
 from foundation_lab.reporting.documents.plotly_figures import obstacle, without_webgl
+from foundation_lab.reporting.documents.result_sheets import sheets_of
 from foundation_lab.reporting.svg.page import picture
 from foundation_lab.reporting.tables import MAX_ROWS, Table, table_of
 from foundation_lab.reporting.views.view import PLOTLY, View, in_script
@@ -39,6 +40,9 @@ if TYPE_CHECKING:
 _IMAGES: Final = {"svg": "image/svg+xml", "png": "image/png", "jpeg": "image/jpeg"}
 _FORMS: Final = {"html": "text/html", "markdown": "text/markdown", **_IMAGES}
 """The forms that objects offer to a notebook, in the order in which JupyterLab prefers them."""
+
+_TABLES: Final = re.compile(r"(?s)<(table|details)\b.*?</\1>")
+"""Matches the open and the collapsed tables in the HTML of a result."""
 
 _DOTS_PER_INCH: Final = 150
 """The resolution of a matplotlib figure, which is then sharp in print."""
@@ -95,20 +99,27 @@ class Sections:
             parts.append(f'<section id="{anchor}" class="own">{heading}{contents}</section>\n')
         return "".join(parts)
 
-    def for_workbook(self) -> tuple[list[tuple[str, str]], list[Table]]:
-        """Return the texts with their headings, and the tables; a text marks each figure."""
-        texts, tables = [], []
+    def for_workbook(self) -> tuple[list[tuple[str, str]], list[Table], list[Table]]:
+        """Return the texts with their headings, the first sheets and the last sheets.
+
+        A text marks each figure. The sheets of experiments come last, where they cannot take the
+        name or the position of a sheet that a program reads.
+        """
+        texts, tables, last = [], [], []
         for section in self._sections:
             lines = []
             for each in section.contents:
                 if isinstance(each, _Text):
                     lines.append(_in_one_cell(self._shown(each, "")))
-                    continue
-                text, own_tables = _in_cells(each, section.title or "table")
-                lines.append(text)
-                tables += own_tables
+                elif sheets := sheets_of(each, section.title):
+                    lines.append(_visible_text(_TABLES.sub("", self._shown(each, ""))))
+                    last += sheets
+                else:
+                    text, own_tables = _in_cells(each, section.title or "table")
+                    lines.append(text)
+                    tables += own_tables
             texts.append((section.title, "\n".join(filter(None, lines))))
-        return [each for each in texts if each[1]], tables
+        return [each for each in texts if each[1]], tables, last
 
     def _shown(self, item: Any, scope: str) -> str:
         if isinstance(item, _Text):  # the text's own definitions take precedence

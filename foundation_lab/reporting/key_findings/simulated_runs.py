@@ -18,7 +18,7 @@ from foundation_lab.analytics.metrics.ledger import pieces_of
 from foundation_lab.analytics.usage.simpy_models.store_workers import staff_of
 from foundation_lab.formatting import count_text, duration_text, share_text
 from foundation_lab.presentation.card import Card
-from foundation_lab.presentation.prose import code, sentence
+from foundation_lab.presentation.prose import code, sentence, statement_of, statements_of
 from foundation_lab.recording.work.kinds import REQUESTS
 from foundation_lab.reporting.agent_sections.findings import ended_twice, unannounced
 from foundation_lab.reporting.agent_sections.idle_agents import silence
@@ -93,6 +93,10 @@ def answer(evidence: Evidence, summary: Summary) -> Answer:
     else:
         lines = [*defects, *trouble, *remarks] or [card.headline]
     cautions = [caution for caution in card.cautions if caution not in defects]
+    # An analysis may repeat a plausibility check, but without the advice.
+    checks = [each.note for each in run.facts.cautions]
+    stated = statements_of(checks)
+    cautions = [*checks, *(each for each in cautions if statement_of(each) not in stated)]
     findings = [*lines[1:], *card.findings]
     card = replace(card, headline=sentence(lines[0]), findings=findings, cautions=cautions)
     return Answer(card, bool(defects or faults.harms or trouble))

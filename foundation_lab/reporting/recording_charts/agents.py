@@ -60,7 +60,7 @@ def coordination(
     """
     window = either(window=window, width=width)
     require_recording(recording)
-    title, sessions = "Coordination of agents", recording.sessions
+    title, sessions = "Agent sessions", recording.sessions
     if sessions.is_empty() and MessageSent.event_name not in recording.counts:
         return empty_chart(title, "No agents coordinated in this recording.")
     timeline = Timeline(recording, wall_clock=wall_clock)

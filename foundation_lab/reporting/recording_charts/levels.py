@@ -58,7 +58,7 @@ def queue_depth(recording: Recording, *, wall_clock: bool | None = None) -> Char
     Without messages, it is the chart `utilisation`, which has the queues of other services.
     """
     require_recording(recording)
-    title = "Depth of queues"
+    title = "Queue depth"
     rows = _with_values(recording, _DEPTH_CHANGES)
     if rows.is_empty():
         others = utilisation(recording, wall_clock=wall_clock)
@@ -86,7 +86,7 @@ def queue_depth(recording: Recording, *, wall_clock: bool | None = None) -> Char
 def hit_ratio(recording: Recording, *, wall_clock: bool | None = None) -> Chart:
     """Return the share of each cache's lookups that were hits."""
     require_recording(recording)
-    title = "Hit ratio of caches"
+    title = "Cache hit ratio"
     rows = _with_values(recording, {events.cache.Hit: 100, events.cache.Miss: 0})
     if rows.is_empty():
         return empty_chart(title, "No cache was used in this recording.")

@@ -49,7 +49,7 @@ def breakers(recording: Recording, *, wall_clock: bool | None = None) -> Chart:
         ['closed']
     """
     require_recording(recording)
-    title = "States of circuit breakers"
+    title = "Circuit breaker states"
     spans = breaker_spans(recording).filter(pl.col("duration") > 0)
     if spans.is_empty():
         return empty_chart(title, "There is no circuit breaker in this recording.")

@@ -295,6 +295,15 @@
     });
   }
 
+  if (document.querySelector(".fl-page .appendix")) { // not every browser unfolds a link's target
+    window.onhashchange = () => {
+      const target = document.getElementById(location.hash.slice(1));
+      target?.closest(".appendix")?.setAttribute("open", "");
+      target?.scrollIntoView();
+    };
+    window.onhashchange();
+  }
+
   // Pages, JupyterLab and VS Code run this script at different places, so it finds views by class.
   for (const host of all(document, ".fl-view")) {
     if (host.shadowRoot) continue;

@@ -22,7 +22,7 @@ if TYPE_CHECKING:
 _MOST_ROWS: Final = 40
 """The rows of each list on the page. With so many, the timeline takes about 40 kB."""
 
-_HEADINGS: Final = ("start", "length", "what users saw", "affected", "routes", "cause")
+_HEADINGS: Final = ("start", "duration", "symptom", "affected", "routes", "cause")
 _STYLES: Final = {"high": "sure", "low": "unsure", None: "harmless"}
 """The class of a band in ``view.css``, by the confidence that it is an incident."""
 

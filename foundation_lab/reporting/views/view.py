@@ -196,13 +196,16 @@ def page_body(view: View, sections: str = "") -> str:
 
 
 def workbook_of(
-    view: View, texts: Sequence[tuple[str, str]] = (), tables: Sequence[Table] = ()
+    view: View,
+    texts: Sequence[tuple[str, str]] = (),
+    tables: Sequence[Table] = (),
+    last: Sequence[Table] = (),
 ) -> bytes:
-    """Return the answer and the tables of a view, with further texts and tables between them."""
+    """Return the answer and the tables of a view, with the parts of `Sections.for_workbook`."""
     opening = view.opening or Opening("", is_trouble=False)
     verdict = [("Verdict", opening.sentence)] if opening.sentence else []
     rows = [*verdict, *opening.reasons, *texts, ("Report", view.title)]
-    return workbook({"answer": rows}, [*tables, *opening.tables], is_report=True)
+    return workbook({"answer": rows}, [*tables, *opening.tables, *last], is_report=True)
 
 
 def page(title: str, body: str, generator: str, scripts: tuple[str, ...] = ()) -> str:

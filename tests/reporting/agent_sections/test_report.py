@@ -41,7 +41,7 @@ def test_the_report_opens_with_the_failed_votes_their_period_and_their_cause(out
     assert "Votes completed 100 of 120" in text
     headings = re.findall(r"<h2>(.*?)</h2>", page)
     assert len(set(headings)) == len(headings)
-    assert headings.index("Coordination of agents") < headings.index("Sessions by protocol")
+    assert headings.index("Agent sessions") < headings.index("Sessions by protocol")
     assert "Events by family" not in headings
 
 

@@ -6,7 +6,7 @@ from foundation_lab import lab
 from foundation_lab.presentation.card import Card
 from foundation_lab.presentation.prose import Note, plain
 from foundation_lab.presentation.table import TextTable
-from foundation_lab.reporting.documents import patterns
+from foundation_lab.reporting.documents import findings, patterns
 from tests.reporting.pages import sheets
 
 
@@ -28,9 +28,10 @@ def test_an_analysis_has_a_report_of_its_own(tmp_path):
 def test_findings_show_cards_without_advice(tmp_path, monkeypatch):
     table = TextTable(["stream"], [["<web>"]])
     card = Card("`<web>` is slow.", table, ["seed 1"], [Note("few rows", "pass more")])
-    monkeypatch.setattr(patterns, "patterns", lambda _: [("Trends", card)])
+    for module in (patterns, findings):
+        monkeypatch.setattr(module, "patterns", lambda _: [("Trends", card)])
     run = lab.run("first_run", until=1)
-    finding = page_of(run, tmp_path).select("#evidence dd")[-1]
+    finding = page_of(run, tmp_path).select("#analyses dd")[-1]
     assert (finding.code.text, finding.td.text) == ("<web>", "<web>")
     assert finding.span.text == "⚠ Few rows."
     book = sheets(lab.report(run, tmp_path / "r.xlsx"))

@@ -187,8 +187,9 @@ def test_slight_trend_of_a_simulation_is_a_finding_but_no_trouble():
     sim.run(until=100)
     assert not findings(sim.recording)[0].is_trouble
     page = BeautifulSoup(render(sim.recording), "html.parser")
-    for folded in page.select("details"):
-        folded.extract()
+    assert plain(lab.trends(sim.recording).headline) in " ".join(
+        page.find(id="answer").text.split()
+    )
     for analysis in ANALYSES:
         assert plain(analysis(sim.recording).headline) in " ".join(page.text.split())
 

@@ -1,0 +1,54 @@
+"""Experiments in a workbook are tables of numbers. Without queueing, latency is service time."""
+
+import pytest
+
+from foundation_lab import Backend, Simulation, Workload, constant_rate, lab
+from tests.reporting.pages import sheets
+
+OPTIONS = {"until": 10, "workers": 0}
+
+
+def model(seed=1, seconds=0.1):
+    sim = Simulation(seed=seed)
+    Workload(sim, "web", constant_rate(2), Backend(sim, "db", service_time=seconds).request)
+    return sim
+
+
+@pytest.fixture(scope="module")
+def books(tmp_path_factory):
+    run, path = lab.run(model, until=10), tmp_path_factory.mktemp("books") / "review.xlsx"
+    sweep = lab.sweep(model, {"seconds": [0.1, 0.3]}, seeds=2, **OPTIONS)
+    gate = lab.gate(model, at_most={"mean": 0.05, "p50": 1}, seeds=2, **OPTIONS)
+    found = lab.find(model, "seconds", [0.3, 0.1], at_most={"mean": 0.2}, **OPTIONS)
+    sections = [sweep, gate, found, {"Clients": sweep}]
+    return [sheets(lab.report(run, path, sections=each)) for each in ((), sections)]
+
+
+def columns(sheet):
+    return {heading: values for heading, *values in zip(*sheet, strict=True)}
+
+
+def test_sweep_has_a_row_per_setting(books):
+    table = columns(books[1]["sweep"])
+    assert table["seconds"] == [0.1, 0.3]
+    assert table["mean"] == pytest.approx([0.1, 0.3])
+    assert len(columns(books[1]["sweep runs"])["seed"]) == 4
+
+
+def test_gate_has_a_row_per_objective(books):
+    table = columns(books[1]["gate"])
+    assert (table["verdict"], table["runs met"]) == (["missed", "met"], [0, 2])
+    assert table["max"] == pytest.approx([0.1, 0.1])
+    assert columns(books[1]["gate runs"])["met"] == [False, False, True, True]
+
+
+def test_search_has_a_row_per_value(books):
+    table = columns(books[1]["search"])
+    assert sorted(table["value"]) == [0.1, 0.3]
+    assert table["estimate"] == pytest.approx(table["value"])
+
+
+def test_other_sheets_keep_their_names_and_positions(books):
+    plain, with_sections = (list(book.items()) for book in books)
+    assert with_sections[1 : len(plain)] == plain[1:]
+    assert books[1]["Clients 2"] == books[1]["sweep"]
