@@ -234,7 +234,7 @@ def test_gate_mentions_failed_journeys_that_have_no_limit(shop):
     def cautions(**limits):
         options = {"seeds": 1, "overrides": {"services.mail.error_rate": 0.3}} | HERE
         verdicts = lab.gate(shop(), at_most={"journeys.p99": 1}, **limits, **options)
-        return [each for each in verdicts.cautions if "journeys.success" in each]
+        return [each for each in verdicts.cautions if ".success`" in each]
 
     assert cautions()
     assert not cautions(at_least={"journeys.web.success": 0.5})

@@ -65,7 +65,7 @@ def forgets_yield(sim):
 
 def sleeps_beside_a_task(sim):
     sim.task(asyncio.Event().wait())
-    sleeps(sim)
+    sleeps(sim)  # lab: allow-sleep the mistake under test
 
 
 def sleeps_in_a_thread(sim):
@@ -76,7 +76,7 @@ def sleeps_in_a_thread(sim):
 
 def sleeps_in_a_task(sim):
     async def blocking():
-        sleeps(sim)
+        sleeps(sim)  # lab: allow-sleep the mistake under test
 
     sim.task(blocking())
 
@@ -108,7 +108,7 @@ def test_lost_wait_is_a_caution_with_one_warning(step, expected):
 
 def test_waits_outside_processes_are_ignored():
     def model():
-        sleeps(sim := shop())
+        sleeps(sim := shop())  # lab: allow-sleep the mistake under test
         forgets_yield(sim)
         return sim
 
