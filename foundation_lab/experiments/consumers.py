@@ -13,7 +13,7 @@ from foundation_lab.recording.aggregates.aggregates import (
     Aggregates,
     latency_of_merged,
     merged,
-    recount,
+    partial_aggregates,
 )
 from foundation_lab.recording.work import from_aggregates
 from foundation_lab.recording.work.kinds import MESSAGES, Work
@@ -35,6 +35,19 @@ FROM_PUBLISHING: Final = (
     "Jobs are timed from publishing to their end. For a server that is called in the background, "
     "failed jobs count too, and a delay before the call does not."
 )
+
+_OF_QUEUES: Final[dict[type[Event], list[str]]] = {
+    events.queue.Published: [],
+    events.queue.Delivered: [],
+    events.queue.Acknowledged: ["age"],
+    events.queue.DeadLettered: [],
+    events.queue.Dropped: [],
+}
+_OF_SERVERS: Final[dict[type[Event], list[str]]] = {
+    events.server.Called: [],
+    events.server.Finished: ["duration", "outcome"],
+}
+"""The events and fields that `consumers_of` reads. Counting all costs more than the simulation."""
 
 
 class Consumer(NamedTuple):
@@ -62,7 +75,8 @@ def consumers_of(
 ) -> Iterator[Consumer]:
     """Yield the consumers of a run that has these clients."""
     server, queue, warm_up = events.server, events.queue, run.facts.warm_up
-    aggregates = whole = run if isinstance(run, Aggregates) else Aggregates.of(run)
+    fields = _OF_QUEUES | (_OF_SERVERS if layout.in_background else {})
+    aggregates = whole = run if isinstance(run, Aggregates) else partial_aggregates(run, fields)
     # No event ties the end of a server's job to its start, so their ages are always estimated.
     of_servers = from_aggregates.open_jobs(whole, layout.name_of)
     if isinstance(run, Aggregates):
@@ -71,7 +85,7 @@ def consumers_of(
         queues = Account(Work(MESSAGES, run), warm_up).groups
         of_queues = {each.name: each.open_work for each in queues}
         if warm_up is not None:
-            aggregates = Aggregates.counted(recount(run, since=warm_up), run.facts)
+            aggregates = partial_aggregates(run, fields, since=warm_up)
 
     def groups(event: type[Event], service: str) -> list[ServiceSummary]:
         every = aggregates.groups(event.event_name)

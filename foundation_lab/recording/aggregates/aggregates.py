@@ -17,17 +17,20 @@ from foundation_lab.recording.aggregates.sketch import Sketch
 from foundation_lab.recording.aggregates.tally import FLAGS, Batch, Tally, Texts
 from foundation_lab.recording.schema import STAMPS
 from foundation_lab.recording.storage.parquet_folder import versions
+from foundation_lab.recording.traces.trees import codes_of
 from foundation_lab.telemetry.event import SUBJECT_FIELDS, catalogue, fields_of
 from foundation_lab.telemetry.events.request import Finished
 from foundation_lab.telemetry.pattern import StoredName, resolve, stored_names
 
 if TYPE_CHECKING:
+    from collections.abc import Mapping, Sequence
     from pathlib import Path
 
     from foundation_lab.output.reservation import Output
     from foundation_lab.recording.aggregates.summaries import EventSummary, Measured, ServiceSummary
     from foundation_lab.recording.recording import Recording
     from foundation_lab.recording.schema import Facts, TableFacts
+    from foundation_lab.telemetry.event import Event
     from foundation_lab.telemetry.pattern import EventName
 
 
@@ -372,19 +375,33 @@ AT_ONCE: Final = 2**18
 """The number of events counted at once."""
 
 
-def recount(recording: Recording, since: float | None = None) -> Tally:
-    """Return the tally of a recording, or of its events from a time on."""
+def recount(recording: Recording) -> Tally:
+    """Return the tally of a recording."""
     tally = Tally()
-    spine = recording.lazy().select("event", "service").collect()
+    spine = pl.concat(recording.batches(columns=["event", "service"]))
     for name, facts in recording.tables.items():
         frame = recording.frame(StoredName(name))
-        services = spine.filter(pl.col("event") == name)["service"]
+        services = spine["service"].filter(spine["event"] == name)
         subject = _subject(name, frame) if services.count() else None
-        first = 0 if since is None else int((frame["time"] < since).sum())
-        for begin in range(first, frame.height, AT_ONCE):
+        for begin in range(0, frame.height, AT_ONCE):
             rows, their = frame.slice(begin, AT_ONCE), services.slice(begin, AT_ONCE)
             tally.add([_batch(name, facts, rows, their, subject)])
     return tally
+
+
+def partial_aggregates(
+    recording: Recording, fields: Mapping[type[Event], Sequence[str]], since: float | None = None
+) -> Aggregates:
+    """Aggregate only some fields of some built-in service events, optionally from a time on."""
+    tally, tables, subject = Tally(), recording.tables, "service_id"
+    for event, wanted in fields.items():
+        if (name := event.event_name) not in tables:
+            continue
+        frame = recording.frame(event, ["time", subject, *wanted])
+        first = 0 if since is None else int((frame["time"] < since).sum())
+        for rows in frame.slice(first).iter_slices(AT_ONCE):
+            tally.add([_batch(name, tables[name], rows, rows[subject], subject)])
+    return Aggregates.counted(tally, recording.facts)
 
 
 def _batch(
@@ -392,11 +409,11 @@ def _batch(
 ) -> Batch:
     """Return rows of an event's frame, without fields that are neither numbers nor labels."""
     numbers, labels = {}, {}
-    for field in frame.columns[len(STAMPS) :]:
+    for field in (column for column in frame.columns if column not in STAMPS):
         values = frame[field]
         if field in facts.units:
             if values.dtype.is_numeric() or values.dtype == pl.Boolean:
-                numbers[field] = values.cast(pl.Float64).fill_null(np.nan).to_numpy()
+                numbers[field] = values.cast(pl.Float64).to_numpy()  # nulls become NaN
         elif values.dtype == pl.Boolean:
             labels[field] = Texts(_codes(values), FLAGS)
         elif values.dtype == pl.String and field != subject and field not in facts.json:
@@ -417,8 +434,9 @@ def _subject(name: str, frame: pl.DataFrame) -> str | None:
 
 
 def _texts(values: pl.Series) -> Texts:
-    texts = values.drop_nulls().unique(maintain_order=True)
-    return Texts(_codes(values.cast(pl.Enum(texts)).to_physical()), texts.to_list())
+    codes, texts = codes_of(values)
+    known = [text for text in texts if text is not None]
+    return Texts(np.where(codes < len(known), codes, -1), known)
 
 
 def _codes(values: pl.Series) -> Any:
