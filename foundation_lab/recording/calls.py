@@ -8,20 +8,23 @@ health checks and the holding times of connections are not calls.
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, Final
+from typing import TYPE_CHECKING, Any, Final
+from weakref import WeakKeyDictionary
 
 import polars as pl
 
 from foundation_lab import errors
 from foundation_lab.output.memory import free_bytes
-from foundation_lab.recording.call_roles import call_parts, has_role
+from foundation_lab.recording.call_roles import call_parts, has_role, kinds_with_role
 from foundation_lab.recording.parents import enclosing_calls, spans_of
+from foundation_lab.recording.storage.columnwise import conformed, constant, empty
+from foundation_lab.recording.traces.trees import or_null
 from foundation_lab.telemetry.call_parts import FROM_FIELDS
 from foundation_lab.telemetry.event import NAMESPACE, SUBJECT_FIELDS
 from foundation_lab.telemetry.pattern import StoredName
 
 if TYPE_CHECKING:
-    from collections.abc import Sequence
+    from collections.abc import Iterator, Mapping, Sequence
 
     from foundation_lab.recording.recording import Recording
     from foundation_lab.telemetry.call_parts import CallPart
@@ -46,6 +49,14 @@ SCHEMA: Final = {
 
 ROOT_COLUMNS: Final = {"root_error": pl.String, "root_service": pl.String}
 """The columns that follow them; `Recording.requests` describes them."""
+
+_FROM_EVENT: Final = {name: SCHEMA[name] for name in SCHEMA if name not in {"client", "parent"}}
+"""The columns that follow from the event that completes a call."""
+
+_NUMBERS: Final = ("sequence", "start", "time", "duration")
+_LABELS: Final = ("service", "kind", "outcome")
+_COMPACT: Final = [*_NUMBERS, *_LABELS, "correlation_id", "parent"]
+_COMPACT_CALLS: Final[WeakKeyDictionary[Recording, pl.DataFrame]] = WeakKeyDictionary()
 
 _OUTCOME_OF_ERROR: Final = {
     name: each.outcome
@@ -80,6 +91,7 @@ def calls_of(recording: Recording, all_of: dict[str, CallPart] | None = None) ->
     if _imported(recording):
         _require_memory(imported_calls(recording))
         return lazy_calls_of(recording).collect()
+    _COMPACT_CALLS.pop(recording, None)  # the full table replaces it
     parts = all_of or call_parts(recording)
     frames = [
         frame if all_of else _traced(frame, part)
@@ -91,18 +103,38 @@ def calls_of(recording: Recording, all_of: dict[str, CallPart] | None = None) ->
         return pl.DataFrame(schema=SCHEMA)
     calls = _merged(frames)
     if recording.facts.exact_parents:
-        parents, opened, waited = spans_of(recording, calls, parts)
-        wait = waited.fill_null(0)
-        start = pl.coalesce(opened, "start", "time") - wait
-        duration = pl.coalesce(pl.col("duration") + wait, pl.col("time") - start)
-        calls = calls.with_columns(start=start, duration=duration)
+        calls = _with_spans(recording, calls, parts)
     else:
-        parents = enclosing_calls(calls)
+        calls = calls.with_columns(enclosing_calls(calls))
+    return calls.hstack([clients_of(recording, calls)])[[*SCHEMA]]
+
+
+def compact_calls(recording: Recording) -> pl.DataFrame:
+    """Return the rows of `Recording.calls` in a third of the memory, for statistics.
+
+    There is no client, operation, attempt or error. The labels may be categorical, and
+    `correlation_id` may be a number that stands for the id.
+    """
+    parts = call_parts(recording)
+    is_traceable = recording.facts.exact_parents and not _imported(recording)
+    if (
+        recording._calls is not None
+        or not is_traceable
+        or not any(part.completes for part in parts.values())
+    ):
+        return recording.calls[_COMPACT]
+    if recording not in _COMPACT_CALLS:
+        calls = _merged(list(_compact_batches(recording, parts)))
+        _COMPACT_CALLS[recording] = _with_spans(recording, calls, parts)
+    return _COMPACT_CALLS[recording]
+
+
+def clients_of(recording: Recording, calls: pl.DataFrame, dtype: Any = pl.String) -> pl.Series:
+    """Return the client of the request that each simulated call belongs to, or null."""
     started = recording.frame(
         StoredName(_STARTED), ["sequence", "correlation_id", "client"]
     ).drop_nulls()
-    clients = started["client"][first_with_same_id(recording, calls, started)]
-    return calls.with_columns(clients, parent=parents).select(*SCHEMA)
+    return started["client"].cast(dtype)[first_with_same_id(recording, calls, started)]
 
 
 def first_with_same_id(recording: Recording, rows: pl.DataFrame, others: pl.DataFrame) -> pl.Series:
@@ -120,21 +152,18 @@ def first_with_same_id(recording: Recording, rows: pl.DataFrame, others: pl.Data
 
 
 def calls_without_clients(recording: Recording) -> pl.DataFrame:
-    """Return the simulated calls of services; only a `parent` that is among them is reliable.
+    """Return the `compact_calls` of services; only a `parent` that is among them is reliable.
 
-    If no service can contain a call of another, this skips the costly search for parents. The
-    result has no client, operation, attempt or root error.
+    If no service can contain a call of another, this skips the costly search for parents.
     """
-    columns = pl.exclude("client", "operation", "attempt", *ROOT_COLUMNS)
     parts = {name: part for name, part in call_parts(recording).items() if name not in _OF_CLIENTS}
     if not recording.facts.exact_parents or any(part.place != "whole" for part in parts.values()):
-        return recording.calls.select(columns).filter(~has_role("client", recording))
-    frames = (
-        _traced(rows, part)
-        for name, part in parts.items()
-        for rows in _completed_by(recording, name, part)
-    )
-    return pl.concat([pl.DataFrame(schema=SCHEMA), *frames]).select(columns)
+        is_client = pl.col("kind").is_in(kinds_with_role(recording, "client"))
+        return compact_calls(recording).filter(~is_client.fill_null(value=False))
+    if not parts:
+        return empty(SCHEMA)[_COMPACT]
+    calls = pl.concat(_compact_batches(recording, parts))
+    return calls.with_columns(parent=pl.lit(None, pl.Int64))
 
 
 def lazy_calls_of(recording: Recording) -> pl.LazyFrame:
@@ -293,7 +322,7 @@ def _outermost_requests(recording: Recording) -> pl.DataFrame | None:
     if not _begin_their_ids(started, recording):
         return None
 
-    requests = _merged(_completed_by(recording, _FINISHED, parts[_FINISHED]))
+    requests = _merged(list(_completed_by(recording, _FINISHED, parts[_FINISHED])))
     places = first_with_same_id(recording, requests, started)
     own_start = started["sequence", "time", "client"][places]
     is_after_start = (own_start["sequence"] < requests["sequence"]).fill_null(value=False)
@@ -323,53 +352,92 @@ def _begin_their_ids(events: pl.DataFrame, recording: Recording) -> bool:
     )
 
 
-def _completed_by(recording: Recording, event: str, part: CallPart) -> list[pl.DataFrame]:
-    """Return the calls that the events of one name completed, in batches."""
-    batches = recording.batches(
-        StoredName(event), ["time", "correlation_id", *recording.schema(event)]
-    )
-    return [_completed(batch.lazy(), part).collect() for batch in batches]
+def _with_spans(
+    recording: Recording, calls: pl.DataFrame, parts: dict[str, CallPart]
+) -> pl.DataFrame:
+    """Add each call's `parent`, and extend it back to its start event and any wait before that."""
+    parents, opened, waited = spans_of(recording, calls, parts)
+    wait = waited.fill_null(0)
+    start = pl.coalesce(opened, "start", "time") - wait
+    duration = pl.coalesce(pl.col("duration") + wait, pl.col("time") - start)
+    return calls.with_columns(start=start, duration=duration, parent=parents)
+
+
+def _compact_batches(recording: Recording, parts: dict[str, CallPart]) -> Iterator[pl.DataFrame]:
+    """Yield the `compact_calls` of each event in batches, without parents."""
+    label = pl.Categorical(pl.Categories(__name__))  # leaves the user's global categories alone
+    schema: dict[str, Any] = {name: SCHEMA[name] for name in _NUMBERS}
+    schema |= dict.fromkeys(_LABELS, label)
+    if (in_memory := recording._in_memory) is None:
+        schema["correlation_id"] = pl.String
+    for name, part in parts.items():
+        for batch in _completed_by(recording, name, part, schema) if part.completes else ():
+            calls = _traced(batch, part)
+            if in_memory is not None:
+                ids = in_memory.numbers_of_ids(calls["sequence"].to_numpy())
+                calls = calls.hstack([ids.alias("correlation_id")])
+            yield calls
+
+
+def _completed_by(
+    recording: Recording, event: str, part: CallPart, schema: Mapping[str, Any] = _FROM_EVENT
+) -> Iterator[pl.DataFrame]:
+    """Yield the calls that the events of one name completed, in batches."""
+    known = {"time", "correlation_id", *recording.schema(event)}
+    subject = next((name for name in SUBJECT_FIELDS if name in known), "")
+    fields = {name: name for name in ("sequence", "time", "correlation_id", *FROM_FIELDS)}
+    fields |= {"service": subject} | part.fields
+    # Without a stated outcome, the error decides it.
+    has_outcome = part.outcome is not None or fields["outcome"] in known
+    needed = {*schema} if has_outcome else {*schema, "error"}
+    fields = {name: field for name, field in fields.items() if field in known and name in needed}
+    for batch in recording.batches(StoredName(event), list(dict.fromkeys(fields.values()))):
+        rows = pl.DataFrame([batch[field].alias(name) for name, field in fields.items()])
+        yield _completed(rows, part, schema)
 
 
 def _merged(frames: list[pl.DataFrame]) -> pl.DataFrame:
     """Return the calls of all frames in order; to save memory, each column leaves the frames."""
     if len(frames) == 1:  # the rows of one event are in order
-        calls = frames[0].drop("client", "parent").rechunk()
+        calls = frames[0].rechunk()
         # Constants are marked as sorted, which changes the order in which polars sums a group.
         every_row = calls["sequence"].arg_sort()
         marked = (column for column in calls if any(column.flags.values()))
         return calls.with_columns(column[every_row] for column in marked)
-    order = pl.concat(frame["sequence"] for frame in frames).arg_sort()
+    order = or_null(
+        pl.concat(frame["sequence"] for frame in frames).to_numpy().argsort(kind="stable")
+    )
     return pl.DataFrame(
         {
             name: pl.concat([frame.drop_in_place(name) for frame in frames], rechunk=True)[order]
-            for name in SCHEMA
-            if name not in {"client", "parent"}
+            for name in frames[0].columns
         }
     )
 
 
-def _completed(rows: pl.LazyFrame, part: CallPart) -> pl.LazyFrame:
-    """Return the calls that an event completed, without client and parent."""
-    known = rows.collect_schema().names()
-    subject = next((name for name in SUBJECT_FIELDS if name in known), "")
-    fields = {name: name for name in FROM_FIELDS} | {"service": subject} | part.fields
-    given = {column: pl.col(field) for column, field in fields.items() if field in known}
-    error = given.get("error", pl.lit(None)) if part.error is None else pl.lit(part.error)
-    given["error"] = error.cast(pl.String).replace("", None)
-    if part.outcome is not None:
-        given["outcome"] = pl.lit(part.outcome)
-    elif "outcome" not in given:
-        failure = given["error"].replace_strict(_OUTCOME_OF_ERROR, default="error")
-        given["outcome"] = pl.when(given["error"].is_null()).then(pl.lit("ok")).otherwise(failure)
-    if part.place == "whole":
-        given.setdefault("duration", pl.lit(0.0))
-    given["kind"] = pl.lit(part.kind.name)
-    absent = SCHEMA.keys() - given.keys() - {"sequence", "time", "correlation_id"}
-    return (
-        rows.with_columns(**given, **dict.fromkeys(absent))
-        .select(_typed())
-        .with_columns(start=pl.col("time") - pl.col("duration"))
+def _completed(rows: pl.DataFrame, part: CallPart, schema: Mapping[str, Any]) -> pl.DataFrame:
+    """Turn the stated fields of some events into calls, filling in what their `part` implies."""
+    stated = rows.to_dict()
+    error = constant(part.error or None, pl.String, len(rows))
+    if part.error is None and "error" in stated:
+        error = stated["error"].cast(pl.String).replace("", None)
+    outcome = stated.get("outcome") if part.outcome is None else part.outcome
+    if outcome is None:
+        outcomes = _OUTCOME_OF_ERROR | {None: "ok"}
+        outcome = error.replace_strict(outcomes, default="error") if error.count() else "ok"
+    if isinstance(outcome, pl.Series):
+        outcome = outcome.cast(pl.String)
+    untimed = constant(0.0 if part.place == "whole" else None, pl.Float64, len(rows))
+    duration = stated.get("duration", untimed).cast(pl.Float64)
+    return conformed(
+        rows,
+        schema,
+        start=rows["time"] - duration,
+        duration=duration,
+        service=stated["service"].cast(pl.String) if "service" in stated else None,
+        kind=part.kind.name,
+        outcome=outcome,
+        error=error,
     )
 
 

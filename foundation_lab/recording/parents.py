@@ -15,13 +15,16 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Any, Final
 
+import numpy as np
 import polars as pl
 
 from foundation_lab.instants import passed
+from foundation_lab.recording.storage.columnwise import empty
+from foundation_lab.recording.traces.trees import BLOCK, ends_of_chains, or_null
 from foundation_lab.telemetry.pattern import StoredName
 
 if TYPE_CHECKING:
-    import numpy as np
+    from collections.abc import Iterator
 
     from foundation_lab.recording.recording import Recording
     from foundation_lab.telemetry.call_parts import CallPart
@@ -52,18 +55,37 @@ def spans_of(recording: Recording, calls: pl.DataFrame, parts: dict[str, CallPar
         if part.kind.overlapping and part.place in {"start", "end"}
     }
     attempts = dict(_field_of_marks(recording, marks, overlapping).iter_rows())
-    is_call = marks["is_call"]
-    ends, starts = (
-        pl.Series(each).filter(is_call).replace(_NONE, None)
-        for each in _matched(marks, list(parts.values()), attempts)
-    )
-    rows = is_call.cum_sum().set(~is_call, None).gather(ends) - 1  # of the parents in `calls`
-    request = pl.col("correlation_id")
-    parent = pl.when(request.gather(rows).eq_missing(request)).then(pl.col("sequence").gather(rows))
+    is_call = marks["is_call"].to_numpy()
+    ends, starts = (each[is_call] for each in _matched(marks, list(parts.values()), attempts))
+    call_of_mark = np.full(len(marks) + 1, _NONE, ends.dtype)
+    call_of_mark[:-1][is_call] = np.arange(len(calls), dtype=ends.dtype)
+    parents, request = call_of_mark[ends], calls["correlation_id"]
+    parents[request[or_null(parents)].ne_missing(request).to_numpy()] = _NONE
+
     wait_fields = {name: part.wait for name, part in parts.items() if part.wait is not None}
     waits = _field_of_marks(recording, marks, wait_fields)
-    waited = starts.cast(pl.Int64).to_frame("row").join(waits, "row", "left", maintain_order="left")
-    return calls.select(parent=parent, opened=marks["time"].gather(starts), waited=waited["value"])
+    wait_of_mark = np.full(len(marks) + 1, _NONE, ends.dtype)
+    wait_of_mark[waits["row"].to_numpy()] = np.arange(len(waits))
+    columns = {
+        "parent": calls["sequence"][or_null(parents)],
+        "opened": _times(recording)[marks["sequence"][or_null(starts)]],
+        "waited": waits["value"][or_null(wait_of_mark[starts])],
+    }
+    return pl.DataFrame(columns)
+
+
+def causes_of(recording: Recording) -> Numbers:
+    """Return the cause of each event, or -1. An extra last entry makes -1 its own cause."""
+    size = len(recording) + 1
+    causes: Numbers = np.full(size, _NONE, dtype=np.int32 if size < 2**31 else np.int64)
+    own = np.arange(size, dtype=causes.dtype)
+    if (rows := recording._in_memory) is not None:
+        np.subtract(own[:-1], rows.distances, out=causes[:-1], dtype=np.int64, casting="unsafe")
+    else:
+        for sequence, cause in recording.batches(columns=["sequence", "cause"]):
+            causes[sequence.to_numpy()] = cause.fill_null(_NONE).clip(_NONE, size).to_numpy()
+    causes[(causes < _NONE) | (causes >= own)] = _NONE
+    return causes
 
 
 def enclosing_calls(calls: pl.DataFrame) -> pl.Series:
@@ -103,51 +125,44 @@ def _marks(recording: Recording, calls: pl.Series, parts: dict[str, CallPart]) -
     `part` is the position of the event in `parts`, and `before` the row of the nearest such event
     among its causes.
     """
-    import numpy as np  # noqa: PLC0415  (heavy)
-
     # These arrays are indexed by `sequence`; their last entry is that of `_NONE`.
-    size = len(recording) + 1
-    nearest = np.full(size, _NONE, dtype=np.int32 if size < 2**31 else np.int64)
-    is_call = np.zeros(size, dtype=bool)
+    links = causes_of(recording)
+    is_call = np.zeros(len(links), dtype=bool)
     is_call[calls.to_numpy()] = True
-    has_cause = pl.col("cause").is_between(0, "sequence", closed="left")
-    part_of = np.full(size, _NONE, dtype=np.int16)
+    part_of = np.full(len(links), _NONE, dtype=np.int16)
     for number, name in enumerate(parts):
         for batch in recording.batches(StoredName(name), ["sequence"]):
             part_of[batch["sequence"].to_numpy()] = number
     # A wait that took no time is not a row of `calls`, and does not matter here either.
     needs_no_row = np.array([*(part.place != "whole" for part in parts.values()), False])
-    marks, count = [], 0
-    for batch in recording.batches(columns=["sequence", "time", "cause"]):
-        sequence = batch["sequence"].to_numpy()
-        events = batch.select(
-            "sequence",
-            "time",
-            before=pl.when(has_cause).then("cause").fill_null(_NONE),
-            part=part_of[sequence],
-            is_call=is_call[sequence],
-        )
-        is_mark = is_call[sequence] | needs_no_row[part_of[sequence]]
-        before, first = events["before"].to_numpy().copy(), sequence[0]
-        pending = np.flatnonzero(before >= first)
-        while len(pending := pending[~is_mark[before[pending] - first]]):
-            before[pending] = before[before[pending] - first]  # halves every remaining distance
-            pending = pending[before[pending] >= first]
-        nearest[sequence[is_mark]] = count + np.arange(is_mark.sum())
-        nearest[sequence[~is_mark]] = nearest[before[~is_mark]]
-        marks.append(events.with_columns(before=nearest[before]).filter(is_mark))
-        count += marks[-1].height
-    return pl.concat(marks)
+    marks = np.flatnonzero(is_call | needs_no_row[part_of])
+    causes = links[marks]
+    links[marks] = marks  # a chain of causes ends at the first mark
+    nearest = ends_of_chains(links)[causes]
+    row_of = np.full_like(links, _NONE)
+    row_of[marks] = np.arange(len(marks), dtype=links.dtype)
+    columns = {"before": row_of[nearest], "part": part_of[marks], "is_call": is_call[marks]}
+    return pl.DataFrame({"sequence": or_null(marks), **columns})
+
+
+def _times(recording: Recording) -> pl.Series:
+    if (rows := recording._in_memory) is not None:
+        return pl.Series(rows.times)
+    return pl.concat(recording.batches(columns=["time"])).to_series()
 
 
 def _field_of_marks(
     recording: Recording, marks: pl.DataFrame, fields: dict[str, str]
 ) -> pl.DataFrame:
     """Return the `row` in `marks` and the `value` of a field, for each event named in `fields`."""
-    found = [pl.DataFrame(schema={"row": pl.Int64, "value": pl.Float64})]
+    found = [empty({"row": pl.Int64, "value": pl.Float64})]
     for name, field in fields.items():
         for batch in recording.batches(StoredName(name), ["sequence", field]):
-            rows = marks["sequence"].search_sorted(batch["sequence"]).cast(pl.Int64)
+            rows = (
+                marks["sequence"]
+                .search_sorted(batch["sequence"].cast(pl.get_index_type()))
+                .cast(pl.Int64)
+            )
             found.append(pl.DataFrame({"row": rows, "value": batch[field].cast(pl.Float64)}))
     return pl.concat(found)
 
@@ -161,17 +176,14 @@ def _matched(
     process of the caller, in any order; the end of one leaves a placeholder that finds the others.
     `attempts` has the number of the attempt for each row of such overlapping calls.
     """
-    import numpy as np  # noqa: PLC0415  (heavy)
-
     brackets, accepts, resumes = _by_row(marks, parts)
     befores = marks["before"].to_numpy().data
     size = len(befores) + 1  # the last entry is that of `_NONE`
     # For each row: the innermost open span after it, the span around its own, its start, its end.
     inside, outer, start, end = (np.full(size, _NONE, befores.format).data for _ in range(4))
     races: dict[int, dict[float, int]] = {}  # the spans of all attempts, by a row of their hedge
-    columns = (np.asarray(column) for column in (brackets, befores, inside, outer, start, end))
-    is_plain = not attempts and not np.any(resumes)
-    for row in _match_in_waves(*columns).data if is_plain else range(len(befores)):
+    columns = map(np.asarray, (brackets, accepts, resumes, befores, inside, outer, start, end))
+    for row in range(len(befores)) if attempts else _match_in_waves(*columns):
         bracket, before = brackets[row], befores[row]
         span = inside[before]
         if resumes[row]:
@@ -200,34 +212,49 @@ def _matched(
 
 def _match_in_waves(  # noqa: PLR0917  (the columns of `_matched`)
     brackets: Numbers,
+    accepts: Numbers,
+    resumes: Numbers,
     befores: Numbers,
     inside: Numbers,
     outer: Numbers,
     start: Numbers,
     end: Numbers,
-) -> Numbers:
-    """Fill the last four columns as `_matched` does for plain brackets; return the rows left.
+) -> Iterator[int]:
+    """Fill the last four columns as `_matched` does without hedges, and yield the rows left to it.
 
     A row depends only on the one before it in its chain of causes. So each wave takes one more step
     in all requests at once. The few long chains of a closed loop are faster row by row.
     """
-    import numpy as np  # noqa: PLC0415  (heavy)
-
-    pending = np.arange(len(befores))
     is_done = np.append(np.zeros(len(befores), bool), True)
-    while True:
-        is_ready = is_done.take(befores.take(pending))
-        wave = pending.compress(is_ready)  # several times faster than an irregular mask
-        if len(wave) <= len(pending) * _SMALLEST_WAVE:
-            return pending
-        bracket, span = brackets.take(wave), inside.take(befores.take(wave))
-        closing = np.flatnonzero((bracket < 0) & (brackets.take(span) == -bracket))
-        ends, closed = wave.take(closing), span.take(closing)
-        start[ends] = closed
-        np.maximum.at(end, closed, ends.astype(end.dtype))
-        span[closing] = outer.take(closed)
-        outer[wave], inside[wave] = span, np.where(bracket > 0, wave, span)
-        is_done[wave], pending = True, pending.compress(~is_ready)
+    for first in range(0, len(befores), BLOCK):
+        pending = np.arange(first, min(first + BLOCK, len(befores)))
+        while True:
+            is_ready = is_done.take(befores.take(pending))
+            wave = pending.compress(is_ready)  # several times faster than an irregular mask
+            if len(wave) <= len(pending) * _SMALLEST_WAVE:
+                break
+            bracket, before = brackets.take(wave), befores.take(wave)
+            span = inside.take(before)
+            if len(resuming := np.flatnonzero(resumes.take(wave))):
+                nearest = np.where(accepts[before[resuming]], before[resuming], span[resuming])
+                span[resuming] = accepted = _accepting_spans(nearest, accepts, outer)
+                end[accepted] = accepted
+            closing = np.flatnonzero((bracket < 0) & (brackets.take(span) == -bracket))
+            ends, closed = wave.take(closing), span.take(closing)
+            start[ends] = closed
+            np.maximum.at(end, closed, ends.astype(end.dtype))
+            span[closing] = outer.take(closed)
+            outer[wave], inside[wave] = span, np.where(bracket > 0, wave, span)
+            is_done[wave], pending = True, pending.compress(~is_ready)
+        yield from pending.tolist()
+        is_done[pending] = True
+
+
+def _accepting_spans(spans: Numbers, accepts: Numbers, outer: Numbers) -> Numbers:
+    """Go outwards from each span to the first in which a queue accepted work, or to `_NONE`."""
+    while (is_inner := (spans != _NONE) & ~accepts[spans]).any():
+        spans = np.where(is_inner, outer[spans], spans)
+    return spans
 
 
 def _by_row(marks: pl.DataFrame, parts: list[CallPart]) -> tuple[Any, Any, Any]:
@@ -236,14 +263,12 @@ def _by_row(marks: pl.DataFrame, parts: list[CallPart]) -> tuple[Any, Any, Any]:
     A bracket is a number for each kind: positive for the start of a call, negative for its end. The
     last entries are those of `_NONE`.
     """
-    import numpy as np  # noqa: PLC0415  (heavy)
-
     kinds = [part.kind.name for part in parts]
     signs = {"start": 1, "end": -1}
     brackets = [signs.get(part.place, 0) * (kinds.index(part.kind.name) + 1) for part in parts]
     accepts = [part.kind.role == "queue" and part.place == "whole" for part in parts]
     resumes = [_resumes(part) for part in parts]
-    rows = np.append(marks["part"].to_numpy(), [_NONE])
+    rows = np.append(marks["part"].to_numpy(), np.int16(_NONE))
     return (
         np.array([*brackets, 0], np.int16)[rows].data,
         np.array([*accepts, False])[rows].data,

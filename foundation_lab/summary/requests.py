@@ -155,12 +155,13 @@ class Account:
     def successful(self, group: str | None = None) -> pl.Series:
         """Return the durations of the successful work of a group or of all, with the late work."""
         # Series are filtered, because each query of polars costs as much as 50 requests.
-        is_wanted = self.ended["outcome"].eq_missing("ok")
+        is_wanted = self.ended["outcome"] == "ok"
         late = self._late["duration"]
         if group is not None:
-            is_wanted &= self.ended["group"].eq_missing(group)
+            is_wanted &= self.ended["group"] == group
             late = late.filter(self._late["group"].eq_missing(group)) if len(late) else late
-        durations = self.ended["duration"].filter(is_wanted).drop_nulls()
+        durations = self.ended["duration"].filter(is_wanted)
+        durations = durations.drop_nulls() if durations.has_nulls() else durations
         return pl.concat([durations.cast(pl.Float64), late]) if len(late) else durations
 
     @cached_property

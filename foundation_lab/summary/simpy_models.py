@@ -12,7 +12,7 @@ from foundation_lab.analytics.usage.history import OF_SIMPY
 from foundation_lab.recording.recording import Recording
 from foundation_lab.summary.description import Description, Share
 from foundation_lab.summary.usage import by_queue
-from foundation_lab.telemetry.events.simpy import ProcessChanged, ProcessWaited
+from foundation_lab.telemetry.events.simpy import ProcessChanged, ProcessWaited, ResourceChanged
 from foundation_lab.telemetry.store_facts import POOL, QUEUE
 
 OWN_UNIT: Final = "Times are in the model's own unit."
@@ -131,6 +131,8 @@ def model_resources(recording: Recording) -> tuple[ModelResource, ...]:
 
     Those whose requests are unknown are left out.
     """
+    if ResourceChanged.event_name not in recording.counts:
+        return ()
     rows = [
         row
         for row in by_queue(recording)

@@ -6,8 +6,10 @@ from typing import Any, ClassVar
 
 import msgspec
 
+from foundation_lab.analytics.metrics.backlog import is_backlog_in_queue
 from foundation_lab.analytics.usage.history import OF_SIMPY
-from foundation_lab.analytics.usage.reading import overview
+from foundation_lab.analytics.usage.reading import usage_rows
+from foundation_lab.analytics.usage.service_slots import most_open_requests
 from foundation_lab.recording.recording import Recording
 from foundation_lab.summary.description import Description, Seconds, Share
 from foundation_lab.telemetry.store_facts import QUEUE
@@ -44,20 +46,24 @@ def service_usage(recording: Recording) -> tuple[ServiceUsage, ...]:
     return msgspec.convert(rows, tuple[ServiceUsage, ...])
 
 
+def may_end_with_backlog(recording: Recording) -> bool:
+    """Return false if so few requests were open that `service_usage` cannot show a backlog."""
+    most = most_open_requests(recording)
+    return most is None or is_backlog_in_queue(most, requests=most)
+
+
 def by_queue(recording: Recording) -> list[dict[str, Any]]:
     """Return the figures of all resources, by descending mean queue and then utilisation."""
-    rows, _ = overview(recording)
 
     def load(row: dict[str, Any]) -> tuple[float, float]:
         if row["role"] == QUEUE:
             return row["mean_level"] or 0, 0
         return row["mean_queue"] or 0, row["utilisation"] or 0
 
-    return sorted(rows, key=load, reverse=True)
+    return sorted(usage_rows(recording), key=load, reverse=True)
 
 
 def usage_by_name(recording: Recording, kind: str, names: list[str]) -> dict[str, dict[str, Any]]:
     """Return the figures of some services of a kind; a figure is missing if it is unknown."""
-    rows, _ = overview(recording)
-    found = {row["service"]: row for row in rows if row["kind"] == kind}
+    found = {row["service"]: row for row in usage_rows(recording) if row["kind"] == kind}
     return {name: found.get(name, {}) for name in names}

@@ -82,14 +82,14 @@ def measure(
     `horizon` is the start and end of the run. An interval that reaches either boundary is treated
     as unbounded on that side, so work exactly on the boundary is not lost.
     """
-    (metrics,) = _measure_between(work, horizon, np.array([start, end]))
+    (metrics,) = measure_between(work, horizon, np.array([start, end]))
     return metrics
 
 
 def measure_windows(work: Pieces, horizon: tuple[float, float], edges: Numbers) -> pl.DataFrame:
     """Return `start`, `end` and the `Metrics` of each window between consecutive `edges`."""
     schema = {name: pl.Int64 if UNITS[name] == COUNT else pl.Float64 for name in Metrics._fields}
-    metrics = pl.DataFrame(_measure_between(work, horizon, edges), schema, orient="row")
+    metrics = pl.DataFrame(measure_between(work, horizon, edges), schema, orient="row")
     return pl.DataFrame({"start": edges[:-1], "end": edges[1:]}).hstack(metrics)
 
 
@@ -108,6 +108,27 @@ def percentiles_of(values: Numbers, quantiles: Sequence[float]) -> list[float]:
     return found
 
 
+def measure_between(work: Pieces, horizon: tuple[float, float], edges: Numbers) -> list[Metrics]:
+    """Return the metrics of the work that started between each two consecutive `edges`."""
+    cuts, lengths = _cuts(edges, horizon), np.diff(edges.clip(*horizon))
+    started = work.start.searchsorted(cuts)
+    in_flight = started - work.sorted_ends.searchsorted(cuts)
+    # Running totals give the counts of all windows at once, and where their latencies begin.
+    within, bounds = work[started.min() : started.max()], started - started.min()
+    is_stuck = within.is_open & within.is_overdue
+    judged, succeeded, stuck, timed = (
+        np.flatnonzero(mask).searchsorted(bounds)
+        for mask in (~within.is_open | is_stuck, within.is_ok, is_stuck, within.has_latency)
+    )
+    counts, latencies = np.diff([judged, succeeded, stuck]).clip(0).T.tolist(), within.latencies
+    return [
+        _metrics(latencies[first:last], own, float(length), int(left))
+        for (first, last), own, length, left in zip(
+            pairwise(timed), counts, lengths, in_flight[1:], strict=True
+        )
+    ]
+
+
 def _cuts(edges: Numbers, horizon: tuple[float, float]) -> Numbers:
     """Return the cut points for `edges`, allowing for starts rounded to just before an edge."""
     first, last = horizon
@@ -115,29 +136,16 @@ def _cuts(edges: Numbers, horizon: tuple[float, float]) -> Numbers:
     return np.where(edges <= first, -np.inf, inner)
 
 
-def _measure_between(work: Pieces, horizon: tuple[float, float], edges: Numbers) -> list[Metrics]:
-    cuts, lengths = _cuts(edges, horizon), np.diff(edges.clip(*horizon))
-    started = work.start.searchsorted(cuts)
-    in_flight = started - work.sorted_ends.searchsorted(cuts)
-    return [
-        _metrics(work[first:last], float(length), int(left))
-        for (first, last), length, left in zip(
-            pairwise(started), lengths, in_flight[1:], strict=True
-        )
-    ]
-
-
-def _metrics(work: Pieces, seconds: float, in_flight: int) -> Metrics:
-    total, succeeded = work.judged, int(work.is_ok.sum())
-    latencies = work.latencies
+def _metrics(latencies: Numbers, counts: list[int], seconds: float, in_flight: int) -> Metrics:
+    total, succeeded, stuck = counts
     percentiles = percentiles_of(latencies, list(QUANTILES.values()))
     return Metrics(
         total=total,
         failed=total - succeeded,
-        stuck=int(np.sum(work.is_open & work.is_overdue)),
+        stuck=stuck,
         error_rate=(total - succeeded) / total if total else math.nan,
         throughput=succeeded / seconds if seconds > 0 else math.nan,
-        mean=float(latencies.mean()) if len(latencies) else math.nan,
+        mean=float(latencies.sum() / len(latencies)) if len(latencies) else math.nan,
         in_flight=in_flight,
         **dict(zip(QUANTILES, percentiles, strict=True)),
     )

@@ -5,8 +5,6 @@ from __future__ import annotations
 from dataclasses import replace
 from typing import TYPE_CHECKING, Final, NamedTuple
 
-import polars as pl
-
 from foundation_lab.analytics.metrics.ledger import ROUNDING, Ledger, pieces_of
 from foundation_lab.analytics.metrics.streams import Stream, by_group, streams_of
 from foundation_lab.recording.entities.processes import entity_kinds
@@ -151,12 +149,9 @@ def _derived(run: Recording, kind: Kind) -> kinds.Work | None:
 
 def _outlasts_response(journeys: Stream) -> bool:
     """Return whether any journey continued, or failed, after its first part had ended."""
-    work, response = journeys.work, pl.col("response_time")
-    is_own = pl.col("client") == journeys.group
-    differs = pl.col("duration") > response + ROUNDING
-    if "failed_in" in work.ended.columns:
-        differs |= pl.col("failed_in") != pl.col("client")
-    return bool(
-        work.ended.select((is_own & differs).any()).item()
-        or work.unfinished.select((is_own & response.is_not_null()).any()).item()
-    )
+    ended, unfinished, client = journeys.work.ended, journeys.work.unfinished, journeys.group
+    differs = ended["duration"] > ended["response_time"] + ROUNDING
+    if "failed_in" in ended.columns:
+        differs |= ended["failed_in"] != client
+    responses = unfinished["response_time"].filter(unfinished["client"] == client)
+    return ((ended["client"] == client) & differs).any() or responses.count() > 0

@@ -4,13 +4,14 @@ from __future__ import annotations
 
 from dataclasses import dataclass
 from functools import cached_property
-from typing import Final, NamedTuple
+from typing import Any, Final, NamedTuple
 from weakref import WeakKeyDictionary
 
 import numpy as np
 import polars as pl
 
 from foundation_lab.recording.recording import Recording
+from foundation_lab.recording.traces.trees import NO_ROW, codes_of, or_null
 from foundation_lab.recording.work.kinds import (
     AGENT_MESSAGES,
     KINDS,
@@ -60,6 +61,8 @@ class Pieces:
         return len(self.start)
 
     def __getitem__(self, chosen: np.ndarray | slice) -> Pieces:
+        if isinstance(chosen, np.ndarray) and chosen.dtype == bool:
+            chosen = np.flatnonzero(chosen)  # an irregular mask is much slower for each column
         return Pieces(
             self.start[chosen],
             self.wait[chosen],
@@ -104,7 +107,7 @@ class Pieces:
     @property
     def judged(self) -> int:
         """The number of finished or stuck items. The rest were cut off by the end of the run."""
-        return int(np.sum(~self.is_open | self.is_overdue))
+        return int(np.count_nonzero(~self.is_open | self.is_overdue))
 
     def of_group(self, name: str) -> Pieces:
         """Return the items of one client, queue or protocol."""
@@ -190,42 +193,63 @@ def pieces_of(work: Work) -> Pieces:
 
 
 def _as_arrays(work: Work) -> Pieces:
-    duration = pl.col("duration").fill_null(0)
-    ended = work.timings.select(
-        "group",
-        start=pl.col("time") - duration,
-        wait=duration,
-        is_failed=pl.col("outcome").ne_missing("ok"),
-        is_open=False,
-        is_overdue=False,
-        outcome=pl.col("outcome").cast(pl.String).fill_null("error"),
-        is_timed=pl.col("duration").is_not_null(),
+    ended, unfinished = work.timings, _unfinished(work)
+    durations, outcomes = ended["duration"].cast(pl.Float64), ended["outcome"].cast(pl.String)
+    is_open = np.arange(len(ended) + len(unfinished)) >= len(ended)
+    is_timed = np.ones(len(is_open), bool)
+    if durations.has_nulls() or outcomes.has_nulls():
+        is_timed[: len(ended)] = durations.is_not_null().to_numpy()
+        durations, outcomes = durations.fill_null(0), outcomes.fill_null("error")
+
+    def joined(of_ended: Any, of_open: Any) -> np.ndarray:
+        parts = np.broadcast_to(of_ended, len(ended)), np.broadcast_to(of_open, len(unfinished))
+        return np.concatenate(parts)
+
+    opened = unfinished["start"].to_numpy()
+    start = joined((ended["time"] - durations).to_numpy(), opened).round(_DECIMALS)
+    wait = joined(durations.to_numpy(), work.recording.horizon[1] - opened).round(_DECIMALS)
+    is_failed = joined((outcomes != "ok").to_numpy(), of_open=False)
+    group, groups = _sorted_codes(
+        pl.concat([rows["group"].cast(pl.String) for rows in (ended, unfinished)])
     )
+    order = start.argsort(kind="stable")
+    if (start[order[1:]] == start[order[:-1]]).any():  # only ties need the other keys
+        order = np.lexsort((group, is_failed, wait, start))
+    return Pieces(
+        start[order],
+        wait[order],
+        is_failed[order],
+        is_open[order],
+        joined(of_ended=False, of_open=unfinished["is_overdue"].to_numpy())[order],
+        group[order],
+        groups,
+        outcomes[or_null(np.where(is_open[order], NO_ROW, order))],
+        is_timed[order],
+        joined(np.nan, unfinished["late"].to_numpy())[order] if len(work.late) else None,
+    )
+
+
+def _unfinished(work: Work) -> pl.DataFrame:
+    """Return the `group`, `start` and `is_overdue` of in-flight work, and `late` if any is."""
     unfinished, overdue = (
         pl.DataFrame([work.groups_of(each), each["start"]])
         for each in (work.unfinished, work.overdue)
     )
-    unfinished = unfinished.with_columns(
-        wait=work.recording.horizon[1] - pl.col("start"),
-        is_failed=False,
-        is_open=True,
-        is_overdue=pl.struct(pl.all()).is_in(overdue.to_struct().implode()),
-        outcome=None,
-        is_timed=True,
-    )
-    if len(work.late):
-        keys = ["group", "start", "tie"]
-        tie = pl.int_range(pl.len()).over("group", "start")
-        late = work.late.select("group", "start", tie=tie, late="duration")
-        # Items that started together are interchangeable, so any that is not stuck can be late.
-        unfinished = unfinished.sort("is_overdue", maintain_order=True).with_columns(tie=tie)
-        unfinished = unfinished.join(late, keys, "left", maintain_order="left").drop("tie")
-    rows = (
-        pl.concat([ended, unfinished], how="diagonal_relaxed")
-        .with_columns(pl.col("start", "wait").round(_DECIMALS), pl.col("group").cast(pl.String))
-        .sort("start", "wait", "is_failed", "group")
-    )
-    groups = tuple(rows["group"].unique().sort())
-    rows = rows.with_columns(pl.col("group").cast(pl.Enum(groups)).to_physical())
-    arrays = {column.name: column.to_numpy() for column in rows if column.name != "outcome"}
-    return Pieces(**arrays, groups=groups, outcomes=rows["outcome"])
+    is_overdue = pl.Series(np.zeros(len(unfinished), bool))
+    if len(overdue):
+        is_overdue = unfinished.to_struct().is_in(overdue.to_struct().implode())
+    unfinished = unfinished.hstack([is_overdue.alias("is_overdue")])
+    if not len(work.late):
+        return unfinished
+    tie = pl.int_range(pl.len()).over("group", "start")
+    late = work.late.select("group", "start", tie=tie, late="duration")
+    # Items that started together are interchangeable, so any that is not stuck can be late.
+    unfinished = unfinished.sort("is_overdue", maintain_order=True).with_columns(tie=tie)
+    return unfinished.join(late, ["group", "start", "tie"], "left", maintain_order="left")
+
+
+def _sorted_codes(names: pl.Series) -> tuple[np.ndarray, tuple[str, ...]]:
+    """Return each name's index among the sorted distinct names, and those names."""
+    codes, (*distinct, _) = codes_of(names)
+    groups, ranks = np.unique(np.array(distinct, object), return_inverse=True)
+    return ranks.astype(np.min_scalar_type(len(groups)))[codes], tuple(groups)

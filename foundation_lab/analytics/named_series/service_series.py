@@ -12,12 +12,15 @@ import numpy as np
 import polars as pl
 
 from foundation_lab.analytics.named_series.grid import SERVICE, Grid, Measured
-from foundation_lab.analytics.usage.reading import Usage
+from foundation_lab.analytics.usage.reading import Usage, release_large_history
 from foundation_lab.presentation.values import NUMBER, PER_SECOND, SECONDS, SHARE
 from foundation_lab.recording.call_roles import call_parts, kinds_with_role
-from foundation_lab.recording.calls import calls_without_clients, incoming_among
+from foundation_lab.recording.calls import SCHEMA, calls_without_clients, incoming_among
+from foundation_lab.recording.sessions.table import timeline_of
+from foundation_lab.recording.storage.columnwise import conformed, filtered
+from foundation_lab.recording.storage.lookups import columns_at
 from foundation_lab.recording.traces.call_table import working_calls
-from foundation_lab.recording.traces.failures import fatal_sessions
+from foundation_lab.recording.traces.failures import fatal_sessions, has_failed_sessions
 from foundation_lab.recording.traces.self_times import measure_own_times
 from foundation_lab.recording.traces.trees import NO_ROW, find_parents, rows_of
 from foundation_lab.recording.work.kinds import AGENT_MESSAGES, SESSIONS, work_of
@@ -30,7 +33,6 @@ if TYPE_CHECKING:
     from collections.abc import Iterator, Sequence
 
     from foundation_lab.analytics.floats import Numbers
-    from foundation_lab.analytics.usage.history import History
     from foundation_lab.recording.recording import Recording
 
 OWN_TIME: Final = "own time"
@@ -60,6 +62,24 @@ class Services(NamedTuple):
     left_out: int
 
 
+class _Resources(NamedTuple):
+    """All that is needed of the history of resources, which is too large to keep beside the calls.
+
+    Attributes:
+        series: The series of the busiest resources.
+        left_out: The names of the others.
+        services: The services that have a resource.
+        holds: The `event` and `length` of the finished holds, except those of custom services.
+        job_waits: The same for the waits at custom services.
+    """
+
+    series: list[Measured]
+    left_out: list[str]
+    services: set[str]
+    holds: tuple[Numbers, Numbers]
+    job_waits: tuple[Numbers, Numbers]
+
+
 def series_of_services(
     recording: Recording, grid: Grid, most: int, *, by_start: bool = False
 ) -> Services:
@@ -70,18 +90,15 @@ def series_of_services(
     at = pl.coalesce("start", "time") if by_start else pl.col("time")
     if recording.facts.files:
         return _of_traces(recording, grid, most, at)
-    usage = Usage.of(recording)
-    resources = usage.history.resources
-    uses = np.bincount(usage.history.spans.resource, minlength=len(resources))
-    busiest = np.argsort(-uses, kind="stable")
-    calls = _simulated_calls(recording, usage.history).with_columns(time=at)
+    resources = _read_resources(recording, grid, most)
+    release_large_history(recording)
+    calls = _simulated_calls(recording, resources).with_columns(time=at)
     names = _busiest_first(calls["service"])
-    of_calls = _of_simulated_calls(calls, usage.history, grid, names[:most])
-    of_resources = _of_resources(usage, grid, np.sort(busiest[:most])) if resources else ()
+    of_calls = _of_simulated_calls(calls, resources.services, grid, names[:most])
     # A resource also knows the requests that never ended, so its load replaces that of the calls.
-    found = {(one.subject, one.measure): one for one in (*of_calls, *of_resources)}
+    found = {(one.subject, one.measure): one for one in (*of_calls, *resources.series)}
     series = sorted(found.values(), key=lambda one: one.subject)
-    left_out = {*names[most:], *(resources[number].name for number in busiest[most:])}
+    left_out = {*names[most:], *resources.left_out}
     return Services([*series, *_of_network(recording, grid, at)], len(left_out))
 
 
@@ -96,6 +113,22 @@ def _of_network(recording: Recording, grid: Grid, at: pl.Expr) -> Iterator[Measu
     is_lost = (messages["outcome"] == "error").cast(pl.Float64).to_numpy()
     yield _own_time(name, handled, handled, grid)
     yield Measured(name, LOSSES, SERVICE, SHARE, *grid.means(sent, is_lost))
+
+
+def _read_resources(recording: Recording, grid: Grid, most: int) -> _Resources:
+    usage = Usage.of(recording)
+    resources, spans, _ = usage.history
+    busiest = np.argsort(-np.bincount(spans.resource, minlength=len(resources)), kind="stable")
+    is_of_job = usage.history.having(CUSTOM_SERVICE)[spans.resource]
+    is_hold = (spans.phase == HOLDING) & np.isfinite(spans.length) & ~is_of_job
+    is_job_wait = is_of_job & (spans.phase < HOLDING)
+    return _Resources(
+        list(_of_resources(usage, grid, np.sort(busiest[:most]))) if resources else [],
+        [resources[number].name for number in busiest[most:]],
+        {resource.service for resource in resources},
+        (spans.event[is_hold], spans.length[is_hold]),
+        (spans.event[is_job_wait], spans.length[is_job_wait]),
+    )
 
 
 def _of_resources(usage: Usage, grid: Grid, chosen: Numbers) -> Iterator[Measured]:
@@ -115,18 +148,15 @@ def _of_resources(usage: Usage, grid: Grid, chosen: Numbers) -> Iterator[Measure
             yield Measured(name, QUEUE, SERVICE, NUMBER, queue[number].round(9), counts)
 
 
-def _simulated_calls(recording: Recording, history: History) -> pl.DataFrame:
+def _simulated_calls(recording: Recording, resources: _Resources) -> pl.DataFrame:
     """Return the calls of services, with their own time and how they ended."""
     calls = calls_without_clients(recording)
     parents = find_parents(calls)
-    own_times = measure_own_times(calls, parents) - _waits_for_slots(recording, calls, history)
+    own_times = measure_own_times(calls, parents) - _waits_for_slots(recording, calls, resources)
     is_unanswered = pl.col("outcome").is_in(["rejected", "timeout"])
     is_lost = (pl.col("kind") == backend.TRANSITS.name) & (pl.col("outcome") == "timeout")
-    failed_by_agents = pl.col("sequence").is_in(
-        fatal_sessions(recording, calls)["parent"].implode()
-    )
     rows = _with_outcomes(calls, parents).with_columns(
-        pl.col("is_excused") | failed_by_agents | _passed_on(recording)
+        pl.col("is_excused") | _failed_by_agents(recording, calls) | _passed_on(recording)
     )
     rows = rows.select(
         *_OF_CALLS,
@@ -140,9 +170,25 @@ def _simulated_calls(recording: Recording, history: History) -> pl.DataFrame:
     if rate_limiter.Denied.event_name not in recording.counts:
         return rows
     denials = recording.frame(rate_limiter.Denied).select(
-        "time", service="service_id", works=False, is_refusal=True
+        "time",
+        service=pl.col("service_id").cast(rows["service"].dtype),
+        works=False,
+        is_refusal=True,
     )
     return pl.concat([rows, denials], how="diagonal")
+
+
+def _failed_by_agents(recording: Recording, calls: pl.DataFrame) -> pl.Expr:
+    """Return whether a call failed because a session of agents did, at the same instant."""
+    if not has_failed_sessions(recording):
+        return pl.lit(value=False)
+    failed = calls.filter(pl.col("outcome") != "ok")
+    failed = filtered(failed, np.isin(failed["time"], timeline_of(recording)["time"]))
+    if failed.is_empty():
+        return pl.lit(value=False)
+    ids = columns_at(recording, failed["sequence"], ["correlation_id"])
+    failed = conformed(failed.drop("correlation_id").join(ids, "sequence"), SCHEMA)
+    return pl.col("sequence").is_in(fatal_sessions(recording, failed)["parent"].implode())
 
 
 def _passed_on(recording: Recording) -> pl.Expr:
@@ -165,14 +211,13 @@ def _never_started(recording: Recording) -> pl.Expr:
 
 
 def _of_simulated_calls(
-    rows: pl.DataFrame, history: History, grid: Grid, names: Sequence[str]
+    rows: pl.DataFrame, with_queues: set[str], grid: Grid, names: Sequence[str]
 ) -> Iterator[Measured]:
-    with_queues = {resource.service for resource in history.resources}
     for name, own in _by_service(rows, names).items():
-        working, passing = own.filter("works"), own.filter(~pl.col("works"))
+        working, passing = filtered(own, own["works"]), filtered(own, ~own["works"])
         is_delayed = passing["own_time"] > _ROUNDING
         if len(working):
-            spans = own.filter(pl.col("works") | pl.col("is_transit"))
+            spans = filtered(own, own["works"] | own["is_transit"])
             yield from _of_server(name, working, spans, grid)
         elif name not in with_queues and 2 * is_delayed.sum() > is_delayed.count():
             # It delays most of its calls, as a network does. The rare own time of other wrappers
@@ -184,13 +229,11 @@ def _of_simulated_calls(
                 yield Measured(name, measure, SERVICE, PER_SECOND, *grid.rates(times.to_numpy()))
 
 
-def _waits_for_slots(recording: Recording, calls: pl.DataFrame, history: History) -> pl.Series:
+def _waits_for_slots(recording: Recording, calls: pl.DataFrame, resources: _Resources) -> pl.Series:
     """Return for each call the time in which it waited for its slot; 0 if it needed none."""
-    spans = history.spans
     sequences, durations = calls["sequence"].to_numpy(), calls["duration"].to_numpy()
-    is_of_job = history.having(CUSTOM_SERVICE)[spans.resource]
-    is_hold = (spans.phase == HOLDING) & np.isfinite(spans.length) & ~is_of_job
-    rows, holds = rows_of(spans.event[is_hold], sequences), spans.length[is_hold]
+    releases, holds = resources.holds
+    rows = rows_of(releases, sequences)
     rows, holds = rows[rows != NO_ROW], holds[rows != NO_ROW]
     waits = np.zeros(len(calls))
     waits[rows] = durations[rows] - holds
@@ -198,9 +241,10 @@ def _waits_for_slots(recording: Recording, calls: pl.DataFrame, history: History
     served = recording.frame(event_loop.Served, ["sequence", "lag"])
     waits[rows_of(served["sequence"].to_numpy(), sequences)] = served["lag"].to_numpy()
     # The wait of a job has the last event of its caller, which then causes the end of the call.
-    if (of_jobs := spans.take(is_of_job & (spans.phase < HOLDING))).event.size:
+    causes, job_waits = resources.job_waits
+    if len(causes):
         ends = recording.frame(custom_service.Finished, ["sequence", "cause"]).join(
-            pl.DataFrame({"cause": of_jobs.event, "wait": of_jobs.length}), "cause"
+            pl.DataFrame({"cause": causes, "wait": job_waits}), "cause"
         )
         rows = rows_of(ends["sequence"].to_numpy(), sequences)
         np.add.at(waits, rows[rows != NO_ROW], ends["wait"].to_numpy()[rows != NO_ROW])
@@ -239,7 +283,7 @@ def _have_children(parents: Numbers, calls: int) -> pl.Series:
 
 
 def _busiest_first(services: pl.Series) -> list[str]:
-    counts = services.drop_nulls().alias("service").value_counts()
+    counts = services.drop_nulls().alias("service").value_counts().cast({"service": pl.String})
     return counts.sort("count", "service", descending=[True, False])["service"].to_list()
 
 
@@ -266,7 +310,7 @@ def _of_server(
 def _own_time(name: str, received: pl.DataFrame, spans: pl.DataFrame, grid: Grid) -> Measured:
     """Return the own time for each successful call; one that fails at once would look fast."""
     counts = grid.sums(received["time"].filter(received["is_ok"]).to_numpy())
-    spans = spans.filter("is_ok").drop_nulls("own_time")
+    spans = filtered(spans["time", "own_time"], spans["is_ok"] & spans["own_time"].is_not_null())
     totals = grid.sums(spans["time"].to_numpy(), spans["own_time"].to_numpy())
     means = totals / np.where(counts, counts, np.nan)
     return Measured(name, OWN_TIME, SERVICE, SECONDS, means.round(9), counts)

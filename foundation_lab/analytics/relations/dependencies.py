@@ -13,11 +13,25 @@ import polars as pl
 
 from foundation_lab.analytics.outcomes import is_large_correlation
 from foundation_lab.analytics.relations.pairs import IS_SIGNIFICANT
-from foundation_lab.recording.call_roles import has_role
-from foundation_lab.recording.calls import first_with_same_id
+from foundation_lab.recording.call_roles import kinds_with_role
+from foundation_lab.recording.calls import (
+    clients_of,
+    compact_calls,
+    finished_requests,
+    first_with_same_id,
+    imported_calls,
+)
 from foundation_lab.recording.recording import Recording
 from foundation_lab.recording.sessions.table import ended_sessions
-from foundation_lab.recording.work.kinds import AGENT_MESSAGES, REQUESTS, Work, end_to_end_name
+from foundation_lab.recording.storage.batches import ROWS
+from foundation_lab.recording.storage.columnwise import filtered
+from foundation_lab.recording.work.kinds import (
+    AGENT_MESSAGES,
+    REQUESTS,
+    Work,
+    end_to_end_name,
+    has_clients,
+)
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -58,17 +72,25 @@ def _awaited(recording: Recording) -> set[tuple[str, ...]]:
     A client waits for the calls that start before its request ends, and a queue for the later ones.
     A journey waits for both, and a protocol waits for the messages of its agents.
     """
-    calls, request = recording.calls, "correlation_id"
-    requests = Work(REQUESTS, recording).ended.select("sequence", request, "time")
-    last_first = requests.sort("time", descending=True)
+    request = "correlation_id"
+    if has_clients(recording) and not imported_calls(recording):
+        calls = compact_calls(recording)
+        calls = calls.hstack([clients_of(recording, calls, calls["service"].dtype)])
+        requests = finished_requests(recording, ["sequence", request, "time"])
+    else:
+        calls, requests = recording.calls, Work(REQUESTS, recording).ended
+    last_first = requests["sequence", request, "time"].sort("time", descending=True)
     ends = last_first["time"][first_with_same_id(recording, calls, last_first)]
-    queues = calls.filter(has_role("queue", recording)).select(request, queue="service").unique()
-    calls = calls.select("client", "service", request, "start", end=ends)
-    is_within = (pl.col("end") - pl.col("start")).round(9) > 0
-    of_clients = calls.select("client", "service").drop_nulls().unique()
+    is_within = (ends - calls["start"]).round(9) > 0
+    is_queue = calls["kind"].is_in(kinds_with_role(recording, "queue"))
+    queues = filtered(calls[request, "service"], is_queue).rename({"service": "queue"}).unique()
+    later = filtered(calls[request, "service"], ~is_within).join(queues, request)
+    uses = calls["client", "service"].with_columns(is_within=is_within)
+    uses = pl.concat(batch.unique() for batch in (uses.clear(), *uses.iter_slices(ROWS)))
+    of_clients = uses["client", "service"].drop_nulls()
     return {
         *((end_to_end_name(client), service) for client, service in of_clients.iter_rows()),
-        *calls.select(pl.col("client", "service").filter(is_within)).unique().iter_rows(),
-        *calls.filter(~is_within).join(queues, request)["queue", "service"].unique().iter_rows(),
+        *uses.filter("is_within")["client", "service"].iter_rows(),
+        *later["queue", "service"].unique().iter_rows(),
         *((name, AGENT_MESSAGES.plural) for name in ended_sessions(recording)["protocol"].unique()),
     }

@@ -2,11 +2,13 @@
 
 from __future__ import annotations
 
+from collections import defaultdict, deque
 from typing import TYPE_CHECKING, cast
 
 import polars as pl
 
 from foundation_lab.recording.dataframes import FAULT_COLUMNS, Backdrop, backdrop_of
+from foundation_lab.recording.storage.columnwise import empty
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
@@ -33,7 +35,7 @@ def paired(
     """
     if begun.is_empty():  # as most are; the queries would take a fortieth of a short run
         kept = {name: dtype for name, dtype in begun.schema.items() if name not in {"time", *_SPAN}}
-        return pl.DataFrame(schema={**kept, **_SPAN})
+        return empty({**kept, **_SPAN})
     occurrence = pl.int_range(pl.len()).over(list(keys)).alias("__occurrence")
     ends = ended.select(*keys, occurrence, pl.col("time").alias("end"))
     return (
@@ -55,12 +57,15 @@ def fault_spans(run: Recording | Backdrop) -> pl.DataFrame:
         fault); start, end, duration, open as in `paired`.
     """
     backdrop = run if isinstance(run, Backdrop) else cast("Backdrop", backdrop_of(run))
-    schema = [(name, pl.Float64 if name == "time" else pl.String) for name in FAULT_COLUMNS]
-    spans = paired(
-        pl.DataFrame(backdrop.injected, schema, orient="row"),
-        pl.DataFrame(backdrop.cleared, schema[:3], orient="row"),
-        ["service", "fault_id"],
-        backdrop.horizon[1],
-    )
-    alone = pl.col("plan").fill_null("") == ""
-    return spans.with_columns(plan=pl.when(alone).then("fault_id").otherwise("plan"))
+    # A backdrop has plain rows, and usually so few that the queries of `paired` would dominate.
+    ends: dict[tuple[str, str], deque[float]] = defaultdict(deque)
+    for time, service, fault_id in backdrop.cleared:
+        ends[service, fault_id].append(time)
+    rows = []
+    for start, service, fault_id, kind, parameters, plan in backdrop.injected:
+        is_open = not ends[service, fault_id]
+        end = backdrop.horizon[1] if is_open else ends[service, fault_id].popleft()
+        described = service, fault_id, kind, parameters, plan or fault_id
+        rows.append((*described, start, end, end - start, is_open))
+    schema = {**dict.fromkeys(FAULT_COLUMNS[1:], pl.String), **_SPAN}
+    return pl.DataFrame(rows, schema, orient="row") if rows else empty(schema)

@@ -15,6 +15,7 @@ from foundation_lab.analytics.metrics.definitions import (
     LATENCY,
     Metrics,
     measure,
+    measure_between,
     percentiles_of,
     started_in,
 )
@@ -132,7 +133,7 @@ def history_of(
         work = replace(work, wait=work.wait.round(DURATION_DIGITS))
     edges = np.linspace(*period, WINDOWS + 1)
     parts = [started_in(work, period, *edges[place : place + 2]) for place in range(WINDOWS)]
-    metrics = [measure(part, period) for part in parts]
+    metrics = measure_between(work, period, edges)
     samples = [part.latencies for part in parts]
     times = np.array([part.start.mean() if len(part) else np.nan for part in parts])
     # If the end of the run cut off most of a window, only fast and rejected work remains in it.

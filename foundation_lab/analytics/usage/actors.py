@@ -14,6 +14,7 @@ from foundation_lab.recording.entities.roles import roles_of
 from foundation_lab.recording.entities.tables import processes_of
 from foundation_lab.recording.recording import Recording
 from foundation_lab.recording.schema import Facts
+from foundation_lab.recording.traces.trees import ends_of_chains
 from foundation_lab.recording.work.journeys.origins import origins_of, sequences
 from foundation_lab.telemetry.events import queue
 from foundation_lab.telemetry.events.simpy import is_simpy_model
@@ -118,14 +119,13 @@ def _request_numbers(recording: Recording) -> Array:
     """
     origins, own = origins_of(recording), np.arange(len(recording))
     origin, cause = origins.of_events[:-1], origins.causes[:-1]
-    process, earlier = pl.col("process"), pl.lit(pl.Series(cause.clip(0)))
-    is_next = process.eq_missing(process.gather(earlier)) | pl.col("cause").is_unique()
-    follows = recording.lazy().select(is_next).collect().to_series().to_numpy() & (cause >= 0)
+    process = pl.concat(recording.batches(columns=["process"]), rechunk=True).to_series()
+    is_only_effect = np.bincount(cause + 1)[cause + 1] == 1
+    follows = (process.eq_missing(process[cause.clip(0)]).to_numpy() | is_only_effect) & (
+        cause >= 0
+    )
     continues = np.where(origin < 0, follows, origins.of_events[cause] == origin)
     roots = np.where(continues, cause, np.where(origin < 0, own, origin))
     deliveries = sequences(recording, queue.Delivered)
     roots[deliveries] = deliveries
-    # Follow the links to their roots by pointer jumping, which halves each path in every round.
-    while not np.array_equal(further := roots[roots], roots):
-        roots = further
-    return roots
+    return ends_of_chains(roots)

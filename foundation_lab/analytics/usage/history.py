@@ -156,19 +156,21 @@ class Steps:
         time = np.concatenate([capacities.time, spans.start[lasting], spans.end[lasting]])
         created = np.full(resource.max(initial=-1) + 1, np.inf)
         np.minimum.at(created, capacities.resource, capacities.time)
-        time = np.maximum(time, created[resource])
-        order = np.lexsort((time, resource))
+        np.maximum(time, created[resource], out=time)
+        # NumPy sorts small integers in linear time.
+        order = np.lexsort((time, resource.astype(np.min_scalar_type(len(created)))))
+        resource, time = resource[order], time[order]
 
         def running_total(change: Array) -> Array:
             # Each span also ends, if only at infinity, so the next resource begins at 0.
             changes = np.concatenate([np.zeros(len(capacities.time), np.int8), change, -change])
-            return changes[order].cumsum(dtype=np.float64)
+            return changes.take(order).cumsum(dtype=np.int32).astype(np.float64)
 
         level = running_total((phase == HOLDING).astype(np.int8) - (phase == BUFFERED))
         waiting = running_total((phase != HOLDING).astype(np.int8))
-        is_capacity_change = order < len(capacities.time)
-        capacity = capacities.value[order[latest(is_capacity_change)]]
-        return cls(resource[order], time[order], level, waiting, capacity, capacity)
+        resized = np.flatnonzero(order < len(capacities.time))
+        capacity = capacities.value[order[resized]].repeat(np.diff(resized, append=len(order)))
+        return cls(resource, time, level, waiting, capacity, capacity)
 
     @cached_property
     def is_last(self) -> Array:
@@ -183,9 +185,10 @@ class Steps:
     def lengths(self, first: float, last: float) -> Array:
         """Return for how long each step lasts within a period."""
         within = self.time.clip(first, last)
-        ends = np.roll(within, -1)
-        ends[self.is_last] = last
-        return np.asarray(np.subtract(ends, within, out=ends))
+        remaining = last - within[self.is_last]
+        np.subtract(within[1:], within[:-1], out=within[:-1])
+        within[self.is_last] = remaining
+        return np.asarray(within)
 
     def at(self, resource: Array, time: Any) -> Array:
         """Return the index of each resource's step at a time, or of its first if that is later."""
@@ -202,7 +205,9 @@ class Integral:
 
     def __init__(self, steps: Steps, values: Array, first: float, last: float) -> None:
         self._steps, self._values, self._period = steps, values, (first, last)
-        self._before = np.append(0, (values * steps.lengths(first, last)).cumsum())
+        areas = steps.lengths(first, last)
+        self._before = np.zeros(len(areas) + 1)
+        np.multiply(areas, values, out=areas).cumsum(out=self._before[1:])
 
     def between(self, resource: Array, start: Any, end: Any) -> Array:
         """Return the integral from `start` to `end` for each given resource."""

@@ -50,9 +50,8 @@ MOST_SORTED_EVENTS: Final = 2_000_000
 _MOST_WINDOWS: Final = 5_000_000
 """The limit on the windows of all resources together. Each needs a few hundred bytes of memory."""
 
-Overview = tuple[list[dict[str, Any]], Bottleneck]
-
-_OVERVIEWS: Final[WeakKeyDictionary[Recording, tuple[Facts, Overview]]] = WeakKeyDictionary()
+_ROWS: Final[WeakKeyDictionary[Recording, tuple[Facts, list[dict[str, Any]]]]] = WeakKeyDictionary()
+_BOTTLENECKS: Final[WeakKeyDictionary[Recording, tuple[Facts, Bottleneck]]] = WeakKeyDictionary()
 
 _LAST_HISTORY: Final[WeakKeyDictionary[Recording, History]] = WeakKeyDictionary()
 """A report asks for the same history four times. It is large, so only the last one is kept."""
@@ -205,17 +204,25 @@ def period_of(recording: Recording) -> tuple[float, float]:
     return begin if warm_up is None else min(max(warm_up, begin), last), last
 
 
-def overview(recording: Recording) -> Overview:
-    """Return the rows and the bottleneck that the tables of a summary share."""
-    if recording not in _OVERVIEWS or _OVERVIEWS[recording][0] is not recording.facts:
+def usage_rows(recording: Recording) -> list[dict[str, Any]]:
+    """Return the figures of each resource, which the tables of a summary share."""
+    if recording not in _ROWS or _ROWS[recording][0] is not recording.facts:
+        rows = rows_of_totals(recording) if is_too_large(recording) else Usage.of(recording).rows
+        _ROWS[recording] = recording.facts, rows
+    return _ROWS[recording][1]
+
+
+def overview(recording: Recording) -> tuple[list[dict[str, Any]], Bottleneck]:
+    """Return the `usage_rows` and the bottleneck, which costs several times as much."""
+    if recording not in _BOTTLENECKS or _BOTTLENECKS[recording][0] is not recording.facts:
         if is_too_large(recording):
             remedy = "the run is too large for a summary; analytics.resource_usage finds it"
-            found = rows_of_totals(recording), Bottleneck(None, {}, (remedy,))
+            found = Bottleneck(None, {}, (remedy,))
         else:
             usage = Usage.of(recording)
-            found = usage.rows, usage.bottleneck
-        _OVERVIEWS[recording] = recording.facts, found
-    return _OVERVIEWS[recording][1]
+            found, _ROWS[recording] = usage.bottleneck, (recording.facts, usage.rows)
+        _BOTTLENECKS[recording] = recording.facts, found
+    return usage_rows(recording), _BOTTLENECKS[recording][1]
 
 
 def is_too_large(recording: Recording) -> bool:
@@ -226,6 +233,12 @@ def is_too_large(recording: Recording) -> bool:
     )
     is_of_services = ResourceChanged.event_name not in recording.counts
     return len(recording) > MOST_SORTED_EVENTS and has_totals and is_of_services
+
+
+def release_large_history(recording: Recording) -> None:
+    """Stop caching the history of a large run, to make room for other tables."""
+    if len(whole := whole_run(recording)) > MOST_SORTED_EVENTS:
+        _LAST_HISTORY.pop(whole, None)
 
 
 def _history(recording: Recording) -> History:

@@ -4,8 +4,6 @@ from __future__ import annotations
 
 from collections.abc import Collection, Iterator, Sequence
 from dataclasses import replace
-from itertools import repeat
-from typing import Final
 
 import numpy as np
 import polars as pl
@@ -22,7 +20,9 @@ from foundation_lab.analytics.usage.history import (
     ratio,
 )
 from foundation_lab.analytics.usage.sources import SOURCES, Source, named, numbers_of
+from foundation_lab.recording.excerpt import whole_run
 from foundation_lab.recording.recording import Recording
+from foundation_lab.recording.traces.trees import codes_of
 from foundation_lab.telemetry.resource_facts import (
     HOLDING,
     SPAN_FIELDS,
@@ -30,9 +30,6 @@ from foundation_lab.telemetry.resource_facts import (
     ResourceFacts,
     measured,
 )
-
-_FEW_EVENTS: Final = 10_000
-"""Up to this many names, a dict of Python looks them up faster than a query of polars starts."""
 
 
 def history_of_services(recording: Recording, taken: Collection[str] = ()) -> History:
@@ -43,11 +40,25 @@ def history_of_services(recording: Recording, taken: Collection[str] = ()) -> Hi
         if source.event.event_name in recorded:
             parts += _spans_of_events(recording, source, stated)
     spans = Spans.joined(parts)
+    del parts  # they are as large as the spans
     resources = legacy.with_losses(named(stated, taken), recording)
     steps = Steps.of(_with_workers(spans, stated), _capacities(stated))
     if any(each.is_shared for each in resources):
         steps = _with_sharing(steps, stated, *recording.horizon)
     return History(resources, spans, replace(steps, slots=_slots(steps, len(stated))))
+
+
+def most_open_requests(recording: Recording) -> int | None:
+    """Return an upper bound on any service's queue length at the end, or ``None`` if unknown.
+
+    This reads no events, since a run states the waits and holds that had not ended.
+    """
+    stated = measured(recording.facts.resources)
+    if not stated or whole_run(recording) is not recording:
+        return None
+    spans = _stated_spans(stated, recording.facts.until)
+    is_open = spans.end >= min(recording.facts.until, recording.horizon[1])
+    return int(np.bincount(spans.resource[is_open]).max(initial=0))
 
 
 def _unpacked(packed: Sequence[bytes], width: int) -> tuple[Array, Array]:
@@ -109,18 +120,17 @@ def _spans_of_events(
     if source.phase is not None:
         phase = np.where(got_no_slot, WITHDRAWN, source.phase)
         waits = Spans.of(resource, phase, began - wait, began, length=wait, event=event)
-        yield waits.take(is_known)
+        yield waits if is_known.all() else waits.take(is_known)
     if source.hold is not None:
         holds = Spans.of(resource, HOLDING, began, end, length=hold, event=event)
-        yield holds.take(is_known & ~got_no_slot)
+        is_held = is_known & ~got_no_slot
+        yield holds if is_held.all() else holds.take(is_held)
 
 
 def _looked_up(names: pl.Series, numbers: dict[str, int]) -> Array:
-    """Return the index for each name, or -1. A polars query would dominate a small run's cost."""
-    if len(names) > _FEW_EVENTS:
-        found = names.cast(pl.String).replace_strict(numbers, default=-1, return_dtype=pl.Int64)
-        return found.fill_null(-1).to_numpy()
-    return np.fromiter(map(numbers.get, names.to_list(), repeat(-1)), np.int64, len(names))
+    """Return the index for each name, or -1."""
+    codes, distinct = codes_of(names.cast(pl.String))
+    return np.array([-1 if name is None else numbers.get(name, -1) for name in distinct])[codes]
 
 
 def _with_sharing(
@@ -145,11 +155,14 @@ def _slots(steps: Steps, resources: int) -> Array:
     A service keeps its slots through a crash or a pause, unless it never returns. A slot that is
     still in use after the capacity was lowered counts, too.
     """
+    # Few steps change the capacity, so each stretch with one capacity is treated as a whole.
     is_first = np.roll(steps.is_last, 1)
-    kept = steps.capacity[latest((steps.capacity != 0) | is_first)]
-    stops = np.flatnonzero((steps.capacity != 0) | steps.is_last)
-    returns = steps.capacity[stops.repeat(np.diff(stops, prepend=-1))] != 0
+    starts = np.flatnonzero(is_first | (steps.capacity != np.roll(steps.capacity, 1)))
+    capacity, resource, is_first = steps.capacity[starts], steps.resource[starts], is_first[starts]
+    kept = capacity[latest((capacity != 0) | is_first)]
+    is_gone = (capacity == 0) & np.roll(is_first, -1)
     largest = np.zeros(resources)
-    np.fmax.at(largest, steps.resource, steps.capacity)
-    in_use = np.minimum(steps.level, largest[steps.resource])
-    return np.asarray(np.maximum(np.where(returns, kept, 0), in_use))
+    np.fmax.at(largest, resource, capacity)
+    sizes = np.diff(starts, append=len(steps.time))
+    in_use = np.minimum(steps.level, largest[resource].repeat(sizes))
+    return np.asarray(np.maximum(np.where(is_gone, 0, kept).repeat(sizes), in_use, out=in_use))

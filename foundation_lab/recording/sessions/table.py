@@ -12,12 +12,13 @@ from weakref import WeakKeyDictionary
 import polars as pl
 
 from foundation_lab.recording.sessions import legacy as guessed
+from foundation_lab.recording.storage.columnwise import conformed, empty
+from foundation_lab.recording.storage.lookups import columns_at, events_with_ids
+from foundation_lab.recording.traces.trees import or_null, rows_of
 from foundation_lab.telemetry.events import coordination
 from foundation_lab.telemetry.pattern import StoredName
 
 if TYPE_CHECKING:
-    from collections.abc import Mapping
-
     from foundation_lab.recording.recording import Recording
 
 SCHEMA: Final = {
@@ -114,6 +115,16 @@ class Sessions(NamedTuple):
 
 
 _FOUND: Final[WeakKeyDictionary[Recording, Sessions]] = WeakKeyDictionary()
+_TIMELINES: Final[WeakKeyDictionary[Recording, pl.DataFrame]] = WeakKeyDictionary()
+
+
+def timeline_of(recording: Recording) -> pl.DataFrame:
+    """Return when each session began and how it ended, if possible without reading any messages.
+
+    These are the rows of `Sessions.all`, but do not rely on `service`, `agents`, `result` or the
+    message counts.
+    """
+    return sessions_of(recording).all if guessed.shapes_in(recording) else _timeline(recording)
 
 
 def sessions_of(recording: Recording) -> Sessions:
@@ -127,7 +138,7 @@ def ended_sessions(recording: Recording) -> pl.DataFrame:
     """Return `Recording.sessions`; this is quick for a recording without agents."""
     ends = (event.event_name for event in _ENDS)
     if not guessed.shapes_in(recording) and recording.counts.keys().isdisjoint(ends):
-        return pl.DataFrame(schema=SCHEMA)
+        return empty(SCHEMA)
     return sessions_of(recording).ended.select(*SCHEMA)
 
 
@@ -135,7 +146,9 @@ def unfinished_sessions(recording: Recording) -> pl.DataFrame:
     """Return the sessions without an outcome; this is quick for a recording without agents."""
     starts = (coordination.Started.event_name, coordination.PeerStarted.event_name)
     if not guessed.shapes_in(recording) and recording.counts.keys().isdisjoint(starts):
-        return pl.DataFrame(schema=SCHEMA)
+        return empty(SCHEMA)
+    if not timeline_of(recording)["outcome"].has_nulls():
+        return empty(SCHEMA)
     return sessions_of(recording).open.select(*SCHEMA)
 
 
@@ -156,15 +169,11 @@ def with_ids_of_requests(recording: Recording, sessions: pl.DataFrame) -> pl.Dat
     if coordination.Started.event_name not in recording.counts or sessions.is_empty():
         return sessions
     own_ids = recording.frame(coordination.Started, ["correlation_id"]).to_series()
-    events = recording.lazy().select("sequence", "cause", "correlation_id")
-    is_of_session = pl.col("correlation_id").is_in(own_ids.implode())
-    first_events = events.filter(is_of_session).unique("correlation_id", keep="first").collect()
-    causes = events.filter(
-        pl.col("sequence").is_in(first_events["cause"].implode()), ~is_of_session
-    )
-    ids = first_events.join(
-        causes.select(cause="sequence", of_request="correlation_id").collect(), on="cause"
-    )
+    wanted = own_ids.filter(own_ids.is_in(sessions["correlation_id"].implode()))
+    first_events = events_with_ids(recording, wanted).unique("correlation_id", keep="first")
+    causes = columns_at(recording, first_events["cause"], ["correlation_id"])
+    causes = causes.filter(~pl.col("correlation_id").is_in(own_ids.implode()))
+    ids = first_events.join(causes.select(cause="sequence", of_request="correlation_id"), "cause")
     return sessions.with_columns(
         pl.col("correlation_id").replace(ids["correlation_id"], ids["of_request"])
     )
@@ -220,14 +229,8 @@ def are_sessions(rows: pl.DataFrame) -> bool:
 
 
 def _find(recording: Recording) -> Sessions:
-    shapes = guessed.shapes_in(recording)
-    sent = guessed.with_session_ids(recording.frame(coordination.MessageSent), shapes)
-    ends = _endings(recording, sent, shapes)
-    opened = _openings(recording, sent, shapes, ends).with_row_index("number")
-    messages = _with_deliveries(recording, _with_numbers(sent, opened))
-
-    first_ends = _with_numbers(ends, opened).unique("number", keep="first").drop("session_id")
-    rows = opened.join(first_ends, on="number", how="left", maintain_order="left")
+    shapes, rows = guessed.shapes_in(recording), _timeline(recording)
+    messages = _with_deliveries(recording, _with_numbers(_sent(recording, shapes), rows))
     rows = rows.join(_traffic(messages), on="number", how="left", maintain_order="left")
     if shapes:
         rows = guessed.with_silent_ends(rows, recording.horizon[1])
@@ -241,53 +244,71 @@ def _find(recording: Recording) -> Sessions:
         outcome=_outcome(),
     )
     further = ("number", "agents", "opened", "has_coordinator", "detail")
-    return Sessions(rows.select(*SCHEMA, *further), messages)
+    return Sessions(rows[[*SCHEMA, *further]], messages)
+
+
+def _timeline(recording: Recording) -> pl.DataFrame:
+    """Return the numbered `_OPENING` of each session, with its first `_ENDING` and `outcome`."""
+    if recording not in _TIMELINES:
+        shapes = guessed.shapes_in(recording)
+        sent = _sent(recording, shapes) if shapes else pl.DataFrame()
+        opened = _openings(recording, sent, shapes).with_row_index("number")
+        ends = _with_numbers(_endings(recording, sent, shapes), opened)
+        if ends["number"].has_nulls():
+            opened = pl.concat([_earlier_openings(ends), opened.drop("number")]).with_row_index(
+                "number"
+            )
+            ends = _with_numbers(ends.drop("number"), opened).drop_nulls("number")
+        firsts = rows_of(opened["number"].to_numpy(), ends["number"].to_numpy())
+        first_ends = ends[[name for name in _ENDING if name != "session_id"]][or_null(firsts)]
+        _TIMELINES[recording] = opened.hstack(first_ends).with_columns(outcome=_outcome())
+    return _TIMELINES[recording]
+
+
+def _sent(recording: Recording, shapes: list[guessed.Shape]) -> pl.DataFrame:
+    return guessed.with_session_ids(recording.frame(coordination.MessageSent), shapes)
 
 
 def _endings(recording: Recording, sent: pl.DataFrame, shapes: list[guessed.Shape]) -> pl.DataFrame:
-    frames = [recording.frame(event) for event in _ENDS]
+    frames = [recording.frame(event) for event in _ENDS if event.event_name in recording.counts]
     frames += [guessed.endings(recording, sent, shape) for shape in shapes]
-    return pl.concat(_typed(frame, _ENDING) for frame in frames).sort("sequence")
+    typed = [conformed(frame, _ENDING) for frame in frames]
+    return pl.concat([empty(_ENDING), *typed]).sort("sequence")
 
 
 def _openings(
-    recording: Recording, sent: pl.DataFrame, shapes: list[guessed.Shape], ends: pl.DataFrame
+    recording: Recording, sent: pl.DataFrame, shapes: list[guessed.Shape]
 ) -> pl.DataFrame:
-    """Return the beginning of each session, also of those that began before the recording."""
-    started = recording.frame(coordination.Started).with_columns(service=None, has_coordinator=True)
-    among_peers = recording.frame(coordination.PeerStarted).with_columns(
-        service="agent_id",
-        agents=pl.when(pl.col("agents").list.len() > 0).then("agents"),
-        has_coordinator=False,
-    )
-    frames = [started, among_peers]
+    """Return the beginning of each session that began within the recording."""
+
+    def typed(rows: pl.DataFrame, **given: Any) -> pl.DataFrame:
+        return conformed(rows, _OPENING, opened=rows["sequence"], start=rows["time"], **given)
+
+    frames = [typed(recording.frame(coordination.Started), service=None, has_coordinator=True)]
+    if coordination.PeerStarted.event_name in recording.counts:
+        among_peers = recording.frame(coordination.PeerStarted).with_columns(
+            service="agent_id", agents=pl.when(pl.col("agents").list.len() > 0).then("agents")
+        )
+        frames.append(typed(among_peers, has_coordinator=False))
     for shape in shapes:
         first = guessed.openings(recording, sent, shape)
-        frames.append(first.with_columns(protocol=pl.lit(shape.protocol), has_coordinator=False))
-    known = pl.concat(
-        _typed(frame.with_columns(opened="sequence", start="time"), _OPENING) for frame in frames
-    ).sort("opened")
+        frames.append(typed(first, protocol=shape.protocol, has_coordinator=False))
+    return frames[0] if len(frames) == 1 else pl.concat(frames).sort("opened")
 
-    timed_ends = _with_numbers(ends.drop_nulls("duration"), known.with_row_index("number"))
-    earlier = timed_ends.filter(pl.col("number").is_null()).with_columns(
-        opened=-1,
-        start=pl.col("time") - pl.col("duration"),
-        protocol=pl.lit(NO_PROTOCOL),
-        has_coordinator=True,
+
+def _earlier_openings(ends: pl.DataFrame) -> pl.DataFrame:
+    """Return the beginnings of the sessions that began before the recording, from their ends."""
+    lone = ends.filter(pl.col("number").is_null()).drop_nulls("duration")
+    start = lone["time"] - lone["duration"]
+    return conformed(
+        lone, _OPENING, opened=-1, start=start, protocol=NO_PROTOCOL, has_coordinator=True
     )
-    return pl.concat([_typed(earlier, _OPENING), known])
-
-
-def _typed(frame: pl.DataFrame, schema: Mapping[str, Any]) -> pl.DataFrame:
-    """Return the columns of a schema; those that the frame lacks are null."""
-    absent = dict.fromkeys(schema.keys() - frame.columns)
-    return frame.with_columns(**absent).select(*schema).cast(pl.Schema(schema))
 
 
 def _with_numbers(events: pl.DataFrame, opened: pl.DataFrame) -> pl.DataFrame:
     """Return events with the `number` of their session; both frames are in the order of events."""
     return events.join_asof(
-        opened.select("session_id", "number", sequence="opened"),
+        opened["session_id", "number"].hstack([opened["opened"].alias("sequence")]),
         on="sequence",
         by="session_id",
         check_sortedness=False,

@@ -5,4 +5,6 @@ Start with `tables` and `columns`.
 - `parquet_folder`: the on-disk format.
 - `parts`: one interface to consecutive blocks of rows, whether in memory or in files.
 - `digest`: hashes the events of a recording.
+- `lookups`: reads a few events without decoding the others.
+- `columnwise`: dataframe operations without the fixed cost of a query.
 """

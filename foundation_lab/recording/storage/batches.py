@@ -83,6 +83,6 @@ def _read(part: Part, name: str | None, columns: list[str], rows: slice) -> pl.D
 
 
 def _joined(pieces: list[pl.DataFrame], schema: pl.Schema) -> pl.DataFrame:
-    if len(pieces) == 1 and pieces[0].schema == schema:
-        return pieces[0]
+    if len(pieces) == 1 and pieces[0].schema.items() >= schema.items() and schema:
+        return pieces[0][schema.names()]
     return pl.concat([schema.to_frame(), *pieces], how="diagonal_relaxed")[schema.names()]

@@ -38,7 +38,7 @@ class Plain(NamedTuple):
     Attributes:
         values: Its numbers without the nulls, or the places of its texts in `texts`.
         is_valid: Which rows are not null; ``None`` if all.
-        texts: For a column of texts, an array of their UTF-8 bytes and one of their lengths.
+        texts: For a column of texts, an array of the strings and one of their lengths in UTF-8.
     """
 
     values: np.ndarray[Any, Any]
@@ -122,12 +122,12 @@ class _ColumnHash:
         if is_valid is not None:
             self._valid = hashlib.sha256(_integers(is_valid.nonzero()[0]))
         if texts is not None:
-            encoded, lengths = texts
-            self._lengths.update(_integers(lengths[values]))
-            if len(values) and values.min() == values.max():  # such as the node or the outcome
-                self._content.update(encoded[values[0]] * len(values))
-            else:
-                self._content.update(b"".join(encoded[values].tolist()))
+            strings, lengths = texts
+            if len(values) and (values == values[0]).all():  # such as the node
+                self._lengths, self._content = _repeated(strings[values[0]], len(values))
+            else:  # joining strings is several times faster than joining bytes
+                self._lengths.update(_integers(lengths.take(values)))
+                self._content.update("".join(strings.take(values).tolist()).encode())
         elif values.dtype.kind == "f":
             self._content.update(_floats(values))
         else:
@@ -153,6 +153,12 @@ class _ColumnHash:
     def digest(self, all_rows: hashlib._Hash) -> bytes:
         parts = (self._valid or all_rows, self._items, self._lengths, self._content)
         return self._kind + b"".join(part.digest() for part in parts)
+
+
+def _repeated(text: str, rows: int) -> tuple[hashlib._Hash, hashlib._Hash]:
+    """Return the hashes of the lengths and the content of a column that has only one text."""
+    encoded = text.encode()
+    return hashlib.sha256(len(encoded).to_bytes(8, "little") * rows), hashlib.sha256(encoded * rows)
 
 
 def _joined(texts: pl.Series) -> bytes | memoryview:

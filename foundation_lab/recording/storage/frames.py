@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import hashlib
 import json
 from binascii import hexlify
 from functools import cached_property
@@ -18,7 +19,7 @@ from foundation_lab.recording.storage.forks import require_threads
 from foundation_lab.recording.storage.tables import RANDOM_ID
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Iterable, Sequence
+    from collections.abc import Callable, Sequence
 
     from foundation_lab.recording.recorder import Recorder
     from foundation_lab.recording.storage.columns import Buffer
@@ -74,6 +75,11 @@ class Rows:
         """The time of each row."""
         return self._time
 
+    @property
+    def distances(self) -> Numbers:
+        """For each row, its sequence number minus that of its cause, which is -1 if it has none."""
+        return self._distance
+
     def spine(
         self, columns: Sequence[str] = tuple(SPINE), rows: slice | Numbers = ALL
     ) -> pl.DataFrame:
@@ -107,8 +113,14 @@ class Rows:
         require_threads()
         table = self._tables[name]
         wanted = (*STAMPS, *table.columns) if columns is None else columns
-        series = {**self._stamps(table.places[rows], wanted), **self._fields(name, wanted, rows)}
-        return pl.DataFrame({column: series[column] for column in wanted if column in series})
+        places = table.places[rows]
+        is_kept = len(places) == len(table.places) <= KEPT
+        series = self._decoded.setdefault(name, {}) if is_kept else {}
+        if missing := [column for column in wanted if column not in series]:
+            series |= self._stamps(places, missing) | self._fields(name, missing, rows)
+        return pl.DataFrame(
+            [series[column].alias(column) for column in dict.fromkeys(wanted) if column in series]
+        )
 
     def numbers(self, name: str, column: str) -> Numbers:
         """Return a column of an event's table without making a frame; equal texts have one code.
@@ -131,7 +143,7 @@ class Rows:
         """Return whether any event may have a text, such as the name of a client."""
         return text in self._texts
 
-    def events_of(self, correlation_ids: pl.Series, name: str) -> pl.DataFrame:
+    def events_of(self, correlation_ids: pl.Series, name: str = "") -> pl.DataFrame:
         """Return the rows of the spine that have one of these ids, or this event name."""
         require_threads()
         is_wanted = _decode(*self._correlation_ids).is_in(correlation_ids.implode())
@@ -151,13 +163,19 @@ class Rows:
         first[first == len(others)] = first[-1] = -1
         return np.asarray(first.take(own))
 
+    def numbers_of_ids(self, sequences: Numbers) -> pl.Series:
+        """Return a number for the correlation id of each event, or null if it has none."""
+        numbers = self._id_numbers.take(self._origin.take(sequences - self._first))
+        return pl.Series(numbers).cast(pl.UInt32, strict=False)
+
     def first_of_each_id(self) -> Numbers:
         """Return for each row the first one with its correlation id, or -1 if it has no id."""
-        ids = self._id_numbers.take(self._origin)
-        first = np.full(len(self._id_numbers) + 1, len(ids))
-        np.minimum.at(first, ids, np.arange(len(ids)))
-        first[-1] = -1
-        return np.asarray(first.take(ids))
+        rows = len(self._origin)
+        of_emitters, of_ids = np.full((2, len(self._id_numbers) + 1), rows)
+        np.minimum.at(of_emitters, self._origin, np.arange(rows))
+        np.minimum.at(of_ids, self._id_numbers, of_emitters[:-1])
+        of_ids[-1] = -1
+        return np.asarray(of_ids.take(self._id_numbers)[self._origin])
 
     def without_same_emitter(self, name: str, other: str) -> pl.DataFrame:
         """Return the rows of the spine for the events whose emitter has none of another name."""
@@ -178,27 +196,52 @@ class Rows:
                         found.append((table.places[row], self._texts[code], name, count))
         return [row[1:] for row in sorted(found)]
 
-    def digest(self, names: Iterable[str]) -> str:
+    def digest(self, names: Sequence[str]) -> str:
         """Return the digest of a recording that has only these rows, with the named tables."""
-        texts = _encoded([text.encode() for text in self._texts])
+        key = self._fingerprint(names)
+        digest = _DIGESTS.get(key) or self._digest(names)
+        if len(_DIGESTS) >= _MOST_DIGESTS:
+            _DIGESTS.clear()
+        return _DIGESTS.setdefault(key, digest)
+
+    # -- Private -------------------------------------------------------------------------------
+
+    def _fingerprint(self, names: Sequence[str]) -> bytes:
+        """Hash everything that `_digest` reads, without decoding it.
+
+        Equal fingerprints imply equal digests. The converse is false, because codes may differ.
+        """
+        arrays = [self._time, self._distance, self._kind, self._origin]
+        arrays += [self._node, self._process, self._correlation]
+        layout: list[object] = [self._first, self._texts, self._names, names]
+        for name in names:
+            for field, (kind, optional, values, missing) in self._tables[name].columns.items():
+                layout.append((name, field, kind, optional, missing))
+                arrays.append(values)
+        layout += [(array.dtype.char, len(array)) for array in arrays]
+        hashed = hashlib.blake2b(repr(layout).encode() + self._random_ids)
+        for array in arrays:
+            hashed.update(array.data)
+        return hashed.digest()
+
+    def _digest(self, names: Sequence[str]) -> str:
+        texts = _encoded(self._texts)
         sequence = np.arange(self._first, self._first + len(self._time))
         causes = _causes(sequence, self._distance)
         has_cause = causes != -1
-        ids = np.frombuffer(hexlify(self._random_ids), "S32").tolist()
+        ids = self._random_ids.hex(" ", 16).split()
         spine = {
             "sequence": Plain(sequence),
             "time": Plain(self._time),
-            "event": _coded(self._kind, _encoded([name.encode() for name in self._names])),
+            "event": _coded(self._kind, _encoded(self._names)),
             "node": _coded(self._node[self._origin], texts),
             "process": _coded(self._process[self._origin], texts),
             "correlation_id": _coded(
-                self._correlation_codes[self._origin], _encoded([*texts[0], *ids])
+                self._correlation_codes[self._origin], _encoded(self._texts + ids)
             ),
             "cause": Plain(causes[has_cause], has_cause),
         }
         return digest_of([spine], {name: [self._plain_table(name, texts)] for name in names})
-
-    # -- Private -------------------------------------------------------------------------------
 
     def _plain_table(self, name: str, texts: _Encoded) -> dict[str, pl.Series | Plain]:
         table = self._tables[name]
@@ -257,6 +300,11 @@ class Rows:
         return {name: stamp() for name, stamp in stamps.items() if name in wanted}
 
     @cached_property
+    def _decoded(self) -> dict[str, dict[str, pl.Series]]:
+        """The columns of small tables that have been read. Earlier versions' pickles lack this."""
+        return {}
+
+    @cached_property
     def _library(self) -> pl.Series:
         """The strings by code; see `_with_null`."""
         return _with_null(self._texts)
@@ -310,8 +358,7 @@ class Rows:
             case "int" | "uint":
                 return _integers(values, null=int(NULLS[kind])) if optional else pl.Series(values)
             case "bool":
-                flags = pl.Series(values)
-                return pl.select(pl.when(flags != NO_FLAG).then(flags == 1)).to_series()
+                return _integers(values, null=NO_FLAG) == 1
             case "list":
                 return _lists(values, self._texts)
         return _decode(values, self._library)
@@ -320,8 +367,16 @@ class Rows:
 FEW = 16
 """Up to this number of tables, searching rows for each table is faster than sorting them once."""
 
+KEPT = 5000
+"""Up to this number of rows, a table keeps its decoded columns; analyses read them many times."""
+
+_MOST_DIGESTS = 10_000
+_DIGESTS: dict[bytes, str] = {}
+"""Known digests by fingerprint. An analysis of a sweep checks the digest of every rerun, and
+computing it again would add a third to the simulation."""
+
 SHORT = 1000
-"""Up to this number of rows, converting a list is faster than starting a query."""
+"""Up to this number of rows, a column of equal strings is not worth special treatment."""
 
 
 class _Buffers(NamedTuple):
@@ -364,12 +419,13 @@ def _first_equal_rows(key: Numbers, *others: Numbers) -> Numbers:
 def _lists(codes: Numbers, texts: list[str]) -> pl.Series:
     used, places = np.unique(codes, return_inverse=True)
     lists = [None if code == NO_CODE else json.loads(texts[int(code)]) for code in used]
-    return pl.Series(lists, dtype=pl.List(pl.String)).gather(pl.Series(places))
+    return _gather(pl.Series(lists, dtype=pl.List(pl.String)), places)
 
 
-def _encoded(texts: list[bytes]) -> _Encoded:
+def _encoded(texts: list[str]) -> _Encoded:
     """Return the `texts` of a `Plain` column."""
-    return np.array(texts, dtype=object), np.fromiter(map(len, texts), np.int64, len(texts))
+    lengths = np.fromiter(map(len, map(str.encode, texts)), np.int64, len(texts))
+    return np.array(texts, dtype=object), lengths
 
 
 def _coded(codes: Numbers, texts: _Encoded) -> Plain:
@@ -391,7 +447,7 @@ def _decode(codes: Numbers, texts: pl.Series, places: Numbers | None = None) -> 
     if places is not None and rows < len(codes):
         codes, places = codes.take(places), None
     highest, null = int(codes.max()), len(texts) - 1
-    if codes.min() == highest:
+    if rows > SHORT and codes.min() == highest:
         return _repeat(texts[min(highest, null)], rows)
     if highest > null:
         codes = np.minimum(codes, np.uint32(null))
@@ -409,8 +465,6 @@ def _repeat(text: str | None, rows: int) -> pl.Series:
     Polars sums floats in another order when it groups by a column marked as sorted. Loaded
     recordings have no such mark, so results would depend on where a recording comes from.
     """
-    if rows <= SHORT:
-        return pl.Series([text] * rows, dtype=pl.String)
     if text is None:
         nulls = pl.Series([None], dtype=pl.Binary).new_from_index(0, rows)
         return nulls.cast(pl.String)

@@ -127,13 +127,18 @@ def inner_failures(calls: pl.DataFrame, *, are_simulated: bool) -> pl.DataFrame:
     )
 
 
+def has_failed_sessions(recording: Recording) -> bool:
+    """Return whether a session of simulated agents failed."""
+    failures = (coordination.Failed.event_name, coordination.PeerFailed.event_name)
+    return not (recording.facts.files or recording.counts.keys().isdisjoint(failures))
+
+
 def fatal_sessions(recording: Recording, calls: pl.DataFrame) -> pl.DataFrame:
     """Return the failed sessions of agents as calls, each within the call that failed with it.
 
     No event says that a call waits for a session. One that did fails at the instant of its end.
     """
-    failures = (coordination.Failed.event_name, coordination.PeerFailed.event_name)
-    if recording.facts.files or recording.counts.keys().isdisjoint(failures):
+    if not has_failed_sessions(recording):
         return calls.clear()
     sessions = failed_sessions(recording).select(
         "sequence", "start", "time", "service", "outcome", "error", "correlation_id"

@@ -7,7 +7,7 @@ from typing import Final
 import numpy as np
 import polars as pl
 
-from foundation_lab.recording.traces.trees import Numbers, or_null
+from foundation_lab.recording.traces.trees import NO_ROW, Numbers, or_null
 
 _CONNECTS: Final = r"(?i)(^|[ .:_-])(connect|acquire|checkout|get_?connection)$"
 """The spans in which a request obtains a connection, from a pool or by opening one."""
@@ -19,12 +19,19 @@ fewer seconds: that of node-postgres took 0.05 ms, and a login takes several rou
 
 def measure_own_times(calls: pl.DataFrame, parents: Numbers) -> pl.Series:
     """Return the duration of each call without the time in which any of its calls was under way."""
-    above, start, end = pl.lit(or_null(parents)), pl.col("start"), pl.col("time")
-    inner = calls.select(
-        parent=above,
-        start=start.clip(lower_bound=start.gather(above)),
-        time=end.clip(upper_bound=end.gather(above)),
-    ).filter(pl.col("parent").is_not_null(), start < end)
+    start, end = pl.col("start"), pl.col("time")
+    children = np.flatnonzero(parents != NO_ROW)
+    above, periods = or_null(parents[children]), calls["start", "time"]
+    outer = periods[above]
+    inner = (
+        periods[or_null(children)]
+        .select(
+            parent=above,
+            start=start.clip(lower_bound=outer["start"]),
+            time=end.clip(upper_bound=outer["time"]),
+        )
+        .filter(start < end)
+    )
 
     # Most callers make one call, which overlaps no other and so needs no sorting.
     is_alone = np.bincount(inner["parent"], minlength=len(calls))[inner["parent"].to_numpy()] == 1

@@ -30,9 +30,11 @@ from foundation_lab.recording.excerpt import whole_run
 from foundation_lab.recording.sessions.labels import noun_for
 from foundation_lab.recording.sessions.table import (
     are_sessions,
-    sessions_of,
+    timeline_of,
     unfinished_sessions,
 )
+from foundation_lab.recording.storage.columnwise import filtered
+from foundation_lab.recording.traces.trees import codes_of
 from foundation_lab.recording.work import (
     custom_events,
     drained_rows,
@@ -221,7 +223,7 @@ class Work:
         if self.kind == REQUESTS and has_clients(self.recording):
             ended = finished_requests(self.recording, ["client", *columns])
         elif self.kind.name == SESSIONS.name:
-            ended = sessions_of(self.recording).ended
+            ended = _ended_sessions(self.recording)
         else:
             ended = self.ended
         return pl.DataFrame([self.groups_of(ended), *(ended[name] for name in columns)])
@@ -411,10 +413,9 @@ def has_spans(recording: Recording, name: str) -> bool:
 
 def positions_of(groups: pl.Series) -> dict[str, np.ndarray]:
     """Return the positions of the rows of each group."""
-    if groups.n_unique() == 1:  # a query would cost as much as 50 simulated requests
-        return {groups[0]: np.arange(len(groups))}
-    lists = groups.to_frame().with_row_index().group_by("group", maintain_order=True).agg("index")
-    return {name: index.to_numpy() for name, index in zip(*lists, strict=True)}
+    codes, names = codes_of(groups.cast(pl.String))
+    parts = np.split(codes.argsort(kind="stable"), np.bincount(codes).cumsum())
+    return {str(name): own for name, own in zip(names, parts, strict=False) if len(own)}
 
 
 def only_publish(fastest: Iterable[float], succeeded: int, published: int) -> bool:
@@ -472,6 +473,11 @@ def _kinds_of(recording: Recording) -> list[Kind]:
 @once_per_recording
 def _kinds_by_name(recording: Recording) -> dict[str, Kind]:
     return {kind.name: kind for kind in _kinds_of(recording)}
+
+
+@once_per_recording
+def _ended_sessions(recording: Recording) -> pl.DataFrame:
+    return timeline_of(recording).drop_nulls("outcome").sort("sequence")
 
 
 @once_per_recording
@@ -548,12 +554,12 @@ def _account_of_journeys(work: Work) -> _Account:
     judged = judged.with_columns(work.groups_of(judged), duration=pl.col("end") - pl.col("start"))
     age = work.recording.horizon[1] - pl.col("start")
     totals = judged.group_by("group", maintain_order=True).agg(pl.sum("is_overdue"), age.sum())
-    later_ends = judged.select("group", "start", "duration")
+    later_ends = judged["group", "start", "duration"]
     return _Account(
         {name: OpenWork(overdue, total_age=ages) for name, overdue, ages in totals.iter_rows()},
-        work.unfinished.filter(judged["is_overdue"]),
+        filtered(work.unfinished, judged["is_overdue"]),
         later_ends.drop_nulls("duration"),
-        later_ends.filter(judged["is_too_long"]),
+        filtered(later_ends, judged["is_too_long"]),
     )
 
 
@@ -567,8 +573,8 @@ def _kinds_in(recording: Recording) -> Iterator[Kind]:
     if _has_requests(recording):
         yield REQUESTS
     if any(name.startswith("foundation.mabeam.coordination.") for name in counts):
-        protocols = sessions_of(recording).all["protocol"].unique()
-        if len(protocols):
+        protocols = set(timeline_of(recording)["protocol"].to_list())
+        if protocols:
             yield _sessions_of(protocols)
     if model.Call.event_name in counts:
         yield MODEL_CALLS
@@ -614,7 +620,9 @@ def _requests_only_publish(recording: Recording) -> bool:
         is_of_queue = has_role("queue", recording) | has_role("consumer", recording)
         return bool(recording._requests.select(is_of_queue.all()).item())
     ended = recording.frame(request.Finished, ["client", "outcome", "duration"])
-    successful = ended.filter(outcome="ok")
+    successful = filtered(ended, ended["outcome"] == "ok")
+    if len(successful) > counts[queue.Published.event_name]:
+        return False
     fastest = successful.group_by("client").agg(pl.col("duration").min())["duration"]
     return only_publish(fastest, len(successful), counts[queue.Published.event_name])
 
@@ -641,11 +649,20 @@ def _rows_of(recording: Recording, kind: Kind) -> _Rows:
         every = rows.with_core(every).with_columns(work=pl.lit(name))
         if _is_in_model_time(recording):
             every = every.with_columns(pl.lit("model").alias(rows.TIME_UNIT))
-        has_ended = pl.col("outcome").is_not_null()
-        ended = every.filter(has_ended).sort("sequence")
-        unfinished = every.filter(~has_ended).sort("start", maintain_order=True)
+        ended, unfinished = _split(every)
         found[kind] = _Rows(with_facts_of(recording, ended), with_facts_of(recording, unfinished))
     return found[kind]
+
+
+def _split(every: pl.DataFrame) -> _Rows:
+    """Return the finished rows in the order of their ends, and the others oldest first."""
+    has_ended = every["outcome"].is_not_null()
+    ends = filtered(every[["sequence"]].with_row_index(), has_ended)
+    ended = every[ends.sort("sequence")["index"]]  # copies the other columns only once
+    unfinished = filtered(every, ~has_ended)
+    return _Rows(
+        ended, unfinished.sort("start", maintain_order=True) if len(unfinished) > 1 else unfinished
+    )
 
 
 def _derived_rows(recording: Recording, kind: Kind) -> pl.DataFrame:

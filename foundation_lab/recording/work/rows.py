@@ -12,6 +12,7 @@ from weakref import WeakKeyDictionary
 import polars as pl
 
 from foundation_lab.recording.sessions.table import TOO_LATE
+from foundation_lab.recording.storage.columnwise import conformed, constant
 from foundation_lab.recording.work.stores import as_changes_of_slots
 from foundation_lab.telemetry.events import coordination, model, queue, request, simpy
 
@@ -44,6 +45,8 @@ _ENDS_OF_A_USE: Final = {
 }
 """The outcome of the use of a resource, by the last change of its request."""
 
+_MESSAGE: Final = CORE | {"message_id": pl.String, "consumer": pl.String}
+
 _EXPORT_DELAY: Final = 5.0
 """The seconds for which OpenTelemetry's SDKs hold spans back by default. The last spans of a
 consumer may be missing from the files for that reason alone."""
@@ -53,9 +56,7 @@ _UNANSWERED: Final[WeakKeyDictionary[Recording, pl.DataFrame]] = WeakKeyDictiona
 
 def with_core(rows: pl.DataFrame) -> pl.DataFrame:
     """Return rows that begin with the columns of `CORE`; those that they lack are null."""
-    absent = dict.fromkeys(CORE.keys() - rows.columns)
-    core = [pl.col(name).cast(dtype) for name, dtype in CORE.items()]
-    return rows.with_columns(**absent).select(*core, pl.exclude(*CORE))
+    return conformed(rows, CORE).hstack([column for column in rows if column.name not in CORE])
 
 
 def unfinished_requests(recording: Recording) -> pl.DataFrame:
@@ -64,9 +65,7 @@ def unfinished_requests(recording: Recording) -> pl.DataFrame:
         _UNANSWERED[recording] = _unanswered_starts(recording)
     times, clients, ids = _UNANSWERED[recording]
     known = {"start": times, "service": clients, "correlation_id": ids, "client": clients}
-    # `DataFrame.clear` starts a query for each column, which adds 7 % to a small run in a sweep.
-    nulls = {name: pl.Series([None] * len(times), dtype=dtype) for name, dtype in CORE.items()}
-    return pl.DataFrame(nulls | known)
+    return conformed(pl.DataFrame(known), CORE | {"client": pl.String})
 
 
 def _unanswered_starts(recording: Recording) -> pl.DataFrame:
@@ -109,7 +108,10 @@ def delays(recording: Recording, waiting: pl.DataFrame) -> pl.Series:
     """Return the delay with which each of some messages was published, or its spans exported."""
     if queue.Published.event_name not in recording.counts:
         return pl.repeat(_EXPORT_DELAY, len(waiting), eager=True)
-    published = recording.frame(queue.Published, ["message_id", "delay"]).unique("message_id")
+    published = recording.frame(queue.Published, ["message_id", "delay"])
+    if not published["delay"].to_numpy().any():
+        return constant(0.0, pl.Float64, len(waiting))
+    published = published.unique("message_id")
     return waiting.join(published, on="message_id", how="left", maintain_order="left")["delay"]
 
 
@@ -121,35 +123,40 @@ def messages(recording: Recording) -> pl.DataFrame:
     """
     shared = ["sequence", "time", "correlation_id", "service_id"]
     timed = [*shared, "message_id", "age"]
-    acknowledged = recording.frame(queue.Acknowledged, [*timed, "consumer"])
-    dead = recording.frame(queue.DeadLettered, [*timed, "reason"])
-    given_up = pl.concat([dead, recording.frame(queue.Dropped, [*timed, "reason"])])
-    refused = recording.frame(queue.Refused, [*shared, "outcome", "error", "duration"])
-    has_expired = pl.col("error") == "expired"
-    ends = [
-        acknowledged.rename({"age": "duration"}).with_columns(outcome=pl.lit("ok")),
-        given_up.rename({"age": "duration", "reason": "error"}).with_columns(
-            outcome=pl.when(has_expired).then(pl.lit("timeout")).otherwise(pl.lit("error"))
-        ),
-        refused,
-    ]
-    ended = pl.concat(ends, how="diagonal").with_columns(start=pl.col("time") - pl.col("duration"))
 
-    gone = pl.concat([ended.select("message_id"), recording.frame(queue.Redriven, ["message_id"])])
-    published = recording.frame(queue.Published, [*shared, "message_id"]).drop("sequence")
-    waiting = published.join(gone, on="message_id", how="anti", maintain_order="left")
+    def ends(rows: pl.DataFrame, duration: str, **given: object) -> pl.DataFrame:
+        given |= {"start": rows["time"] - rows[duration], "duration": rows[duration]}
+        return conformed(rows, _MESSAGE, service=rows["service_id"], **given)
+
+    parts = [ends(recording.frame(queue.Acknowledged, [*timed, "consumer"]), "age", outcome="ok")]
+    for event in (queue.DeadLettered, queue.Dropped):
+        if event.event_name in recording.counts:
+            given_up = recording.frame(event, [*timed, "reason"])
+            parts.append(ends(with_failures(given_up), "age"))
+    if len(refused := recording.frame(queue.Refused, [*shared, "outcome", "error", "duration"])):
+        parts.append(ends(refused, "duration"))
+
+    redriven = recording.frame(queue.Redriven, ["message_id"])
+    gone = pl.concat([rows["message_id"] for rows in (*parts, redriven)])
+    published = recording.frame(queue.Published, [*shared, "message_id"])
+    waiting = published.join(gone.to_frame(), on="message_id", how="anti", maintain_order="left")
+    known = {"start": waiting["time"], "service": waiting["service_id"]}
+    every = pl.concat([*parts, conformed(waiting, _MESSAGE, sequence=None, time=None, **known)])
+    if unread := unread_queues(recording):
+        every = every.filter(~pl.col("service").is_in(unread))
 
     delivered = recording.frame(queue.Delivered, ["message_id", "wait"])
     deliveries = delivered.group_by("message_id").agg(
         deliveries=pl.len().cast(pl.Int64), wait=pl.sum("wait")
     )
-    return (
-        pl.concat([ended, waiting.rename({"time": "start"})], how="diagonal")
-        .filter(~pl.col("service_id").is_in(unread_queues(recording)))
-        .join(deliveries, on="message_id", how="left", maintain_order="left")
-        .with_columns(pl.col("deliveries").fill_null(0))
-        .rename({"service_id": "service"})
-    )
+    every = every.join(deliveries, on="message_id", how="left", maintain_order="left")
+    return every.with_columns(pl.col("deliveries").fill_null(0))
+
+
+def with_failures(given_up: pl.DataFrame) -> pl.DataFrame:
+    """Add `outcome` and `error` to the events of dropped or dead-lettered messages."""
+    outcome = pl.when(reason="expired").then(pl.lit("timeout")).otherwise(pl.lit("error"))
+    return given_up.with_columns(outcome=outcome, error="reason")
 
 
 def unread_queues(recording: Recording) -> tuple[str, ...]:

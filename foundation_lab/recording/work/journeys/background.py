@@ -14,6 +14,7 @@ import polars as pl
 from foundation_lab.recording.call_roles import call_parts, has_role
 from foundation_lab.recording.calls import calls_of
 from foundation_lab.recording.excerpt import of_events, sequences_in_whole
+from foundation_lab.recording.storage.columnwise import empty
 from foundation_lab.recording.traces.trees import NO_ROW, Trees, find_parents
 from foundation_lab.recording.work.journeys import parts
 from foundation_lab.recording.work.journeys.origins import origins_of, sequences
@@ -32,7 +33,7 @@ def background_calls(recording: Recording, awaited: pl.DataFrame) -> pl.DataFram
     """
     origins = _with_later_calls(recording, awaited)
     if not len(origins):  # the usual case, which needs no call trees
-        return pl.DataFrame(schema=parts.SCHEMA)
+        return empty(parts.SCHEMA)
     calls = calls_in(recording, origins)
     parents = find_parents(calls)
     sequence = calls["sequence"].to_numpy()

@@ -12,11 +12,11 @@ if TYPE_CHECKING:
 
 def unrelated_streams(recording: Recording) -> dict[str, set[tuple[str, str]]]:
     """Return for each client the kind and name of the streams that none of its requests reach."""
-    requests = parts.requests(recording).select("origin", client="name")
+    requests = parts.request_starts(recording)["origin", "client"]
     unrelated: dict[str, set[tuple[str, str]]] = {
         name: set() for name in requests["client"].unique()
     }
-    for kind, read in (("messages", parts.messages), ("sessions", parts.sessions)):
+    for kind, read in (("messages", parts.message_starts), ("sessions", parts.sessions)):
         rows = read(recording).select("origin", "name")
         reached = set(requests.join(rows, on="origin").select("client", "name").unique().rows())
         names = rows["name"].unique().to_list()

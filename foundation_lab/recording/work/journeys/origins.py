@@ -15,6 +15,8 @@ from weakref import WeakKeyDictionary, ref
 import numpy as np
 import polars as pl
 
+from foundation_lab.recording.parents import causes_of
+from foundation_lab.recording.traces.trees import ends_of_chains
 from foundation_lab.telemetry.events import coordination, queue, request
 from foundation_lab.telemetry.pattern import StoredName, dotted
 
@@ -42,6 +44,10 @@ def origins_of(recording: Recording) -> Origins:
 
 def sequences(recording: Recording, *events: EventName) -> Numbers:
     """Return the sequence numbers of the events with the given names."""
+    if (rows := recording._in_memory) is not None:
+        return np.concatenate(
+            [np.empty(0, np.int64), *(rows.numbers(dotted(event), "sequence") for event in events)]
+        )
     columns = (
         recording.frame(StoredName(dotted(event)), ["sequence"])["sequence"].to_numpy()
         for event in events
@@ -69,31 +75,30 @@ class Origins:
     def __init__(self, recording: Recording) -> None:
         self._recording = ref(recording)  # a strong reference would keep it in `_FOUND` forever
         self.of_events = np.append(_first_of_each_id(recording), [NO_EVENT])
-        links = np.append(np.arange(len(recording)), NO_EVENT)
-        unidentified = self._add_messages_without_ids(recording)
-        links[unidentified] = self._outer_or_own(unidentified, self.anchors_before(unidentified))
+        messages = self._add_messages_without_ids(recording)
         sessions = self._first_events_of_sessions(recording)
-        links[sessions] = self._outer_or_own(sessions, self._initiators(sessions))
-        if len(unidentified) or len(sessions):
-            self.of_events = _followed(links)[self.of_events]
+        inner = np.append(messages, sessions)
+        outer = self._outer_or_own(
+            inner, np.append(self.anchors_before(messages), self._initiators(sessions))
+        )
+        if (inner != outer).any():
+            links = np.append(np.arange(len(recording)), NO_EVENT)
+            links[inner] = outer
+            self.of_events = ends_of_chains(links)[self.of_events]
         answers, published = publications_of(recording, *ANSWERS)
         self.of_events[answers] = self.of_events[published]
 
     @cached_property
     def causes(self) -> Numbers:
         """The cause of each event."""
-        has_cause = pl.col("cause").is_between(0, "sequence", closed="left")
-        cause = pl.when(has_cause).then("cause").otherwise(NO_EVENT)
-        batches = self._run.batches(columns=["sequence", "cause"])
-        columns = [batch.select(cause).to_series().to_numpy() for batch in batches]
-        return np.concatenate([*columns, [NO_EVENT]])
+        return causes_of(self._run)
 
     def anchors_before(self, events: Numbers) -> Numbers:
         """Return the anchor of each event, which identifies the work that it stems from.
 
         An anchor is the nearest cause that starts a request, or delivers or moves a message.
         """
-        return np.asarray(self._anchors[self.causes[events]]) if len(events) else events
+        return np.asarray(self._anchors[self.causes[events]], np.int64) if len(events) else events
 
     def anchor_of(self, event: int) -> int:
         """Return the anchor of one event, which may be the event itself."""
@@ -110,7 +115,7 @@ class Origins:
         anchors = sequences(self._run, request.Started, *_ON_BEHALF_OF_MESSAGE)
         links = self.causes.copy()
         links[anchors] = anchors
-        return _followed(links)
+        return ends_of_chains(links)
 
     def _add_messages_without_ids(self, recording: Recording) -> Numbers:
         """Make each message without an id the origin of its effects, and return the messages."""
@@ -152,10 +157,3 @@ def _first_of_each_id(recording: Recording) -> Numbers:
     key = pl.col("correlation_id")
     first = pl.when(key.is_null()).then(NO_EVENT).otherwise(pl.min("sequence").over(key))
     return recording.lazy().select(first).collect().to_series().to_numpy()
-
-
-def _followed(links: Numbers) -> Numbers:
-    """Return the end of each chain of links, by pointer jumping."""
-    while not np.array_equal(further := links[links], links):
-        links = further
-    return links

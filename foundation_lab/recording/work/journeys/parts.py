@@ -10,10 +10,11 @@ from typing import TYPE_CHECKING, Final
 import numpy as np
 import polars as pl
 
-from foundation_lab.recording.sessions.table import sessions_of
+from foundation_lab.recording.sessions.table import timeline_of
+from foundation_lab.recording.storage.columnwise import conformed, empty, filtered
 from foundation_lab.recording.traces.trees import or_null, rows_of
 from foundation_lab.recording.work.journeys.origins import origins_of
-from foundation_lab.recording.work.rows import unread_queues
+from foundation_lab.recording.work.rows import unread_queues, with_failures
 from foundation_lab.telemetry.events import coordination, queue, request
 
 if TYPE_CHECKING:
@@ -36,22 +37,32 @@ SCHEMA: Final = {
 and end the part. The columns from `sequence` onwards are null until it has ended.
 """
 
+_END: Final = {name: SCHEMA[name] for name in ("sequence", "time", "duration", "outcome", "error")}
+_MESSAGE_ID: Final = {"message_id": pl.String}
+
 
 def requests(recording: Recording) -> pl.DataFrame:
     """Return the requests of clients."""
-    starts = recording.frame(request.Started, ["sequence", "time", "client"])
+    starts = request_starts(recording)
     ends = recording.frame(
         request.Finished, ["sequence", "time", "client", "duration", "outcome", "error"]
     )
-    starts, ends = (with_origins(recording, rows, "sequence") for rows in (starts, ends))
-    starts = starts.rename({"sequence": "opened", "time": "start"})
+    ends = with_origins(recording, ends, "sequence")
     if np.bincount(starts["origin"].to_numpy()).max(initial=0) <= 1:
-        rows = starts.hstack(aligned(ends.drop("client"), starts["origin"]))
+        rows = starts.hstack(aligned(ends[["origin", *_END]], starts["origin"]))
     else:  # a request was made within another one
         rank, keys = pl.int_range(pl.len()).over("origin", "client"), ["origin", "client", "rank"]
         starts, ends = starts.with_columns(rank=rank), ends.with_columns(rank=rank)
         rows = starts.join(ends, on=keys, how="left", maintain_order="left")
-    return rows.rename({"client": "name"}).select(*SCHEMA)
+    return conformed(rows, SCHEMA, name=rows["client"])
+
+
+def request_starts(recording: Recording) -> pl.DataFrame:
+    """Return only the `origin`, `opened`, `start` and `client` of the `requests`."""
+    opened, start, client = recording.frame(request.Started, ["sequence", "time", "client"])
+    return with_origins(
+        recording, pl.DataFrame({"opened": opened, "start": start, "client": client})
+    )
 
 
 def messages(recording: Recording) -> pl.DataFrame:
@@ -61,42 +72,55 @@ def messages(recording: Recording) -> pl.DataFrame:
     are not waited for.
     """
     if queue.Published.event_name not in recording.counts:
-        return pl.DataFrame(schema=SCHEMA | {"message_id": pl.String})
+        return empty(SCHEMA | _MESSAGE_ID)
     stamps = ["message_id", "sequence", "time", "age"]
-    ok = pl.lit("ok")
-    failure = pl.when(reason="expired").then(pl.lit("timeout")).otherwise(pl.lit("error"))
-    dead = recording.frame(queue.DeadLettered, [*stamps, "reason"])
-    is_redriven = pl.col("sequence").is_in(_redriven(recording).implode())
-    ends = [
-        recording.frame(queue.Acknowledged, stamps).with_columns(outcome=ok),
-        recording.frame(queue.Redriven, stamps).with_columns(outcome=ok),
-        recording.frame(queue.Dropped, [*stamps, "reason"]).with_columns(outcome=failure),
-        dead.filter(~is_redriven).with_columns(outcome=failure),
-        dead.filter(is_redriven).drop("reason").with_columns(outcome=ok),
+    succeeded = [recording.frame(event, stamps) for event in (queue.Acknowledged, queue.Redriven)]
+    dropped = recording.frame(queue.Dropped, [*stamps, "reason"])
+    if len(dead := recording.frame(queue.DeadLettered, [*stamps, "reason"])):
+        is_redriven = dead["sequence"].is_in(_redriven(recording).implode())
+        succeeded.append(filtered(dead, is_redriven))
+        dead = filtered(dead, ~is_redriven)
+    schema = _END | _MESSAGE_ID
+    ends = [empty(schema)]
+    ends += [
+        conformed(rows, schema, duration=rows["age"], outcome="ok")
+        for rows in succeeded
+        if len(rows)
     ]
-    rows = (
-        recording.frame(queue.Published, ["message_id", "service_id", "sequence", "time"])
-        .filter(~pl.col("service_id").is_in(unread_queues(recording)))
-        .rename({"service_id": "name", "sequence": "opened", "time": "start"})
-        .join(pl.concat(ends, how="diagonal"), on="message_id", how="left", maintain_order="left")
-        .rename({"age": "duration", "reason": "error"})
+    ends += [
+        conformed(with_failures(rows), schema, duration=rows["age"])
+        for rows in (dropped, dead)
+        if len(rows)
+    ]
+    rows = message_starts(recording).join(
+        pl.concat(ends), on="message_id", how="left", maintain_order="left"
     )
-    return with_origins(recording, rows).select(*SCHEMA, "message_id")
+    return rows[[*SCHEMA, "message_id"]]
+
+
+def message_starts(recording: Recording) -> pl.DataFrame:
+    """Return only the `origin`, `opened`, `start`, `name` and `message_id` of the `messages`."""
+    rows = recording.frame(queue.Published, ["message_id", "service_id", "sequence", "time"])
+    rows.columns = ["message_id", "name", "opened", "start"]
+    if unread := unread_queues(recording):
+        rows = rows.filter(~pl.col("name").is_in(unread))
+    return with_origins(recording, rows)
 
 
 def sessions(recording: Recording) -> pl.DataFrame:
     """Return the sessions of agents."""
     starts = coordination.Started.event_name, coordination.PeerStarted.event_name
     if recording.counts.keys().isdisjoint(starts):
-        return pl.DataFrame(schema=SCHEMA)
-    rows = sessions_of(recording).all.rename({"protocol": "name"})
-    return with_origins(recording, rows).select(*SCHEMA)
+        return empty(SCHEMA)
+    rows = with_origins(recording, timeline_of(recording))
+    return conformed(rows, SCHEMA, name=rows["protocol"])
 
 
 def agent_messages(recording: Recording) -> pl.DataFrame:
     """Return the messages sent to agents outside sessions, each named after its receiver."""
-    if coordination.MessageSent.event_name not in recording.counts:
-        return pl.DataFrame(schema=SCHEMA)
+    session_ids = recording.frame(coordination.MessageSent, ["session_id"]).to_series()
+    if not session_ids.has_nulls() and (session_ids != "").all():
+        return empty(SCHEMA)
     stamps = ["message_id", "sequence", "time"]
     handled = recording.frame(coordination.MessageHandled, stamps)
     dropped = recording.frame(coordination.MessageDropped, [*stamps, "reason"])
@@ -121,13 +145,14 @@ def agent_messages(recording: Recording) -> pl.DataFrame:
 def with_origins(recording: Recording, rows: pl.DataFrame, event: str = "opened") -> pl.DataFrame:
     """Add an `origin` column, looked up from the `event` column, and drop rows without one."""
     origins = pl.Series("origin", origins_of(recording).of_events[rows[event].to_numpy()])
-    return rows.with_columns(origins).filter(origins >= 0)
+    rows, is_known = rows.hstack([origins]), origins >= 0
+    return rows if is_known.all() else filtered(rows, is_known)
 
 
 def aligned(rows: pl.DataFrame, origins: pl.Series) -> pl.DataFrame:
     """Reorder `rows` to match `origins`, filling gaps with nulls. A join is much slower."""
     positions = or_null(rows_of(origins.to_numpy(), rows["origin"].to_numpy()))
-    return rows.select(pl.exclude("origin").gather(positions))
+    return pl.DataFrame([column.rechunk()[positions] for column in rows if column.name != "origin"])
 
 
 def _redriven(recording: Recording) -> pl.Series:

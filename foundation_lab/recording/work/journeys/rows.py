@@ -12,6 +12,9 @@ from typing import TYPE_CHECKING
 import numpy as np
 import polars as pl
 
+from foundation_lab.recording.storage.columnwise import filtered
+from foundation_lab.recording.storage.lookups import events_with_ids
+from foundation_lab.recording.traces.trees import or_null
 from foundation_lab.recording.work.journeys import parts
 from foundation_lab.recording.work.journeys.background import background_calls
 from foundation_lab.recording.work.journeys.origins import origins_of, sequences
@@ -23,28 +26,28 @@ if TYPE_CHECKING:
 
 def journeys(recording: Recording) -> pl.DataFrame:
     """Return the journeys in order of start time. Those still in flight have no `outcome`."""
-    requests, messages = parts.requests(recording), parts.messages(recording)
-    main = pl.concat([requests, messages.drop("message_id")])
+    requests, messages = parts.requests(recording), parts.messages(recording)[[*parts.SCHEMA]]
+    main = pl.concat([requests, messages])
     sessions = parts.sessions(recording)
     firsts = _first_parts(recording, pl.concat([main, sessions]))
-    to_agents = parts.agent_messages(recording).join(
-        firsts, "origin", "semi", maintain_order="left"
-    )
+    if len(to_agents := parts.agent_messages(recording)):
+        to_agents = to_agents.join(firsts, "origin", "semi", maintain_order="left")
     stated = pl.concat([main, sessions, to_agents])
     every = pl.concat([stated, background_calls(recording, stated)])
 
     failures = [
         _failed(firsts),
-        _failed(messages.drop("message_id")).sort("sequence"),
+        _failed(messages).sort("sequence"),
         _unhandled(recording, _failed(sessions), stated),
         _lost_for_good(to_agents, stated),
     ]
-    first_failures = pl.concat(failures).unique("origin", keep="first")
-    failed = first_failures.select("origin", "outcome", "error", failed_in="name")
+    failed = pl.concat(failures)["origin", "outcome", "error", "name"]  # the first one counts
+    failed.columns = ["origin", "outcome", "error", "failed_in"]
     columns = [
-        *firsts.select(
-            "origin", "start", client="name", answered="sequence", response_time="duration"
-        ),
+        *firsts["origin", "start"],
+        firsts["name"].alias("client"),
+        firsts["sequence"].alias("answered"),
+        firsts["duration"].alias("response_time"),
         *parts.aligned(_last_parts(recording, every), firsts["origin"]),
         *parts.aligned(failed, firsts["origin"]),
     ]
@@ -69,7 +72,7 @@ def untraced_workers(recording: Recording) -> list[str]:
 
 
 def _failed(rows: pl.DataFrame) -> pl.DataFrame:
-    return rows.filter(pl.col("outcome") != "ok")
+    return filtered(rows, rows["outcome"] != "ok")
 
 
 def _unhandled(recording: Recording, failed: pl.DataFrame, every: pl.DataFrame) -> pl.DataFrame:
@@ -79,6 +82,10 @@ def _unhandled(recording: Recording, failed: pl.DataFrame, every: pl.DataFrame) 
     so reports an outcome itself. It also counts as handled if that work later started another part,
     such as a retry.
     """
+    # A session that is the only part of its journey has already failed it, as its first part.
+    if len(failed):
+        sizes = np.bincount(every["origin"].to_numpy())
+        failed = filtered(failed, sizes[failed["origin"].to_numpy()] > 1)
     if failed.is_empty():
         return failed
     origins = origins_of(recording)
@@ -108,8 +115,9 @@ def _unhandled(recording: Recording, failed: pl.DataFrame, every: pl.DataFrame) 
 
 def _lost_for_good(to_agents: pl.DataFrame, every: pl.DataFrame) -> pl.DataFrame:
     """Return the lost messages after which no part started, and no other message was handled."""
+    if (lost := _failed(to_agents)).is_empty():
+        return lost
     handled = to_agents.filter(outcome="ok").select("origin", opened="sequence")
-    lost = _failed(to_agents)
     # A reply that is no longer needed, as after a second try or a hedge, is no failure in itself.
     lost = lost.filter((pl.col("error") != "request_over").any().over("origin"))
     if lost.is_empty():
@@ -130,7 +138,8 @@ def _first_parts(recording: Recording, rows: pl.DataFrame) -> pl.DataFrame:
     origins, opened = rows["origin"].to_numpy(), rows["opened"].to_numpy()
     first_events = np.full(len(recording), len(recording))
     np.minimum.at(first_events, origins, opened)
-    return rows.filter(opened == first_events[origins]).sort("opened")
+    firsts = np.flatnonzero(opened == first_events[origins])
+    return rows.rechunk()[or_null(firsts[opened[firsts].argsort(kind="stable")])]
 
 
 def _last_parts(recording: Recording, every: pl.DataFrame) -> pl.DataFrame:
@@ -141,16 +150,16 @@ def _last_parts(recording: Recording, every: pl.DataFrame) -> pl.DataFrame:
     np.maximum.at(last_events, origins, ends)
     last_events[_origins_at_work(recording)] = never
     is_last = (ends == last_events[origins]) & (ends < never)
-    return every["origin", "sequence", "time"].filter(is_last)
+    return filtered(every["origin", "sequence", "time"], is_last)
 
 
 def _origins_at_work(recording: Recording) -> np.ndarray:
     """Return the origins of the journeys for which a process was still running at the end."""
     if not recording.facts.busy_ids:
         return np.empty(0, np.int64)
-    is_busy = pl.col("correlation_id").is_in(recording.facts.busy_ids)
-    firsts = recording.lazy().filter(is_busy).group_by("correlation_id").agg(pl.min("sequence"))
-    return np.asarray(origins_of(recording).of_events[firsts.collect()["sequence"].to_numpy()])
+    events = events_with_ids(recording, pl.Series(recording.facts.busy_ids))
+    firsts = events.unique("correlation_id", keep="first")
+    return np.asarray(origins_of(recording).of_events[firsts["sequence"].to_numpy()])
 
 
 def _with_columns_of_work(recording: Recording, rows: pl.DataFrame) -> pl.DataFrame:

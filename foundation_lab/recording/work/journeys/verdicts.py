@@ -6,6 +6,7 @@ from typing import TYPE_CHECKING, Final
 
 import polars as pl
 
+from foundation_lab.recording.storage.columnwise import conformed
 from foundation_lab.recording.work.journeys import parts
 
 if TYPE_CHECKING:
@@ -20,7 +21,6 @@ _PARTS: Final = {
 }
 
 _VERDICTS: Final = {"is_overdue": pl.Boolean, "is_too_long": pl.Boolean, "end": pl.Float64}
-_SCHEMA: Final = {"origin": pl.Int64, **_VERDICTS}
 
 
 def judged(unfinished: pl.DataFrame, of_parts: Sequence[Work]) -> pl.DataFrame:
@@ -29,9 +29,16 @@ def judged(unfinished: pl.DataFrame, of_parts: Sequence[Work]) -> pl.DataFrame:
     A journey is stuck, or too long, if any of its parts is. Otherwise, `end` is the time in the
     drain phase at which its last late part succeeded, if it has one.
     """
-    of_kinds = [_verdicts(work) for work in of_parts if work.kind.name in _PARTS]
-    verdicts = pl.concat([pl.DataFrame(schema=_SCHEMA), *of_kinds])
-    worst = verdicts.group_by("origin").agg(pl.col(*_VERDICTS).max())
+    of_kinds = [
+        _verdicts(work)
+        for work in of_parts
+        if work.kind.name in _PARTS and any(map(len, (work.overdue, work.too_long, work.late)))
+    ]
+    if not of_kinds:
+        return unfinished.hstack(
+            conformed(unfinished, _VERDICTS, is_overdue=False, is_too_long=False)
+        )
+    worst = pl.concat(of_kinds).group_by("origin").agg(pl.col(*_VERDICTS).max())
     is_overdue = pl.col("is_overdue").fill_null(value=False)
     is_too_long = pl.col("is_too_long").fill_null(value=False) & ~is_overdue
     return unfinished.join(worst, on="origin", how="left", maintain_order="left").with_columns(
@@ -53,8 +60,6 @@ def _verdicts(work: Work) -> pl.DataFrame:
         ],
         how="diagonal",
     )
-    if verdicts.is_empty():
-        return pl.DataFrame(schema=_SCHEMA)
     still_open = _PARTS[work.kind.name](work.recording).filter(pl.col("sequence").is_null())
     # Parts that started together are interchangeable, so any of them can take the verdict.
     keys, tie = ["group", "start", "tie"], pl.int_range(pl.len()).over("group", "start")
