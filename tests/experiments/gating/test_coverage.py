@@ -25,6 +25,7 @@ from foundation_lab.experiments.gating.each_client import limits_for_each
 from foundation_lab.experiments.gating.gate import IncompleteGate
 from foundation_lab.experiments.metrics import limits_of, metric_named
 from foundation_lab.experiments.outcome import Outcome
+from foundation_lab.recording.work.kinds import MESSAGES
 from tests.experiments.made_up import client
 
 USUAL = {"success": 0.99}
@@ -262,7 +263,9 @@ def test_each_client_gets_the_general_limits_unless_it_has_looser_ones(at_least,
 
 
 def test_client_that_is_idle_with_one_seed_misses_only_a_minimum_volume():
-    assert gate(uploads, USUAL, {"p99": 5}, each=True, seeds=2, bulk=0)[0]
+    verdicts, _ = gate(uploads, USUAL, {"p99": 5}, each=True, seeds=2, bulk=0)
+    assert verdicts
+    assert "no requests" in verdicts.objectives[0].observed
     assert not gate(uploads, {"count": 1}, each=True, seeds=2, bulk=0)[0]
 
 
@@ -319,3 +322,18 @@ def test_objectives_may_differ_between_seeds():
         ([0, 1], "met"),
         ([1], "missed"),
     ]
+
+
+@pytest.mark.parametrize(("queues", "expected"), [(["mail"], []), (["mail", "sms"], ["mail.p99"])])
+def test_limit_on_all_messages_covers_a_queue_only_if_it_is_alone(queues, expected):
+    consumers = (client("mail", in_flight=300, mean_age=10), *map(client, queues[1:]))
+    run = Outcome(consumers=consumers, kinds=((MESSAGES, client("messages")),))
+    assert advised(uncovered_losses([run], limits_of({"messages.p99": 9}, USUAL))) == expected
+
+
+@pytest.mark.parametrize(("errors", "expected"), [(200, []), (2, ["messages.success"])])
+def test_limit_on_journeys_covers_only_the_losses_that_they_show(errors, expected):
+    journeys = client("journeys", error=errors), client("journeys.web", error=errors)
+    run = Outcome(kinds=((MESSAGES, client("messages", error=200)),), journeys=journeys)
+    limits = limits_of(None, USUAL | {"journeys.web.success": 0.5})
+    assert advised(uncovered_losses([run], limits)) == expected
