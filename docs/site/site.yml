@@ -53,6 +53,7 @@ nav:
   - Experiments:
       - gallery.md
       - experiments.md
+      - studies.md
       - cluster.md
   - Alerts:
       - alerting.md
@@ -70,6 +71,7 @@ nav:
       - testing/hosts.md
       - testing/sleeps.md
       - objectives.md
+      - gates.md
   - Add-ons:
       - start/what_broke.md
       - start/slower_endpoint.md

@@ -218,8 +218,10 @@ class Results:
             values = [each.figures.get(name, each.usage.get(name)) for each in self._outcomes]
             columns.append(column(name, values))
         wanted = [*self.chosen, *(limit.metric for limit in self.limits)]
-        for metric in extra_columns(wanted, self._outcomes):
-            columns.append(column(metric.name, list(map(metric.value, self._outcomes))))
+        columns += [
+            column(metric.name, list(map(metric.value, self._outcomes)))
+            for metric in extra_columns(wanted, self._outcomes)
+        ]
         places = [run.place for run in self._rows]
         return self._table(places, rows, _RUNS).hstack(columns)
 
@@ -408,6 +410,11 @@ class Results:
             value with a seed that worked for another setting. For latencies and waits, it is also
             excluded if its success rate is below 90% and significantly below another setting's. A
             limit on the success rate or error rate replaces that rule.
+
+            Two further rules apply to percentiles, whose paired intervals suffer from bursts. A
+            setting is also ruled out if its own interval does not overlap a better setting's. If
+            its tail comes from only a few seeds, it is kept unless the better setting is at least
+            as good with every seed.
         """
         if not isinstance(metric, str):
             raise TypeError(f"Expected one metric name, such as 'p99', but got {metric!r}.")

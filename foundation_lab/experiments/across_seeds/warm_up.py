@@ -42,7 +42,7 @@ _SLICES: Final = 500
 _PERIODS: Final = 5
 """The test for flatness compares this many periods. Few long ones are nearly independent."""
 
-_SIGNIFICANCE: Final = 0.01
+_SIGNIFICANCE: Final = 0.001
 """The level of that test. It is strict because every setting and stream is tested."""
 
 _TOLERANCE: Final = 0.05
@@ -116,8 +116,10 @@ def cut_off(curves: Sequence[Course]) -> tuple[str, float | None]:
     latest = mser(curve, batch=1)
     dropped = next((start for start in range(latest) if _is_level(curve[start:])), latest)
     if dropped == len(filled) // 2:
-        # MSER stops at the middle of the run. A trend takes it there, but so can noise.
-        return (NOT_SETTLED if _drifts(by_seed[:, filled]) else UNDECIDED), None
+        # MSER stops at the middle of the run. A trend takes it there, but so can noise. The test
+        # skips the first quarter, where an ordinary transient would pass for a trend.
+        later = by_seed[:, filled[dropped // 2 :]]
+        return (NOT_SETTLED if _drifts(later) else UNDECIDED), None
     drifts = _drifts(by_seed[:, filled[dropped] :])
     if drifts is None:
         return UNDECIDED, None
@@ -188,7 +190,7 @@ def _conclusion(
 
     unsettled = [
         Note(
-            clause(place, row, "never settles, so no warm-up period is long enough"),
+            clause(place, row, "never settles in these runs, so there is no warm-up period"),
             "check the plot for overload, faults or changing load, or use longer runs",
         )
         for place, row in rows

@@ -34,13 +34,9 @@ def on_clustered_tails(settings: Settings, metrics: Sequence[Metric]) -> Iterato
     for metric in metrics:
         texts, seeds = {}, 0
         for label, runs in settings.items():
-            samples = _samples(metric, runs)
-            if len(samples) < LEAST_RUNS or _tail_size(metric, samples) < LEAST_BEYOND:
-                continue
-            holders = _runs_with_tail(samples, metric.q)
-            if _is_clustered(holders, len(samples), _tail_size(metric, samples)):
-                texts[label] = f"{holders} of {len(samples):,} seeds"
-                seeds = max(seeds, len(samples))
+            if holders := tail_clusters(metric, runs):
+                texts[label] = f"{holders} of {len(runs):,} seeds"
+                seeds = max(seeds, len(runs))
         if texts:
             yield Note(
                 f"The tail beyond {code(metric.name)} comes from only {listed(texts, settings)}, "
@@ -75,6 +71,16 @@ def on_few_seeds(settings: Settings, metric: Metric) -> Iterator[str]:
             f"The intervals rest on only {seeds} seeds, which can miss an occasional bad run",
             f"pass `seeds={SEEDS}` to the sweep.",
         )
+
+
+def tail_clusters(metric: Metric, runs: Sequence[Outcome]) -> int | None:
+    """Return the number of runs that hold a percentile's tail, if they are too few."""
+    samples = _samples(metric, runs)
+    size = _tail_size(metric, samples)
+    if size < LEAST_BEYOND:
+        return None
+    holders = _runs_with_tail(samples, metric.q)
+    return holders if _is_clustered(holders, len(samples), size) else None
 
 
 def _samples(metric: Metric, runs: Sequence[Outcome]) -> list[Sample]:

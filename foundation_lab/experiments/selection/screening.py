@@ -20,6 +20,7 @@ from bisect import bisect_left
 from functools import cache
 from typing import TYPE_CHECKING, Final, NamedTuple
 
+from foundation_lab.experiments.cautions.sample_size import tail_clusters
 from foundation_lab.recording.aggregates.intervals import Interval
 
 if TYPE_CHECKING:
@@ -77,10 +78,18 @@ def screen(
     def difference(place: int, rival: int) -> Interval:
         return metric.difference(settings[rival].paired_with(settings[place]), level)
 
+    def wins_a_seed(place: int, rival: int) -> bool:
+        pairs = map(metric.values, settings[place].paired_with(settings[rival]))
+        return any(sign * pair[0] < sign * pair[-1] for pair in pairs if pair)
+
     def is_beaten(place: int, rival: int) -> bool:
         estimate, low, high, _ = difference(place, rival)
         if low is None or high is None:
             return estimate == sign * math.inf
+        # If two similar bursts make up a whole tail, leaving out either one barely moves the
+        # percentile, and the jackknife is overconfident. The seeds must then agree as well.
+        if tail_clusters(metric, settings[place].finished) and wins_a_seed(place, rival):
+            return False
         if min(sign * low, sign * high) > 0:
             return True
         # One extreme run of a busy queue widens the paired interval on both sides, so a p99 that

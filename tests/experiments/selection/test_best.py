@@ -59,11 +59,18 @@ def test_setting_may_be_beaten_by_another_than_the_leader():
     assert kept(cheapest(costs([-50, 50, 0], [1, 2, 3], [2, 3, 4]))) == [1, 2]
 
 
-def test_one_extreme_run_does_not_keep_a_far_worse_percentile():
-    def runs(*scales):
-        return [Outcome(samples={"value": Sample.of(np.linspace(1, 2, 500) * s)}) for s in scales]
+def scaled(*scales):
+    return [Outcome(samples={"value": Sample.of(np.linspace(1, 2, 500) * s)}) for s in scales]
 
-    results = over_n(runs(*[1] * 10), runs(*[10] * 9, 100))
+
+@pytest.mark.parametrize(("otherwise", "expected"), [(1, [1, 2]), (2, [1])])
+def test_two_bursts_do_not_rule_out_a_setting_that_wins_other_seeds(otherwise, expected):
+    results = over_n(scaled(*[2] * 5), scaled(9, 9, *[otherwise] * 3))
+    assert kept(results.best("p99", direction="min")) == expected
+
+
+def test_one_extreme_run_does_not_keep_a_far_worse_percentile():
+    results = over_n(scaled(*[1] * 10), scaled(*[10] * 9, 100))
     best = results.best("p99", direction="min")
     assert best.frame["difference_low"][1] < 0
     assert kept(best) == [1]
