@@ -8,6 +8,7 @@ are shared.
 from __future__ import annotations
 
 import math
+from functools import lru_cache
 from typing import TYPE_CHECKING, Final, NamedTuple
 
 import numpy as np
@@ -194,10 +195,14 @@ def _sampling_noise(differences: Numbers, weights: Numbers) -> float:
 def _fits(
     families: list[Family], values: Numbers, weights: Numbers, least_noise: float
 ) -> tuple[float, list[Fit]]:
-    """Return twice the log-likelihood of a flat line, and each family's best fit, scored alike."""
+    """Return twice the log-likelihood of a flat line, and the best fit if any, scored alike."""
     mean = mean_of_seeds(values)
     families = [*families, *templates.irregular_peaks(mean)]
-    closest = [(family, _closest(family, mean, weights.mean(axis=0))) for family in families]
+    is_known = np.isfinite(mean)
+    shares = is_known * weights.mean(axis=0) ** 2
+    shares /= shares.sum()
+    deviations = np.nan_to_num(mean) - shares @ np.nan_to_num(mean)
+    closest = [(family, _closest(family, deviations, shares, is_known)) for family in families]
     chosen = [(family, curve) for family, curve in closest if curve is not None]
     curves = np.array([np.zeros(WINDOWS), *(curve for _, curve in chosen)])
     penalties = np.array([0, *(family.penalty for family, _ in chosen)])
@@ -205,7 +210,10 @@ def _fits(
     penalties = penalties * (1 + wandering * _CORRELATIONS[:, 0] / len(values))
     flat, *scores = (_likelihoods(values, weights, curves, least_noise) - penalties).max(axis=0)
     fits = []
-    for (family, curve), score in zip(chosen, scores, strict=True):
+    if chosen:
+        (family, curve), score = max(
+            zip(chosen, scores, strict=True), key=lambda one: round(one[1], 6)
+        )
         shown = np.where(np.isfinite(values), curve, np.nan)
         centred = shown - np.nanmean(shown, axis=1, keepdims=True)
         products, squares = np.nansum(centred * values, axis=1), np.nansum(centred**2, axis=1)
@@ -216,14 +224,13 @@ def _fits(
     return flat, fits
 
 
-def _closest(family: Family, values: Numbers, weights: Numbers) -> Numbers | None:
+def _closest(
+    family: Family, deviations: Numbers, shares: Numbers, is_known: Numbers
+) -> Numbers | None:
     """Return the least-squares curve of a family, or ``None`` if too few windows support it."""
-    is_known = np.isfinite(values)
-    curves, values, shares = family.curves, np.nan_to_num(values), is_known * weights**2
-    shares /= shares.sum()
-    deviations = values - shares @ values
-    variances = family.squares @ shares - (curves @ shares) ** 2
-    explained = (curves @ (shares * deviations)) ** 2 / variances.clip(min=_ROUNDING)
+    curves = family.curves
+    variances = _variances(family, shares.tobytes())
+    explained = (curves @ (shares * deviations)) ** 2 / variances
     curve = np.where(is_known, curves[explained.round(12).argmax()], np.nan)
     is_changed = curve[is_known] > (np.nanmin(curve) + np.nanmax(curve)) / 2
     if family.shape is Shape.TEMPORARY:
@@ -233,6 +240,13 @@ def _closest(family: Family, values: Numbers, weights: Numbers) -> Numbers | Non
     else:
         is_supported = is_changed.sum() > 1
     return curve if is_supported else None
+
+
+@lru_cache(maxsize=64)
+def _variances(family: Family, packed_shares: bytes) -> Numbers:
+    """Return the weighted variance of each curve. Both scales and most metrics share weights."""
+    shares = np.frombuffer(packed_shares)
+    return np.asarray(family.squares @ shares - (family.curves @ shares) ** 2).clip(min=_ROUNDING)
 
 
 def _likelihoods(values: Numbers, weights: Numbers, curves: Numbers, least_noise: float) -> Numbers:

@@ -37,7 +37,7 @@ class Shape(StrEnum):
     TEMPORARY = "temporary"
 
 
-@dataclass(frozen=True)
+@dataclass(frozen=True, eq=False)
 class Family:
     """A set of similar curves, one per row.
 

@@ -139,7 +139,8 @@ def _first_parts(recording: Recording, rows: pl.DataFrame) -> pl.DataFrame:
     first_events = np.full(len(recording), len(recording))
     np.minimum.at(first_events, origins, opened)
     firsts = np.flatnonzero(opened == first_events[origins])
-    return rows.rechunk()[or_null(firsts[opened[firsts].argsort(kind="stable")])]
+    order = or_null(firsts[opened[firsts].argsort(kind="stable")])
+    return pl.DataFrame([column.rechunk()[order] for column in rows])
 
 
 def _last_parts(recording: Recording, every: pl.DataFrame) -> pl.DataFrame:
