@@ -25,10 +25,10 @@ from foundation_lab.recording.objectives.declaring import (
     limit_value,
 )
 from foundation_lab.recording.work.kinds import JOURNEYS, MESSAGES, REQUESTS, only_publish
+from foundation_lab.summary.indicators.readings import UNKNOWN_UNIT, reading_of_totals
+from foundation_lab.summary.indicators.waiters import NOT_GRANTED, too_few_granted
 from foundation_lab.summary.judge import Judgement, Reading, is_within, judge, objection
 from foundation_lab.summary.objectives import LATENCIES
-from foundation_lab.summary.slos.readings import UNKNOWN_UNIT, reading_of_totals
-from foundation_lab.summary.slos.waiters import NOT_GRANTED, too_few_granted
 from foundation_lab.telemetry import catalogue
 from foundation_lab.telemetry.events.queue import Published
 from foundation_lab.telemetry.events.simpy import is_simpy_model

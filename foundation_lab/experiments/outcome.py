@@ -64,9 +64,9 @@ from foundation_lab.recording.work.kinds import (
 )
 from foundation_lab.simulation.engine import Simulation
 from foundation_lab.summary import aggregate_summary, objectives, requests, spans
+from foundation_lab.summary.indicators.subjects import main_work_without_clients
 from foundation_lab.summary.judge import Reading, piles_up
 from foundation_lab.summary.measures import Latency
-from foundation_lab.summary.slos.subjects import main_work_without_clients
 from foundation_lab.telemetry.events import fault
 from foundation_lab.telemetry.events.simpy import is_simpy_model
 

@@ -16,9 +16,9 @@ from foundation_lab.recording.objectives.declaring import Objective
 from foundation_lab.recording.objectives.stored import objectives_in
 from foundation_lab.recording.recording import Recording
 from foundation_lab.recording.work.kinds import JOURNEYS
-from foundation_lab.summary.slos.doubts import doubt_on
-from foundation_lab.summary.slos.readings import Meter
-from foundation_lab.summary.slos.subjects import Unmeasurable
+from foundation_lab.summary.indicators.doubts import doubt_on
+from foundation_lab.summary.indicators.readings import Meter
+from foundation_lab.summary.indicators.subjects import Unmeasurable
 from foundation_lab.telemetry import catalogue
 
 if TYPE_CHECKING:
@@ -83,5 +83,9 @@ def _with_each_client(metrics: list[str], outcome: Outcome) -> list[str]:
     """Add every client's version of a deadline on all journeys, for ``gate(..., each=True)``."""
     parts = map(names.split, metrics)
     keys = [key for whose, key in parts if whose == JOURNEYS.name and names.deadline_of(key)]
-    streams = ["", *(each.name for each in (*outcome.clients, *outcome.journeys))]
+    streams = [
+        "",
+        *outcome.declared,
+        *(each.name for each in (*outcome.clients, *outcome.journeys)),
+    ]
     return [*metrics, *(names.join(whose, key) for key in keys for whose in streams)]

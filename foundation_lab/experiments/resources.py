@@ -12,7 +12,7 @@ from foundation_lab.formatting import share_text
 from foundation_lab.presentation.prose import Note, code
 from foundation_lab.recording.aggregates.aggregates import Aggregates
 from foundation_lab.recording.recording import Recording
-from foundation_lab.summary.slos.waiters import ITEMS, granted_share, waiters_at
+from foundation_lab.summary.indicators.waiters import ITEMS, granted_share, waiters_at
 from foundation_lab.telemetry.events.simpy import ResourceChanged
 from foundation_lab.telemetry.store_facts import POOL, QUEUE
 

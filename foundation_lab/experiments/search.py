@@ -48,7 +48,7 @@ from foundation_lab.formatting import count_text
 from foundation_lab.presentation.prose import Note, code, printable_note, sentence
 from foundation_lab.quantities import whole
 from foundation_lab.recording.aggregates.intervals import Interval
-from foundation_lab.summary.slos.waiters import too_few_granted
+from foundation_lab.summary.indicators.waiters import too_few_granted
 
 FIRST_RUNS: Final = 5
 """The runs of a value during bisection. The answer needs at least `SEEDS`."""

@@ -17,10 +17,10 @@ from foundation_lab.recording.objectives.stored import objectives_in
 from foundation_lab.recording.recording import Recording
 from foundation_lab.recording.schema import Facts
 from foundation_lab.summary.description import Description
+from foundation_lab.summary.indicators.readings import Meter, reading_of_aggregates
+from foundation_lab.summary.indicators.subjects import Unmeasurable
 from foundation_lab.summary.judge import Judgement, Reading, judge
 from foundation_lab.summary.requests import ONLY_SUCCESSFUL, Client
-from foundation_lab.summary.slos.readings import Meter, reading_of_aggregates
-from foundation_lab.summary.slos.subjects import Unmeasurable
 from foundation_lab.telemetry.events.simpy import is_simpy_model
 
 LATENCIES: Final = {"mean": 0, "p50": 0.5, "p95": 0.95, "p99": 0.99, "max": 1}

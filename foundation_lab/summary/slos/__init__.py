@@ -1,1 +1,1 @@
-"""Measures the metrics that objectives name, and shows their verdicts and error budgets."""
+"""Applies objectives to a recording, and shows their verdicts and error budgets."""

@@ -10,8 +10,8 @@ from foundation_lab.recording.objectives import names
 from foundation_lab.recording.objectives.declaring import Limits, declare
 from foundation_lab.recording.objectives.stored import with_applied
 from foundation_lab.recording.origin import made_by, model_of
-from foundation_lab.summary.slos.readings import Meter
-from foundation_lab.summary.slos.subjects import Unmeasurable
+from foundation_lab.summary.indicators.readings import Meter
+from foundation_lab.summary.indicators.subjects import Unmeasurable
 from foundation_lab.telemetry.events.simpy import is_simpy_model
 
 if TYPE_CHECKING:

@@ -15,8 +15,8 @@ import numpy as np
 
 from foundation_lab.analytics.metrics.ledger import ROUNDING
 from foundation_lab.recording.objectives import names
-from foundation_lab.summary.slos.indicators import Items, items_among, items_of
-from foundation_lab.summary.slos.subjects import stream_of
+from foundation_lab.summary.indicators.items import Items, items_among, items_of
+from foundation_lab.summary.indicators.subjects import stream_of
 
 if TYPE_CHECKING:
     from collections.abc import Sequence

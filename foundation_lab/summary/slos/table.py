@@ -13,7 +13,7 @@ from foundation_lab.recording.objectives import names
 from foundation_lab.recording.objectives.declaring import OF_JOURNEYS
 from foundation_lab.recording.objectives.stored import objectives_in
 from foundation_lab.summary.fault_names import name_faults
-from foundation_lab.summary.slos.doubts import doubt_on
+from foundation_lab.summary.indicators.doubts import doubt_on
 from foundation_lab.summary.slos.error_budget import (
     Budget,
     Charge,

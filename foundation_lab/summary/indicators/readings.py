@@ -12,12 +12,17 @@ from foundation_lab.recording.objectives import names
 from foundation_lab.recording.objectives.declaring import OF_JOURNEYS, Objective
 from foundation_lab.recording.work.kinds import JOURNEYS, Work, has_clients
 from foundation_lab.summary import requests
+from foundation_lab.summary.indicators.items import items_of
+from foundation_lab.summary.indicators.subjects import (
+    Unmeasurable,
+    is_workload,
+    resource_of,
+    stream_of,
+)
+from foundation_lab.summary.indicators.waiters import NOT_GRANTED, too_few_granted
 from foundation_lab.summary.judge import Reading
 from foundation_lab.summary.measures import Latency
 from foundation_lab.summary.requests import Account, Client, total_of
-from foundation_lab.summary.slos.indicators import items_of
-from foundation_lab.summary.slos.subjects import Unmeasurable, is_workload, resource_of, stream_of
-from foundation_lab.summary.slos.waiters import NOT_GRANTED, too_few_granted
 from foundation_lab.telemetry.events.simpy import is_simpy_model
 
 if TYPE_CHECKING:

@@ -16,7 +16,7 @@ from foundation_lab.analytics.metrics.ledger import ROUNDING, Pieces, pieces_of
 from foundation_lab.analytics.usage.statistics import _waits_while_holding as waits_while_holding
 from foundation_lab.instants import reached
 from foundation_lab.recording.objectives import names
-from foundation_lab.summary.slos.subjects import Unmeasurable, resource_of, stream_of
+from foundation_lab.summary.indicators.subjects import Unmeasurable, resource_of, stream_of
 from foundation_lab.telemetry.resource_facts import GRANTED, HOLDING, WITHDRAWN
 
 if TYPE_CHECKING:

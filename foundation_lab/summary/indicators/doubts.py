@@ -11,7 +11,7 @@ from foundation_lab.recording.work import kinds
 from foundation_lab.recording.work.custom_services import doubtful_utilisations
 from foundation_lab.recording.work.declared.doubts import doubts_of
 from foundation_lab.recording.work.declared.span_outcomes import doubtful_successes
-from foundation_lab.summary.slos.subjects import Unmeasurable, stream_of
+from foundation_lab.summary.indicators.subjects import Unmeasurable, stream_of
 
 if TYPE_CHECKING:
     from foundation_lab.presentation.prose import Note
