@@ -268,7 +268,9 @@ def _of_single_runs(
 
 
 def _is_clear(span: Span) -> bool:
-    return span.row.outcome is Outcome.FOUND
+    """Return whether a run found an anomaly on its own merits, not just beside an incident."""
+    anomaly: Anomaly = span.row
+    return anomaly.outcome is Outcome.FOUND and (anomaly.has_cause or anomaly.kind == RISE)
 
 
 def _are_mostly_clear(spans: Sequence[Span]) -> bool:

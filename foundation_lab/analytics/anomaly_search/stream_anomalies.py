@@ -302,9 +302,14 @@ def _with_doubts(
     is_proven = is_sharp and not has_heavy_tail(calls.duration[is_usual & calls.has_latency])
     # If most failures lie outside the clusters, overflowing is this queue's normal behaviour.
     is_routine = np.nansum(calls.failed[is_usual]) > np.nansum(calls.failed[~is_usual])
+    # If one cluster has a cause, such as a burst at a rate limiter, smaller ones may share it.
+    has_incident = any(
+        each.kind == ERROR_RATE and not is_doubted
+        for each, is_doubted in zip(candidates, doubts, strict=True)
+    )
     outcomes = {
         RISE: Outcome.FOUND if is_proven else Outcome.UNDECIDED,
-        ERROR_RATE: Outcome.NOT_FOUND if is_routine else Outcome.UNDECIDED,
+        ERROR_RATE: Outcome.of(is_significant=has_incident, is_large=not is_routine),
     }
     return [
         each._replace(outcome=outcomes[each.kind], may_be_backlog=True) if is_doubted else each

@@ -319,7 +319,9 @@ def _plotted(calls: Calls) -> pl.DataFrame:
 
 
 def _verdict(subjects: list[_Searched], pools: list[_Searched], timed: Timed[Any]) -> Verdict:
-    summary = Summary(*({own.label: own.findings for own in part} for part in (subjects, pools)))
+    summary = Summary(
+        {own.label: own.findings for own in subjects}, {own.label: own.findings for own in pools}
+    )
     variant = Variant(0, "", "", Scope((), (0, 0), formatter_of(timed)), [summary])
     return judge(Study(Query(), [variant], pl.DataFrame()))
 

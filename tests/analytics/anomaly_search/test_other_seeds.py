@@ -21,6 +21,13 @@ def test_other_seeds_dismiss_chance_rejections():
     assert (found.outcome, len(found.frame), "seeds=" in str(found)) == ("not found", 0, False)
 
 
+def test_other_seeds_separate_an_outage_from_chance_rejections():
+    run = run_of(limit=10, incident="outage")
+    assert lab.anomalies(run).frame["outcome"].to_list()[:2] == ["found", "found"]
+    starts = lab.anomalies(run, seeds=3).frame.filter(outcome="found")["start"]
+    assert starts.to_list() == [pytest.approx(100, abs=1)]
+
+
 def test_other_seeds_confirm_overloads_and_the_rows_describe_the_run():
     run = run_of(cycle=40)
     found = lab.anomalies(run, seeds=6)
