@@ -85,17 +85,17 @@ def trouble(recording: Recording, summary: Summary, stated: Collection[str] = ()
     """
     clauses = [] if "sessions" in stated else [*_failed(recording), *_left_open(recording)]
     clauses += idle_agents.stalls(recording)
-    lost = sum(each.lost for each in summary.protocols)
     # Without sessions, no outcome shows the effect of lost messages.
-    if lost and recording.sessions.is_empty() and "agent_messages" not in stated:
+    lost = sum(each.lost for each in summary.protocols) if recording.sessions.is_empty() else 0
+    if lost and "agent_messages" not in stated:
         sent = sum(each.sent for each in summary.protocols)
         clauses.append(f"agents lost {lost:,} of {count_text(sent, 'message')} {_how(recording)}")
     if agent.StateChange.event_name in recording.counts:
         states = recording.frame(agent.StateChange).unique("agent_id", keep="last")
         if down := states.filter(to="failed").height:
             clauses.append(f"{count_text(down, 'agent')} crashed and stayed down")
-    is_left_to_say = not summary.requests.started and "model_calls" not in stated
-    if is_left_to_say and (failed := failed_calls(recording)):
+    failed = None if "model_calls" in stated else failed_calls(recording)
+    if failed and not summary.requests.started:
         clauses.append(failed)
     return clauses
 

@@ -24,6 +24,7 @@ from foundation_lab.recording.work.kinds import (
 )
 from foundation_lab.reporting.key_findings.work import USUAL_FAILURES
 from foundation_lab.summary.judge import NOTABLE_SHARE
+from foundation_lab.summary.usage import may_end_with_backlog
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -81,7 +82,9 @@ def problems_of(evidence: Evidence, summary: Summary) -> list[Problem]:
     is_counted = any(len(work.overdue) for work in timed) or any(
         problem.symptom in {"late", "too long"} for problem in found
     )
-    return found if is_counted else [*found, *_backlog(summary)]
+    if is_counted or not may_end_with_backlog(evidence.recording):
+        return found
+    return [*found, *_backlog(summary)]
 
 
 def timed_work(evidence: Evidence) -> list[Work]:
