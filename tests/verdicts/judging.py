@@ -6,7 +6,10 @@ import json
 import re
 import warnings
 
+from msgspec.structs import replace
+
 from foundation_lab import Aggregates, Recording, lab, reporting
+from foundation_lab.reporting import key_findings
 from foundation_lab.reporting.key_findings.problems import problems_of
 from tests.verdicts.case import LIMITS, NAMES, PERIODS, Case, Run, command, words
 from tests.verdicts.defects import DEFECTS
@@ -137,11 +140,16 @@ def _check_answer(run: Run) -> None:
 
 
 def _check_page_and_cell(run: Run) -> None:
-    expect, answer = run.case.expect, run.answer
+    expect = run.case.expect
+    # The page leaves missed objectives to its table of verdicts.
+    answer = key_findings.answer(run.evidence, replace(run.summary, objectives=()))
     page = lab.report(run.recording, run.case.folder / "report.html").read_text(encoding="utf-8")
     heading = "What went wrong" if answer.is_trouble else "What happened"
     is_shown = f"{heading} {words(answer.card.html())}" in words(page)
     expect("the page shows the answer", is_shown, answer)
+    all_met = all(verdict.met for verdict in run.summary.objectives)
+    is_marked = 'id="objectives" class="trouble"' in page
+    expect("the page marks unmet objectives", is_marked != all_met, run)
     if "requests" in run.truths:
         shown = float(re.search(r"Success rate</span><b[^>]*>([\d.]+)", page)[1])
         agrees = abs(shown - 100 * run.summary.requests.success) < 0.1

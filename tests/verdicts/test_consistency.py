@@ -119,8 +119,8 @@ def metrics_in(table):
 
 
 def periods_in(page):
-    """Return the table of periods, including the further rows that a report folds."""
-    section = re.search(r"(?s)Streams by period.*?</(details|section)>", page)[0]
+    """Return the table of periods, skipping the link to it in a report's appendix."""
+    section = re.search(r"(?s)Streams by period(?!</a>).*?</(details|section)>", page)[0]
     headings, *rows = (
         list(map(words, re.findall(r"(?s)<t[dh]\b.*?</t[dh]>", row)))
         for row in re.findall(r"(?s)<tr.*?</tr>", section)

@@ -38,7 +38,7 @@ def test_report_lists_the_incidents_after_the_answer_and_a_warm_up_apart(day, tm
     assert worst[4:] == ["GET /<b>", "unknown"]
     assert len(incidents.select("tr[data-period]")) == 3
     assert "warm-up" in others.text
-    assert [each.text for each in others.select("th")] == ["start", "length", "what changed"]
+    assert [each.text for each in others.select("th")] == ["start", "duration", "what changed"]
     assert not page.select("#timeline u")  # the picture above it has the bands
 
 
