@@ -22,7 +22,7 @@ def test_other_seeds_dismiss_chance_rejections():
 
 
 def test_other_seeds_separate_an_outage_from_chance_rejections():
-    run = run_of(limit=10, incident="outage")
+    run = run_of(7, limit=10, incident="outage")
     assert lab.anomalies(run).frame["outcome"].to_list()[:2] == ["found", "found"]
     starts = lab.anomalies(run, seeds=3).frame.filter(outcome="found")["start"]
     assert starts.to_list() == [pytest.approx(100, abs=1)]
