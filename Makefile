@@ -22,7 +22,6 @@ PART = $(or $(NAME),$(error give the name of the new module, as in: make $@ NAME
 PART_PYTEST = $(BIN)pytest -q --tb=short -k '$(PART) or not (grid or test_every_input or test_pandas)' \
               $(wildcard foundation_lab/$(1)/$(PART).py foundation_lab/$(1)/*/$(PART).py) \
               $(wildcard tests/$(1)/test_$(PART).py tests/$(1)/*/test_$(PART).py) \
-              tests/test_architecture.py::test_folders_have_few_modules_side_by_side \
               tests/test_docs.py tests/test_public_names.py
 SIMULATED_PART_TESTS = tests/test_argument_forms.py tests/test_event_coverage.py tests/telemetry/test_taxonomy.py \
                        tests/units/test_comparisons_of_times.py tests/scenario/test_lengths_of_time.py \

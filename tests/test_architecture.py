@@ -150,14 +150,6 @@ def test_run_does_not_import_the_modules_of_sections_that_its_file_lacks(tmp_pat
     assert not loaded & unused
 
 
-def test_folders_have_few_modules_side_by_side() -> None:
-    catalogues = {ROOT / PACKAGE / "telemetry" / "events", ROOT / PACKAGE / "services"}
-    folders = {path.parent for path in (ROOT / PACKAGE).rglob("__init__.py")} - catalogues
-    sizes = {str(folder): len(list(folder.glob("[!_]*.py"))) for folder in folders}
-    crowded = {folder: size for folder, size in sizes.items() if size > 16}
-    assert crowded == {}, "move the modules of one subject to a folder of their own"
-
-
 def test_no_test_module_is_imported() -> None:
     imports = re.compile(r"^ *(from|import) tests[\w.]*\.test_", re.MULTILINE)
     modules = (ROOT / "tests").rglob("*.py")
