@@ -344,7 +344,7 @@ def _conclude(
 ) -> None:
     """Write the report of a saved recording, print its summary, and end the command."""
     from foundation_lab.reporting import summarise
-    from foundation_lab.reporting.key_findings import answer
+    from foundation_lab.reporting.key_findings import answer_below_verdicts
     from foundation_lab.reporting.views.evidence import Evidence
     from foundation_lab.summary.objectives import objectives
 
@@ -359,7 +359,7 @@ def _conclude(
         with redirect_stdout(sys.stderr):  # both may repeat a model function, which may print
             if saving.has_report:
                 saved, page = _write_report(evidence, summary, saved)
-            card = answer(evidence, summary).card
+            card = answer_below_verdicts(evidence, summary).card
         _print_summary(card, evidence, summary, saved.path, page, as_json=as_json, quiet=quiet)
     met = all(verdict.met for verdict in verdicts)
     _end(failure, recording.facts.status, "the recording holds", saved, met=met)

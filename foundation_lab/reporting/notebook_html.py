@@ -26,7 +26,7 @@ from foundation_lab.presentation.table import TextTable
 from foundation_lab.recording import overview
 from foundation_lab.reporting.agent_sections.findings import key_figures
 from foundation_lab.reporting.imported_tables import has_outcomes, with_known_outcomes
-from foundation_lab.reporting.key_findings import answer
+from foundation_lab.reporting.key_findings import answer_below_verdicts
 from foundation_lab.reporting.palette import GREEN, GREY, RED
 from foundation_lab.reporting.tables import Table, chosen_tables, displayed_tables, tables
 from foundation_lab.reporting.views.evidence import Evidence
@@ -136,7 +136,7 @@ def _findings(recording: Recording) -> list[str]:
     evidence = Evidence(
         recording, may_call_function=False, most_repeated_events=MOST_REPEATED_EVENTS
     )
-    found = answer(evidence, summary)
+    found = answer_below_verdicts(evidence, summary)
     # Without a rerun, a fault that looks harmless may have had effects that only the report finds.
     colour = (
         RED if found.is_trouble else GREY if evidence.faults.obstacle or not are_known else GREEN

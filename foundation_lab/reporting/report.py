@@ -43,7 +43,7 @@ from foundation_lab.reporting.agent_sections.tables import for_agents
 from foundation_lab.reporting.documents.labels import labelled
 from foundation_lab.reporting.impact.table import fault_frame
 from foundation_lab.reporting.imported_tables import for_imports
-from foundation_lab.reporting.key_findings import answer, reasons
+from foundation_lab.reporting.key_findings import answer, answer_below_verdicts, reasons
 from foundation_lab.reporting.key_findings.slow_spans import named_spans, with_short_table
 from foundation_lab.reporting.key_findings.tiles import tiles
 from foundation_lab.reporting.tables import MAX_ROWS, cell_text, displayed_tables, table_of
@@ -265,8 +265,7 @@ def render(
     facts = recording.facts
     title = facts.name if title is None else title
     scenario = None if facts.scenario is None else msgspec.json.encode(facts.scenario)
-    # The verdicts stand right above the answer, which therefore need not list missed objectives.
-    found = answer(evidence, msgspec.structs.replace(summary, objectives=()))
+    found = answer_below_verdicts(evidence, summary)
     opening = with_short_table(found, evidence)
     findings, details = findings_of(evidence, summary, opening.card)
     body = environment.get_template("report.html.j2").render(

@@ -240,6 +240,15 @@ def lazy_summary(recording: Recording) -> Summary:
     return cast("Summary", _LazySummary(recording, known))
 
 
+def without_objectives(summary: Summary | _LazySummary) -> Summary:
+    """Return a summary or its stand-in as if the run had no objectives."""
+    if not summary.objectives:
+        return cast("Summary", summary)
+    if isinstance(summary, Summary):
+        return msgspec.structs.replace(summary, objectives=())
+    return cast("Summary", _LazySummary(summary._recording, summary._known | {"objectives": ()}))
+
+
 _KNOWN: Final[WeakKeyDictionary[Recording, tuple[Facts, dict[str, Any]]]] = WeakKeyDictionary()
 
 

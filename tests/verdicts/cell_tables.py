@@ -28,6 +28,8 @@ def untruths_of_cell(cell: str, scene: Scene) -> list[str]:
     """Return the untrue rows of a cell. `fault_rows` checks the fields behind its fault table."""
     cell = re.sub(rf"<details><summary[^>]*>(?:{'|'.join(NOT_READ)}) ·.*?</details>", "", cell)
     tables, found = [], []
+    text = html.unescape(re.sub("</?code[^>]*>", "", cell))
+    scene.objections = dict(re.findall(r"No verdict on (.*?): (.*?)\.<", text))
     for table in re.findall("<table.*?</table>", cell):
         headings, *rows = (
             [html.unescape(text) for text in re.findall(r"<t[hd] [^>]*>(.*?)</t[hd]>", row)]
@@ -44,17 +46,30 @@ def untruths_of_cell(cell: str, scene: Scene) -> list[str]:
 
 
 def objective_row(scene, row):
-    (objective,) = items(OBJECTIVE, row["objective"])
+    (objective,) = items(
+        OBJECTIVE.replace("success of {client:name}", "{client:name} success rate"),
+        row["objective"],
+    )
     least, most = success_for(scene, **objective)
     if row["verdict"] == "no verdict":
         scene.work = Work("requests", objective["client"])
-        _check_objection(scene, row["observed"], objective)
-    elif row["observed"] == "just under 99 %":
+        _check_objection(scene, scene.objections[row["objective"]], objective)
+        return
+    _check_budget(row, least, most)
+    if row["observed"] == "just under 99 %":
         Figure("share", "99 %").lies_between(least, most)
         require(least < LIMIT and row["verdict"] == "missed", "wrong verdict")
     else:
         row["observed"].lies_between(least, most)
         require((row["verdict"] == "met") == (row["observed"].value >= LIMIT), "wrong verdict")
+
+
+def _check_budget(row, least, most):
+    used = float(str(row.pop("error budget used")).replace(",", "").removesuffix(" %"))
+    lowest, highest = (100 * (1 - success) / (1 - LIMIT) for success in (most, least))
+    require(lowest - 0.51 <= used <= highest + 0.51, "wrong error budget")
+    if parts := re.findall(r": ([\d.]+) %", row.get("by fault", "").replace(",", "")):
+        require(abs(sum(map(float, parts)) - used) <= len(parts), "the shares do not add up")
 
 
 def stream_row(scene, row):

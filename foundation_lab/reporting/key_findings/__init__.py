@@ -14,6 +14,7 @@ from typing import TYPE_CHECKING, Final
 from foundation_lab.reporting.agent_sections import findings as of_agents
 from foundation_lab.reporting.key_findings import simulated_runs
 from foundation_lab.reporting.key_findings.wording import LISTED, Answer, Line, listed
+from foundation_lab.summary.summary import without_objectives
 
 if TYPE_CHECKING:
     from foundation_lab.reporting.views.evidence import Evidence
@@ -35,6 +36,11 @@ def answer(evidence: Evidence, summary: Summary) -> Answer:
 
         return imported_requests.answer(evidence, summary)
     return simulated_runs.answer(evidence, summary)
+
+
+def answer_below_verdicts(evidence: Evidence, summary: Summary) -> Answer:
+    """Return the `answer` without the missed objectives, which the table above it has."""
+    return answer(evidence, without_objectives(summary))
 
 
 def reasons(evidence: Evidence, summary: Summary) -> list[Line]:

@@ -108,7 +108,8 @@ def table_of(
     rows = [_row(verdict, clock, splits) for verdict in verdicts]
     width = sum(map(any, zip(*rows, strict=True)))
     table = TextTable(_HEADINGS[:width], [row[:width] for row in rows], _HEADINGS[1::2])
-    reasons = [f"no verdict on {_subject(v)}: {v.undecided}" for v in verdicts if v.undecided]
+    undecided = (verdict for verdict in verdicts if verdict.undecided)
+    reasons = [f"no verdict on {_label(each, clock)}: {each.undecided}" for each in undecided]
     footer = list(_footer(verdicts, splits))
     card = Card(_headline(verdicts, clock), table, footer, [*dict.fromkeys(reasons), *cautions])
     return VerdictTable(card, all(verdict.met for verdict in verdicts))
@@ -137,12 +138,16 @@ def _row(verdict: Verdict, clock: Clock, splits: Mapping[Verdict, Split | None])
     if budget and split:
         by_fault = "; ".join(_charges(split.charges, budget, clock))
     return [
-        plain(f"{_subject(verdict)} {_limits(verdict)}{_period(verdict, clock)}"),
+        plain(_label(verdict, clock)),
         number_text(None) if verdict.undecided else verdict.observed_text,
         verdict.verdict if verdict.met else Strong(verdict.verdict),
         "" if budget is None else _used(budget.bad, budget) if budget.allowed > 0 else "no budget",
         by_fault,
     ]
+
+
+def _label(verdict: Verdict, clock: Clock) -> str:
+    return f"{_subject(verdict)} {_limits(verdict)}{_period(verdict, clock)}"
 
 
 def _subject(verdict: Verdict) -> str:
