@@ -81,3 +81,14 @@ def test_slow_service_that_drains_like_a_backlog_is_undecided():
 def test_a_blip_does_not_outrank_a_long_overload(length, overload, starts):
     factors = np.select([during(90, 90 + length), during(300, 450)], [12, overload], 1)
     assert lab.anomalies(log(0.01 * factors)).frame["start"].to_list() == starts
+
+
+@pytest.mark.parametrize(("wait", "outcome"), [(0.01, "undecided"), (0, "found")])
+def test_rejections_may_come_from_another_streams_backlog_if_successes_waited(wait, outcome):
+    frame = log(0.1 + wait * during(190, 230), during(200, 216) & (TIMES % 2 == 0))
+    assert lab.anomalies(frame).outcome == outcome
+
+
+def test_a_load_cycle_does_not_depend_on_the_time_unit():
+    frame = run_of(1, cycle=40).requests.select("start", "time", "duration")
+    assert len(lab.anomalies(frame / 1000).frame) == len(lab.anomalies(frame).frame) > 1
