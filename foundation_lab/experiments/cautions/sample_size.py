@@ -8,6 +8,7 @@ from typing import Final
 
 import numpy as np
 
+from foundation_lab.experiments.cautions import run_length
 from foundation_lab.experiments.cautions.listing import Settings, listed
 from foundation_lab.experiments.metrics import Metric
 from foundation_lab.experiments.outcome import Outcome
@@ -19,6 +20,10 @@ from foundation_lab.recording.aggregates.sketch import Sample
 
 _FEW_SEEDS: Final = 5
 """With fewer seeds, one of two equal settings wins every seed more than 10 % of the time."""
+
+_LONG_BURST: Final = 20
+"""Even a half-idle queue delays a handful of requests at a time, so a short run may well miss the
+tail. A run that should hold this many tail samples misses it only if bursts are far longer."""
 
 _CHANCE: Final = 0.001
 """The significance level for clustering. It is strict because every setting is tested."""
@@ -34,7 +39,8 @@ def on_clustered_tails(settings: Settings, metrics: Sequence[Metric]) -> Iterato
     for metric in metrics:
         texts, seeds = {}, 0
         for label, runs in settings.items():
-            if holders := tail_clusters(metric, runs):
+            holders = tail_clusters(metric, runs)
+            if holders and _has_long_bursts(metric, runs):
                 texts[label] = f"{holders} of {len(runs):,} seeds"
                 seeds = max(seeds, len(runs))
         if texts:
@@ -81,6 +87,12 @@ def tail_clusters(metric: Metric, runs: Sequence[Outcome]) -> int | None:
         return None
     holders = _runs_with_tail(samples, metric.q)
     return holders if _is_clustered(holders, len(samples), size) else None
+
+
+def _has_long_bursts(metric: Metric, runs: Sequence[Outcome]) -> bool:
+    """Return whether a clustered tail is more than the brief queueing of a quiet system."""
+    is_large = _tail_size(metric, _samples(metric, runs)) >= _LONG_BURST * len(runs)
+    return is_large or any(run_length.cautions({"": runs}))
 
 
 def _samples(metric: Metric, runs: Sequence[Outcome]) -> list[Sample]:

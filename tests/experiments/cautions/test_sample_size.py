@@ -1,13 +1,15 @@
 import numpy as np
 import pytest
+from msgspec.structs import replace
 
+from foundation_lab.experiments.load import Load
 from foundation_lab.experiments.outcome import Outcome
 from foundation_lab.recording.aggregates.sketch import Sample
 from tests.experiments.comparison.by_hand import costs
 from tests.experiments.made_up import results_of
 
 
-def runs(slow, seeds, size=1000):
+def runs(slow, seeds, size=2000):
     """Return runs of which the first `slow` hold the whole upper tail."""
     values = (np.linspace(1, 9 if seed < slow else 2, size) for seed in range(seeds))
     return [Outcome(samples={"value": Sample.of(own)}) for own in values]
@@ -16,17 +18,23 @@ def runs(slow, seeds, size=1000):
 @pytest.mark.parametrize(
     ("slow", "seeds", "size", "cautions"),
     [
-        (3, 5, 1000, 1),
-        (4, 5, 1000, 0),
-        (4, 20, 1000, 1),
-        (5, 20, 1000, 0),
-        (1, 2, 1000, 1),
-        (1, 1, 1000, 0),
-        (2, 3, 200, 0),  # six independent values often miss one of three runs
+        (3, 5, 2000, 1),
+        (4, 5, 2000, 0),
+        (4, 20, 2000, 1),
+        (5, 20, 2000, 0),
+        (1, 2, 2000, 1),
+        (1, 1, 2000, 0),
+        (2, 4, 1000, 0),  # short runs of a quiet queue look like this
     ],
 )
 def test_tail_from_few_seeds_gets_a_caution(slow, seeds, size, cautions):
     assert len(results_of(runs(slow, seeds, size), chosen=["p99"]).cautions) == cautions
+
+
+@pytest.mark.parametrize(("size", "cautions"), [(200, 0), (1000, 1)])
+def test_unsettled_runs_get_the_caution_unless_chance_explains_the_clusters(size, cautions):
+    own = [replace(run, load=Load({}, {}), is_too_short=True) for run in runs(2, 3, size)]
+    assert len(results_of(own, chosen=["p99"]).cautions) == 1 + cautions
 
 
 @pytest.mark.parametrize("size", [99, 100])
