@@ -18,7 +18,7 @@ from foundation_lab.output.memory import free_bytes
 from foundation_lab.recording.call_roles import call_parts, has_role, kinds_with_role
 from foundation_lab.recording.parents import enclosing_calls, spans_of
 from foundation_lab.recording.storage.columnwise import conformed, constant, empty
-from foundation_lab.recording.traces.trees import or_null
+from foundation_lab.recording.storage.row_numbers import or_null
 from foundation_lab.telemetry.call_parts import FROM_FIELDS
 from foundation_lab.telemetry.event import NAMESPACE, SUBJECT_FIELDS
 from foundation_lab.telemetry.pattern import StoredName

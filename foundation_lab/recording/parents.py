@@ -20,7 +20,7 @@ import polars as pl
 
 from foundation_lab.instants import passed
 from foundation_lab.recording.storage.columnwise import empty
-from foundation_lab.recording.traces.trees import BLOCK, ends_of_chains, or_null
+from foundation_lab.recording.storage.row_numbers import BLOCK, ends_of_chains, or_null
 from foundation_lab.telemetry.pattern import StoredName
 
 if TYPE_CHECKING:

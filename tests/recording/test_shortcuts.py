@@ -13,9 +13,9 @@ from foundation_lab.recording import parents
 from foundation_lab.recording.aggregates.aggregates import Aggregates, partial_aggregates
 from foundation_lab.recording.calls import calls_of, compact_calls
 from foundation_lab.recording.sessions.table import sessions_of, timeline_of
+from foundation_lab.recording.storage import frames, row_numbers
 from foundation_lab.recording.storage.columnwise import conformed, empty, filtered
 from foundation_lab.recording.storage.lookups import columns_at, events_with_ids
-from foundation_lab.recording.traces import trees
 from foundation_lab.summary.usage import may_end_with_backlog
 from foundation_lab.telemetry.events import queue
 from tests.recording.mixed_model import mixed_run
@@ -73,7 +73,9 @@ def test_partial_aggregates_equal_their_part_of_the_whole(run):
     assert partial_aggregates(run, fields, since=run.frame(name)["time"][-3]).counts == {name: 3}
 
 
-def test_a_remembered_digest_is_never_that_of_other_events():
+def test_a_remembered_digest_is_never_that_of_other_events(monkeypatch):
+    monkeypatch.setattr(frames, "_MOST_DIGESTS", 4)
+
     def recorded(name="shop.sold", field="price", value=1.0, label="é", delay=1):
         sim = fl.Simulation(seed=1)
         sim.run(until=delay)
@@ -83,6 +85,7 @@ def test_a_remembered_digest_is_never_that_of_other_events():
     changes = {"name": "shop.lent", "field": "fee", "value": 2.0, "label": "e", "delay": 2}
     runs = [recorded(), recorded(), *(recorded(**{key: new}) for key, new in changes.items())]
     assert len({run.digest for run in runs}) == 1 + len(changes)
+    assert len(frames._DIGESTS) <= 4
     for run in runs:
         run.verify()
 
@@ -106,15 +109,16 @@ def test_a_backlog_is_ruled_out_only_if_few_requests_are_open(requests, expected
 
 
 def test_array_helpers_work_across_blocks(monkeypatch):
-    monkeypatch.setattr(trees, "BLOCK", 2)
+    monkeypatch.setattr(row_numbers, "BLOCK", 2)
     links = np.array([3, 0, 2, 4, 5, 2, -1, 6, -1])
-    assert trees.ends_of_chains(links).tolist() == [2] * 6 + [-1] * 3
-    assert trees.or_null(np.array([2, -1, 0])).to_list() == [2, None, 0]
+    assert row_numbers.ends_of_chains(links).tolist() == [2] * 6 + [-1] * 3
+    assert row_numbers.or_null(np.array([2, -1, 0])).to_list() == [2, None, 0]
+    assert row_numbers.rows_of(np.array([4]), links[:0]).tolist() == [-1]
 
 
 @pytest.mark.parametrize("texts", ["", "aa", "babcd", "edcbae"])
 def test_texts_are_numbered_in_order_of_appearance(texts):
-    codes, names = trees.codes_of(pl.Series(list(texts), dtype=pl.String))
+    codes, names = row_numbers.codes_of(pl.Series(list(texts), dtype=pl.String))
     assert names == [*dict.fromkeys(texts), None]
     assert "".join(names[code] for code in codes) == texts
 

@@ -11,7 +11,7 @@ import numpy as np
 import polars as pl
 
 from foundation_lab.recording.recording import Recording
-from foundation_lab.recording.traces.trees import NO_ROW, codes_of, or_null
+from foundation_lab.recording.storage.row_numbers import NO_ROW, codes_of, or_null
 from foundation_lab.recording.work.kinds import (
     AGENT_MESSAGES,
     KINDS,

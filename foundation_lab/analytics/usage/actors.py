@@ -14,7 +14,7 @@ from foundation_lab.recording.entities.roles import roles_of
 from foundation_lab.recording.entities.tables import processes_of
 from foundation_lab.recording.recording import Recording
 from foundation_lab.recording.schema import Facts
-from foundation_lab.recording.traces.trees import ends_of_chains
+from foundation_lab.recording.storage.row_numbers import ends_of_chains
 from foundation_lab.recording.work.journeys.origins import origins_of, sequences
 from foundation_lab.telemetry.events import queue
 from foundation_lab.telemetry.events.simpy import is_simpy_model

@@ -22,7 +22,7 @@ from foundation_lab.analytics.usage.history import (
 from foundation_lab.analytics.usage.sources import SOURCES, Source, named, numbers_of
 from foundation_lab.recording.excerpt import whole_run
 from foundation_lab.recording.recording import Recording
-from foundation_lab.recording.traces.trees import codes_of
+from foundation_lab.recording.storage.row_numbers import codes_of
 from foundation_lab.telemetry.resource_facts import (
     HOLDING,
     SPAN_FIELDS,

@@ -17,7 +17,7 @@ from foundation_lab.recording.aggregates.sketch import Sketch
 from foundation_lab.recording.aggregates.tally import FLAGS, Batch, Tally, Texts
 from foundation_lab.recording.schema import STAMPS
 from foundation_lab.recording.storage.parquet_folder import versions
-from foundation_lab.recording.traces.trees import codes_of
+from foundation_lab.recording.storage.row_numbers import codes_of
 from foundation_lab.telemetry.event import SUBJECT_FIELDS, catalogue, fields_of
 from foundation_lab.telemetry.events.request import Finished
 from foundation_lab.telemetry.pattern import StoredName, resolve, stored_names

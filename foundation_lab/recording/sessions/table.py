@@ -14,7 +14,7 @@ import polars as pl
 from foundation_lab.recording.sessions import legacy as guessed
 from foundation_lab.recording.storage.columnwise import conformed, empty
 from foundation_lab.recording.storage.lookups import columns_at, events_with_ids
-from foundation_lab.recording.traces.trees import or_null, rows_of
+from foundation_lab.recording.storage.row_numbers import or_null, rows_of
 from foundation_lab.telemetry.events import coordination
 from foundation_lab.telemetry.pattern import StoredName
 

@@ -6,5 +6,6 @@ Start with `tables` and `columns`.
 - `parts`: one interface to consecutive blocks of rows, whether in memory or in files.
 - `digest`: hashes the events of a recording.
 - `lookups`: reads a few events without decoding the others.
+- `row_numbers`: links between rows, as arrays.
 - `columnwise`: dataframe operations without the fixed cost of a query.
 """

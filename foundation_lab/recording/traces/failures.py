@@ -21,8 +21,8 @@ from foundation_lab.recording.excerpt import excerpt, sequences_in_whole
 from foundation_lab.recording.relays import handovers
 from foundation_lab.recording.relays.wrappers import is_relayed, responsible_callers
 from foundation_lab.recording.sessions.table import failed_sessions, sessions_of
+from foundation_lab.recording.storage.row_numbers import or_null, rows_of
 from foundation_lab.recording.traces.call_table import served_calls
-from foundation_lab.recording.traces.trees import or_null, rows_of
 from foundation_lab.telemetry.events import coordination, queue
 
 if TYPE_CHECKING:

@@ -7,7 +7,7 @@ from typing import Final
 import numpy as np
 import polars as pl
 
-from foundation_lab.recording.traces.trees import NO_ROW, Numbers, or_null
+from foundation_lab.recording.storage.row_numbers import NO_ROW, Numbers, or_null
 
 _CONNECTS: Final = r"(?i)(^|[ .:_-])(connect|acquire|checkout|get_?connection)$"
 """The spans in which a request obtains a connection, from a pool or by opening one."""

@@ -34,7 +34,7 @@ from foundation_lab.recording.sessions.table import (
     unfinished_sessions,
 )
 from foundation_lab.recording.storage.columnwise import filtered
-from foundation_lab.recording.traces.trees import codes_of
+from foundation_lab.recording.storage.row_numbers import codes_of
 from foundation_lab.recording.work import (
     custom_events,
     drained_rows,

@@ -21,7 +21,7 @@ from foundation_lab.recording.work.journeys.origins import origins_of, sequences
 
 if TYPE_CHECKING:
     from foundation_lab.recording.recording import Recording
-    from foundation_lab.recording.traces.trees import Numbers
+    from foundation_lab.recording.storage.row_numbers import Numbers
 
 
 def background_calls(recording: Recording, awaited: pl.DataFrame) -> pl.DataFrame:

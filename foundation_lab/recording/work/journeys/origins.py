@@ -16,13 +16,13 @@ import numpy as np
 import polars as pl
 
 from foundation_lab.recording.parents import causes_of
-from foundation_lab.recording.traces.trees import ends_of_chains
+from foundation_lab.recording.storage.row_numbers import ends_of_chains
 from foundation_lab.telemetry.events import coordination, queue, request
 from foundation_lab.telemetry.pattern import StoredName, dotted
 
 if TYPE_CHECKING:
     from foundation_lab.recording.recording import Recording
-    from foundation_lab.recording.traces.trees import Numbers
+    from foundation_lab.recording.storage.row_numbers import Numbers
     from foundation_lab.telemetry.pattern import EventName
 
 NO_EVENT: Final = -1

@@ -12,7 +12,7 @@ import polars as pl
 
 from foundation_lab.recording.sessions.table import timeline_of
 from foundation_lab.recording.storage.columnwise import conformed, empty, filtered
-from foundation_lab.recording.traces.trees import or_null, rows_of
+from foundation_lab.recording.storage.row_numbers import or_null, rows_of
 from foundation_lab.recording.work.journeys.origins import origins_of
 from foundation_lab.recording.work.rows import unread_queues, with_failures
 from foundation_lab.telemetry.events import coordination, queue, request

@@ -14,7 +14,7 @@ import polars as pl
 
 from foundation_lab.recording.storage.columnwise import filtered
 from foundation_lab.recording.storage.lookups import events_with_ids
-from foundation_lab.recording.traces.trees import or_null
+from foundation_lab.recording.storage.row_numbers import or_null
 from foundation_lab.recording.work.journeys import parts
 from foundation_lab.recording.work.journeys.background import background_calls
 from foundation_lab.recording.work.journeys.origins import origins_of, sequences
