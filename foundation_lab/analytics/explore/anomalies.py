@@ -12,6 +12,7 @@ import numpy as np
 
 from foundation_lab.analytics.anomaly_search.findings import (
     ERROR_RATE,
+    RISE,
     THROUGHPUT,
     Anomaly,
     Findings,
@@ -132,7 +133,7 @@ class Verdict(NamedTuple):
     Attributes:
         subjects: Every subject that was examined.
         entries: Significant anomalies followed by inconclusive ones, largest first.
-        dismissed: Large changes that ordinary queueing explains, or that too few seeds show.
+        dismissed: Large changes that ordinary queueing can explain, or that too few seeds show.
         failing: Subjects with a high error rate outside anomalies, highest first.
         stuck: Subjects with stuck work outside anomalies.
         drifting: Subjects that have no anomalies but change gradually.
@@ -156,10 +157,16 @@ class Verdict(NamedTuple):
     is_sweep: bool = False
 
     @property
+    def main(self) -> Entry | None:
+        """The anomaly for the headline: the first row, or else an undecided backlog."""
+        backlogs = [each for each in self.dismissed if each.anomaly.outcome is Outcome.UNDECIDED]
+        return next(iter(self.entries or backlogs), None)
+
+    @property
     def outcome(self) -> Outcome:
         """The outcome of the whole result."""
-        if self.entries:
-            return self.entries[0].anomaly.outcome
+        if self.main:
+            return self.main.anomaly.outcome
         return Outcome.of(is_significant=False, is_large=bool(self.stuck) or not self.has_data)
 
     @property
@@ -249,8 +256,8 @@ def judge(study: Study[Summary]) -> Verdict:
     )
     entries = [*(each for each in of_pools if _adds_to(of_subjects, *each)), *of_subjects]
     entries = _ranked(entries)
-    shown = [each for each in entries if each.anomaly.outcome is not Outcome.NOT_FOUND]
-    dismissed = [each for each in entries if each.anomaly.outcome is Outcome.NOT_FOUND]
+    shown = [each for each in entries if _has_row(each)]
+    dismissed = [each for each in entries if not _has_row(each)]
     failing = [
         own
         for own in subjects
@@ -285,6 +292,15 @@ def curve_of(subject: Tested, metric: str) -> Curve:
         band = low, high.clip(max=1) if metric == ERROR_RATE else high
     panel = wording.subject_metric(subject.label, metric)
     return Curve(panel, subject.variant.name, subject.unit_of(metric), middles(edges), values, band)
+
+
+def _has_row(entry: Entry) -> bool:
+    """Return whether to list an anomaly. A healthy queue's chance delays leave its table empty."""
+    subject, anomaly = entry
+    is_one_run = len(subject.seeds) == subject.summary.seeds == 1
+    if is_one_run and anomaly.kind == RISE and anomaly.may_be_backlog:
+        return anomaly.outcome is Outcome.FOUND
+    return anomaly.outcome is not Outcome.NOT_FOUND
 
 
 def _ranked(entries: Sequence[Entry]) -> list[Entry]:

@@ -43,19 +43,19 @@ _SEE_TRENDS: Final = "see `lab.trends`"
 
 def headline(verdict: Verdict) -> str:
     """Describe the largest anomaly, or any lasting problem that "no anomalies" would hide."""
-    if not verdict.entries:
+    if verdict.main is None:
         clause = NOTHING_FOUND if verdict.has_data else TOO_LITTLE_DATA
         backlogs = [growing_backlog(one.name, one.variant) for one in verdict.backlogs]
         problems = _lasting_problems(verdict) or backlogs
         return ", but ".join([clause, *map(statement_of, problems[:1])])
-    subject, anomaly = first = verdict.entries[0]
+    subject, anomaly = first = verdict.main
     clause = with_variant(subject.variant.phrase, describe(first))
-    count, gap = verdict.recurrence
     if math.isnan(anomaly.start):
         return clause
     if anomaly.outcome is Outcome.UNDECIDED:
         is_growing = anomaly.may_be_backlog and subject.has_backlog
         return f"{clause}, {_GROWING}" if is_growing else unproven(clause)
+    count, gap = verdict.recurrence
     if gap is None:
         return f"{clause} (largest of {count:,} periods)" if count > 1 else clause
     apart = subject.variant.scope.write.value(float(f"{gap:.2g}"), SECONDS)
@@ -147,14 +147,18 @@ def cautions(verdict: Verdict, *, with_stuck_work: bool = True) -> list[str]:
     """Return caveats for the problems that the table does not show."""
     problems = _lasting_problems(verdict if with_stuck_work else verdict._replace(stuck=()))
     texts = problems[1 if _leads_with_drift(verdict) else 0 :]
-    texts += [_on_dismissed(entry, verdict) for entry in verdict.dismissed[:1]]
+    texts += [
+        _on_dismissed(entry, verdict)
+        for entry in verdict.dismissed[:1]
+        if entry is not verdict.main
+    ]
     if verdict.untested:
         names = first_few(
             (_in_variant(code(own.label.name), own) for own in verdict.untested), _MOST_NAMED
         )
         texts.append(Note(f"too little data to test {names}", "analyse a longer period"))
-    if verdict.entries and verdict.outcome is Outcome.UNDECIDED:
-        (subject, anomaly), remedy = verdict.entries[0], _more_evidence(verdict)
+    if verdict.main and verdict.outcome is Outcome.UNDECIDED:
+        (subject, anomaly), remedy = verdict.main, _more_evidence(verdict)
         if anomaly.may_be_backlog and not subject.has_backlog:
             texts.append(Note("this could be ordinary queueing", f"use {remedy} to decide"))
         else:
@@ -212,7 +216,7 @@ def _completion_rates(entry: Entry) -> list[float]:
 
 
 def _leads_with_drift(verdict: Verdict) -> bool:
-    return bool(verdict.drifting) and not (verdict.entries or verdict.failing or verdict.stuck)
+    return bool(verdict.drifting) and not (verdict.main or verdict.failing or verdict.stuck)
 
 
 def _lasting_problems(verdict: Verdict) -> list[str]:

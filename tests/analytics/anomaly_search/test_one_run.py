@@ -85,7 +85,7 @@ def test_a_blip_does_not_outrank_a_long_overload(length, overload, starts):
 
 @pytest.mark.parametrize(("wait", "outcome"), [(0.01, "undecided"), (0, "found")])
 def test_rejections_may_come_from_another_streams_backlog_if_successes_waited(wait, outcome):
-    frame = log(0.1 + wait * during(190, 230), during(200, 216) & (TIMES % 2 == 0))
+    frame = log(0.1 + wait * during(190, 230), during(200, 209) & (TIMES % 3 != 1))
     assert lab.anomalies(frame).outcome == outcome
 
 

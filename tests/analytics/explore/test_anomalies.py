@@ -197,14 +197,14 @@ def test_too_little_data_is_undecided(count, outcome):
     assert lab.anomalies(requests().head(count)).outcome == outcome
 
 
-def test_backlogs_of_a_heavy_tailed_queue_are_not_reported_as_found():
+def test_backlogs_of_a_heavy_tailed_queue_have_no_row():
     results = [
         lab.anomalies(
             queue(np.random.default_rng(seed).exponential(5, 1200), noise(seed + 50, 1.5))
         )
         for seed in range(10)
     ]
-    assert sum(found.outcome != "found" for found in results) >= 9
+    assert sum(found.frame.is_empty() for found in results) >= 9
     assert sum("ordinary queueing" in str(found.cautions) for found in results) >= 3
 
 
@@ -229,6 +229,7 @@ def test_lower_level_keeps_the_row_of_a_backlog_as_undecided():
 def test_backlog_during_a_recorded_fault_is_found(fault_at, is_found):
     run = lab.run(heavy_tailed, overrides={"fault_at": fault_at}, seed=8, until=120)
     assert lab.anomalies(run).outcome == ("found" if is_found else "undecided")
+    assert lab.anomalies(run).frame.is_empty() != is_found
     for by in ((), "client"):
         outcome = analytics.conclusion(analytics.anomalies(run, by=by)).outcome
         assert outcome == ("found" if is_found else "undecided")
