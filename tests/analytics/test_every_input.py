@@ -164,7 +164,7 @@ def assert_is_shown_or_refused(kind, name, by):
     remedy = warning(kind, name, by)
     assert [remedy in str(each.message) for each in caught if remedy] == [True] * bool(remedy)
     assert remedy or [str(each.message) for each in caught] == []
-    if name in OF_VALUES | {"effect_size"}:
+    if name in OF_VALUES | {"effect_size"} and kind != "sweep":
         assert np.isfinite(result).all()
         return
     shown = words(result._repr_html_())

@@ -70,3 +70,9 @@ def test_overload_leads_the_result_and_an_earlier_warm_up_is_ignored():
     assert found["verdict"].to_list() == ["settled", "not settled"]
     assert analytics.conclusion(found).outcome == "not found"
     assert min(lab.plot(found).data[-1].x) < 1
+
+
+def test_single_run_with_a_huge_batch_has_ten_windows():
+    found = analytics.warm_up(lab.sweep(lambda seed: [1.0] * 99, seeds=1, workers=0), batch=999)
+    assert analytics.conclusion(found).outcome == "undecided"
+    assert len(lab.plot(found).data[-1].x) == 10

@@ -183,3 +183,16 @@ def test_forest_plot_ranks_and_colours_the_settings(shops):
 def test_names_stay_text_in_html():
     best = over_n(measured(**{"<i>": 1})).best("<i>", direction="max")
     assert "<i>" not in best._repr_html_()
+
+
+def test_tie_is_not_described_as_a_lack_of_seeds():
+    tied, close = (cheapest(costs([1, 2], other)) for other in ([1, 2], [2, 1]))
+    assert tied._card.findings != close._card.findings
+    assert ["[" in best._card.table.rows[1][2] for best in (tied, close)] == [False, True]
+
+
+def test_plot_uses_the_confidence_and_the_labels():
+    best = cheapest(costs([1, 3]), confidence=0.5)
+    figure = best.plot(labels={"n": "tills"})
+    assert list(figure.data[-1].error_x.array) == pytest.approx([1])
+    assert list(figure.layout.yaxis.ticktext) == ["tills=1"]
