@@ -9,6 +9,7 @@ import polars as pl
 from msgspec.structs import astuple
 
 from foundation_lab.analytics.usage.history import OF_SIMPY
+from foundation_lab.recording.excerpt import whole_run
 from foundation_lab.recording.recording import Recording
 from foundation_lab.summary.description import Description, Share
 from foundation_lab.summary.usage import by_queue
@@ -131,7 +132,7 @@ def model_resources(recording: Recording) -> tuple[ModelResource, ...]:
 
     Those whose requests are unknown are left out.
     """
-    if ResourceChanged.event_name not in recording.counts:
+    if ResourceChanged.event_name not in whole_run(recording).counts:
         return ()
     rows = [
         row
