@@ -18,10 +18,10 @@ OMITTED_FIELDS = {"colour", "dash", "edge", "in_legend", "marker", "outline", "u
 
 
 def page_lines(page: str) -> list[str]:
-    """Return one line per paragraph or table row, omitting figures and a report's appendix."""
-    page = page.partition('<details class="appendix">')[0]
+    """Return one line per paragraph or table row, omitting figures and a report's versions."""
+    page = page.partition('<section id="again">')[0]
     page = re.sub(r"(?s)<section\b.*?</section>", _without_timeline, page)
-    page = re.sub(r"(?s)<(head|style|script|svg)\b.*?</\1>", "", page)
+    page = re.sub(r"(?s)<(head|nav|style|script|svg)\b.*?</\1>", "", page)
     page = re.sub(r"</t[dh]>", " | ", page)
     page = re.sub(r"</div>\s*<div\b[^>]*>(?=[^<]{,20}</div>)", " ", page)  # a value and its label
     blocks = re.split(r"</(?:p|div|tr|li|dd|h\d|summary)>", page)
