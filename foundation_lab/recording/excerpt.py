@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from copy import copy
 from typing import TYPE_CHECKING, Final, cast
 from weakref import WeakKeyDictionary
 
@@ -135,9 +136,17 @@ def whole_run(recording: Recording) -> Recording:
     return _WHOLE_RUNS.get(recording, recording)
 
 
+def copy_of(recording: Recording) -> Recording:
+    """Return a shallow copy, which is a period of the same run if the original is one."""
+    duplicate = copy(recording)
+    if recording in _WHOLE_RUNS:
+        _WHOLE_RUNS[duplicate] = _WHOLE_RUNS[recording]
+    return duplicate
+
+
 def _of_a_part(facts: Facts) -> Facts:
     resources = tuple(each.without_spans() for each in facts.resources)
-    return msgspec.structs.replace(facts, resources=resources)
+    return msgspec.structs.replace(facts, resources=resources, objectives=())
 
 
 class _Excerpt:

@@ -7,7 +7,6 @@ from functools import cached_property, lru_cache
 from os import PathLike, fspath
 from typing import TYPE_CHECKING, Any, TypeVar, overload
 
-import msgspec
 import polars as pl
 
 from foundation_lab._interface.suggestions import explains_keywords, unknown_attribute
@@ -588,9 +587,7 @@ class Recording:
         if stop <= first:
             whole = self.clock.period(begin, last, date=True)
             raise ValueError(f"start={start!r}, end={end!r}: give a period within {whole}")
-        period = period_between(self, first, stop)
-        period.facts = msgspec.structs.replace(period.facts, objectives=())
-        return period
+        return period_between(self, first, stop)
 
     def with_objectives(
         self,

@@ -46,9 +46,9 @@ def result_lines(result) -> Iterator[str]:
 
 
 def _without_timeline(section: re.Match[str]) -> str:
-    """Reduce a section with a zoomable figure to its heading; the rest is mostly axis labels."""
+    """Reduce a zoomable figure or the request explorer to its heading; the rest is labels."""
     heading, end, body = section[0].partition("</h2>")
-    return heading + end if "zoom out" in body else section[0]
+    return heading + end if "zoom out" in body or "Request explorer" in heading else section[0]
 
 
 def _without_later_rows(page: str) -> str:

@@ -55,7 +55,7 @@ def figures_of(history: History, first: float, last: float) -> Figures:
     """Return the figures of `resource_usage`, and `busy_seconds`, `mean_slots` and `all_busy`."""
     figures = _level_figures(history, first, last) | _request_figures(history, first, last)
     # Individual waits for shared cores, or after a prefetch, are unknown; only their mean is known.
-    waits_after_grant = _waits_while_holding(history)
+    waits_after_grant = waits_while_holding(history)
     by_littles_law = ratio(
         _time_waited_after_grant(history, figures, first, last), figures.pop("granted")
     )
@@ -215,7 +215,7 @@ def _quantiles(values: Array, sizes: Array, q: float) -> Array:
     return np.where(sizes > 0, low + (high - low) * (place % 1), np.nan)
 
 
-def _waits_while_holding(history: History) -> Array:
+def waits_while_holding(history: History) -> Array:
     """Return whether the requests of each resource may wait after their grant."""
     is_shared = np.array([each.is_shared for each in history.resources], bool)
     buffered = history.sums(history.spans.resource[history.spans.phase == BUFFERED])

@@ -13,7 +13,7 @@ from typing import TYPE_CHECKING, NamedTuple
 import numpy as np
 
 from foundation_lab.analytics.metrics.ledger import ROUNDING, Pieces, pieces_of
-from foundation_lab.analytics.usage.statistics import _waits_while_holding as waits_while_holding
+from foundation_lab.analytics.usage.statistics import waits_while_holding
 from foundation_lab.instants import reached
 from foundation_lab.recording.objectives import names
 from foundation_lab.summary.indicators.subjects import Unmeasurable, resource_of, stream_of

@@ -2,10 +2,9 @@
 
 from __future__ import annotations
 
-from copy import copy
 from typing import TYPE_CHECKING
 
-from foundation_lab.recording.excerpt import _WHOLE_RUNS
+from foundation_lab.recording.excerpt import copy_of
 from foundation_lab.recording.objectives import names
 from foundation_lab.recording.objectives.declaring import Limits, declare
 from foundation_lab.recording.objectives.stored import with_applied
@@ -28,10 +27,8 @@ def with_objectives(
 ) -> Recording:
     """Implement `Recording.with_objectives`."""
     objectives = declare(at_most, at_least, _time(run, start, "start"), _time(run, until, "until"))
-    judged = copy(run)
+    judged = copy_of(run)
     judged.facts = with_applied(run.facts, objectives)
-    if run in _WHOLE_RUNS:
-        _WHOLE_RUNS[judged] = _WHOLE_RUNS[run]
     meter = Meter(judged)
     for objective in objectives:  # a mistake is raised at the line that made it
         try:
