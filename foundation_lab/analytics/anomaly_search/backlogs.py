@@ -16,6 +16,7 @@ from typing import TYPE_CHECKING, Final
 import numpy as np
 
 from foundation_lab.analytics.anomaly_search.findings import strictness
+from foundation_lab.analytics.anomaly_search.profiles import WINDOWS
 from foundation_lab.analytics.autocorrelation import neighbour_correlation
 from foundation_lab.analytics.metrics.definitions import percentiles_of
 from foundation_lab.analytics.series.excursions import FEWEST_AFFECTED
@@ -73,6 +74,7 @@ def are_random_overflows(calls: Calls, periods: Sequence[Numbers], is_usual: Num
     if not periods or usual.sum() <= _LONGEST:
         return [False] * len(periods)
     congestion, service = _Congestion(calls, usual), service_times(calls, calls.has_latency)
+    arrivals = np.sort(calls.start)
 
     def is_random(period: Numbers) -> bool:
         failed, served = period[calls.failed[period] == 1], period[calls.has_latency[period]]
@@ -82,6 +84,7 @@ def are_random_overflows(calls: Calls, periods: Sequence[Numbers], is_usual: Num
             and not is_stuck.any()
             and congestion.was_met_by(failed)
             and _arrival_score(calls.start, period) < _LEAST_SCORE
+            and _load_score(arrivals, calls.start[failed].max()) < _LEAST_SCORE
             and _shortfall_score(calls, period) < _LEAST_SCORE
             and (not len(served) or rank_score(service[served], service[usual]) < _LEAST_SCORE)
         )
@@ -164,6 +167,21 @@ def _arrival_score(starts: Numbers, period: Numbers) -> float:
     filling = starts[period[: len(period) // 2 + 1]]
     expected = len(starts) * np.ptp(filling) / (np.ptp(starts) or 1)
     return 2 * (math.sqrt(len(filling) - 1) - math.sqrt(expected))
+
+
+def _load_score(arrivals: Numbers, time: float) -> float:
+    """Return the highest z-score for an excess of the sorted `arrivals` before or around `time`.
+
+    A rush hour may overflow a queue for just a second. Its 8 arrivals instead of 5 prove nothing,
+    but 480 instead of 300 in that minute do. So windows of up to half of the run are tried.
+    """
+    length = np.ptp(arrivals) or 1
+    widths = length * np.arange(1, WINDOWS // 2 + 1) / WINDOWS
+    ends = time + np.outer([0, 0.5], widths)
+    begins, ends = np.clip([ends - widths, ends], arrivals[0], arrivals[-1])
+    counts = arrivals.searchsorted(ends) - arrivals.searchsorted(begins)
+    expected = len(arrivals) * (ends - begins) / length
+    return float(2 * np.max(np.sqrt(counts) - np.sqrt(expected)))
 
 
 def _prefix_scores(inside: Numbers, usual: Numbers) -> Numbers:

@@ -27,6 +27,7 @@ from foundation_lab.analytics.anomaly_search.findings import (
 from foundation_lab.analytics.anomaly_search.profiles import WINDOWS, aligned
 from foundation_lab.analytics.anomaly_search.series_anomalies import WARM_UP
 from foundation_lab.analytics.metrics.definitions import measure
+from foundation_lab.analytics.metrics.significance import mean_effect
 from foundation_lab.analytics.outcomes import Outcome
 from foundation_lab.analytics.series.excursions import (
     LASTING,
@@ -164,7 +165,11 @@ def _tested(seeds: Sequence[Findings], subjects: int) -> list[Anomaly]:
         if least != _LEAST_SHARE:
             signal -= fit_drift(_means(signal.T))
         stretches = _raised(signal, least, 0.5 if DROP in names else USUAL_SHARE)
-        for p_value, own in _step_down(signal, counts[:, windows], stretches, level):
+        scored = list(_step_down(signal, counts[:, windows], stretches, level))
+        if len(seeds) < rotation.FEWEST_SEEDS:
+            exact = _reproduced(signal, stretches, subjects)
+            scored = [(0.0, own) for own in exact] + [own for own in scored if own[1] not in exact]
+        for p_value, own in scored:
             interval = float(edges[windows[own][0]]), float(edges[windows[own][-1] + 1])
             proposed.append((p_value, kind, interval))
     if not proposed:
@@ -205,6 +210,23 @@ def _step_down(
             return
         yield p_value, stretch
         rest[:, stretch] = np.nan  # in the rotations, a large incident would drown out the next
+
+
+def _reproduced(signal: Numbers, stretches: Sequence[slice], subjects: int) -> list[slice]:
+    """Return the stretches in which the seeds rise by almost exactly the same amount.
+
+    Two seeds have too few rotations, but in a model with little noise, a t-test can still decide.
+    Each stretch was selected from all windows, so the Bonferroni correction counts them all.
+    """
+    rest = signal.copy()
+    for own in stretches:
+        rest[:, own] = np.nan
+
+    def is_significant(own: slice) -> bool:
+        p_value = mean_effect(_means(signal[:, own]) - _means(rest), 1 - _LEVEL).p_value
+        return p_value is not None and p_value < _LEVEL / (WINDOWS * subjects)
+
+    return list(filter(is_significant, stretches))
 
 
 def _equal_peaks(signal: Numbers, stretches: Sequence[slice]) -> list[slice]:
@@ -259,6 +281,11 @@ def _of_single_runs(
                 anomaly = anomaly._replace(
                     outcome=_outcome_of_timing(anomaly, spans, seeds, subjects)
                 )
+            elif (
+                _occurs_elsewhere(group, rest, len(seeds))
+                and _outcome_of_timing(anomaly, spans, seeds, subjects) is not Outcome.FOUND
+            ):
+                anomaly = anomaly._replace(outcome=Outcome.NOT_FOUND)
             if anomaly.outcome is not Outcome.NOT_FOUND:
                 shared.append(anomaly)
             else:
@@ -277,6 +304,16 @@ def _are_mostly_clear(spans: Sequence[Span]) -> bool:
     """Return whether at least half of the seeds among `spans` found an anomaly on their own."""
     clear = {span.seed for span in spans if _is_clear(span)}
     return 2 * len(clear) >= len({span.seed for span in spans})
+
+
+def _occurs_elsewhere(group: Sequence[Span], rest: Sequence[Span], seeds: int) -> bool:
+    """Return whether many seeds lack a group's incident, and just those have one at another time.
+
+    If each of five seeds has one outage at a random time, three may overlap by chance.
+    """
+    missing = set(range(seeds)) - {span.seed for span in group}
+    elsewhere = {span.seed for span in rest if _is_clear(span)}
+    return len(group) < NEARLY_ALL * seeds and missing == elsewhere
 
 
 def _outcome_of_timing(

@@ -12,8 +12,11 @@ from foundation_lab import (
     Workload,
     analytics,
     diurnal,
+    exponential,
     lab,
     lognormal,
+    piecewise,
+    sinusoidal,
 )
 from tests.analytics.anomaly_search.by_hand import TIMES, during
 from tests.analytics.anomaly_search.queues import run_of
@@ -92,3 +95,21 @@ def test_rejections_may_come_from_another_streams_backlog_if_successes_waited(wa
 def test_a_load_cycle_does_not_depend_on_the_time_unit():
     frame = run_of(1, cycle=40).requests.select("start", "time", "duration")
     assert len(lab.anomalies(frame / 1000).frame) == len(lab.anomalies(frame).frame) > 1
+
+
+@pytest.mark.parametrize(
+    ("load", "service_time", "limit", "seed"),
+    [
+        (piecewise([(0, 4), (100, 7.5), (160, 4)]), 0.13, 8, 4),
+        (piecewise([(0, 4), (100, 14), (105, 4)]), 0.13, 10, 3),
+        (piecewise([(0, 2), (300, 8)], between="linear"), 0.13, 10, 1),
+        (sinusoidal(5, 4, 50), 0.15, 8, 33),
+    ],
+    ids=["rush hour", "spike", "ramp", "cycle"],
+)
+def test_brief_rejections_under_raised_load_are_found(load, service_time, limit, seed):
+    sim = Simulation(seed)
+    db = Backend(sim, "db", service_time=exponential(service_time), queue_limit=limit)
+    Workload(sim, "web", load, db.request)
+    rows = lab.anomalies(lab.run(sim, until=300)).frame
+    assert set(rows.filter(metric="error_rate")["outcome"]) == {"found"}

@@ -123,3 +123,14 @@ def test_a_latency_drift_does_not_hide_failures():
 def test_an_interval_is_added_unless_single_runs_found_half_of_it(end, further):
     seeds = [slow(factor, anomaly(200, end, p50=3)) for factor in (2.99, 3, 3.01)]
     assert [interval for interval, *_ in rows(seeds)] == [(200, end), *further]
+
+
+@pytest.mark.parametrize(("others", "times"), [((300, 500), None), ((300,), (110, 140))])
+def test_incidents_in_every_seed_are_not_dated_by_a_chance_overlap(others, times):
+    seeds = [findings(anomaly(at, at + 30, p50=9)) for at in (90, 110, 115, *others)]
+    assert rows(seeds + [findings()] * (5 - len(seeds))) == [(times, 9, "found")]
+
+
+@pytest.mark.parametrize(("other", "is_found"), [(1.2, True), (1.2004, True), (1.201, False)])
+def test_two_seeds_show_a_small_rise_only_if_they_agree_closely(other, is_found):
+    assert [outcome for *_, outcome in rows([slow(1.2), slow(other)])] == ["found"] * is_found
