@@ -14,7 +14,8 @@ from typing import TYPE_CHECKING, Final, NamedTuple
 import numpy as np
 import polars as pl
 
-from foundation_lab.analytics.outcomes import Outcome
+from foundation_lab.analytics.anomaly_search.rotation import p_value_of_pattern
+from foundation_lab.analytics.outcomes import Outcome, is_large_change
 from foundation_lab.analytics.queues.steady_state import warm_up as mser
 from foundation_lab.analytics.runs import AcrossSeeds
 from foundation_lab.experiments.across_seeds import mean_curves, result_frames
@@ -121,6 +122,8 @@ def cut_off(curves: Sequence[Course]) -> tuple[str, float | None]:
         later = by_seed[:, filled[dropped // 2 :]]
         return (NOT_SETTLED if _drifts(later) else UNDECIDED), None
     drifts = _drifts(by_seed[:, filled[dropped] :])
+    if drifts is False:
+        drifts = _cycles(by_seed[:, filled[dropped:]])
     if drifts is None:
         return UNDECIDED, None
     if drifts:
@@ -153,6 +156,21 @@ def _drifts(by_seed: Numbers) -> bool | None:
     # In a steady state, each run moves through the whole range of levels. At 100 % load, the runs
     # wander apart instead, and differ more from each other than over time.
     return None if means.mean(axis=1).var() > means.var(axis=1, ddof=1).mean() else False
+
+
+def _cycles(by_seed: Numbers) -> bool | None:
+    """Return whether the seeds share large, repeated swings; ``None`` if they cannot tell.
+
+    Short cycles average out within the long periods of `_drifts`. Comparing quartiles ignores
+    what is left of the transient, which the seeds share as well.
+    """
+    if not is_large_change(*np.quantile(_mean(by_seed, axis=0), [0.25, 0.75])):
+        return False
+    known = np.where(np.isfinite(by_seed), by_seed, np.nan)
+    p_value = p_value_of_pattern(known, _SIGNIFICANCE, np.ones(known.shape))
+    if p_value < _SIGNIFICANCE:
+        return True
+    return None if p_value < 1 - result_frames.CONFIDENCE else False
 
 
 def _is_level(values: Numbers) -> bool:

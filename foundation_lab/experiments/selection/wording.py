@@ -161,13 +161,17 @@ def _on_limits(ranking: Ranking) -> Iterator[str]:
         if borderline:
             names = _names(ranking, borderline)
             yield f"the limit {limit.text(metric)} is too close to call for {names}"
-    missing = [
-        place
+    met = {
+        place: [results._met(run) for run in results.runs[place].finished if not run.error]
         for place in ranking.candidates
-        if not all(results._met(run) for run in results.runs[place].finished if not run.error)
-    ]
+    }
+    missing = [place for place, own in met.items() if not all(own)]
     if missing and results._has_objectives:
-        yield f"{_names(ranking, missing)} missed the sweep's objectives or limits in some runs"
+        misses = [not each for place in missing for each in met[place]]
+        yield (
+            f"{_names(ranking, missing)} missed the sweep's objectives or limits "
+            f"in {sum(misses)} of {len(misses)} runs"
+        )
 
 
 def _footer(ranking: Ranking) -> Iterator[str]:

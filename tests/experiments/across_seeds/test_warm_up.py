@@ -76,3 +76,16 @@ def test_single_run_with_a_huge_batch_has_ten_windows():
     found = analytics.warm_up(lab.sweep(lambda seed: [1.0] * 99, seeds=1, workers=0), batch=999)
     assert analytics.conclusion(found).outcome == "undecided"
     assert len(lab.plot(found).data[-1].x) == 10
+
+
+@pytest.mark.parametrize(
+    ("cycles", "seeds", "verdict"),
+    [(5, 5, "not settled"), (10, 8, "not settled"), (10, 3, "undecided")],
+)
+def test_short_load_cycles_do_not_average_out(cycles, seeds, verdict):
+    shape = 10 + 8 * np.sin(2 * np.pi * cycles * TIME / 100)
+    assert cut_off(curves(shape, seeds)) == (verdict, None)
+
+
+def test_wide_swings_that_the_seeds_do_not_share_are_noise():
+    assert cut_off(curves(10, noise=20))[0] == "settled"

@@ -196,3 +196,15 @@ def test_plot_uses_the_confidence_and_the_labels():
     figure = best.plot(labels={"n": "tills"})
     assert list(figure.data[-1].error_x.array) == pytest.approx([1])
     assert list(figure.layout.yaxis.ticktext) == ["tills=1"]
+
+
+@pytest.mark.parametrize(("limit", "count"), [(0, "5 of 5"), (3, "2 of 5")])
+def test_missed_limits_are_counted(limit, count):
+    results = lab.sweep(
+        lambda seed, n: {"cost": n + seed},
+        {"n": [1, 9]},
+        seeds=5,
+        at_most={"cost": limit},
+        workers=0,
+    )
+    assert any(count in caution for caution in cheapest(results).cautions)
