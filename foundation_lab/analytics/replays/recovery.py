@@ -13,6 +13,7 @@ from foundation_lab.analytics.metrics.backlog import is_backlog
 from foundation_lab.analytics.metrics.ledger import ROUNDING
 from foundation_lab.analytics.replays.comparison import DELAYS, Measure, Pair
 from foundation_lab.analytics.replays.degradation import (
+    DEVIATIONS,
     FEW,
     is_harmed,
     is_worse,
@@ -147,11 +148,13 @@ def _end_of_harm(pair: Pair, period: Period, harmed: tuple[Measure, ...]) -> flo
     lengths = 2 ** np.arange(len(times).bit_length() + 1)
     ends = times[np.minimum(places + lengths[:, None], len(times) - 1)]
     starts = np.broadcast_to(times, ends.shape)
-    goes_on = np.any([is_worse(pair, each, starts, ends) for each in MEASURES], axis=(0, 1))
+    goes_on = np.any(
+        [_is_still_worse(pair, period, each, (starts, ends)) for each in MEASURES], axis=(0, 1)
+    )
     # Any lasting harm is no longer clear once little enough of the run remains.
     last = np.full(len(times), period.until)
     for measure in set(MEASURES).intersection(harmed):
-        goes_on |= is_worse(pair, measure, times, last, deviations=_STILL_WORSE)
+        goes_on |= _is_still_worse(pair, period, measure, (times, last), _STILL_WORSE)
     if "wait" in harmed:
         for delay in DELAYS:
             goes_on |= _delay_persists(pair, delay, times, last)
@@ -173,6 +176,33 @@ def _end_of_harm(pair: Pair, period: Period, harmed: tuple[Measure, ...]) -> flo
     if first == 1 and len(times) > first + 1 and "rate" not in harmed:
         first = int(any(map(len, pair.begun_in(times[0] - ROUNDING, times[1]).runs)))
     return float(times[first])
+
+
+def _is_still_worse(
+    pair: Pair,
+    period: Period,
+    measure: Measure,
+    edges: tuple[np.ndarray, np.ndarray],
+    deviations: float = DEVIATIONS,
+) -> np.ndarray:
+    found = is_worse(pair, measure, *edges, deviations)
+    if measure == "errors" and not period.is_open:
+        found &= _exceeds_background(pair, *edges)
+    return found
+
+
+def _exceeds_background(pair: Pair, starts: np.ndarray, ends: np.ndarray) -> np.ndarray:
+    """Return for each period whether its extra failures are too many to be background errors.
+
+    A fault shifts later random draws, so some background errors hit other requests. If the runs
+    happen to share the rest, their difference seems to have no noise, and one stray error among
+    60 requests would look like lasting harm. Independent failures give the noise a floor.
+    """
+    reference, found = pair.whole.before, pair.within("errors", starts, ends)
+    rate = reference.is_failed.sum() / max(len(reference), 1)
+    counts = pair.after.start.searchsorted(ends) - pair.after.start.searchsorted(starts)
+    noise = np.sqrt(rate * (1 - rate) / counts.clip(1))
+    return np.asarray(found.after - np.nan_to_num(found.before) > _STILL_WORSE * noise)
 
 
 def _delay_persists(pair: Pair, delay: Measure, times: np.ndarray, ends: np.ndarray) -> np.ndarray:
