@@ -25,7 +25,7 @@ _DECLARING: Final = (
 
 _CALLS: Final = {
     f"{_DECLARING}; the run's cell and report then show the verdicts and the error budget": (
-        "slo slos SLO objective Objective thresholds error_budget service_level add_objectives"
+        "slo slos SLO objective Objective thresholds service_level add_objectives"
     ),
     "lab.plot({subject})": "plot chart draw figure show",
     "lab.report({subject}, 'report.html')": "report write_report to_html to_pdf to_excel",

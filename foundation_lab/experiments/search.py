@@ -23,6 +23,7 @@ from foundation_lab.analytics.arguments import require_confidence
 from foundation_lab.experiments.cautions import cautions_of
 from foundation_lab.experiments.cautions.coverage import on_uncovered_work
 from foundation_lab.experiments.cautions.failed_runs import bad_news
+from foundation_lab.experiments.cautions.missed_objectives import on_missed_objectives
 from foundation_lab.experiments.comparison import tables
 from foundation_lab.experiments.experiment import Experiment, next_seeds
 from foundation_lab.experiments.failures import shortfall
@@ -180,6 +181,7 @@ class Found:
             runs = self._judged.finished
             setting = {f"{self.name}={as_text(self._judged.setting[self.name])}": runs}
             cautions += cautions_of(setting) if trust is None else bad_news(setting)
+            cautions += on_missed_objectives(setting)
             cautions += on_uncovered_work(runs, self.results.limits)
         if trust is not None:
             cautions += caution_lines([trust], [self._subject])

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import math
+import re
 from collections.abc import Collection, Iterator, Sequence
 from dataclasses import dataclass, replace
 from itertools import zip_longest
@@ -21,6 +22,12 @@ _NARROWEST: Final = 10
 
 class Strong(str):
     """A cell that HTML shows in bold, such as a metric that changed significantly."""
+
+    __slots__ = ()
+
+
+class Phrase(str):
+    """A cell that HTML may wrap anywhere but between a number and its unit."""
 
     __slots__ = ()
 
@@ -104,6 +111,8 @@ class TextTable:
             if self.is_grouped and not cells:
                 side += ";min-width:7em"
             content = f"<b>{escaped(text)}</b>" if isinstance(text, Strong) else escaped(text)
+            if isinstance(text, Phrase):
+                content = re.sub(r"(?<=\d) (?=%|m?s\b)", "&nbsp;", content)
             # This matches Jupyter's padding, since other front ends such as marimo add none.
             cells.append(f'<{tag} style="padding:.5em;text-align:{side}">{content}</{tag}>')
         return f"<tr>{''.join(cells)}</tr>"

@@ -314,8 +314,8 @@ def _workbook(
 ) -> bytes:
     """Return the report for Excel: the answer, the user's own tables, and those of the summary."""
     from foundation_lab.reporting.documents.cards import sheet_of, text_without_table
-    from foundation_lab.reporting.documents.error_budget import budget_sheets
     from foundation_lab.reporting.documents.patterns import patterns
+    from foundation_lab.summary.slos.budget_table import budget_table
 
     summary, evidence = _basis(recording, summary, evidence)
     recording, found = evidence.recording, answer(evidence, summary)
@@ -348,7 +348,8 @@ def _workbook(
     effects = (
         [table_of(fault_frame(evidence.faults.rows), "impact")] if evidence.faults.rows else []
     )
-    budgets = budget_sheets(evidence, summary)
+    budget = budget_table(recording, evidence.faults)
+    budgets = [budget] if budget.rows else []
     return workbook(
         lists,
         [*own_tables, *main_tables, *effects, *of_analyses, *components, *budgets, *last],

@@ -12,6 +12,7 @@ from typing import Any
 
 from pydantic import ValidationError
 
+from foundation_lab.recording.objectives.names import is_of_resources
 from foundation_lab.scenario.checks.fault_targets import directions
 from foundation_lab.scenario.checks.references import Problem
 from foundation_lab.scenario.documents.data_paths import entries_of, texts_at, value_at
@@ -31,7 +32,6 @@ REFERENCES = {
     "faults.*.to": "service",
     "faults.*.node": "node",
     "faults.*.workload": "workload",
-    "objectives.*.client": "workload",
     "alerts.*.notifiers.*": "notifier",
     "alerts.*.escalate_to": "notifier",
     "routes.*.notifiers.*": "notifier",
@@ -78,6 +78,8 @@ def _unknown_names(data: Any) -> Iterator[Problem]:
 def _patterns(data: Data) -> Iterator[tuple[DataPath, str]]:
     for pattern, kind in REFERENCES.items():
         yield tuple(pattern.split(".")), kind
+    for path, metric in texts_at(data, ("objectives", "*", "metric")):
+        yield (*path[:-1], "client"), "service" if is_of_resources(metric) else "workload"
     for path, tag in texts_at(data, ("services", "*", "kind")):
         kind = "service or agent" if tag == "supervisor" else "service"
         for key in KINDS[tag].references if tag in KINDS else ():

@@ -72,6 +72,8 @@ def conclude(study: Study[dict[Label, History]], is_anomaly: Callable[[Finding],
         headline += f", but {growing_backlog(growing[0].name, growing[0].variant)}"
         outcome = Outcome.UNDECIDED
     footer = [LATENCY_EXCLUDES_FAILURES] if any(row.label.has_outcomes for row in rows) else []
+    # A pointer to another analysis is not worth rerunning a sweep.
+    has_referral = not study.is_sweep and any(map(is_anomaly, trends.outliers[:1]))
     return study.result(
         "trends",
         headline,
@@ -79,7 +81,7 @@ def conclude(study: Study[dict[Label, History]], is_anomaly: Callable[[Finding],
         rows,
         outcome=outcome,
         footer=[*footer, *wording.on_omitted_windows(trends)],
-        cautions=wording.cautions(trends, is_anomaly=any(map(is_anomaly, trends.outliers[:1]))),
+        cautions=wording.cautions(trends, is_anomaly=has_referral),
         curves=curves,
     )
 

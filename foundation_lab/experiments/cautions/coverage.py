@@ -16,13 +16,14 @@ from foundation_lab.experiments.journeys import uses_name
 from foundation_lab.experiments.metrics import Limit
 from foundation_lab.experiments.outcome import OF_AGENTS, Outcome
 from foundation_lab.experiments.resources import on_idle_workers, overload_cautions
-from foundation_lab.formatting import count_text, moment_text, share_text
+from foundation_lab.formatting import count_text, number_text, share_text
 from foundation_lab.presentation.prose import Note, code
 from foundation_lab.recording.aggregates.intervals import wilson
 from foundation_lab.recording.objectives import names
 from foundation_lab.recording.work.kinds import JOURNEYS, MESSAGES, REQUESTS
 from foundation_lab.summary.judge import NOTABLE_SHARE, is_more_than, is_within, piles_up
 from foundation_lab.summary.requests import Client
+from foundation_lab.telemetry.events.simpy import is_simpy_model
 
 _WITHOUT_A_LIMIT: Final = 0.05
 """The share that may fail if no limit suggests another. The value is a convention."""
@@ -52,11 +53,13 @@ def uncovered_losses(runs: Collection[Outcome], limits: Sequence[Limit]) -> list
     cover = _Cover(runs, limits)
     # Journeys repeat the losses of their parts, so they speak only if no part does.
     for streams_of in (_parts_of, _journeys_of):
-        found: dict[_Stream, list[tuple[Outcome, Client]]] = defaultdict(list)
-        for run in runs:
+        streams: dict[str, _Stream] = {}
+        found: dict[str, list[tuple[Outcome, Client]]] = defaultdict(list)
+        for run in sorted(runs, key=lambda run: -len(run.clients)):  # a client may be idle in some
             for stream, work in streams_of(run):
-                found[stream].append((run, work))
-        problems = (_StreamCheck(stream, own, cover).problem() for stream, own in found.items())
+                streams.setdefault(stream.name, stream)
+                found[stream.name].append((run, work))
+        problems = (_StreamCheck(streams[name], found[name], cover).problem() for name in found)
         if cautions := list(filter(None, problems)):
             return cautions
     return list(_background_backlogs(runs, cover))
@@ -237,7 +240,8 @@ class _StreamCheck:
         is_noticed = any(not (each.has_period or uses_name([each.whose])) for each in self._own)
         if is_noticed or not times:
             return None
-        statement = f"{self._stream.subject} stalled at {moment_text(min(times))}"
+        unit = "" if is_simpy_model(self._runs[0][0].events) else " s"
+        statement = f"{self._stream.subject} stalled at {number_text(min(times))}{unit}"
         return self._note(f"{statement} in {self._of_runs(len(times))}", "success")
 
     def _failures(self) -> str | None:

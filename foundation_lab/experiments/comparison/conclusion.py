@@ -5,6 +5,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Final
 
 from foundation_lab.experiments.cautions.failed_runs import worst_problem
+from foundation_lab.experiments.cautions.missed_objectives import on_missed_objectives
 from foundation_lab.experiments.comparison.parameters import are_alternatives, varied
 from foundation_lab.experiments.comparison.trends import Trend
 from foundation_lab.experiments.comparison.verdicts import (
@@ -54,6 +55,7 @@ def card_of(results: Results, columns: Sequence[Judged], *, cli: bool = False) -
     further = [
         finding if problem else "",
         f"also different: {listed(differing)}" if differing else "",
+        *on_missed_objectives(results._by_label),
         results.shortfall,
     ]
     return Card(

@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING, Any, NamedTuple, get_args
 
 from foundation_lab.experiments.metrics import SECONDS
 from foundation_lab.experiments.settings import VARIANT, as_text, labels
-from foundation_lab.quantities import as_seconds
+from foundation_lab.quantities import as_seconds, per_second
 
 if TYPE_CHECKING:
     from collections.abc import Iterator, Sequence
@@ -109,7 +109,7 @@ def _is_numeral(value: Any) -> bool:
 def _unit_in_scenario(json: str, path: str) -> str:
     """Return the unit that the schema gives to a key of a scenario."""
     from foundation_lab.scenario.model import Scenario  # noqa: PLC0415  (slow)
-    from foundation_lab.scenario.schema.section import LENGTH_OF_TIME, per_second  # noqa: PLC0415
+    from foundation_lab.scenario.schema.section import LENGTH_OF_TIME  # noqa: PLC0415
 
     *parents, key = path.split(".")
     section: Any = Scenario.model_validate_json(json)

@@ -52,7 +52,8 @@ def limits_for_each(limits: Sequence[Limit], runs: Sequence[Outcome]) -> list[Li
     every = [*limits, *declared_limits(runs, with_period=False)]
     found: list[Limit] = []
     for limit in every:
-        per_client = list(_per_client(limit, every, runs))
+        # The model's objectives must not loosen a limit that the caller passed.
+        per_client = list(_per_client(limit, limits if limit in limits else every, runs))
         # A model without clients keeps the limit, and an objective has a verdict already.
         found += per_client or ([limit] if limit in limits else [])
     return list(dict.fromkeys(found))

@@ -12,6 +12,7 @@ from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
 from foundation_lab.analytics.explore import api
 from foundation_lab.analytics.outcomes import Outcome
+from foundation_lab.analytics.replays.degradation import TOLERANCE
 from foundation_lab.presentation.card import Card
 from foundation_lab.presentation.table import TextTable
 from foundation_lab.presentation.values import MISSING
@@ -125,6 +126,7 @@ def _changes_over_time(
             place: row
             for place, row in enumerate(frame.iter_rows(named=True))
             if row["outcome"] == Outcome.FOUND and None not in (row["start"], row["end"])
+            if not _is_slight(row)
         }
         has_headline = card.headline in (opening.headline, *opening.findings)
         new = []
@@ -144,6 +146,12 @@ def _changes_over_time(
         elif rows:
             notable[heading] = Card("Other changes:", table, footer)
     return notable, restated
+
+
+def _is_slight(row: Mapping[str, Any]) -> bool:
+    """Return whether a change is significant, but within what comparisons tolerate."""
+    before, after = row["baseline"], row["value"]
+    return None not in (before, after) and abs(after - before) < TOLERANCE * abs(before)
 
 
 def _incidents_in_opening(evidence: Evidence) -> list[Incident]:

@@ -25,13 +25,21 @@ from foundation_lab.scenario.schema.section import (
     Section,
 )
 
-_WITH_NUMBER = r"^(journeys\.)?(success_within_[0-9.].*|p[0-9]{2}|p99[0-9]+)$"
-"""The metrics that cannot be listed, because their name contains a number."""
+_UNLISTED = "^({})$".format(
+    "|".join(
+        [
+            r"(journeys\.)?(success_within_[0-9.].*|p[0-9]{2}|p99[0-9]+)",
+            "started_within_[0-9.].*",
+            *names.OF_RESOURCES,
+        ]
+    )
+)
+"""The metrics whose name contains a number, and those of services."""
 
 
-def _allow_numbers(schema: dict[str, Any]) -> None:
+def _allow_unlisted(schema: dict[str, Any]) -> None:
     listed = {"type": schema.pop("type"), "enum": schema.pop("enum")}
-    schema["anyOf"] = [listed, {"type": "string", "pattern": _WITH_NUMBER}]
+    schema["anyOf"] = [listed, {"type": "string", "pattern": _UNLISTED}]
 
 
 class ObjectiveSpec(Section):
@@ -40,7 +48,8 @@ class ObjectiveSpec(Section):
     model_config = ConfigDict(populate_by_name=True)
 
     client: Name
-    """Name of the workload."""
+    """Name of the workload, or of a service for its metrics, such as `utilisation`, `p95_wait` or
+    `started_within_20ms`."""
     metric: Literal[
         "success",
         "error_rate",
@@ -64,7 +73,7 @@ class ObjectiveSpec(Section):
         "journeys.p95",
         "journeys.p99",
         "journeys.max",
-    ] = Field(json_schema_extra=_allow_numbers)
+    ] = Field(json_schema_extra=_allow_unlisted)
     """Metric to check. `success` is the fraction of requests with the outcome `ok`, from 0 to 1,
     among those that finished or are stuck. A request is stuck (`overdue`) if it should have
     finished long ago. `throughput` is the number of finished requests per second, regardless of
@@ -93,17 +102,24 @@ class ObjectiveSpec(Section):
     @field_validator("metric", mode="wrap")
     @classmethod
     def _in_the_vocabulary(cls, metric: Any, listed: ValidatorFunctionWrapHandler) -> Any:
-        is_known = isinstance(metric, str) and names.is_of_work(metric.removeprefix(OF_JOURNEYS))
-        return metric if is_known and re.match(_WITH_NUMBER, metric) else listed(metric)
+        if not isinstance(metric, str):
+            return listed(metric)
+        if re.match(_UNLISTED, metric) and names.unit_of(metric.removeprefix(OF_JOURNEYS)):
+            return metric
+        if "within" in metric:
+            raise ValueError(f"unknown metric {metric!r}; write a time, as in success_within_200ms")
+        return listed(metric)
 
     @field_validator("at_least", "at_most", mode="before")
     @classmethod
     def _in_the_unit_of_the_metric(cls, limit: Any, info: ValidationInfo) -> Any:
         metric = info.data.get("metric", "").removeprefix(OF_JOURNEYS)
         unit = names.unit_of(metric)
+        if unit is None:  # the metric has an error, so its limit cannot be checked
+            return 0
         if unit in {"share", "rate"}:
             limit = from_percentage(limit) if unit == "share" else per_second(limit)
-        if isinstance(limit, str) and unit not in {"time", None}:
+        if isinstance(limit, str) and unit != "time":
             raise invalid_limit(metric, limit, unit)
         # `error_rate` would always meet such a limit. `success` misses it, which users notice.
         if unit == "share" and metric != "success" and isinstance(limit, int | float) and limit > 1:

@@ -5,6 +5,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 from foundation_lab.errors import UnknownName
+from foundation_lab.presentation.prose import code
 from foundation_lab.recording.excerpt import whole_run
 from foundation_lab.recording.objectives import names
 from foundation_lab.recording.work import kinds
@@ -33,3 +34,15 @@ def doubt_on(run: Recording, objective: Objective) -> Note | None:
         return doubtful_successes(whole_run(run)).get(work.kind.name)
     doubts = doubts_of(whole_run(run))
     return next((doubt for name, doubt in doubts.items() if group in {None, name}), None)
+
+
+def on_unnamed_work(run: Recording, objectives: list[Objective]) -> list[str]:
+    """Say what an objective without a stream covers, in a run without clients."""
+    unnamed = next((objective for objective in objectives if not objective.client), None)
+    if unnamed is None or kinds.has_clients(run) or len(kinds.work_of(run)) <= 1:
+        return []
+    try:
+        kind = stream_of(run, unnamed).work.kind
+    except UnknownName:
+        return []
+    return [f"objectives that name no stream cover only {code(kind.name)}"]

@@ -53,10 +53,10 @@ def items_among(pieces: Pieces, group: str | None, run: Recording, objective: Ob
     """Return the same for the work of one kind, which may be that of a rerun without faults."""
     pieces = pieces if group is None else pieces.of_group(group)
     is_bad = pieces.is_failed | pieces.is_overdue | (pieces.wait > _deadline(objective))
-    is_good = pieces.is_ok
-    if pieces.is_timed is not None and names.deadline_of(objective.key):
-        is_good &= pieces.is_timed
-    is_counted = (is_good | is_bad) & _in_period(pieces, run, objective)
+    untimed = 0 if pieces.is_timed is None else int(np.sum(pieces.is_ok & ~pieces.is_timed))
+    if untimed and names.deadline_of(objective.key):
+        raise Unmeasurable(f"the duration is missing for {untimed:,} of the successes")
+    is_counted = (pieces.is_ok | is_bad) & _in_period(pieces, run, objective)
     return Items(pieces.start, pieces.end, is_bad).where(is_counted)
 
 
@@ -77,6 +77,19 @@ def _is_between(times: np.ndarray, run: Recording, objective: Objective) -> np.n
 
 def _waits(run: Recording, objective: Objective) -> Items:
     """Return the requests that arrived at a resource. One that gave up or was rejected is bad."""
+    start, end, phase = _arrivals(run, objective)
+    is_bad = (phase == WITHDRAWN) | (end - start > _deadline(objective))
+    return Items(start, end, is_bad).where(is_bad | (phase == GRANTED))
+
+
+def waits_so_far(run: Recording, objective: Objective) -> np.ndarray:
+    """Return the waits at a resource, with the current age of the requests that still wait."""
+    start, end, phase = _arrivals(run, objective)
+    return np.asarray((end - start)[phase != WITHDRAWN])
+
+
+def _arrivals(run: Recording, objective: Objective) -> tuple[np.ndarray, np.ndarray, np.ndarray]:
+    """Return the start, the end and the phase of each wait in an objective's period."""
     usage, index = resource_of(run, objective)
     history, place = usage.by_role.history, usage.by_role.places[index]
     resource, spans = history.resources[place], history.spans
@@ -86,9 +99,7 @@ def _waits(run: Recording, objective: Objective) -> Items:
     has_arrived = (spans.asked >= usage.first - ROUNDING) & (spans.asked <= usage.last + ROUNDING)
     waits = spans.take(is_wait & has_arrived & _is_between(spans.asked, run, objective))
     whole_run = run if usage.recording is None else usage.recording
-    end = np.minimum(waits.end, whole_run.horizon[1])
-    is_bad = (waits.phase == WITHDRAWN) | (end - waits.start > _deadline(objective))
-    return Items(waits.start, end, is_bad).where(is_bad | (waits.phase == GRANTED))
+    return waits.start, np.minimum(waits.end, whole_run.horizon[1]), waits.phase
 
 
 def _deadline(objective: Objective) -> float:

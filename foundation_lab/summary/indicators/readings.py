@@ -2,17 +2,19 @@
 
 from __future__ import annotations
 
+import re
 from typing import TYPE_CHECKING, Final
 
 import numpy as np
+import polars as pl
 
 from foundation_lab.analytics.metrics.definitions import percentiles_of
 from foundation_lab.errors import UnknownName
 from foundation_lab.recording.objectives import names
 from foundation_lab.recording.objectives.declaring import OF_JOURNEYS, Objective
-from foundation_lab.recording.work.kinds import JOURNEYS, Work, has_clients
+from foundation_lab.recording.work.kinds import JOURNEYS, MESSAGES, Work, has_clients
 from foundation_lab.summary import requests
-from foundation_lab.summary.indicators.items import items_of
+from foundation_lab.summary.indicators.items import items_of, waits_so_far
 from foundation_lab.summary.indicators.subjects import (
     Unmeasurable,
     is_workload,
@@ -20,10 +22,11 @@ from foundation_lab.summary.indicators.subjects import (
     stream_of,
 )
 from foundation_lab.summary.indicators.waiters import NOT_GRANTED, too_few_granted
-from foundation_lab.summary.judge import Reading
+from foundation_lab.summary.judge import Reading, is_within
 from foundation_lab.summary.measures import Latency
 from foundation_lab.summary.requests import Account, Client, total_of
 from foundation_lab.telemetry.events.simpy import is_simpy_model
+from foundation_lab.telemetry.store_facts import QUEUE
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
@@ -59,6 +62,10 @@ class Meter:
         has_units = objective.has_units or (deadline is not None and deadline.has_unit)
         if has_units and is_simpy_model(self._run.counts):
             raise Unmeasurable(UNKNOWN_UNIT)
+        begin = self._run.horizon[0]
+        edges = (time for time in (objective.start, objective.until) if time is not None)
+        if self._run.facts.whole_run is not None and any(time < begin for time in edges):
+            raise Unmeasurable(f"this part of the run starts at {begin:g}")
         if names.is_of_resources(objective.key):
             return self._of_resource(objective)
         return self._of_stream(objective)
@@ -91,16 +98,37 @@ class Meter:
         return reading
 
     def _of_resource(self, objective: Objective) -> Reading:
-        run = self._run
-        # An idle resource has no waits, so a standstill of the clients must not look like success.
-        work = requests.total(run) if has_clients(run) and not objective.has_period else None
+        run, work = self._run, self._callers(objective)
         if names.deadline_of(objective.key):
             return Reading(items_of(run, objective).good_share, work, run.facts.defects)
         usage, index = resource_of(run, objective)
         known = ((key, value) for key, value in usage.rows[index].items() if value is not None)
         figures = {names.join(objective.client, key): value for key, value in known}
         obstacle = NOT_GRANTED if too_few_granted(objective.name, figures) else None
-        return Reading(figures.get(objective.name), work, run.facts.defects, obstacle=obstacle)
+        value = figures.get(objective.name)
+        is_of_idle_workers = usage.rows[index]["role"] == QUEUE and "item" not in objective.key
+        if not (obstacle or is_of_idle_workers) and self._hides_long_waits(objective, value):
+            obstacle = "work that is still waiting has exceeded the limit"
+        return Reading(value, work, run.facts.defects, obstacle=obstacle)
+
+    def _callers(self, objective: Objective) -> Client | None:
+        """Return the work whose stall would leave a resource idle, and thus without waits."""
+        if objective.has_period:
+            return None
+        queues = self._account(Work(MESSAGES, self._run), objective).groups
+        own = next((queue for queue in queues if queue.name == objective.client), None)
+        return own or (requests.total(self._run) if has_clients(self._run) else None)
+
+    def _hides_long_waits(self, objective: Objective, value: float | None) -> bool:
+        """Return whether a wait meets its limit only because the longest ones have not ended."""
+        statistic = re.fullmatch(r"(mean|p95|max)_(item_)?wait", objective.key)
+        if statistic is None or value is None or not is_within(value, None, objective.at_most):
+            return False
+        try:
+            waits = Latency.of(pl.Series(waits_so_far(self._run, objective)))
+        except Unmeasurable:
+            return False
+        return not is_within(getattr(waits, statistic[1]) or 0, None, objective.at_most)
 
     def _account(self, work: Work, objective: Objective) -> Account:
         start = objective.start if objective.has_period else self._run.facts.warm_up

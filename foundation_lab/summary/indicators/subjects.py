@@ -12,6 +12,7 @@ from foundation_lab.errors import UnknownName
 from foundation_lab.formatting import first_few
 from foundation_lab.recording.objectives.declaring import OF_JOURNEYS, Objective
 from foundation_lab.recording.work import kinds
+from foundation_lab.recording.work.custom_events import is_nested, own_work_of
 from foundation_lab.recording.work.custom_services import undeclared_services
 from foundation_lab.recording.work.declared.entities import leading_work
 from foundation_lab.recording.work.kinds import JOURNEYS, MESSAGES, REQUESTS, Work
@@ -104,14 +105,18 @@ def _journeys(run: Recording) -> Work:
 def _main_work(run: Recording, key: str) -> Work:
     if kinds.has_clients(run):
         return Work(REQUESTS, run)
-    if not is_simpy_model(run.counts):
-        return main_work_without_clients(run) or Work(REQUESTS, run)
-    entities = leading_work(run)
+    if is_simpy_model(run.counts):
+        entities = leading_work(run)
+    else:
+        main = main_work_without_clients(run) or Work(REQUESTS, run)
+        if not main.kind.is_own:
+            return main
+        entities = [name for name, work in own_work_of(run).items() if not is_nested(run, work)]
     if len(entities) == 1:
         return kinds.work_named(run, entities[0])
     streams = entities or [stream.name for stream in explored_streams(run)]
     choices = first_few([repr(f"{stream}.{key}") for stream in streams], 4)
-    raise UnknownName(f"{key!r} is ambiguous in this model; name a stream: {choices}")
+    raise UnknownName(f"{key!r} is ambiguous in this run; name a stream: {choices}")
 
 
 def _other_stream(run: Recording, name: str) -> Subject:

@@ -2,21 +2,25 @@
 
 An objective of 99 % on 10,000 requests has a budget of 100 bad ones. If 250 were bad, the run used
 250 % of it. Suppose that 210 of those were in flight between the start of an outage and the
-recovery, when 10 would have been bad anyway. The outage then used 200 %, and other causes 50 %.
+recovery, when 10 would have been bad anyway. The outage then used 200 %, and 50 % is
+unattributed.
 """
 
 from __future__ import annotations
 
 from collections import defaultdict
 from dataclasses import dataclass
-from typing import TYPE_CHECKING, NamedTuple
+from typing import TYPE_CHECKING, Final, NamedTuple
 
 import numpy as np
 
 from foundation_lab.analytics.metrics.ledger import ROUNDING
 from foundation_lab.recording.objectives import names
+from foundation_lab.recording.objectives.stored import objectives_in
+from foundation_lab.summary.fault_names import name_faults
 from foundation_lab.summary.indicators.items import Items, items_among, items_of
 from foundation_lab.summary.indicators.subjects import stream_of
+from foundation_lab.summary.summary import lazy_summary
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
@@ -24,8 +28,16 @@ if TYPE_CHECKING:
     from foundation_lab.analytics.replays.episodes import Episode, Occurrence
     from foundation_lab.recording.objectives.declaring import Objective
     from foundation_lab.recording.recording import Recording
-    from foundation_lab.summary.faults import Counterfactual
+    from foundation_lab.summary.faults import Counterfactual, Finding
     from foundation_lab.summary.objectives import Verdict
+
+UNATTRIBUTED: Final = "unattributed"
+
+DIGITS: Final = 9
+"""Shares that are equal to this many digits differ only by rounding."""
+
+_LEVEL: Final = 0.01
+"""The significance level for charging a fault. A table tests several faults and objectives."""
 
 
 class Charge(NamedTuple):
@@ -34,12 +46,21 @@ class Charge(NamedTuple):
     faults: tuple[Occurrence, ...]
     share: float
 
+    @property
+    def name(self) -> str:
+        """The faults as they are displayed."""
+        return name_faults((fault.kind, fault.target) for fault in self.faults)
+
 
 class Split(NamedTuple):
     """The charges of a run's faults, and whether a rerun without them supplied the baseline."""
 
     charges: list[Charge]
     is_from_rerun: bool
+
+    def rest_of(self, budget: Budget) -> float:
+        """Return the fraction of all work that was bad, but not clearly because of a fault."""
+        return max(round(budget.bad - sum(charge.share for charge in self.charges), DIGITS), 0.0)
 
 
 class Budget(NamedTuple):
@@ -61,6 +82,19 @@ def budget_of(verdict: Verdict) -> Budget | None:
     return None
 
 
+def splits_of(
+    run: Recording, findings: Sequence[Finding], counterfactual: Counterfactual | None
+) -> dict[Verdict, Split | None]:
+    """Return the split of each error budget, if the run has faults."""
+    episodes = [finding.episode for finding in findings]
+    pairs = zip(objectives_in(run.facts), lazy_summary(run).objectives, strict=True)
+    return {
+        verdict: split_by_fault(run, objective, budget, episodes, counterfactual)
+        for objective, verdict in pairs
+        if episodes and (budget := budget_of(verdict)) and budget.bad
+    }
+
+
 def split_by_fault(
     run: Recording,
     objective: Objective,
@@ -71,27 +105,62 @@ def split_by_fault(
     """Return what each fault used, or ``None`` if no work shows how the run does without them."""
     items = items_of(run, objective)
     rerun = counterfactual and _items_of_rerun(counterfactual, run, objective)
-    calm = _divide(items, [_Window(list(each.faults), each.end) for each in episodes])[-1]
-    if rerun is None and items.is_bad.any() and not len(calm.is_bad):
+    outside = _divide(items, [_Window(list(each.faults), each.end) for each in episodes])[-1]
+    usual = outside if rerun is None else rerun
+    if not len(usual.is_bad):
         return None
-    usual_rate = _bad_rate(calm)
-    windows = [
-        window
-        for episode in episodes
-        for window in _windows(episode, items, usual_rate + budget.allowed)
-    ]
+    harmless = [fault for episode in episodes for fault in _background(episode, items, usual)]
+    tolerated_rate = _bad_rate(usual) + budget.allowed
+    windows = [each for one in episodes for each in _windows(one, harmless, items, tolerated_rate)]
     *affected, calm = _divide(items, windows)
     baselines = [calm] * len(windows) if rerun is None else _divide(rerun, windows)[:-1]
 
-    faults: dict[frozenset[str], list[Occurrence]] = defaultdict(list)
-    excess: dict[frozenset[str], float] = defaultdict(float)
-    for window, during, baseline in zip(windows, affected, baselines, strict=True):
-        plans = frozenset(fault.plan for fault in window.faults)  # a recurring fault is one row
-        faults[plans] += window.faults
-        excess[plans] += (_bad_rate(during) - _bad_rate(baseline)) * len(during.is_bad)
-    total = max(len(items.is_bad), 1)
-    charges = [Charge(tuple(faults[plans]), max(excess[plans], 0) / total) for plans in faults]
+    places: dict[frozenset[str], list[int]] = defaultdict(list)  # a recurring fault is one row
+    for place, window in enumerate(windows):
+        places[frozenset(fault.plan for fault in window.faults)].append(place)
+    charges = [Charge((fault,), 0) for fault in harmless]
+    for own in places.values():
+        is_bad = np.concatenate([affected[place].is_bad for place in own])
+        expected = sum(_bad_rate(baselines[place]) * len(affected[place].is_bad) for place in own)
+        is_clear = _is_clearly_worse(is_bad, calm if rerun is None else rerun)
+        excess = max(round(int(is_bad.sum()) - expected, DIGITS), 0) if is_clear else 0
+        faults = tuple(fault for place in own for fault in windows[place].faults)
+        charges.append(Charge(faults, excess / max(len(items.is_bad), 1)))
     return Split(sorted(charges, key=lambda charge: -charge.share), rerun is not None)
+
+
+def _is_clearly_worse(is_bad: np.ndarray, usual: Items) -> bool:
+    """Test whether some work has more than its share of the bad items.
+
+    If a fault covers a quarter of the work, then by chance it has each bad item with probability
+    1/4. Seven of twelve are suspicious, but happen in 1.4 % of runs. Where nothing else is ever
+    bad, there is no background for chance to draw from.
+    """
+    from scipy.special import bdtrc  # noqa: PLC0415  (heavy)
+
+    bad, others = int(is_bad.sum()), int(usual.is_bad.sum())
+    if not (bad and others):
+        return bad > 0
+    share = len(is_bad) / (len(is_bad) + len(usual.is_bad))
+    return bool(bdtrc(bad - 1, bad + others, share) < _LEVEL)
+
+
+def _background(episode: Episode, items: Items, usual: Items) -> list[Occurrence]:
+    """Return the long faults that other faults overlap, but that do no harm on their own.
+
+    Added latency on an unrelated service, for the whole run, would otherwise merge all charges.
+    """
+    harmless = []
+    longest_first = sorted(episode.faults, key=lambda fault: fault.start - fault.end)
+    for place, fault in enumerate(longest_first[:-1]):
+        during, _ = _divide(items, [_Window([fault], fault.end)])
+        shorter = [_Window([other], other.end) for other in longest_first[place + 1 :]]
+        alone = _divide(during, shorter)[-1].is_bad
+        is_mostly_alone = len(during.is_bad) / 2 < len(alone) < len(during.is_bad)
+        if not is_mostly_alone or _is_clearly_worse(alone, usual):
+            break
+        harmless.append(fault)
+    return harmless
 
 
 @dataclass
@@ -106,14 +175,17 @@ class _Window:
         return min(fault.start for fault in self.faults)
 
 
-def _windows(episode: Episode, items: Items, tolerated_rate: float) -> list[_Window]:
+def _windows(
+    episode: Episode, harmless: Sequence[Occurrence], items: Items, tolerated_rate: float
+) -> list[_Window]:
     """Divide an episode wherever this work had recovered before the next fault began.
 
     An episode lasts until *all* streams have recovered, so a queue that never catches up would
     merge two outages that are quite separate for a client. The work counts as recovered if it was
     within its budget in the second half of the gap between two faults.
     """
-    first, *others = sorted(episode.faults, key=lambda fault: fault.start)
+    faults = (fault for fault in episode.faults if fault not in harmless)
+    first, *others = sorted(faults, key=lambda fault: fault.start)
     windows, last_end = [_Window([first], episode.end)], first.end
     for fault in others:
         gap = items.where((items.end >= (last_end + fault.start) / 2) & (items.end < fault.start))
@@ -122,7 +194,9 @@ def _windows(episode: Episode, items: Items, tolerated_rate: float) -> list[_Win
             windows.append(_Window([], episode.end))
         windows[-1].faults.append(fault)
         last_end = max(last_end, fault.end)
-    windows[-1].end = max(episode.end, last_end)
+    # If a harmless fault outlasts the others, then the time after them is known to be calm.
+    is_outlasted = any(fault.end > last_end for fault in episode.faults)
+    windows[-1].end = last_end if is_outlasted else max(episode.end, last_end)
     return windows
 
 

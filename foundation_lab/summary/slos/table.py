@@ -2,24 +2,25 @@
 
 from __future__ import annotations
 
+from collections import Counter
 from typing import TYPE_CHECKING, Final, NamedTuple, Protocol
 
 from foundation_lab.clock import Clock
 from foundation_lab.formatting import count_text, number_text, share_text
 from foundation_lab.presentation.card import Card
 from foundation_lab.presentation.prose import code, plain
-from foundation_lab.presentation.table import Strong, TextTable
+from foundation_lab.presentation.table import Phrase, Strong, TextTable
 from foundation_lab.recording.objectives import names
 from foundation_lab.recording.objectives.declaring import OF_JOURNEYS
 from foundation_lab.recording.objectives.stored import objectives_in
-from foundation_lab.summary.fault_names import name_faults
-from foundation_lab.summary.indicators.doubts import doubt_on
+from foundation_lab.summary.indicators.doubts import doubt_on, on_unnamed_work
 from foundation_lab.summary.slos.error_budget import (
+    DIGITS,
+    UNATTRIBUTED,
     Budget,
-    Charge,
     Split,
     budget_of,
-    split_by_fault,
+    splits_of,
 )
 from foundation_lab.summary.summary import lazy_summary
 
@@ -34,9 +35,6 @@ _HEADINGS: Final = ("objective", "observed", "verdict", "error budget used", "by
 
 _MOST_CHARGES: Final = 4
 """The faults that one cell lists; a chaos test may have dozens."""
-
-_DIGITS: Final = 9
-"""Shares that are equal to this many digits differ only by rounding."""
 
 
 class MeasuredFaults(Protocol):
@@ -81,20 +79,7 @@ def verdict_table(run: Recording, faults: MeasuredFaults | None = None) -> Verdi
     verdicts = lazy_summary(run).objectives
     splits = {} if faults is None else splits_of(run, faults.findings, faults.counterfactual)
     doubts = dict.fromkeys(filter(None, (doubt_on(run, objective) for objective in objectives)))
-    return table_of(verdicts, run.clock, splits, list(doubts))
-
-
-def splits_of(
-    run: Recording, findings: Sequence[Finding], counterfactual: Counterfactual | None
-) -> dict[Verdict, Split | None]:
-    """Return the split of each error budget, if the run has faults."""
-    episodes = [finding.episode for finding in findings]
-    pairs = zip(objectives_in(run.facts), lazy_summary(run).objectives, strict=True)
-    return {
-        verdict: split_by_fault(run, objective, budget, episodes, counterfactual)
-        for objective, verdict in pairs
-        if episodes and (budget := budget_of(verdict)) and budget.bad
-    }
+    return table_of(verdicts, run.clock, splits, [*doubts, *on_unnamed_work(run, objectives)])
 
 
 def table_of(
@@ -109,7 +94,7 @@ def table_of(
     width = sum(map(any, zip(*rows, strict=True)))
     table = TextTable(_HEADINGS[:width], [row[:width] for row in rows], _HEADINGS[1::2])
     undecided = (verdict for verdict in verdicts if verdict.undecided)
-    reasons = [f"no verdict on {_label(each, clock)}: {each.undecided}" for each in undecided]
+    reasons = [f"no verdict on {label_of(each, clock)}: {each.undecided}" for each in undecided]
     footer = list(_footer(verdicts, splits))
     card = Card(_headline(verdicts, clock), table, footer, [*dict.fromkeys(reasons), *cautions])
     return VerdictTable(card, all(verdict.met for verdict in verdicts))
@@ -136,17 +121,19 @@ def _row(verdict: Verdict, clock: Clock, splits: Mapping[Verdict, Split | None])
     budget, split = budget_of(verdict), splits.get(verdict)
     by_fault = "unknown" if verdict in splits else ""
     if budget and split:
-        by_fault = "; ".join(_charges(split.charges, budget, clock))
+        by_fault = "; ".join(_charges(split, budget, clock))
     return [
-        plain(_label(verdict, clock)),
+        Phrase(plain(label_of(verdict, clock))),
         number_text(None) if verdict.undecided else verdict.observed_text,
         verdict.verdict if verdict.met else Strong(verdict.verdict),
         "" if budget is None else _used(budget.bad, budget) if budget.allowed > 0 else "no budget",
-        by_fault,
+        Phrase(by_fault),
     ]
 
 
-def _label(verdict: Verdict, clock: Clock) -> str:
+def label_of(verdict: Verdict, clock: Clock | None = None) -> str:
+    """Return an objective as it reads in a table or a sentence."""
+    clock = clock or Clock()
     return f"{_subject(verdict)} {_limits(verdict)}{_period(verdict, clock)}"
 
 
@@ -172,24 +159,24 @@ def _period(verdict: Verdict, clock: Clock) -> str:
     return "".join(f" {word} {text(time)}" for word, time in edges if time is not None)
 
 
-def _charges(charges: Sequence[Charge], budget: Budget, clock: Clock) -> Iterator[str]:
-    named = [name_faults((each.kind, each.target) for each in charge.faults) for charge in charges]
-    charges = [charge for charge in charges if round(charge.share, _DIGITS)]  # zeros come last
-    for charge, name in zip(charges[:_MOST_CHARGES], named, strict=False):
-        when = f" at {clock.text(charge.faults[0].start)}" if named.count(name) > 1 else ""
+def _charges(split: Split, budget: Budget, clock: Clock) -> Iterator[str]:
+    uses = Counter(charge.name for charge in split.charges)
+    charges = [charge for charge in split.charges if charge.share]
+    for charge in charges[:_MOST_CHARGES]:
+        when = f" at {clock.text(charge.faults[0].start)}" if uses[charge.name] > 1 else ""
         together = " together" if len({fault.kind for fault in charge.faults}) > 1 else ""
-        yield f"{plain(name)}{when}{together}: {_used(charge.share, budget)}"
-    if rest := charges[_MOST_CHARGES:]:
-        yield f"other faults: {_used(sum(charge.share for charge in rest), budget)}"
-    if (other := round(budget.bad - sum(charge.share for charge in charges), _DIGITS)) > 0:
-        yield f"other causes: {_used(other, budget)}"
+        yield f"{plain(charge.name)}{when}{together}: {_used(charge.share, budget)}"
+    if others := charges[_MOST_CHARGES:]:
+        yield f"other faults: {_used(sum(charge.share for charge in others), budget)}"
+    if rest := split.rest_of(budget):
+        yield f"{UNATTRIBUTED}: {_used(rest, budget)}"
 
 
 def _used(bad: float, budget: Budget) -> str:
     """Return a share of the work as a percentage of the budget, if the objective leaves one."""
     if budget.allowed <= 0:
         return f"{share_text(bad)} of the work"
-    used = round(bad / budget.allowed, _DIGITS)
+    used = round(bad / budget.allowed, DIGITS)
     return share_text(used) if used <= 1 else f"{100 * used:,.0f} %"
 
 
@@ -202,6 +189,7 @@ def _footer(verdicts: Sequence[Verdict], splits: Mapping[Verdict, Split | None])
         if split
     )
     if baselines:
-        yield f"a fault's share is the excess over {' or '.join(baselines)}, until recovery"
+        baseline = " or ".join(baselines)
+        yield f"a fault's share is the significant excess over {baseline}, until recovery"
     if None in splits.values():
         yield "a budget cannot be split if faults were active for all of its work"

@@ -45,6 +45,7 @@ _ERRORS: Final[dict[str, Kind]] = {
 }
 
 _GROUPS: Final = {
+    "error_budget": ("objective", "cause"),
     "periods": ("stream", "period", "fault", "start"),
     "errors": ("stream", "outcome", "error", "root_error", "root_service"),
 }
@@ -59,7 +60,7 @@ _TYPES: Final[dict[Kind, Any]] = {"text": pl.String, "count": pl.Int64}
 @cache
 def table_names() -> tuple[str, ...]:
     """Return the names that `table_named` takes."""
-    return tuple(dict.fromkeys(("periods", "errors", "faults", *_entry_types())))
+    return tuple(dict.fromkeys(("periods", "errors", "faults", *_entry_types(), "error_budget")))
 
 
 def expression_of(name: str) -> str:
@@ -109,6 +110,10 @@ def table_named(recording: Recording, name: str) -> Table:
         return periods_for_frame(recording)
     if name == "errors":
         return _errors(recording)
+    if name == "error_budget":
+        from foundation_lab.summary.slos.budget_table import budget_table  # noqa: PLC0415  (loads the comparisons)
+
+        return budget_table(recording)
     entries = getattr(lazy_summary(recording), name)
     if name == "faults":
         return table_of_entries(name, FaultPlan, fault_plans(entries))

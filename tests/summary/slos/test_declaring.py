@@ -5,7 +5,7 @@ import pickle
 import msgspec
 import pytest
 
-from foundation_lab import Simulation, lab
+from foundation_lab import Simulation, Workload, constant_rate, lab
 from foundation_lab.reporting import summarise_aggregates
 from foundation_lab.summary.objectives import objectives
 from tests.summary.slos.models import call_centre, shop
@@ -110,3 +110,34 @@ def test_a_misspelled_stream_is_never_met():
 def test_invalid_objectives_are_refused_where_they_are_declared(terms):
     with pytest.raises(ValueError, match=r"limit|period"):
         Simulation().add_objectives(**terms)
+
+
+def test_a_scenario_can_limit_a_service():
+    entry = {"client": "db", "metric": "started_within_1h", "at_least": "99%"}
+    assert lab.gate("first_run", until=2, overrides={"objectives": [entry]}, **ONE_RUN)
+    with pytest.raises(ValueError, match="shop"):
+        lab.run("first_run", overrides={"objectives": [entry | {"client": "shop"}]})
+
+
+def test_an_objective_does_not_loosen_the_limit_of_a_gate():
+    options = {"until": 20.9, "overrides": {"declared": {"at_most": {"web.error_rate": 0.5}}}}
+    assert not lab.gate(shop, each=True, at_most={"error_rate": 0.01}, **options, **ONE_RUN)
+
+
+def test_a_sweep_names_the_objective_that_a_setting_missed():
+    declared = {"declared": {"at_most": {"mail.max": 0.6, "web.error_rate": 0.5}}}
+    results = lab.sweep(shop, {"mail_time": [0.7, 0.5]}, until=9, overrides=declared, **ONE_RUN)
+    passing, missed = results._card.findings[-2:]
+    assert "mail_time=0.5" in passing
+    assert all(part in missed for part in ("`mail` max", "1 of 1", "mail_time=0.7"))
+
+
+def test_a_gate_pools_a_queue_whichever_client_comes_first():
+    def model(seed):
+        sim = shop(seed, mail_time=3)
+        Workload(sim, "app", constant_rate(2 if seed else 0.5), lambda: sim.sleep(0.01))
+        return sim
+
+    with pytest.warns(UserWarning, match="The gate passed") as caught:
+        lab.gate(model, until=60.9, seeds=2, workers=0, at_least={"success": 0.5})
+    assert str(caught[-1].message).count("`mail`") == 1

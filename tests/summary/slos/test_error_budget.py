@@ -2,12 +2,13 @@
 
 import pytest
 
-from foundation_lab import lab
+from foundation_lab import Backend, Latency, Simulation, SlowDown, Workload, inject, lab, poisson
 from foundation_lab.cli.printing import terminal
 from foundation_lab.presentation.card import Card
 from foundation_lab.reporting import summarise
 from foundation_lab.reporting.views.evidence import Evidence
-from foundation_lab.summary.slos.table import splits_of, verdict_table
+from foundation_lab.summary.slos.error_budget import splits_of
+from foundation_lab.summary.slos.table import verdict_table
 from tests.summary.slos.models import shop
 
 TERMS = {"at_most": {"web.error_rate": "20%"}, "at_least": {"web.success_within_0.1": "50%"}}
@@ -54,7 +55,7 @@ def test_the_shares_add_up_to_the_budget_used():
         "59.5 %",
         "met",
         "81 %",
-        "db outage: 21 %; other causes: 60 %",
+        "db outage: 21 %; unattributed: 60 %",
     ]
 
 
@@ -75,3 +76,24 @@ def test_the_cell_and_the_terminal_open_with_the_verdicts():
     assert "118 %" in run._repr_html_().partition("</table>")[0]
     text = terminal.render(Card("The findings."), run, summarise(run)).plain
     assert "118 %" in text.partition("The findings.")[0]
+
+
+def test_chance_is_not_charged_to_a_harmless_fault():
+    sim = Simulation(0)
+    db = Backend(sim, "db", service_time=0.05, concurrency=4, error_rate=0.01)
+    Workload(sim, "web", poisson(10), db.request)
+    inject(sim, db, SlowDown(factor=1.01, start=20, duration=30))
+    sim.add_objectives(at_least={"success": 0.99})
+    total, fault, rest = lab.run(sim, until=100).frame("error_budget")["budget_used"]
+    assert total > 1
+    assert (fault, rest) == (0, pytest.approx(total))
+
+
+def test_a_long_harmless_fault_does_not_merge_the_others():
+    def model(seed=1):
+        sim = shop(seed, [(40.5, 10), (120.5, 30)], TERMS)
+        inject(sim, Backend(sim, "unrelated", service_time=1), Latency(delay=0.001, start=5))
+        return sim
+
+    charged, _ = bad_requests(lab.run(model, until=200.9), may_rerun=True)
+    assert charged == pytest.approx({(120.5,): 27, (40.5,): 9, (5,): 0})

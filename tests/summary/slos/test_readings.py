@@ -7,11 +7,15 @@ import pytest
 
 from foundation_lab import (
     Backend,
+    Consumer,
+    Crash,
     ProcessorSharing,
+    Queue,
     Simulation,
     Workload,
     analytics,
     constant_rate,
+    inject,
     lab,
     telemetry,
 )
@@ -195,3 +199,41 @@ def test_a_stored_sweep_is_rerun_only_for_a_metric_that_it_lacks(tmp_path):
     names = ["p99", "error_rate", "success_within_0.1", "success_within_0.1"]
     assert [sweep(name).resumed for name in names] == [0, 1, 0, 1]
     assert lab.load(tmp_path).summary()["estimate"].item() == 0.7
+
+
+def test_an_objective_must_name_one_of_several_outermost_spans():
+    with lab.record() as runs:
+        for name in ("browse", "browse", "pay"):
+            with telemetry.span(name):
+                pass
+    with pytest.raises(UnknownName, match=r"pay\.error_rate"):
+        observed(runs[0], "error_rate")
+
+
+def test_a_log_without_durations_has_no_share_within_a_time(tmp_path):
+    line = '10.0.0.1 - - [02/Mar/2026:12:00:0{} +0000] "GET / HTTP/1.1" {} 5\n'
+    (tmp_path / "a.log").write_text("".join(map(line.format, range(4), (200, 200, 200, 500))))
+    run = lab.read(tmp_path / "a.log")
+    assert observed(run, "error_rate") == 0.25
+    with pytest.raises(ValueError, match="duration"):
+        observed(run, "success_within_1s")
+
+
+def test_a_period_must_lie_within_a_part_of_a_run(run):
+    with pytest.raises(ValueError, match="goodput"):
+        observed(run.between(10, 20), "goodput", start=5, until=15)
+
+
+def test_no_objective_on_a_queue_is_met_once_its_consumer_is_dead():
+    sim = Simulation()
+    jobs = Queue(sim, "jobs")
+    inject(sim, Consumer(sim, "worker", jobs, lambda message: sim.sleep(0.1)), Crash(start=70))
+    Workload(sim, "web", constant_rate(1), lambda: jobs.publish("job"))
+    sim.add_objectives(at_most={"jobs.max_wait": 1, "jobs.utilisation": 0.9})
+    assert [each.verdict for each in objectives(lab.run(sim, until=100))] == ["no verdict"] * 2
+
+
+@pytest.mark.parametrize(("limit", "verdict"), [(5, "missed"), (6.5, "no verdict"), (7, "met")])
+def test_a_wait_that_has_not_ended_can_deny_a_verdict(limit, verdict):
+    run = call_centre(until=13.9, declared={"at_most": {"agents.max_wait": limit}})
+    assert objectives(run)[0].verdict == verdict

@@ -1,0 +1,44 @@
+"""The error budgets of a run as numbers, for ``run.frame("error_budget")`` and workbooks."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, Final
+
+from foundation_lab.presentation.prose import plain
+from foundation_lab.summary.description import Column, Table
+from foundation_lab.summary.faults import FaultEffects
+from foundation_lab.summary.slos.error_budget import UNATTRIBUTED, budget_of, splits_of
+from foundation_lab.summary.summary import lazy_summary
+
+if TYPE_CHECKING:
+    from foundation_lab.recording.recording import Recording
+    from foundation_lab.summary.slos.table import MeasuredFaults
+
+_COLUMNS: Final = (
+    Column("objective", "text"),
+    Column("cause", "text"),
+    Column("start", "time"),
+    Column("allowed share", "share"),
+    Column("bad share", "share"),
+    Column("budget used", "share"),
+)
+
+
+def budget_table(run: Recording, faults: MeasuredFaults | None = None) -> Table:
+    """Return the total of each error budget, and its parts. This never reruns the model."""
+    summary, splits, rows = lazy_summary(run), {}, []
+    if faults is not None:
+        splits = splits_of(run, faults.findings, faults.counterfactual)
+    elif summary.objectives and summary.faults and (effects := FaultEffects(run)).ledger.kinds:
+        splits = splits_of(run, effects.without_counterfactual(), None)
+    for verdict in summary.objectives:
+        if (budget := budget_of(verdict)) is None:
+            continue
+        causes: list[tuple[str, float | None, float]] = [("total", None, budget.bad)]
+        if split := splits.get(verdict):
+            causes += [(plain(one.name), one.faults[0].start, one.share) for one in split.charges]
+            causes.append((UNATTRIBUTED, None, split.rest_of(budget)))
+        for cause, start, bad in causes:
+            used = bad / budget.allowed if budget.allowed > 0 else None
+            rows.append((verdict.objective, cause, start, budget.allowed, bad, used))
+    return Table("error budget", "Error budget", _COLUMNS, tuple(rows))
