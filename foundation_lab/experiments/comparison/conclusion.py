@@ -2,7 +2,8 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, Final
+from collections import Counter
+from typing import TYPE_CHECKING, Any, Final
 
 from foundation_lab.experiments.cautions.failed_runs import worst_problem
 from foundation_lab.experiments.cautions.missed_objectives import on_missed_objectives
@@ -23,15 +24,18 @@ from foundation_lab.presentation.cells import MOST_ROWS
 from foundation_lab.presentation.prose import Note, code, plain, sentence
 from foundation_lab.presentation.table import Strong, TextTable
 from foundation_lab.recording.objectives.names import split
+from foundation_lab.summary.slos.table import label_of
 
 if TYPE_CHECKING:
-    from collections.abc import Iterator, Sequence
+    from collections.abc import Callable, Iterator, Sequence
 
     from foundation_lab.experiments.comparison.verdicts import Judged
     from foundation_lab.experiments.metrics import Metric
-    from foundation_lab.experiments.results import Results
+    from foundation_lab.experiments.results import Results, Runs
 
-_MOST_COLUMNS: Final = 4
+    _EstimateText = Callable[[Metric, dict[str, Any]], str]
+
+MOST_COLUMNS: Final = 4
 """The metrics that fit side by side in a terminal."""
 
 _MOST_NAMED: Final = 4
@@ -41,15 +45,26 @@ LEAST_FOR_A_CURVE: Final = 3
 """The settings that are described as a curve; two are better described as alternatives."""
 
 
-def card_of(results: Results, columns: Sequence[Judged], *, cli: bool = False) -> Card:
-    """Return the verdicts on some metrics. Missing or broken runs take over the headline."""
+def card_of(
+    results: Results,
+    columns: Sequence[Judged],
+    *,
+    cli: bool = False,
+    text: _EstimateText | None = None,
+) -> Card:
+    """Return the verdicts on some metrics. Missing or broken runs take over the headline.
+
+    `text` formats a row of `Results.summary` for the table, in place of the bare estimate.
+    """
     problem, finding = _problem(results), main_finding(results, columns)
+    if not any(column.differs for column in columns):
+        finding = _changed_verdict(results) or finding
     ranked = sorted(columns, key=lambda column: not column.differs)
     # Journeys were asked for, so their tail latency gets a column in any case.
     of_journeys = {f"{name}.p99" for name in names_of_journeys(results._outcomes)}
     pinned = [column for column in ranked if column.metric.name in of_journeys][:1]
     others = [column for column in ranked if column not in pinned]
-    hidden = others[_MOST_COLUMNS - len(pinned) :]
+    hidden = others[MOST_COLUMNS - len(pinned) :]
     shown = [column for column in ranked if column not in hidden]
     differing = [_subject(column) for column in hidden if column.differs]
     further = [
@@ -60,7 +75,7 @@ def card_of(results: Results, columns: Sequence[Judged], *, cli: bool = False) -
     ]
     return Card(
         sentence(problem or finding or _level(results, columns)),
-        _table(results, shown) if shown else TextTable(),
+        _table(results, shown, text) if shown else TextTable(),
         footer=list(_footer(results, shown, cli=cli)),
         cautions=results.cautions,
         findings=list(filter(None, further)),
@@ -140,6 +155,27 @@ def _problem(results: Results) -> str:
     return worst_problem(results._outcomes)
 
 
+def _changed_verdict(results: Results) -> str:
+    """Return a headline on the first objective that a setting turns from missed to met, or back.
+
+    An objective's metric need not be a column, so "no setting differs" could hide this.
+    """
+    verdicts = [_unanimous_verdicts(runs) for runs in results.runs]
+    for label, own in zip(_labels(results), verdicts, strict=True):
+        for objective, after in own.items():
+            if {before := verdicts[0].get(objective), after} == {"met", "missed"}:
+                change = f"went from {before} to {after} in every run"
+                return f"with {code(label)}, an objective {change}: {objective}"
+    return ""
+
+
+def _unanimous_verdicts(runs: Runs) -> dict[str, str]:
+    """Return the verdicts on which all runs of a setting agree, by objective."""
+    finished = runs.finished
+    counts = Counter((label_of(each), each.verdict) for run in finished for each in run.verdicts)
+    return dict(pair for pair, count in counts.items() if count == len(finished))
+
+
 def _doubt(columns: Sequence[Judged], labels: Sequence[str]) -> str:
     """Return a headline on the first large difference that more seeds would probably confirm."""
     for column in columns:
@@ -168,19 +204,19 @@ def _level(results: Results, columns: Sequence[Judged]) -> str:
     return joined([f"{_subject(column)} was {_value(column, 0)}" for column in named[:2]])
 
 
-def _table(results: Results, columns: Sequence[Judged]) -> TextTable:
+def _table(results: Results, columns: Sequence[Judged], text: _EstimateText | None) -> TextTable:
     has_objectives = columns[0].rows[0]["met"] is not None
     metrics = [plain(_subject(column)) for column in columns] + ["limits met"] * has_objectives
     rows = []
     for place, label in enumerate(results.labels[:MOST_ROWS]):
         counts = columns[0].rows[place]
         met = [f"{counts['met']} of {counts['runs']}"] * has_objectives
-        rows.append([label, *(_cell(column, place) for column in columns), *met])
+        rows.append([label, *(_cell(column, place, text) for column in columns), *met])
     return TextTable(["setting", *metrics], rows)
 
 
-def _cell(column: Judged, place: int) -> str:
-    value = _value(column, place)
+def _cell(column: Judged, place: int, text: _EstimateText | None) -> str:
+    value = text(column.metric, column.rows[place]) if text else _value(column, place)
     if place in column.marked:
         return Strong(f"{value} ({column.verdicts[place]})")
     return f"{value} (possibly worse)" if may_be_worse(column, place) else value

@@ -118,6 +118,7 @@ def curves_chart(
     ]
     headings = [own.remark for own in estimates]
     height = _SINGLE_PANEL_PIXELS if len(panels) == 1 else _STACKED_PANEL_PIXELS
+    height = max([height, *(math.ceil(text_width(panel.axis.title)) for panel in panels)])
     canvas = Canvas(title, axis, headings=headings, panel_height=height, most_points=None)
     canvas.notes += notes_on_runs(results, estimates, options.confidence)
     for number, panel in enumerate(panels):
@@ -247,6 +248,14 @@ def scaled_title(
     return factor, f"{label or name} ({unit})" if unit else label or name
 
 
+def _wrapped(title: str) -> str:
+    """Return an axis title with its stream on a second line, if one line is longer than a panel."""
+    what, of, whose = title.partition(" of ")
+    if not of or text_width(title) <= _STACKED_PANEL_PIXELS:
+        return shortened(title)
+    return f"{shortened(what)}\nof {shortened(whose)}"
+
+
 # -- Marks -----------------------------------------------------------------------------------------
 
 
@@ -323,7 +332,9 @@ class _Panel:
         label = options.label(metric.name)
         self._factor, title = scaled_title(title_of(metric), label, metric.unit, [latency])
         is_flat = len(set(_finite(each.estimate for each in values.found))) == 1
-        self.axis = Axis(shortened(title), "log" if values.is_log else "linear", from_zero=is_flat)
+        # An SLO metric is a whole phrase. Other titles stay in one line, and their panels grow.
+        title = _wrapped(title) if metric.is_read else shortened(title)
+        self.axis = Axis(title, "log" if values.is_log else "linear", from_zero=is_flat)
 
     def single_runs(self, curve: _Curve, panel: int) -> Points:
         """Return a pale point for each run of a curve."""

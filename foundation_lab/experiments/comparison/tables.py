@@ -2,9 +2,10 @@
 
 from __future__ import annotations
 
+from dataclasses import replace
 from typing import TYPE_CHECKING, Any, Final
 
-from foundation_lab.experiments.comparison.conclusion import card_of
+from foundation_lab.experiments.comparison.conclusion import MOST_COLUMNS, card_of
 from foundation_lab.experiments.comparison.verdicts import (
     LARGE_DIFFERENCE,
     findings,
@@ -37,16 +38,21 @@ if TYPE_CHECKING:
 KIND_OF_UNIT: Final = {"s": "seconds", "%": "share", "": "number"}
 """How a frame displays the values of a metric, by `Metric.unit`."""
 
+_BRACKETS: Final = "The brackets hold 95 % confidence intervals."
 _MARKED_BY_TEST: Final = "A * marks a significant difference from the first row (Holm-corrected)."
 _MARKED_BY_SIZE: Final = f"A * marks a value that differs from the first row by {LARGE_DIFFERENCE}."
 
 
 def cell_of(results: Results) -> str:
-    """Return the output of a notebook: the card, and the table of each metric."""
-    details = _details(results).html()
-    if not (results.chosen or results.trusts):  # a forecast needs its range
-        details = markup.folded("All metrics, with confidence intervals", details)
-    return results._card.html() + details
+    """Return a notebook cell or a report section: the card, and the table of each metric."""
+    card, details = results._card, _details(results)
+    lacks_requested = bool(results.chosen) and len(details.tables) > MOST_COLUMNS
+    if lacks_requested or results.trusts:  # a forecast needs its range
+        return card.html() + details.html()
+    if results.chosen and _BRACKETS in details.notes:  # a PDF omits the folded tables
+        card = card_of(results, findings(results), text=estimate_text)
+        card = replace(card, footer=[*card.footer, _BRACKETS])
+    return card.html() + markup.folded("All metrics, with confidence intervals", details.html())
 
 
 def of_summary(results: Results, names: Sequence[str] = (), *, cli: bool = False) -> Detailed:
@@ -64,11 +70,13 @@ def _details(results: Results, names: Sequence[str] = ()) -> Tables:
     tables = [_table_of(results, metric, rows) for metric, rows in rows_of.items()]
 
     is_tested = any(len(runs.outcomes) > 1 and not runs.are_all_the_same for runs in results.runs)
-    notes = ["The brackets hold 95 % confidence intervals."] if is_tested else []
+    notes = [_BRACKETS] if is_tested else []
     if any(is_marked(metric, row, rows[0]) for metric, rows in rows_of.items() for row in rows):
         notes.append(_MARKED_BY_TEST if is_tested else _MARKED_BY_SIZE)
     if summary["met"].count():
-        notes.append("The column 'met' counts the runs that met all objectives and limits.")
+        notes.append(
+            "The column 'all limits met' counts the runs that met all objectives and limits."
+        )
     if summary["missing"].sum():
         notes.append(
             "The column 'no value' counts the runs that gave no value, or a list with NaN. The "
@@ -250,7 +258,7 @@ def _cells(metric: Metric, row: dict[str, Any], baseline: dict[str, Any]) -> dic
         "estimate": estimate_text(metric, row),
         "range": metric.range_text(row["range_low"], row["range_high"]) if is_forecast else "",
         "difference": difference_text(metric, row) + mark,
-        "met": "" if row["met"] is None else f"{row['met']} of {row['runs']}",
+        "all limits met": "" if row["met"] is None else f"{row['met']} of {row['runs']}",
         "single runs": metric.range_text(row["lowest"], row["highest"]) if shows_runs else "",
         "failed": str(row["failed"] or ""),
         "no value": str(row["missing"] or ""),

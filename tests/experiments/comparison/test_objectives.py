@@ -1,0 +1,89 @@
+"""How a sweep presents SLO metrics and the objectives of its model."""
+
+import html
+import re
+
+import pytest
+
+from foundation_lab import Backend, Simulation, Workload, exponential, lab, poisson
+from foundation_lab.experiments.comparison.tables import estimate_text
+from foundation_lab.experiments.outcome import Outcome
+from foundation_lab.reporting.documents.sections import Sections
+from foundation_lab.summary.objectives import Verdict
+from tests.experiments.comparison.by_hand import measured, over_n
+
+METRICS = ["storefront_customers.success_within_300ms", "db.started_within_100ms", "mean"]
+
+
+def shop(seed, slots):
+    sim = Simulation(seed=seed)
+    db = Backend(sim, "db", concurrency=slots, service_time=exponential(0.08))
+    Workload(sim, "storefront_customers", poisson(10), db.request)
+    return sim
+
+
+def sweep(metrics):
+    return lab.sweep(shop, {"slots": [1, 2, 3]}, seeds=2, until=5, metrics=metrics, workers=0)
+
+
+@pytest.fixture(scope="module")
+def results():
+    return sweep(METRICS)
+
+
+def unfolded(results):
+    return re.sub(r"(?s)<details.*?</details>", "", Sections(results).html()).replace("\xa0", " ")
+
+
+def test_long_axis_title_is_wrapped_and_keeps_its_unit(results):
+    layout = lab.plot(results).layout
+    assert layout.yaxis.title.text == "success within 300 ms<br>of storefront_customers (%)"
+    assert layout.yaxis3.title.text == "mean latency (ms)"
+
+
+def test_panels_grow_to_fit_a_title_in_one_line():
+    def layout(name):
+        runs = (measured(cost=n, **{name: n}) for n in (1, 2, 3))
+        return over_n(*runs).plot(name, "cost").layout
+
+    name = "parcels that reached the wrong depot"
+    assert layout(name).yaxis.title.text == name
+    assert layout(name).height > layout("parcels").height == layout("x").height
+
+
+def test_report_section_has_one_open_table_with_the_intervals(results):
+    page = unfolded(results)
+    assert page.count("<table") == 1
+    for metric in results.metrics():
+        for row in results.summary(metric.name).to_dicts():
+            assert estimate_text(metric, row) in html.unescape(page)
+    assert Sections(results).html().count("<table") == 1 + len(METRICS)
+
+
+@pytest.mark.parametrize(("further", "tables"), [(["p50"], 1), (["p50", "max"], 6)])
+def test_report_section_hides_no_requested_metric(further, tables):
+    assert unfolded(sweep([*METRICS, *further])).count("<table") == tables
+
+
+def with_success(value):
+    undecided = "stalled" if value is None else None
+    verdict = Verdict(
+        "web", "success", 0.9, None, value, met=(value or 0) >= 0.9, undecided=undecided
+    )
+    return Outcome(figures={"cost": 1}, measured=("cost",), verdicts=(verdict,))
+
+
+@pytest.mark.parametrize(
+    ("before", "after", "expected"),
+    [
+        ([0.5, 0.6], [1, 1], "from missed to met"),
+        ([1, 1], [0.5, 0.6], "from met to missed"),
+        ([0.5, 1], [1, 1], "No setting differs"),
+        ([1, 1], [0.5, 1], "No setting differs"),
+        ([1, 1], [1, 1], "No setting differs"),
+        ([1, 1], [None, None], "No setting differs"),
+    ],
+)
+def test_headline_names_an_objective_whose_verdict_changed_in_every_run(before, after, expected):
+    results = over_n(*(list(map(with_success, values)) for values in (before, after)))
+    assert expected in results.headline
