@@ -233,7 +233,7 @@ def test_the_lines_of_a_cell_are_proportional_to_the_services_and_agents(model):
 
 
 def test_the_report_of_many_agents_lists_first_the_one_that_was_down():
-    table = render(voters(300)).partition("s part<")[2]
+    table = render(voters(300)).partition("Messages by agent</h")[2]
     assert table.index(">a99<") < table.index(">coordinator<") < table.index(">a0<")
 
 

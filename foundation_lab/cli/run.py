@@ -344,13 +344,13 @@ def _conclude(
 ) -> None:
     """Write the report of a saved recording, print its summary, and end the command."""
     from foundation_lab.reporting import summarise
-    from foundation_lab.reporting.key_findings import answer_below_verdicts
+    from foundation_lab.reporting.key_findings import answer, answer_below_verdicts
     from foundation_lab.reporting.views.evidence import Evidence
     from foundation_lab.summary.objectives import objectives
 
     as_json, quiet = saving.as_json, saving.quiet
     if quiet and not as_json:  # otherwise the summary has them
-        _say_cautions(recording.facts, quiet=True)
+        _warn_of_lost_waits(recording.facts)
     if quiet and not (saving.has_report or as_json):
         verdicts = objectives(recording)
     else:
@@ -359,7 +359,7 @@ def _conclude(
         with redirect_stdout(sys.stderr):  # both may repeat a model function, which may print
             if saving.has_report:
                 saved, page = _write_report(evidence, summary, saved)
-            card = answer_below_verdicts(evidence, summary).card
+            card = (answer if as_json else answer_below_verdicts)(evidence, summary).card
         _print_summary(card, evidence, summary, saved.path, page, as_json=as_json, quiet=quiet)
     met = all(verdict.met for verdict in verdicts)
     _end(failure, recording.facts.status, "the recording holds", saved, met=met)
@@ -410,12 +410,10 @@ def _report_rules(chosen: Scenario, recording: Recording) -> None:
             say(f"note: {note}")
 
 
-def _say_cautions(facts: Facts, *, quiet: bool) -> None:
+def _warn_of_lost_waits(facts: Facts) -> None:
     for caution in facts.cautions:
         if not caution.is_about_a_fault:
             say(f"warning: {caution.note}")
-        elif not quiet:
-            say(f"note: {caution.note}")
 
 
 def _report_sent(facts: Facts, *, quiet: bool) -> None:
@@ -449,7 +447,7 @@ def _aggregate(make_run: Callable[..., Any], name: str, saving: _Saving) -> None
             if aggregates is None:  # a function's simulation kept its events
                 aggregates = Aggregates.of(error.recording)
         _report_sent(aggregates.facts, quiet=quiet)
-        _say_cautions(aggregates.facts, quiet=quiet)
+        _warn_of_lost_waits(aggregates.facts)
         saved = save(aggregates.write, output, AGGREGATES)
     summary = summarise_aggregates(aggregates)
     if as_json:
@@ -459,7 +457,8 @@ def _aggregate(make_run: Callable[..., Any], name: str, saving: _Saving) -> None
     elif not quiet:
         from foundation_lab.cli.printing.terminal import render_aggregates
 
-        print_table(render_aggregates(summary))
+        notes = [each.note for each in aggregates.facts.cautions if each.is_about_a_fault]
+        print_table(render_aggregates(summary, notes))
         if saved.path is not None:
             show(f"aggregates  {saved.path}")
     met = all(verdict.met for verdict in summary.objectives)

@@ -48,6 +48,7 @@ from foundation_lab.recording.work.declared.doubts import doubts_of
 from foundation_lab.recording.work.declared.entities import leading_work
 from foundation_lab.recording.work.declared.span_outcomes import doubtful_successes
 from foundation_lab.recording.work.from_aggregates import counted_work, successful_requests
+from foundation_lab.recording.work.journeys import parts as journey_parts
 from foundation_lab.recording.work.kinds import (
     AGENT_MESSAGES,
     JOURNEYS,
@@ -174,8 +175,9 @@ class Outcome(msgspec.Struct, omit_defaults=True):
         cautions: The findings of the plausibility checks.
         passing_backlogs: The names of the work that `piles_up` at the end, although the events show
             that its backlog does not grow, as with a batch consumer.
-        lost_journeys: The failed and stuck journeys, if the run is judged and agents' work failed.
-            Any further failures of that work were handled, for example by a retry.
+        lost_journeys: The failed and stuck journeys, plus the failed sessions that no request or
+            message caused, if the run is judged and agents' work failed. Any further failures of
+            that work were handled, for example by a retry.
     """
 
     error: str | None = None
@@ -674,7 +676,13 @@ def _lost_journeys(outcome: Outcome, run: Recording) -> int | None:
     if all(work.ok == work.finished for work in of_agents):
         return None
     total = requests.Account(Work(JOURNEYS, run), run.facts.warm_up).total
-    return total.finished + total.overdue - total.ok
+    # An agent's own loop has no request whose success could show that a failure was handled.
+    callers = pl.concat(
+        [journey_parts.requests(run)["origin"], journey_parts.messages(run)["origin"]]
+    )
+    failed = journey_parts.sessions(run).filter(pl.col("outcome") != "ok")
+    uncalled = len(failed) - int(failed["origin"].is_in(callers.implode()).sum())
+    return total.finished + total.overdue - total.ok + uncalled
 
 
 def _passing_backlogs(outcome: Outcome, run: Recording) -> Iterator[str]:

@@ -149,7 +149,7 @@ def test_plot_of_a_table_draws_the_chosen_figure():
 def test_huge_run_shows_its_totals_and_says_where_the_rest_is(monkeypatch):
     run = lab.run("shop", until=2)
     monkeypatch.setattr(notebook_html, "MOST_EVENTS", len(run) - 1)
-    monkeypatch.delattr(notebook_html, "answer")
+    monkeypatch.delattr(notebook_html, "answer_below_verdicts")
 
     page = run._repr_html_()
 

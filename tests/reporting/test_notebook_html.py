@@ -59,7 +59,7 @@ def test_text_from_files_stays_text():
 
 def test_a_large_recording_is_not_investigated(monkeypatch):
     monkeypatch.setattr(notebook_html, "MOST_IMPORTED_EVENTS", 399)
-    monkeypatch.delattr(notebook_html, "answer")
+    monkeypatch.delattr(notebook_html, "answer_below_verdicts")
     text = text_of(log())
     assert "75 % succeeded" in text
     assert "lab.investigate(recording)" in text

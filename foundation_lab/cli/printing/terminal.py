@@ -43,10 +43,10 @@ def render(
     )
 
 
-def render_aggregates(summary: AggregateSummary) -> Text:
+def render_aggregates(summary: AggregateSummary, cautions: Sequence[str] = ()) -> Text:
     """Return the same for a run that kept only aggregates."""
     verdicts = table_of(summary.objectives) if summary.objectives else None
-    return _page(verdicts, _card_of(summary), summary.run, tables_of_aggregates(summary))
+    return _page(verdicts, _card_of(summary, cautions), summary.run, tables_of_aggregates(summary))
 
 
 def plain_table(title: str, left: Sequence[str], right: Sequence[str]) -> Table:
@@ -66,7 +66,7 @@ def plain_table(title: str, left: Sequence[str], right: Sequence[str]) -> Table:
     return table
 
 
-def _card_of(summary: AggregateSummary) -> Card:
+def _card_of(summary: AggregateSummary, cautions: Sequence[str]) -> Card:
     """Return what aggregates reveal, the most serious fact first."""
     facts = list(summary.run.defects)
     for client in summary.clients:
@@ -77,7 +77,7 @@ def _card_of(summary: AggregateSummary) -> Card:
     if total := summary.requests.finished + summary.requests.overdue:
         facts.append(f"{total - summary.requests.ok:,} of {count_text(total, 'request')} failed")
     headline, *others = facts or [f"the run had {count_text(summary.run.events, 'event')}"]
-    return Card(sentence(headline), details=others, footer=[_NOT_KEPT])
+    return Card(sentence(headline), details=others, footer=[_NOT_KEPT], cautions=cautions)
 
 
 def _styled(card: Card, width: int, style: str) -> Text:
