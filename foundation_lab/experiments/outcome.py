@@ -681,7 +681,8 @@ def _lost_journeys(outcome: Outcome, run: Recording) -> int | None:
         [journey_parts.requests(run)["origin"], journey_parts.messages(run)["origin"]]
     )
     failed = journey_parts.sessions(run).filter(pl.col("outcome") != "ok")
-    uncalled = len(failed) - int(failed["origin"].is_in(callers.implode()).sum())
+    every = Work(SESSIONS, run).timings["outcome"]
+    uncalled = int((every != "ok").sum()) - int(failed["origin"].is_in(callers.implode()).sum())
     return total.finished + total.overdue - total.ok + uncalled
 
 

@@ -58,6 +58,7 @@ def unmeasured(metrics: Iterable[str], outcome: Outcome) -> list[str]:
 def add_requested(outcome: Outcome, result: object, metrics: Iterable[str]) -> None:
     """Add the `Outcome.readings`, and the doubts on them and on the objectives of the run."""
     metrics = _with_each_client(list(metrics), outcome)
+    metrics += [each.name for each in outcome.verdicts]
     wanted = {name: Objective.named(name) for name in unmeasured(metrics, outcome)}
     if not isinstance(result, Recording):
         outcome.readings |= dict.fromkeys(wanted, "")

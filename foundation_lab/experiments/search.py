@@ -148,8 +148,12 @@ class Found:
             clauses.append(shortfall(self.results.runs, consequence))
         if self.results.interrupted:
             clauses.append("the search was interrupted")
-        if self.too_close:
-            clauses.append(f"too close to call: {', '.join(map(self._text, self.too_close))}")
+        tried = [as_text(runs.setting[self.name]) for runs in self.results.runs]
+        for words, was_run in (("too close to call", True), ("not tried within `max_runs`", False)):
+            if values := [
+                each for each in self.too_close if (self._text(each) in tried) == was_run
+            ]:
+                clauses.append(f"{words}: {', '.join(map(self._text, values))}")
         if NO_VALUE in self.steps["verdict"]:
             clauses.append("some runs gave no value, which counts as a miss")
         if self._has_overload:

@@ -36,7 +36,7 @@ from tests.manual.blocks import (
 )
 
 PICTURE = "docs/report.png"
-PICTURE_SIZE = "1300,1432"
+PICTURE_SIZE = "1300,857"
 """The window, in pixels, that shows a report's answer, its main figures and its first chart."""
 REPORT = "library.html"
 """The report that the README's example writes."""

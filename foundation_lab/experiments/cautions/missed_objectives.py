@@ -20,21 +20,28 @@ _MOST_NAMED: Final = 4
 
 def on_missed_objectives(settings: Mapping[str, Sequence[Outcome]]) -> list[str]:
     """Return which settings met all of a model's objectives, and which objectives others missed."""
-    misses: dict[str, list[str]] = defaultdict(list)
+    misses: dict[str, Counter[str]] = defaultdict(Counter)
     passing = []
     for setting, runs in settings.items():
-        unmet = Counter(label_of(each) for run in runs for each in run.verdicts if not each.met)
-        where = f" with {code(setting)}" if len(settings) > 1 else ""
-        for objective, count in unmet.items():
-            misses[objective].append(f"{count} of {count_text(len(runs), 'run')}{where}")
+        unmet = [label_of(each) for run in runs for each in run.verdicts if not each.met]
+        for objective in unmet:
+            misses[objective][setting] += 1
         if runs and not unmet and all(run.verdicts for run in runs):
             passing.append(code(setting))
     lines = [
-        f"Objective not met: {objective}, in {first_few(runs, _MOST_NAMED)}."
-        for objective, runs in misses.items()
+        f"Objective not met: {objective}, in {_runs(counts, settings)}."
+        for objective, counts in misses.items()
     ]
     if others := lines[_MOST_NAMED:]:
         lines[_MOST_NAMED:] = [f"{count_text(len(others), 'other objective')} not met."]
     if lines and passing:
         lines.insert(0, f"Every run met all objectives with {first_few(passing, _MOST_NAMED)}.")
     return lines
+
+
+def _runs(misses: Counter[str], settings: Mapping[str, Sequence[Outcome]]) -> str:
+    total = sum(len(settings[setting]) for setting in misses)
+    runs = f"{misses.total()} of {count_text(total, 'run')}"
+    if len(misses) == len(settings):
+        return runs
+    return f"{runs} with {first_few(map(code, misses), _MOST_NAMED)}"

@@ -60,7 +60,7 @@ class Split(NamedTuple):
 
     def rest_of(self, budget: Budget) -> float:
         """Return the fraction of all work that was bad, but not clearly because of a fault."""
-        return max(round(budget.bad - sum(charge.share for charge in self.charges), DIGITS), 0.0)
+        return max(0.0, round(budget.bad - sum(charge.share for charge in self.charges), DIGITS))
 
 
 class Budget(NamedTuple):
@@ -112,6 +112,7 @@ def split_by_fault(
     harmless = [fault for episode in episodes for fault in _background(episode, items, usual)]
     tolerated_rate = _bad_rate(usual) + budget.allowed
     windows = [each for one in episodes for each in _windows(one, harmless, items, tolerated_rate)]
+    windows = [_trimmed(window, items, usual) for window in windows]
     *affected, calm = _divide(items, windows)
     baselines = [calm] * len(windows) if rerun is None else _divide(rerun, windows)[:-1]
 
@@ -123,6 +124,9 @@ def split_by_fault(
         is_bad = np.concatenate([affected[place].is_bad for place in own])
         expected = sum(_bad_rate(baselines[place]) * len(affected[place].is_bad) for place in own)
         is_clear = _is_clearly_worse(is_bad, calm if rerun is None else rerun)
+        if rerun is not None:  # trouble at other times of a rerun must not hide a fault
+            is_clear |= any(_is_clearly_worse(affected[at].is_bad, baselines[at]) for at in own)
+            is_clear |= not rerun.is_bad.any()
         excess = max(round(int(is_bad.sum()) - expected, DIGITS), 0) if is_clear else 0
         faults = tuple(fault for place in own for fault in windows[place].faults)
         charges.append(Charge(faults, excess / max(len(items.is_bad), 1)))
@@ -130,19 +134,36 @@ def split_by_fault(
 
 
 def _is_clearly_worse(is_bad: np.ndarray, usual: Items) -> bool:
-    """Test whether some work has more than its share of the bad items.
+    """Test whether some work has more than its share of the bad items, by Fisher's exact test.
 
     If a fault covers a quarter of the work, then by chance it has each bad item with probability
-    1/4. Seven of twelve are suspicious, but happen in 1.4 % of runs. Where nothing else is ever
-    bad, there is no background for chance to draw from.
+    1/4. Seven of twelve are suspicious, but happen in over 1 % of runs. Slow requests also come in
+    bursts: if the usual burst has four, then twelve items are only three independent events.
     """
-    from scipy.special import bdtrc  # noqa: PLC0415  (heavy)
+    from scipy.special import gammaln  # noqa: PLC0415  (heavy)
 
-    bad, others = int(is_bad.sum()), int(usual.is_bad.sum())
-    if not (bad and others):
-        return bad > 0
-    share = len(is_bad) / (len(is_bad) + len(usual.is_bad))
-    return bool(bdtrc(bad - 1, bad + others, share) < _LEVEL)
+    if not (is_bad.any() and len(usual.is_bad)):
+        return False
+    in_order = usual.is_bad[usual.start.argsort(kind="stable")]
+    bursts = np.bincount(np.cumsum(~in_order)[in_order])
+    size = np.average(bursts, weights=bursts) if bursts.any() else 1
+    counts = np.array([[np.sum(part), np.sum(~part)] for part in (is_bad, in_order)])
+    (bad, good), (usual_bad, usual_good) = np.rint(counts / size)
+    all_bad, all_good, inside = bad + usual_bad, good + usual_good, bad + good
+
+    def log_choose(total: float, chosen: np.ndarray | float) -> np.ndarray:
+        return np.asarray(gammaln(total + 1) - gammaln(chosen + 1) - gammaln(total - chosen + 1))
+
+    as_bad = np.arange(bad, min(all_bad, inside) + 1)
+    ways = log_choose(all_bad, as_bad) + log_choose(all_good, inside - as_bad)
+    return bool(np.exp(ways - log_choose(all_bad + all_good, inside)).sum() < _LEVEL)
+
+
+def _trimmed(window: _Window, items: Items, usual: Items) -> _Window:
+    """End a window with its faults if this work was then as usual, since that would dilute them."""
+    of_faults = _Window(window.faults, max(fault.end for fault in window.faults))
+    _, aftermath, _ = _divide(items, [of_faults, window])
+    return window if _bad_rate(aftermath) > _bad_rate(usual) else of_faults
 
 
 def _background(episode: Episode, items: Items, usual: Items) -> list[Occurrence]:

@@ -141,3 +141,9 @@ def test_a_gate_pools_a_queue_whichever_client_comes_first():
     with pytest.warns(UserWarning, match="The gate passed") as caught:
         lab.gate(model, until=60.9, seeds=2, workers=0, at_least={"success": 0.5})
     assert str(caught[-1].message).count("`mail`") == 1
+
+
+def test_a_sweep_measures_the_metrics_of_its_objectives():
+    declared = {"declared": {"at_least": {"web.success_within_0.1": 0.5}}}
+    results = lab.sweep(shop, until=20.9, overrides=declared, **ONE_RUN)
+    assert results.summary("web.success_within_0.1")["estimate"].item() == 0.7

@@ -2,7 +2,17 @@
 
 import pytest
 
-from foundation_lab import Backend, Latency, Simulation, SlowDown, Workload, inject, lab, poisson
+from foundation_lab import (
+    Backend,
+    Latency,
+    Simulation,
+    SlowDown,
+    Workload,
+    constant_rate,
+    inject,
+    lab,
+    poisson,
+)
 from foundation_lab.cli.printing import terminal
 from foundation_lab.presentation.card import Card
 from foundation_lab.reporting import summarise
@@ -97,3 +107,26 @@ def test_a_long_harmless_fault_does_not_merge_the_others():
 
     charged, _ = bad_requests(lab.run(model, until=200.9), may_rerun=True)
     assert charged == pytest.approx({(120.5,): 27, (40.5,): 9, (5,): 0})
+
+
+@pytest.mark.parametrize(
+    ("bad", "is_charged"),
+    [
+        ([105], False),
+        ([105, 107, 109], True),
+        ([*range(20, 30), *range(60, 70), *range(105, 115)], False),
+        ([*range(20, 80, 3), *range(105, 115)], True),
+    ],
+)
+def test_one_failure_or_one_usual_burst_may_be_chance(bad, is_charged):
+    sim = Simulation()
+    db, broken = (Backend(sim, f"db{rate}", service_time=0.1, error_rate=rate) for rate in (0, 1))
+
+    def request():
+        yield from (broken if sim.now in bad else db).request()
+
+    Workload(sim, "web", constant_rate(1), request)
+    inject(sim, db, SlowDown(factor=1.01, start=100, duration=20))
+    sim.add_objectives(at_least={"success": 0.9})
+    _, fault, _ = lab.run(sim, until=200).frame("error_budget")["budget_used"]
+    assert (fault > 0) == is_charged
