@@ -55,21 +55,6 @@ class VerdictTable(NamedTuple):
     card: Card
     all_met: bool
 
-    @property
-    def headline(self) -> str:
-        """How many objectives were met."""
-        return self.card.headline
-
-    @property
-    def table(self) -> TextTable:
-        """One row per objective."""
-        return self.card.table
-
-    @property
-    def notes(self) -> list[str]:
-        """The cautions and the footer."""
-        return [*self.card.cautions, *self.card.footer]
-
 
 def verdict_table(run: Recording, faults: MeasuredFaults | None = None) -> VerdictTable | None:
     """Return the verdicts of a run, if it has objectives. `faults` splits the error budgets."""

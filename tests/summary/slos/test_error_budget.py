@@ -1,6 +1,8 @@
 """The error budget, in total and by fault."""
 
+import numpy as np
 import pytest
+from scipy.stats import fisher_exact
 
 from foundation_lab import (
     Backend,
@@ -17,7 +19,8 @@ from foundation_lab.cli.printing import terminal
 from foundation_lab.presentation.card import Card
 from foundation_lab.reporting import summarise
 from foundation_lab.reporting.views.evidence import Evidence
-from foundation_lab.summary.slos.error_budget import splits_of
+from foundation_lab.summary.indicators.items import Items
+from foundation_lab.summary.slos.error_budget import _is_clearly_worse, splits_of
 from foundation_lab.summary.slos.table import verdict_table
 from tests.summary.slos.models import shop
 
@@ -61,7 +64,7 @@ def test_the_shares_add_up_to_the_budget_used():
     run = run_with((120.5, 30))
     verdicts = verdict_table(run, Evidence(run).faults)
     assert not verdicts.all_met
-    assert verdicts.table.rows[1][1:] == [
+    assert verdicts.card.table.rows[1][1:] == [
         "59.5 %",
         "met",
         "81 %",
@@ -74,10 +77,10 @@ def test_only_a_limit_on_bad_work_has_a_budget():
     assert verdict_table(run) is None
     limits = {"at_most": {"p99": 1, "success": 1, "db.utilisation": 0.5}}
     verdicts = verdict_table(run.with_objectives(**limits))
-    assert (verdicts.all_met, len(verdicts.table.headings)) == (True, 3)
+    assert (verdicts.all_met, len(verdicts.card.table.headings)) == (True, 3)
     rows = verdict_table(
         run.with_objectives(at_least={"success": 1, "web.success": 0.99})
-    ).table.rows
+    ).card.table.rows
     assert [row[3] for row in rows] == ["no budget", "1,000 %"]
 
 
@@ -130,3 +133,18 @@ def test_one_failure_or_one_usual_burst_may_be_chance(bad, is_charged):
     sim.add_objectives(at_least={"success": 0.9})
     _, fault, _ = lab.run(sim, until=200).frame("error_budget")["budget_used"]
     assert (fault > 0) == is_charged
+
+
+@pytest.mark.parametrize("others", [0, 3, 25])
+def test_without_bursts_the_verdict_is_that_of_fishers_test(others):
+    times = np.arange(100)
+    usual = Items(times, times, (times % 2 == 0) & (times < 2 * others))
+    for bad in range(21):
+        expected = fisher_exact([[bad, 20 - bad], [others, 100 - others]], "greater").pvalue < 0.01
+        assert _is_clearly_worse(np.arange(20) < bad, usual) == expected
+
+
+@pytest.mark.parametrize(("duration", "starts"), [(30, [120.5, 40.5]), (10, [40.5, 120.5])])
+def test_the_largest_charge_comes_first(duration, starts):
+    frame = run_with((40.5, 20), (120.5, duration)).frame("error_budget")
+    assert frame["start"].to_list()[:4] == [None, *starts, None]
