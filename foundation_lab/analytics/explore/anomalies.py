@@ -332,7 +332,9 @@ def _weight(anomaly: Anomaly) -> float:
 def _is_blip(entry: Entry, beside: Anomaly) -> bool:
     anomaly = entry.anomaly
     is_brief = anomaly.end - anomaly.start < LASTING * (beside.end - beside.start)
-    return is_brief and not anomaly.is_of_series
+    # Errors during the main anomaly belong to the same incident, and keep their rank by size.
+    is_during = beside.start < anomaly.end and anomaly.start < beside.end
+    return is_brief and not anomaly.is_of_series and not (is_during and anomaly.kind == ERROR_RATE)
 
 
 def _adds_to(entries: Sequence[Entry], pool: Tested, anomaly: Anomaly) -> bool:

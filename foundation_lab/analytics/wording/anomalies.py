@@ -32,7 +32,7 @@ ONLY_SINGLE_VALUES: Final = Note(
 )
 
 SEED_HAS_NO_EFFECT: Final = Note(
-    "another seed produced an identical run, so the result rests on one run",
+    "another seed produced an identical run, so the result is based on one run",
     "if the model is random, give it a `seed` parameter and use `Simulation(seed=seed)`",
 )
 

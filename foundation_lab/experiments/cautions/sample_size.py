@@ -1,4 +1,4 @@
-"""Caveats for confidence intervals that rest on too few seeds or too few tail samples."""
+"""Caveats for confidence intervals based on too few seeds or too few tail samples."""
 
 from __future__ import annotations
 
@@ -33,7 +33,7 @@ def on_clustered_tails(settings: Settings, metrics: Sequence[Metric]) -> Iterato
     """Yield a caveat on the first percentile whose tail comes from only a few of the seeds.
 
     A busy queue produces its slow requests in rare, long bursts. If five runs hold 0, 0, 188, 12
-    and 0 of the values beyond p99, the interval rests on two bursts rather than on 200 samples,
+    and 0 of the values beyond p99, the interval depends on two bursts rather than on 200 samples,
     and has probably not seen the worst ones.
     """
     for metric in metrics:
@@ -63,7 +63,7 @@ def on_missing_intervals(settings: Settings, metrics: Sequence[Metric]) -> Itera
                 texts[label] = count_text(int(size), "tail sample")
         if texts:
             yield Note(
-                f"{code(metric.name)} rests on {listed(texts, settings)}, but a confidence "
+                f"{code(metric.name)} has only {listed(texts, settings)}, but a confidence "
                 f"interval needs {LEAST_BEYOND}",
                 "use longer runs or more seeds.",
             )
@@ -74,7 +74,7 @@ def on_few_seeds(settings: Settings, metric: Metric) -> Iterator[str]:
     seeds = min((len(metric.values(runs)) for runs in settings.values()), default=0)
     if LEAST_RUNS <= seeds < _FEW_SEEDS:
         yield Note(
-            f"The intervals rest on only {seeds} seeds, which can miss an occasional bad run",
+            f"The intervals are based on only {seeds} seeds, which can miss an occasional bad run",
             f"pass `seeds={SEEDS}` to the sweep.",
         )
 
