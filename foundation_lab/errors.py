@@ -285,7 +285,7 @@ class MissingExtra(FoundationLabError, ImportError):
         """Return the error for a missing `module`, and for the optional `extra` that has it."""
         from foundation_lab._commands.installation import missing  # noqa: PLC0415  (rarely needed)
 
-        return cls(f"this needs {missing(module, extra)}")
+        return cls(f"This feature requires {missing(module, extra)}")
 
 
 class DeadlockError(FoundationLabError, RuntimeError):

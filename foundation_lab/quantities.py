@@ -1,4 +1,4 @@
-"""What counts as a number or a length of time, and types with limits, for annotating arguments.
+"""What counts as a number or a duration, and types with limits, for annotating arguments.
 
 Type checkers know nothing of the limits of these types. Scenario files are checked against
 the limits, which `foundation_lab.scenario.schema.section` defines under the same names. In Python,
@@ -37,7 +37,7 @@ MOST_REPLICAS: Final = 10**5
 """The limit of `ReplicaCount`: each start of a replica takes time in proportion to their number."""
 
 if TYPE_CHECKING:
-    # A caller may give text or a timedelta, but the function gets a float, and attributes hold one.
+    # A caller may pass a string or a timedelta, but the function gets a float, and attributes hold one.
     # A union of these types would reject all arithmetic with them; `Any` allows both uses.
     _Length: TypeAlias = float | Any
 else:
@@ -82,11 +82,11 @@ ReplicaCountOrZero: TypeAlias = int
 NonEmpty: TypeAlias = "Sequence[T]"
 """A sequence of at least one entry."""
 Seconds: TypeAlias = _Length
-"""A finite length of time, at least 0, in any form that `as_seconds` reads."""
+"""A finite duration, at least 0, in any form that `as_seconds` reads."""
 PositiveSeconds: TypeAlias = _Length
-"""A finite length of time above 0."""
+"""A finite duration above 0."""
 SignedSeconds: TypeAlias = _Length
-"""A finite length of time that may be negative, such as the offset of a clock."""
+"""A finite duration that may be negative, such as the offset of a clock."""
 Duration: TypeAlias = "_Length | Distribution"
 """A duration in seconds, at least 0: a number or a distribution."""
 PositiveDuration: TypeAlias = "_Length | Distribution"
@@ -142,9 +142,9 @@ def as_whole_number(value: Any) -> int | None:
 
 
 def as_seconds(value: Any) -> float | None:
-    """Return a length of time in seconds, or ``None`` if the value is none.
+    """Return a duration in seconds, or ``None`` if the value is none.
 
-    A length of time is a number of seconds, a `timedelta` of Python, pandas or numpy, or text. Text
+    A duration is a number of seconds, a `timedelta` of Python, pandas or numpy, or text. Text
     is a number of seconds, or numbers with units, the largest first: ``ns``, ``us``, ``ms``, ``s``,
     ``m`` or ``min``, ``h``, ``d``, ``w``, ``y`` (365 days), or their English names. It gives the
     same float as the number of seconds would. The caller checks the range: a sign is allowed.
@@ -163,15 +163,15 @@ def as_seconds(value: Any) -> float | None:
 
 
 def seconds(value: Any, argument: str | None = None) -> float:
-    """Return a length of time in seconds, as `as_seconds` reads it.
+    """Return a duration in seconds, as `as_seconds` reads it.
 
     Raises:
-        ValueError: The value is not a length of time; the message names `argument`, if it is given.
+        ValueError: The value is not a duration; the message names `argument`, if it is given.
     """
     length = value if type(value) in _PLAIN else as_seconds(value)
     if length is None:
         given = repr(value) if argument is None else f"{argument}={value!r}"
-        raise ValueError(f"{given} is not a length of time; {HOW_TO_WRITE_SECONDS}")
+        raise ValueError(f"{given} is not a valid duration; {HOW_TO_WRITE_SECONDS}")
     return length
 
 
@@ -187,8 +187,8 @@ def date_of(unix_time: float, zone: tzinfo = UTC) -> datetime:
         return (datetime(1970, 1, 1, tzinfo=UTC) + timedelta(seconds=unix_time)).astimezone(zone)
 
 
-HOW_TO_WRITE_SECONDS: Final = "give seconds, or text such as '200ms', '30s', '5m' or '1h30m'"
-"""The remedy for a value that is not a length of time."""
+HOW_TO_WRITE_SECONDS: Final = "use a number of seconds or a string such as '200ms', '5m' or '1h30m'"
+"""The remedy for a value that is not a duration."""
 
 _NANOSECONDS: Final = {
     "y|years?": 365 * 86_400 * 10**9,
@@ -255,7 +255,7 @@ def whole(name: str, value: int, least: int = 1) -> int:
         return value
     value = plain(value)
     if isinstance(value, bool) or not isinstance(value, int) or value < least:
-        raise ValueError(f"{name}={value!r}; give a whole number from {least}")
+        raise ValueError(f"{name}={value!r} is invalid. Expected an integer >= {least}.")
     return value
 
 
@@ -263,7 +263,7 @@ def many(name: str, value: int, least: int = 1, most: int = MOST_OBJECTS) -> int
     """Return `value` if it is a number of objects that can be created: from `least` to `most`."""
     value = whole(name, value, least)
     if value > most:
-        message = f"{name}={value!r} would take too much time and memory; give at most {most}"
+        message = f"{name}={value!r} would need too much time and memory. Use at most {most}."
         raise ValueError(message)
     return value
 
@@ -276,7 +276,9 @@ def positive(name: str, value: float, *, zero: bool = False, infinity: bool = Fa
     good = isinstance(value, int | float) and (math.isfinite(value) or infinity)
     if not good or not value >= 0 or (value == 0 and not zero):
         kind = "number" if infinity else "finite number"
-        raise ValueError(f"{name}={value!r}; give a {kind} {'from 0' if zero else 'above 0'}")
+        raise ValueError(
+            f"{name}={value!r} is invalid. Expected a {kind} {'>=' if zero else '>'} 0."
+        )
     return value
 
 
@@ -284,7 +286,7 @@ def from_one(name: str, value: float) -> float:
     """Return `value` if it is a finite number of at least 1."""
     value = plain(value)
     if not (isinstance(value, int | float) and 1 <= value < math.inf):
-        raise ValueError(f"{name}={value!r}; give a finite number from 1")
+        raise ValueError(f"{name}={value!r} is invalid. Expected a finite number >= 1.")
     return value
 
 
@@ -293,14 +295,15 @@ def share(name: str, value: float, *, zero: bool = True, one: bool = True) -> fl
     value = plain(value)
     good = isinstance(value, int | float) and 0 <= value <= 1
     if not good or (value == 0 and not zero) or (value == 1 and not one):
-        limits = f"{'0' if zero else 'above 0'} to {'1' if one else 'below 1'}"
-        raise ValueError(f"{name}={value!r}; give a share from {limits}")
+        bounds = f"{'>=' if zero else '>'} 0 and {'<=' if one else '<'} 1"
+        limits = "between 0 and 1" if zero and one else bounds
+        raise ValueError(f"{name}={value!r} is invalid. Expected a number {limits}.")
     return value
 
 
 def _above_one(name: str, value: float) -> float:
     if not (isinstance(value, int | float) and 1 < value < math.inf):
-        raise ValueError(f"{name}={value!r}; give a finite number above 1")
+        raise ValueError(f"{name}={value!r} is invalid. Expected a finite number > 1.")
     return value
 
 
@@ -360,9 +363,9 @@ def checks_itself(*names: str) -> Callable[[T], T]:
 
 
 def converts_arguments(function: Callable[P, T]) -> Callable[P, T]:
-    """Decorate a function so that it gets numbers of Python, and lengths of time as seconds.
+    """Decorate a function so that it gets numbers of Python, and durations as seconds.
 
-    The annotations say which arguments are numbers or lengths of time, also within sequences,
+    The annotations say which arguments are numbers or durations, also within sequences,
     tuples and mappings. Other values are passed unchanged. A single number is checked against the
     limits of its type; the function checks entries of collections, and other conditions.
 
@@ -375,7 +378,7 @@ def converts_arguments(function: Callable[P, T]) -> Callable[P, T]:
     ... def pool(size: Whole): ...
     >>> pool(0)
     Traceback (most recent call last):
-    ValueError: size=0; give a whole number from 1
+    ValueError: size=0 is invalid. Expected an integer >= 1.
     """
     code, annotations = function.__code__, function.__annotations__
     positional = code.co_varnames[: code.co_argcount]
@@ -430,7 +433,7 @@ def convert_fields(struct: Any) -> None:
 
 _LENGTHS: Final = {"Seconds", "PositiveSeconds", "SignedSeconds"}
 _DURATIONS: Final = {"Duration", "PositiveDuration", "ResetTimeout"}
-"""Names of unions that have a length of time among their alternatives."""
+"""Names of unions that have a duration among their alternatives."""
 _SEQUENCES: Final = {"Sequence", "NonEmpty"}
 _OF_THE_USER: Final = {"Any", "object"}
 _WITHOUT_NUMBERS: Final = re.compile(

@@ -244,7 +244,7 @@ def test_arguments_of_methods_give_the_same_run(time: Any) -> None:
 
 def test_text_that_is_no_length_of_time_is_refused_before_the_run() -> None:
     sim = Simulation(seed=1)
-    with pytest.raises(ValueError, match="ttl='1h30' is not a length of time"):
+    with pytest.raises(ValueError, match="ttl='1h30' is not a valid duration"):
         services.Cache(sim, "cache", ttl="1h30")
     db = services.Backend(sim, "db", service_time=1)
     with pytest.raises(ValueError, match=r"delay='long'.*'200ms'"):

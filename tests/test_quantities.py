@@ -79,7 +79,9 @@ with warnings.catch_warnings(action="ignore", category=DeprecationWarning):  # s
     ],
 )  # fmt: skip
 def test_a_value_without_one_length_is_refused_with_the_name_of_the_argument(value):
-    with pytest.raises(ValueError, match=r"ttl=.* is not a length of time; give seconds"):
+    with pytest.raises(
+        ValueError, match=r"ttl=.* is not a valid duration; use a number of seconds"
+    ):
         seconds(value, "ttl")
 
 

@@ -58,7 +58,7 @@ async def divide_in_a_group():
 """
 
 SLIPS = {
-    "shop(look_up, concurrency=0)": ["concurrency=concurrency", "give a whole number"],
+    "shop(look_up, concurrency=0)": ["concurrency=concurrency", "Expected an integer"],
     "shop(nested).run(5)": ['{}["tea"]', "process(look_up(db))", "raised in a request of 'web'"],
     "shop(reworded).run(5)": ["KeyError: 'tea'", "KeyError: 'drinks'"],
     "shop(forget_from).run(5)": ["yield db.request()", "call services with 'yield from'"],
@@ -159,7 +159,7 @@ def test_libraries_that_worked_for_us_are_hidden_too(shown):
 
 
 def test_error_in_a_widget_is_as_short_as_in_a_cell(in_ipython):
-    assert "give a whole number" in in_ipython[AS_IN_A_WIDGET]
+    assert "Expected an integer" in in_ipython[AS_IN_A_WIDGET]
     assert not OUR_FRAME.search(in_ipython[AS_IN_A_WIDGET])
 
 

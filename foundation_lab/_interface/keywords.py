@@ -19,9 +19,9 @@ def either(**aliases: T | None) -> T | None:
         >>> either(window=3, width=2)
         Traceback (most recent call last):
             ...
-        TypeError: width is the older name of window; give only window
+        TypeError: width is an older name for window. Pass only window.
     """
     (name, value), (older, older_value) = aliases.items()
     if value is not None and older_value is not None:
-        raise TypeError(f"{older} is the older name of {name}; give only {name}")
+        raise TypeError(f"{older} is an older name for {name}. Pass only {name}.")
     return older_value if value is None else value

@@ -330,7 +330,7 @@ def refuse_unknown(function: str, known: Iterable[str], keywords: dict[str, Any]
         groups = _SYNONYMS_OF_VERBS if function in _PARAMETERS else _SYNONYMS
         synonyms = [each for group in groups if name in group.split() for each in group.split()]
         near = [each for each in synonyms if each in known][:1] or nearest(name, known)
-        remedy = f"it takes {', '.join(known) or 'none'}"
+        remedy = f"valid arguments: {', '.join(known) or 'none'}"
         if near:
             remedy = f"did you mean {' or '.join(near)}?"
         if function in _PARAMETERS:  # the keyword may be the model's, however near it is to ours

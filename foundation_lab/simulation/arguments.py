@@ -23,7 +23,7 @@ def whole_or_none(name: str, value: int | None, least: int = 1) -> int | None:
 
 
 def length(name: str, value: object, *, zero: bool = False) -> float:
-    """Return a finite length of time in seconds, if it is above zero, or zero where allowed.
+    """Return a finite duration in seconds, if it is above zero, or zero where allowed.
 
     This is for the arguments of single calls, where `converts_arguments` would take too long.
     """
@@ -40,7 +40,7 @@ def positive_or_none(name: str, value: float | None, *, zero: bool = False) -> f
 def one_of(name: str, value: str, values: tuple[str, ...]) -> str:
     """Return `value` if it is one of the given values."""
     if value not in values:
-        raise ValueError(f"{name}={value!r}; give {' or '.join(map(repr, values))}")
+        raise ValueError(f"{name}={value!r} is invalid. Expected {' or '.join(map(repr, values))}.")
     return value
 
 
@@ -53,17 +53,19 @@ T = TypeVar("T")
 def with_method(argument: str, value: T, method: str, remedy: str) -> T:
     """Return `value` if it is an instance with a method; else raise `TypeError` with `remedy`."""
     if isinstance(value, type) or not callable(getattr(value, method, None)):
-        raise TypeError(f"{argument}={value!r}; {remedy}")
+        raise TypeError(f"{argument}={value!r} is invalid. {remedy}")
     return value
 
 
-def a_function(argument: str, value: T, remedy: str = "give a function without arguments") -> T:
+def a_function(
+    argument: str, value: T, remedy: str = "Pass a function that takes no arguments."
+) -> T:
     """Return `value` if it can be called; else raise `TypeError` with `remedy`."""
     if not callable(value):
         called: Any = value
         if isinstance(called, GeneratorType):
-            remedy = "give the function itself, without calling it"
-        raise TypeError(f"{argument}={value!r}; {remedy}")
+            remedy = "Pass the function itself, without calling it."
+        raise TypeError(f"{argument}={value!r} is invalid. {remedy}")
     return value
 
 
@@ -89,7 +91,7 @@ def renamed(**names: str) -> Callable[[type[T]], type[T]]:
         >>> Server(line="lifo", discipline="fifo")
         Traceback (most recent call last):
             ...
-        TypeError: line is the older name of discipline; give only discipline
+        TypeError: line is an older name for discipline. Pass only discipline.
     """
 
     def keep_older_names(cls: Any) -> Any:
@@ -100,7 +102,7 @@ def renamed(**names: str) -> Callable[[type[T]], type[T]]:
             for older in names.keys() & arguments.keys():
                 name = names[older]
                 if name in arguments:
-                    raise TypeError(f"{older} is the older name of {name}; give only {name}")
+                    raise TypeError(f"{older} is an older name for {name}. Pass only {name}.")
                 arguments[name] = arguments.pop(older)
             construct(self, *args, **arguments)
 

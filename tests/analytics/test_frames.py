@@ -222,7 +222,9 @@ def test_start_column_replaces_a_missing_time_column():
 
 @pytest.mark.parametrize("length", ["5 moments", "m", ""])
 def test_invalid_duration_text_is_rejected(plain, length):
-    with pytest.raises(ValueError, match=r"window=.* is not a length of time; give seconds"):
+    with pytest.raises(
+        ValueError, match=r"window=.* is not a valid duration; use a number of seconds"
+    ):
         analytics.tumbling(plain, length)
 
 

@@ -196,7 +196,9 @@ def test_every_analysis_refuses_an_unknown_keyword_with_those_that_it_takes():
         if inspect.isfunction(function := getattr(analytics, name)):
             with pytest.raises(TypeError) as refused:
                 function(qqq=1)
-            assert "'qqq'; it takes " in str(refused.value), f"give {name} @explains_keywords"
+            assert "'qqq'; valid arguments: " in str(refused.value), (
+                f"give {name} @explains_keywords"
+            )
     with pytest.raises(TypeError, match="'quantiles'; did you mean q"):
         analytics.percentiles(kinds.nested(), quantiles=[0.5])
 

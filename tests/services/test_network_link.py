@@ -175,9 +175,11 @@ def test_outer_timeout_ends_a_call_at_any_stage() -> None:
 
 def test_invalid_arguments_are_rejected() -> None:
     sim = Simulation(seed=SEED)
-    with pytest.raises(ValueError, match=r"loss=1\.5; give a share from 0 to 1"):
+    with pytest.raises(
+        ValueError, match=r"loss=1\.5 is invalid. Expected a number between 0 and 1"
+    ):
         NetworkLink(sim, "a", loss=1.5)
-    with pytest.raises(ValueError, match="latency=-1; give a finite number from 0"):
+    with pytest.raises(ValueError, match="latency=-1 is invalid. Expected a finite number >= 0"):
         NetworkLink(sim, "b", latency=-1)
-    with pytest.raises(ValueError, match="detect_after=0; give a finite number above 0"):
+    with pytest.raises(ValueError, match="detect_after=0 is invalid. Expected a finite number > 0"):
         NetworkLink(sim, "c", detect_after=0)

@@ -106,7 +106,7 @@ def test_size_scales_the_service_time_and_reaches_the_discipline(kind, abandoned
 @pytest.mark.parametrize("kind", [Backend, ProcessorSharing])
 def test_impossible_size_is_refused(kind, size):
     sim = Simulation()
-    with pytest.raises(ValueError, match=r"size=.*give a finite number from 0"):
+    with pytest.raises(ValueError, match=r"size=.*Expected a finite number >= 0"):
         sim.run(sim.process(kind(sim, "db", service_time=1).request(size=size)))
 
 

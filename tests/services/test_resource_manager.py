@@ -204,8 +204,8 @@ def test_with_block_releases_the_token_unless_released_earlier() -> None:
 @pytest.mark.parametrize(
     ("arguments", "message"),
     [
-        ({"timeout": -1}, "timeout=-1; give a finite number from 0"),
-        ({"timeout": float("nan")}, "timeout=nan; give a finite number from 0"),
+        ({"timeout": -1}, "timeout=-1 is invalid. Expected a finite number >= 0"),
+        ({"timeout": float("nan")}, "timeout=nan is invalid. Expected a finite number >= 0"),
         ({"timeout": 1, "wait": False}, "timeout=1 with wait=False; leave one of them out"),
     ],
 )
@@ -242,7 +242,7 @@ def test_events_name_the_manager_and_the_resource() -> None:
 @pytest.mark.parametrize("limit", [0, 1.5, True])
 def test_invalid_limit_is_rejected_and_registers_no_component(limit: Any) -> None:
     sim = Simulation(seed=9)
-    message = rf"resource manager 'office': limits\['licence'\]={limit}; give a whole number from 1"
+    message = rf"resource manager 'office': limits\['licence'\]={limit} is invalid. Expected an integer >= 1"
     with pytest.raises(ValueError, match=message):
         ResourceManager(sim, "office", {"licence": limit})
     assert not sim.components

@@ -136,9 +136,12 @@ def test_invalid_argument_is_rejected_with_its_name_and_a_remedy(
 @pytest.mark.parametrize(
     ("make", "message"),
     [
-        (lambda sim: Cache(sim, "x", ttl=1, jitter="low"), "jitter='low'; give a share from 0"),
-        (lambda _sim: exponential("one"), "mean='one' is not a length of time"),
-        (lambda _sim: exponential_backoff(1, cap="one"), "cap='one' is not a length of time"),
+        (
+            lambda sim: Cache(sim, "x", ttl=1, jitter="low"),
+            "jitter='low' is invalid. Expected a number between 0 and 1",
+        ),
+        (lambda _sim: exponential("one"), "mean='one' is not a valid duration"),
+        (lambda _sim: exponential_backoff(1, cap="one"), "cap='one' is not a valid duration"),
     ],
     ids=["jitter", "mean", "cap"],
 )

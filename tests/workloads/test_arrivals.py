@@ -129,7 +129,7 @@ def test_timestamps_are_kept_unchanged() -> None:
 @pytest.mark.parametrize(
     ("make", "message"),
     [
-        (lambda: poisson(0), "rate=0; give a finite number above 0"),
+        (lambda: poisson(0), "rate=0 is invalid. Expected a finite number > 0"),
         (lambda: constant_rate(math.inf), "rate=inf"),
         (lambda: piecewise([]), "one row or more, in order of time"),
         (lambda: piecewise([(1, 1), (0, 1)]), "in order of time"),

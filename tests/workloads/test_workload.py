@@ -275,9 +275,13 @@ def test_stall_affects_all_requests_intended_during_it() -> None:
 @pytest.mark.parametrize("connections", [0, True, 1.5])
 def test_invalid_numbers_of_connections_are_refused(connections: Any) -> None:
     sim = Simulation(seed=SEED)
-    with pytest.raises(ValueError, match=f"^connections={connections!r}; give a whole number"):
+    with pytest.raises(
+        ValueError, match=f"^connections={connections!r} is invalid. Expected an integer"
+    ):
         PacedUsers(sim, "web", connections, constant_rate(1), lambda: 1)
-    with pytest.raises(ValueError, match=f"^max_in_flight={connections!r}; give a whole number"):
+    with pytest.raises(
+        ValueError, match=f"^max_in_flight={connections!r} is invalid. Expected an integer"
+    ):
         Workload(sim, "web", constant_rate(1), lambda: 1, max_in_flight=connections)
     assert not sim.components
 

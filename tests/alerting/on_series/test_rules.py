@@ -201,7 +201,7 @@ def test_empty_annotation_leaves_the_description_empty() -> None:
         ),
         ({"expr": "label_join(depth, 'a-b', ',', 'c')"}, "'a-b' can't be a label"),
         ({"expr": "count_values('a-b', depth)"}, "'a-b' can't be a label"),
-        ({"expr": DEPTH, "for_": "5 moons"}, "rule 'A': for_: '5 moons' is not a length of time"),
+        ({"expr": DEPTH, "for_": "5 moons"}, "rule 'A': for_: '5 moons' is not a valid duration"),
         ({"expr": DEPTH, "for_": -1}, "rule 'A': for_=-1; give a duration of 0 or more"),
         ({"expr": DEPTH, "labels": {"a-b": "1"}}, "rule 'A': 'a-b' can't be a label"),
         ({"expr": DEPTH, "annotations": {"s": "{{ $valu }}"}}, "rule 'A': s: .* not supported"),

@@ -403,7 +403,7 @@ def test_warm_up_factor_falls_linearly(age: float, factor: float) -> None:
 
 @pytest.mark.parametrize(("seconds", "factor"), [(0, 2), (10, 0), (-1, 2), (10, float("nan"))])
 def test_invalid_warm_up_is_rejected(seconds: float, factor: float) -> None:
-    with pytest.raises(ValueError, match="give a finite number above 0"):
+    with pytest.raises(ValueError, match="Expected a finite number > 0"):
         WarmUp(seconds, factor)
 
 

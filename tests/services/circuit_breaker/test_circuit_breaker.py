@@ -398,8 +398,8 @@ def test_exception_in_a_handler_leaves_no_call_in_flight() -> None:
 @pytest.mark.parametrize(
     ("arguments", "message"),
     [
-        ({"failure_threshold": 0}, "failure_threshold=0; give a whole number from 1"),
-        ({"reset_timeout": 0}, "reset_timeout=0; give a finite number above 0"),
+        ({"failure_threshold": 0}, "failure_threshold=0 is invalid. Expected an integer >= 1"),
+        ({"reset_timeout": 0}, "reset_timeout=0 is invalid. Expected a finite number > 0"),
         ({"half_open_calls": 1.5}, "half_open_calls=1.5"),
         ({"call_timeout": -1}, "call_timeout=-1"),
         ({"health_interval": 0}, "health_interval=0"),

@@ -189,7 +189,10 @@ def test_minimum_calls_is_limited_to_the_size_of_a_count_window() -> None:
 @pytest.mark.parametrize(
     ("make", "message"),
     [
-        (lambda: CountWindow(5, slow_rate=0), "slow_rate=0; give a share from above 0 to 1"),
+        (
+            lambda: CountWindow(5, slow_rate=0),
+            "slow_rate=0 is invalid. Expected a number > 0 and <= 1",
+        ),
         (lambda: Consecutive(0), "failure_threshold=0"),
         (lambda: CountWindow(0), "size=0"),
         (lambda: CountWindow(5, failure_rate=0), "failure_rate=0"),
@@ -340,7 +343,9 @@ def test_function_receives_the_number_of_the_opening_its_error_and_the_previous_
 def test_invalid_result_of_the_function_raises_and_leaves_the_breaker_closed() -> None:
     sim = Simulation(seed=4)
     breaker = CircuitBreaker(sim, "db", failure_threshold=1, reset_timeout=lambda _opening: -1)
-    with pytest.raises(ValueError, match="reset_timeout=-1; give a finite number from 0"):
+    with pytest.raises(
+        ValueError, match="reset_timeout=-1 is invalid. Expected a finite number >= 0"
+    ):
         breaker.trip()
     assert breaker.status == "closed"
     sim.check_invariants()

@@ -288,8 +288,14 @@ def test_call_exactly_at_the_reset_timeout_is_a_probe_without_automatic_half_ope
     [
         ({"half_open_rule": "some"}, "half_open_rule='some'; use one of every, rate"),
         ({"half_open_rule": "rate"}, "half_open_rule='rate' judges probes by the rates of a win"),
-        ({"half_open_max_wait": 0}, "half_open_max_wait=0; give a finite number above 0"),
-        ({"slow_call_duration": -1}, "slow_call_duration=-1; give a finite number above 0"),
+        (
+            {"half_open_max_wait": 0},
+            "half_open_max_wait=0 is invalid. Expected a finite number > 0",
+        ),
+        (
+            {"slow_call_duration": -1},
+            "slow_call_duration=-1 is invalid. Expected a finite number > 0",
+        ),
         ({"reset_jitter": "much"}, "reset_jitter='much'; use one of none, full, equal"),
     ],
 )

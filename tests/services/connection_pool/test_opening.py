@@ -287,7 +287,10 @@ def test_seed_determines_the_times_at_which_connections_open() -> None:
         ({"opened_by": "pool", "max_overflow": 1}, "max_overflow=1 with opened_by='pool'"),
         ({"min_idle": 1, "connect_time": 1}, "min_idle=1 has no effect with opened_by='caller'"),
         ({"min_idle": -1}, "min_idle=-1"),
-        ({"connect_failure": 1.5}, "connect_failure=1.5; give a share"),
+        (
+            {"connect_failure": 1.5},
+            "connect_failure=1.5 is invalid. Expected a number between 0 and 1",
+        ),
         ({"connect_time": -1}, "-1"),
         ({"lifetime_variance": 2}, "lifetime_variance=2"),
         ({"max_lifetime": 0}, "max_lifetime=0"),

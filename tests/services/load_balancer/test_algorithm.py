@@ -303,7 +303,7 @@ def test_unknown_algorithms_and_invalid_arguments_are_rejected() -> None:
         as_algorithm(7)  # type: ignore[arg-type]
     with pytest.raises(ValueError, match="table_size=1000; give a prime"):
         Maglev(table_size=1000)
-    with pytest.raises(ValueError, match="bound=1; give a finite number above 1"):
+    with pytest.raises(ValueError, match="bound=1 is invalid. Expected a finite number > 1"):
         ConsistentHash(bound=1)
     with pytest.raises(ValueError, match="decay_time=0"):
         PeakEwma(decay_time=0)

@@ -488,7 +488,11 @@ def test_random_actions_violate_no_invariant_and_lose_no_request(
         ),
         ({"weights": {"a": 0}, "algorithm": "random"}, ValueError, "weight=0"),
         ({"slow_start": 5, "algorithm": "maglev"}, ValueError, "slow_start=5: maglev"),
-        ({"panic_threshold": 50}, ValueError, "panic_threshold=50; give a share"),
+        (
+            {"panic_threshold": 50},
+            ValueError,
+            "panic_threshold=50 is invalid. Expected a number between 0 and 1",
+        ),
         ({"unhealthy_threshold": 0}, ValueError, "unhealthy_threshold=0"),
         ({"health_check_interval": 0}, ValueError, "health_check_interval=0"),
         ({"algorithm": "best"}, ValueError, "unknown algorithm 'best'"),

@@ -258,7 +258,7 @@ def test_unknown_host_is_rejected_with_the_nearest_name() -> None:
     ("arguments", "message"),
     [
         ({"hosts": ["a", "a"]}, "give each of the names once"),
-        ({"max_ejected": 1.5}, "max_ejected=1.5; give a share from 0 to 1"),
+        ({"max_ejected": 1.5}, "max_ejected=1.5 is invalid. Expected a number between 0 and 1"),
         ({"max_ejection_time": 20}, "max_ejection_time=20 is less than base_ejection_time=30"),
         ({"interval": 0}, "interval=0"),
         ({"consecutive_failures": 0}, "consecutive_failures=0"),

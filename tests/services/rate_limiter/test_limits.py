@@ -417,7 +417,7 @@ def test_reservation_can_exceed_the_limit_of_a_cycle(amount: int, granted: float
     assert (heavy.value, light.value, too_heavy.value) == (granted, granted + 0.25, "RateLimited")
     with pytest.raises(ValueError, match="up to 1 at once, not amount=3"):
         limiter.allow(amount=3)
-    with pytest.raises(ValueError, match="amount=0; give a finite number above 0"):
+    with pytest.raises(ValueError, match="amount=0 is invalid. Expected a finite number > 0"):
         next(limiter.acquire(amount=0))
     sim.check_invariants()
 

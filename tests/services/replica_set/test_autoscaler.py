@@ -224,7 +224,7 @@ def test_queue_length_can_be_the_metric() -> None:
         ({"target": 0}, "target=0"),
         ({"metric": "cpu"}, "metric='cpu'; give one of utilisation, queue_length"),
         ({"minimum": 0}, "minimum=0"),
-        ({"minimum": 5, "maximum": 4}, "maximum=4; give a whole number from 5"),
+        ({"minimum": 5, "maximum": 4}, "maximum=4 is invalid. Expected an integer >= 5"),
         ({"sync_period": 0}, "sync_period=0"),
         ({"samples": 0}, "samples=0"),
         ({"tolerance": -1}, "tolerance=-1"),

@@ -269,7 +269,7 @@ def test_the_setting_starts_the_search_unless_an_option_says_otherwise(pytester,
 @pytest.mark.parametrize(
     ("options", "message"),
     [
-        (["--lab-search-budget=soon"], "soon: give seconds, or text such as"),
+        (["--lab-search-budget=soon"], "use a number of seconds or a string such as"),
         (["--lab-search-budget=-1"], "0 for no budget"),
         (["--lab-search-budget=1m", "--lab-flaky=2"], "leave one out"),
     ],
