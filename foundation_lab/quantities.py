@@ -21,7 +21,8 @@ from typing import TYPE_CHECKING, Any, Final, ParamSpec, TypeAlias, TypeVar
 
 from msgspec.structs import force_setattr
 
-from foundation_lab._interface.suggestions import refuse_unknown_keywords
+from foundation_lab._interface.positional import CALL_ERRORS
+from foundation_lab._interface.suggestions import explain_call
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Sequence
@@ -37,7 +38,7 @@ MOST_REPLICAS: Final = 10**5
 """The limit of `ReplicaCount`: each start of a replica takes time in proportion to their number."""
 
 if TYPE_CHECKING:
-    # A caller may pass a string or a timedelta, but the function gets a float, and attributes hold one.
+    # A caller may pass a string or a timedelta, but functions and attributes get a float.
     # A union of these types would reject all arithmetic with them; `Any` allows both uses.
     _Length: TypeAlias = float | Any
 else:
@@ -416,8 +417,8 @@ def converts_arguments(function: Callable[P, T]) -> Callable[P, T]:
             if len(args) <= unconverted:
                 return call(*args, **arguments)
             return call(*map(convert, positional, args), *args[len(positional) :], **arguments)
-        except TypeError:
-            refuse_unknown_keywords(function, arguments)
+        except CALL_ERRORS as error:
+            explain_call(error, function, args, arguments)
             raise
 
     return converting

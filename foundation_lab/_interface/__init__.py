@@ -4,5 +4,6 @@
 - `former_modules`: keeps moved modules importable under their released names.
 - `keywords`: keeps renamed keyword arguments working.
 - `light`: explains which dependency a light installation is missing.
+- `positional`: explains a missing `sim` argument, or a value that needs a keyword.
 - `suggestions`: finds the name or keyword that the user probably meant.
 """

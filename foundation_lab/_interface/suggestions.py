@@ -12,6 +12,7 @@ from typing import Any, Final, NoReturn, TypeVar, cast
 
 import msgspec
 
+from foundation_lab._interface.positional import CALL_ERRORS, explain_positional, explain_surplus
 from foundation_lab.errors import nearest
 
 Function = TypeVar("Function", bound=Callable[..., Any])
@@ -276,14 +277,14 @@ def _misspelt(name: str, known: Iterable[str]) -> list[str]:
 def explains_keywords(
     function: Function, receiver: Callable[..., object] | None = None
 ) -> Function:
-    """Decorate a function so that it refuses an unknown keyword with the right one."""
+    """Decorate a function so that it explains an unknown keyword or a missing `sim` argument."""
 
     @wraps(function)
     def explaining(*arguments: Any, **keywords: Any) -> Any:
         try:
             return function(*arguments, **keywords)
-        except TypeError:
-            refuse_unknown_keywords(function, keywords, receiver)
+        except CALL_ERRORS as error:
+            explain_call(error, function, arguments, keywords, receiver)
             raise
 
     return cast("Function", explaining)
@@ -303,7 +304,23 @@ class ExplainsKeywords(msgspec.StructMeta):
             return super().__call__(*arguments, **keywords)
         except TypeError:
             refuse_unknown(cls.__name__, cls.__struct_fields__, keywords)
+            positional = getattr(cls, "__match_args__", ())
+            named = [each for each in cls.__struct_fields__ if each not in positional]
+            explain_surplus(cls.__name__, arguments, positional, named)
             raise
+
+
+def explain_call(
+    error: Exception,
+    function: Callable[..., object],
+    arguments: tuple[object, ...],
+    keywords: dict[str, Any],
+    receiver: Callable[..., object] | None = None,
+) -> None:
+    """Raise a clearer `TypeError` if a call failed because it does not match the signature."""
+    if isinstance(error, TypeError):
+        refuse_unknown_keywords(function, keywords, receiver)
+    explain_positional(function, arguments, keywords)
 
 
 def refuse_unknown_keywords(

@@ -1,14 +1,13 @@
 # The public names, each with the module that defines it. They are loaded when they are first used.
 
 from foundation_lab.alerting import AlertHistory as AlertHistory, backtest as backtest
-from foundation_lab.analytics import Investigation as Investigation, investigate as investigate
-from foundation_lab.analytics.breakdowns.api import breakdown as breakdown
-from foundation_lab.analytics.explore.api import (
+from foundation_lab.analytics.analyses.api import (
     anomalies as anomalies,
     correlations as correlations,
     percentiles as percentiles,
     trends as trends,
 )
+from foundation_lab.analytics.analyses.breakdown.api import breakdown as breakdown
 from foundation_lab.analytics.explore.result import Analysis as Analysis
 from foundation_lab.collecting import Collected as Collected, collect as collect
 from foundation_lab.experiments.forecasts.validation import Checked as Checked
@@ -20,6 +19,7 @@ from foundation_lab.experiments.selection.best import Best as Best
 from foundation_lab.experiments.sensitivity import sensitivity as sensitivity
 from foundation_lab.experiments.sweep import sweep as sweep
 from foundation_lab.formats import read as read
+from foundation_lab.investigation import Investigation as Investigation, investigate as investigate
 from foundation_lab.lab.checking import check as check
 from foundation_lab.lab.learning import learn as learn
 from foundation_lab.lab.loading import load as load

@@ -65,7 +65,8 @@ class Observation:
             self._ticks.resume()
         was_running, self.is_running = self.is_running, True
         try:
-            with self._listener, self._sim._ending.running():
+            ending = self._sim._ending
+            with ending.foreign_use.watching(), self._listener, ending.running():
                 yield
         finally:
             self.is_running = was_running

@@ -12,6 +12,7 @@ from contextlib import nullcontext
 from typing import TYPE_CHECKING, Any, Final, Protocol
 
 from foundation_lab.errors import EstimatedSuccess, ModelDefect, warn, warn_without_failing
+from foundation_lab.simulation.ending.foreign import ForeignUse
 from foundation_lab.simulation.ending.model_call import current_call, may_notify
 from foundation_lab.simulation.ending.plausibility import Plausibility
 
@@ -45,6 +46,7 @@ class Ending:
         defects: The defects that `conclude` has found.
         is_drained: Whether the simulation has been drained; see `drain`.
         plausibility: The checks whose findings are cautions rather than defects.
+        foreign_use: The check for components of other simulations.
     """
 
     def __init__(self, sim: Simulation) -> None:
@@ -55,6 +57,7 @@ class Ending:
         self.defects: tuple[Defect, ...] = ()
         self.is_drained = False
         self.plausibility = Plausibility(sim)
+        self.foreign_use = ForeignUse(sim)
         self._sim = sim
         self._dead: dict[Defect, list[Any]] = {}
         self._calls: CallWatch | None = None if call is None else call.calls
@@ -111,6 +114,7 @@ class Ending:
 
     def conclude(self) -> tuple[Defect, ...]:
         """Look for defects and send the alerts; return the defects that were not known before."""
+        self.foreign_use.check_waits()
         found = [
             *self._bugs(),
             *as_defects("violation", [*self._violated_rules(), *self._violated_invariants()]),

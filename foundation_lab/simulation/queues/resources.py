@@ -7,12 +7,15 @@ among the events of one instant.
 
 from __future__ import annotations
 
+import math
 from typing import TYPE_CHECKING, Any
 
+import simpy
 from simpy.core import BoundClass
 from simpy.events import PENDING
 from simpy.resources import base, container, resource, store
 
+from foundation_lab._interface.positional import missing_simulation
 from foundation_lab.simulation.kernel.events import GONE, Event
 
 if TYPE_CHECKING:
@@ -151,6 +154,7 @@ class Resource(resource.Resource):
     _is_plain = False
 
     def __init__(self, env: Environment, capacity: int = 1) -> None:
+        _require_simulation(self, env)
         super().__init__(env, capacity)
         self._serve = self._trigger_put
         self._return = _Return(env)
@@ -278,6 +282,10 @@ class Store(store.Store):
         'pear'
     """
 
+    def __init__(self, env: simpy.Environment, capacity: float = math.inf) -> None:
+        _require_simulation(self, env)
+        super().__init__(env, capacity)
+
     def put(self, item: Any) -> StorePut:  # type: ignore[override]
         """Return an event that happens once the item is in the store."""
         return StorePut(self, item)
@@ -338,6 +346,10 @@ class Container(container.Container):
         (True, False, 10)
     """
 
+    def __init__(self, env: simpy.Environment, capacity: float = math.inf, init: float = 0) -> None:
+        _require_simulation(self, env)
+        super().__init__(env, capacity, init)
+
     def put(self, amount: float) -> ContainerPut:  # type: ignore[override]
         """Return an event that happens once the amount is in the container."""
         return ContainerPut(self, amount)
@@ -345,3 +357,9 @@ class Container(container.Container):
     def get(self, amount: float) -> ContainerGet:  # type: ignore[override]
         """Return an event that happens once the amount was taken out."""
         return ContainerGet(self, amount)
+
+
+def _require_simulation(resource: object, env: object) -> None:
+    """Reject a capacity or a name in place of the simulation; SimPy fails only on first use."""
+    if isinstance(env, (int, float, str)):
+        raise missing_simulation(type(resource).__name__, env, ["capacity"])
