@@ -68,6 +68,7 @@ def test_diagram_has_each_part_once_and_all_imports_follow_its_arrows() -> None:
     assert against == {  # local imports, on the user's request
         ("alerting", "formats"),
         ("scenario", "formats"),
+        ("reporting", "investigation"),
         ("recording", "summary"),
         ("recording", "reporting"),
     }

@@ -34,8 +34,8 @@ from foundation_lab import (
 )
 from foundation_lab.agents import AgentRegistry, Coordinator, MajorityVote, Network
 from foundation_lab.agents.protocols import Gossip
+from foundation_lab.analytics.analyses.correlations import compared_series
 from foundation_lab.analytics.calls.recordings import as_recording
-from foundation_lab.analytics.relations import compared_series
 from foundation_lab.reporting import views
 from foundation_lab.reporting.recording_charts.waterfall import waterfall
 from foundation_lab.reporting.report import render

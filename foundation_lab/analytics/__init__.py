@@ -1,20 +1,24 @@
-"""Analyses of recordings, as pure functions that take a dataframe and return one or a result.
+"""Analyses of recordings and dataframes. An analysis never modifies its input.
 
-An analysis never modifies its input, and the dataframe that it returns can be passed to another
-analysis. A polars or pandas series needs no `column` argument, and a recording is treated as its
-table of calls. Timedeltas are converted to seconds (see `frames`). The keywords `client`,
-`outcome`, `start` and `end` filter the rows (see `selection`).
+The current API is in `lab`: `percentiles`, `trends`, `correlations`, `anomalies` and `breakdown`
+accept a run, a dict of runs or a sweep, and return an `Analysis` with a headline and a table. This
+package exports `what_changed`, `time_series`, `resource_usage`, the analyses of calls, queueing
+theory, and the older dataframe analyses.
 
-Start with `samples/percentiles`. The main subpackages are:
+Start with `analyses/percentiles`, the shortest analysis. To add one, see ``docs/extending.md``.
 
-- `samples`, `series`, `relations`, `queues`, `calls`: statistics for each kind of data.
-- `explore`, `breakdowns`: the exploratory analyses that `lab` exports.
+- `analyses`: one folder for each `lab` analysis, with its search and its wording.
+- `explore`: what those analyses share, from reading the input to building the result.
 - `metrics`: the definitions of error rate, latency and the other stream metrics.
-- `detection`, `anomaly_search`, `shapes`: anomalies, change points and trends.
-- `changes`, `replays`: comparisons of two sets of requests, or of two runs.
-- `usage`: resource utilisation and bottlenecks.
-- `investigation`: root cause analysis, which combines the others. It is loaded on first use.
-- `wording`: the headlines and caveats of results.
+- `stats`: shared statistical methods.
+- `changes`, `replays`: comparisons of runs, for `what_changed` and `lab.impact`.
+- `named_series`: time windows, and a run as a table of time series.
+- `calls`, `usage`, `queues`: call trees and messages, resource utilisation, and queueing theory.
+- `frames_api`: the older dataframe analyses, which are supported, not extended.
+
+The modules next to this file read dataframes (`frames`, `selection`, `subjects`) and describe
+results (`display`, `outcomes`). Root cause analysis is the add-on `foundation_lab.investigation`,
+which `analytics.investigate` loads on first use.
 """
 
 from importlib import import_module
@@ -28,16 +32,35 @@ from foundation_lab.analytics.calls.call_trees import (
     self_times,
     service_map,
 )
+from foundation_lab.analytics.calls.joins import affected, causes, correlate, effects, journeys
 from foundation_lab.analytics.calls.messages import agent_activity, known_messages, messages
 from foundation_lab.analytics.calls.model_calls import model_usage
 from foundation_lab.analytics.calls.workers import worker_pools
 from foundation_lab.analytics.changes.comparison import what_changed
 from foundation_lab.analytics.changes.result import Changes
-from foundation_lab.analytics.detection.anomalies import anomalies
-from foundation_lab.analytics.detection.change_points import change_points
-from foundation_lab.analytics.detection.trends import trend, trends
 from foundation_lab.analytics.display import Conclusion, conclusion
+from foundation_lab.analytics.frames_api.detection.anomalies import anomalies
+from foundation_lab.analytics.frames_api.detection.change_points import change_points
+from foundation_lab.analytics.frames_api.detection.trends import trend, trends
+from foundation_lab.analytics.frames_api.relations.correlation import (
+    BestLag,
+    best_lag,
+    lag_correlation,
+)
+from foundation_lab.analytics.frames_api.relations.correlation_matrix import correlations
+from foundation_lab.analytics.frames_api.samples.comparisons import compare, compare_samples
+from foundation_lab.analytics.frames_api.samples.differences import (
+    QuantileDifference,
+    effect_size,
+    quantile_difference,
+)
+from foundation_lab.analytics.frames_api.samples.percentiles import percentiles
+from foundation_lab.analytics.frames_api.series.anomaly_scores import anomaly_scores
+from foundation_lab.analytics.frames_api.series.baselines import baseline
+from foundation_lab.analytics.frames_api.series.histograms import cdf, heat_map, histogram
+from foundation_lab.analytics.frames_api.series.moving_averages import ewma, moving_average
 from foundation_lab.analytics.named_series.table import time_series
+from foundation_lab.analytics.named_series.windows import align, red_metrics, tumbling
 from foundation_lab.analytics.queues.finite_queues import (
     BoundedQueue,
     ClosedQueue,
@@ -70,26 +93,11 @@ from foundation_lab.analytics.queues.steady_state import (
     steady_state,
     warm_up,
 )
-from foundation_lab.analytics.relations.correlation import BestLag, best_lag, lag_correlation
-from foundation_lab.analytics.relations.correlation_matrix import correlations
-from foundation_lab.analytics.relations.joins import affected, causes, correlate, effects, journeys
-from foundation_lab.analytics.samples.comparisons import compare, compare_samples
-from foundation_lab.analytics.samples.differences import (
-    QuantileDifference,
-    effect_size,
-    quantile_difference,
-)
-from foundation_lab.analytics.samples.percentiles import percentiles
-from foundation_lab.analytics.series.anomaly_scores import anomaly_scores
-from foundation_lab.analytics.series.baselines import baseline
-from foundation_lab.analytics.series.histograms import cdf, heat_map, histogram
-from foundation_lab.analytics.series.moving_averages import ewma, moving_average
-from foundation_lab.analytics.series.slopes import Trend
-from foundation_lab.analytics.series.windows import align, red_metrics, tumbling
+from foundation_lab.analytics.stats.slopes import Trend
 from foundation_lab.recording.recording import frames_by_guess
 
 if TYPE_CHECKING:
-    from foundation_lab.analytics.investigation import Investigation, investigate
+    from foundation_lab.investigation import Investigation, investigate
 
 __all__ = [
     "BestLag",
@@ -178,8 +186,12 @@ if not TYPE_CHECKING:  # a type checker would then accept any name
     def __getattr__(name: str) -> object:
         """Load the root cause analysis, or refuse an unknown name with the call that works."""
         if name in {"Investigation", "investigate", "investigation"}:
-            module = import_module(f"{__name__}.investigation")
-            globals().update(Investigation=module.Investigation, investigate=module.investigate)
+            module = import_module("foundation_lab.investigation")
+            globals().update(
+                Investigation=module.Investigation,
+                investigate=module.investigate,
+                investigation=module,
+            )
             refuse_calls_of_modules(globals(), _NEIGHBOURS, frames_by_guess)
             return globals()[name]
         raise unknown_attribute(

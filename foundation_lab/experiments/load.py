@@ -9,8 +9,8 @@ import msgspec
 import numpy as np
 import polars as pl
 
-from foundation_lab.analytics.autocorrelation import correlation_time
-from foundation_lab.analytics.samples.intervals import FEWEST_INDEPENDENT, is_too_short
+from foundation_lab.analytics.stats.autocorrelation import correlation_time
+from foundation_lab.analytics.stats.intervals import FEWEST_INDEPENDENT, is_too_short
 from foundation_lab.experiments.resources import Rows
 from foundation_lab.instants import passed
 from foundation_lab.recording.aggregates.aggregates import Aggregates

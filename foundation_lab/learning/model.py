@@ -15,10 +15,10 @@ from typing import Any, Final, Literal
 
 import polars as pl
 
-from foundation_lab.analytics.investigation.survey import Survey
 from foundation_lab.errors import InvalidFile, InvalidRecording
 from foundation_lab.formats import read
 from foundation_lab.formatting import count_text, duration_text, share_text
+from foundation_lab.investigation.survey import Survey
 from foundation_lab.learning.assessment import (
     DRAWING,
     MORE_LOAD,

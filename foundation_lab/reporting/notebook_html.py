@@ -10,7 +10,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Any, Final
 from weakref import WeakKeyDictionary
 
-from foundation_lab.analytics.explore.api import percentiles
+from foundation_lab.analytics.analyses.api import percentiles
 from foundation_lab.analytics.metrics.table import KEY_PERCENTILES, METRICS
 from foundation_lab.formatting import (
     duration_text,

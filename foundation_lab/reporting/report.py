@@ -442,7 +442,7 @@ def _within_memory(recording: Recording) -> Recording:
     """Return a recording, or a sample of an import whose report would not fit into the memory."""
     if not recording.facts.files:
         return recording
-    from foundation_lab.analytics.investigation.survey import is_large
+    from foundation_lab.investigation.survey import is_large
     from foundation_lab.recording.excerpt import between
 
     needed = for_all_calls = imported_calls(recording) * _BYTES_OF_CALL

@@ -13,8 +13,8 @@ from scipy import stats
 from scipy.signal import lfilter
 
 from foundation_lab import analytics
-from foundation_lab.analytics.permutations import evidence
-from foundation_lab.analytics.series.segmentation import best_division
+from foundation_lab.analytics.stats.permutations import evidence
+from foundation_lab.analytics.stats.segmentation import best_division
 
 TRIALS = int(os.environ.get("FOUNDATION_LAB_TRIALS", "50"))
 ROWS = np.arange(200)

@@ -5,7 +5,7 @@ import polars as pl
 import pytest
 
 from foundation_lab import analytics, formats
-from foundation_lab.analytics.investigation import survey
+from foundation_lab.investigation import survey
 from foundation_lab.recording.clock_outliers import clock_outliers_of
 
 BEGIN = 10**7

@@ -5,8 +5,8 @@ from __future__ import annotations
 import numpy as np
 
 from foundation_lab import lab
+from foundation_lab.analytics.explore.wording.unfinished import STUCK, UNDERSTATED
 from foundation_lab.analytics.metrics.end_to_end import explored_streams, journey_streams
-from foundation_lab.analytics.wording.unfinished import STUCK, UNDERSTATED
 
 
 def cautions_on(result, *statements: str) -> list[str]:

@@ -32,7 +32,7 @@ from foundation_lab.analytics.calls.groups import (
 )
 from foundation_lab.analytics.display import About, described
 from foundation_lab.analytics.frames import Frame, Rows, Timed, as_polars, holds_seconds, values_of
-from foundation_lab.analytics.quantiles import VALUE, measured, quantiles
+from foundation_lab.analytics.stats.quantiles import VALUE, measured, quantiles
 from foundation_lab.analytics.subjects import (
     lack_of_calls,
     lack_of_trees,

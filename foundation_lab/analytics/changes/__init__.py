@@ -14,4 +14,5 @@ Comparisons of simulations use:
 - `changed_metrics`: ranks the changes for display.
 - `findings`: converts them to `Change` records.
 - `single_runs`: for two single runs, adds the incidents that `analytics.replays` detects.
+- `wording`: the headline, table and caveats.
 """

@@ -20,7 +20,7 @@ if TYPE_CHECKING:
     from collections.abc import Collection, Sequence
 
     from foundation_lab.analytics.changes.replicates import Contrast
-    from foundation_lab.analytics.floats import Numbers
+    from foundation_lab.analytics.stats.floats import Numbers
 
 LATENCIES: Final = (*KEY_PERCENTILES, "mean")
 

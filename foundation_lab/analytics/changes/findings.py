@@ -23,7 +23,7 @@ if TYPE_CHECKING:
 
     from foundation_lab.analytics.changes.effects import Effect
     from foundation_lab.analytics.changes.replicates import Contrast, Summary
-    from foundation_lab.analytics.floats import Numbers
+    from foundation_lab.analytics.stats.floats import Numbers
 
 _MEASURES: Final[dict[str, Any]] = {
     "p50": "latency",

@@ -21,8 +21,8 @@ from foundation_lab.recording.aggregates.sketch import Sample, numbers_at
 if TYPE_CHECKING:
     from collections.abc import Mapping, Sequence
 
-    from foundation_lab.analytics.floats import Numbers
     from foundation_lab.analytics.metrics.ledger import Pieces
+    from foundation_lab.analytics.stats.floats import Numbers
 
 _QUANTILES: Final = {name: QUANTILES[name] for name in KEY_PERCENTILES}
 _WEIGHTS: Final = {"error_rate": "total", "errors": "ended", "mean": "succeeded"}

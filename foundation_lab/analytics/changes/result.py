@@ -10,12 +10,12 @@ from typing import TYPE_CHECKING, Final, Literal, NamedTuple
 
 import polars as pl
 
+from foundation_lab.analytics.changes import wording
 from foundation_lab.analytics.changes.search import LEAST_RATIO
 from foundation_lab.analytics.changes.settings import Replay
 from foundation_lab.analytics.changes.stream_table import SCHEMA, Statement
 from foundation_lab.analytics.changes.verdict import verdict
 from foundation_lab.analytics.display import About, Redirecting
-from foundation_lab.analytics.wording import changes as wording
 from foundation_lab.formatting import count_text, duration_text, printable, share_text
 from foundation_lab.presentation.card import Card
 from foundation_lab.presentation.values import COUNT, PER_SECOND, SECONDS, SHARE, TEXT, Formatter

@@ -16,9 +16,9 @@ from typing import Final, NamedTuple
 
 import numpy as np
 
-from foundation_lab.analytics.autocorrelation import variance_of_steps
 from foundation_lab.analytics.changes.cells import FEWEST
 from foundation_lab.analytics.changes.populations import AFTER, BEFORE
+from foundation_lab.analytics.stats.autocorrelation import variance_of_steps
 
 _LARGEST_RATIO: Final = 1e6
 """An interval that reaches this ratio, or its inverse, is open at that end."""

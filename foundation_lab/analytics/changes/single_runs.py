@@ -16,7 +16,7 @@ from typing import Final
 import numpy as np
 import polars as pl
 
-from foundation_lab.analytics.autocorrelation import BATCHES
+from foundation_lab.analytics.changes import wording
 from foundation_lab.analytics.changes.cells import BLOCKS, NO_VALUE
 from foundation_lab.analytics.changes.changed_metrics import Move, Overview, move_of
 from foundation_lab.analytics.changes.effects import (
@@ -55,7 +55,7 @@ from foundation_lab.analytics.replays.episodes import Occurrence
 from foundation_lab.analytics.replays.ignored_failures import clearly_more, failed_calls
 from foundation_lab.analytics.replays.shifts import Shift, are_equal_until, shifts_of
 from foundation_lab.analytics.replays.spans import fault_spans
-from foundation_lab.analytics.wording import changes as wording
+from foundation_lab.analytics.stats.autocorrelation import BATCHES
 from foundation_lab.presentation.prose import plain
 from foundation_lab.presentation.values import Formatter
 from foundation_lab.recording.dataframes import backdrop_of

@@ -1,8 +1,7 @@
-"""`lab.percentiles`, `lab.trends`, `lab.correlations` and `lab.anomalies`.
+"""What all `lab` analyses share: reading the input, applying filters, and building the result.
 
-Each analysis is a module with two functions: ``examine`` reduces one run or dataframe to a small
-summary, and ``conclude`` combines the summaries into a result. A single run is treated as a study
-with one replication, so sweeps need no separate code path. Start with `api`.
+The analyses themselves are in `analytics.analyses`. A single run is treated as a study with one
+replication, so sweeps need no separate code path. Start with `dispatch`.
 
 - `dispatch`: applies an analysis to a run, a dict of runs, a sweep or a dataframe.
 - `query`: the arguments of an analysis, and the scope of its data.
@@ -11,7 +10,6 @@ with one replication, so sweeps need no separate code path. Start with `api`.
 - `user_call`: writes code for cautions, with the user's own names and library.
 - `subjects`: splits a source into the streams, groups or series that get one row each.
 - `study`: collects the summaries of all runs.
-- `other_seeds`: reruns a model for `lab.anomalies(run, seeds=6)`.
-- `referrals`: checks that another analysis agrees before a result points to it.
+- `wording`: the phrases, footers and caveats that several analyses use.
 - `result`: the `Analysis` class.
 """

@@ -20,14 +20,18 @@ if TYPE_CHECKING:
     from foundation_lab.analytics.explore.study import Summary
 
 
-def study_of(data: Any, query: Query, examine: Callable[[Source], Summary]) -> Study[Summary]:
-    """Apply `examine` to each run in `data`, and return the summaries as a study."""
+def study_of(
+    analysis: str, data: Any, query: Query, examine: Callable[[Source], Summary]
+) -> Study[Summary]:
+    """Apply `examine` to each run in `data`, and return the summaries as a study.
+
+    `analysis` is the name of the function in `lab`, for messages that suggest a corrected call.
+    """
     _require_valid_kind(data, query)
     if isinstance(data, Sweep):
         study: Study[Summary] = data._study(query, examine)
         return study
-    # An analysis has the name of its module.
-    query = replace(query, call=UserCall(examine.__module__.rpartition(".")[2], data))
+    query = replace(query, call=UserCall(analysis, data))
     if not isinstance(data, Mapping):
         source = Source.of(data, query)
         return Study(query, [Variant(0, "", "", source.scope, [examine(source)])], pl.DataFrame())

@@ -14,7 +14,7 @@ if TYPE_CHECKING:
     import polars as pl
 
     from foundation_lab.analytics.explore.query import Scope
-    from foundation_lab.analytics.floats import Numbers
+    from foundation_lab.analytics.stats.floats import Numbers
     from foundation_lab.presentation.card import Card
 
 

@@ -12,11 +12,11 @@ import polars as pl
 
 from foundation_lab.analytics.explore.result import Analysis, Curve, PlotData
 from foundation_lab.analytics.explore.subjects import key_text
+from foundation_lab.analytics.explore.wording import unfinished as wording
+from foundation_lab.analytics.explore.wording.phrases import column_label, with_variant
+from foundation_lab.analytics.explore.wording.scope import scope_notes
 from foundation_lab.analytics.metrics.unfinished import Unfinished
 from foundation_lab.analytics.outcomes import Outcome
-from foundation_lab.analytics.wording import unfinished as wording
-from foundation_lab.analytics.wording.phrases import column_label, with_variant
-from foundation_lab.analytics.wording.scope import scope_notes
 from foundation_lab.presentation.card import Card
 from foundation_lab.presentation.prose import Note, sentence
 from foundation_lab.presentation.table import TextTable

@@ -17,8 +17,8 @@ from foundation_lab.recording.work.kinds import work_named
 from foundation_lab.telemetry.call_parts import OUTCOMES
 
 if TYPE_CHECKING:
-    from foundation_lab.analytics.floats import Numbers
     from foundation_lab.analytics.metrics.streams import Stream
+    from foundation_lab.analytics.stats.floats import Numbers
 
 
 class Label(NamedTuple):

@@ -16,8 +16,8 @@ from foundation_lab.analytics.metrics.definitions import started_in
 from foundation_lab.analytics.metrics.ledger import ROUNDING
 
 if TYPE_CHECKING:
-    from foundation_lab.analytics.floats import Numbers
     from foundation_lab.analytics.metrics.ledger import Pieces
+    from foundation_lab.analytics.stats.floats import Numbers
 
 _MATERIAL: Final = 0.2
 """The relative difference that is worth stating. It equals the tolerance of comparisons."""

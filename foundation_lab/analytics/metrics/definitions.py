@@ -23,8 +23,8 @@ from foundation_lab.presentation.values import COUNT
 if TYPE_CHECKING:
     from collections.abc import Sequence
 
-    from foundation_lab.analytics.floats import Numbers
     from foundation_lab.analytics.metrics.ledger import Pieces
+    from foundation_lab.analytics.stats.floats import Numbers
 
 
 def _with_all_metrics(declared: Any) -> Any:

@@ -7,11 +7,14 @@ from typing import TYPE_CHECKING, Final
 
 import numpy as np
 
-from foundation_lab.analytics.autocorrelation import first_order_inflation, neighbour_correlation
+from foundation_lab.analytics.stats.autocorrelation import (
+    first_order_inflation,
+    neighbour_correlation,
+)
 from foundation_lab.recording.aggregates import intervals
 
 if TYPE_CHECKING:
-    from foundation_lab.analytics.floats import Numbers
+    from foundation_lab.analytics.stats.floats import Numbers
 
 _BACKGROUND_ERRORS: Final = 0.02
 """Added to both sides of the odds, so that a rise from 0 % to 2 % ranks like a doubled latency."""

@@ -6,4 +6,6 @@ Start with `table`, which defines `time_series`.
 - `frame_series`: extracts the series from a dataframe.
 - `event_series`: reads an event field that the user names.
 - `grid`: the time windows that all series share.
+- `windows`: aggregates the rows of any dataframe in tumbling windows.
+- `counters`: converts imported counters and histograms to rates and means.
 """

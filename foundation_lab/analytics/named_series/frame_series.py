@@ -13,7 +13,7 @@ from typing import TYPE_CHECKING, Final
 import numpy as np
 import polars as pl
 
-from foundation_lab.analytics.floats import tolerance, usual_step
+from foundation_lab.analytics.named_series.counters import levels
 from foundation_lab.analytics.named_series.grid import METRIC, SCHEMA, max_rows
 from foundation_lab.analytics.named_series.service_series import (
     ERRORS,
@@ -22,8 +22,8 @@ from foundation_lab.analytics.named_series.service_series import (
     OWN_TIME,
 )
 from foundation_lab.analytics.named_series.stream_series import FAILURES, LATENCY
-from foundation_lab.analytics.series.counters import levels
-from foundation_lab.analytics.series.windows import every_window, numbered, round_window
+from foundation_lab.analytics.named_series.windows import every_window, numbered, round_window
+from foundation_lab.analytics.stats.floats import tolerance, usual_step
 from foundation_lab.presentation.values import NUMBER, PER_SECOND
 
 if TYPE_CHECKING:

@@ -8,7 +8,7 @@ from typing import Final, NamedTuple
 import numpy as np
 import polars as pl
 
-from foundation_lab.analytics.floats import Numbers, tolerance
+from foundation_lab.analytics.stats.floats import Numbers, tolerance
 
 STREAM: Final = "stream"
 SERVICE: Final = "service"

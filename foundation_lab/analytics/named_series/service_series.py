@@ -32,7 +32,7 @@ from foundation_lab.telemetry.resource_facts import CUSTOM_SERVICE, HOLDING
 if TYPE_CHECKING:
     from collections.abc import Iterator, Sequence
 
-    from foundation_lab.analytics.floats import Numbers
+    from foundation_lab.analytics.stats.floats import Numbers
     from foundation_lab.recording.recording import Recording
 
 OWN_TIME: Final = "own time"

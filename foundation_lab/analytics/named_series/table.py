@@ -13,7 +13,6 @@ import polars as pl
 
 from foundation_lab.analytics.arguments import group_columns, positive_seconds
 from foundation_lab.analytics.display import About, about_of
-from foundation_lab.analytics.floats import usual_step
 from foundation_lab.analytics.frames import Frame, Rows, Timed, holds_seconds
 from foundation_lab.analytics.metrics.ledger import Pieces
 from foundation_lab.analytics.metrics.streams import streams_of
@@ -21,9 +20,10 @@ from foundation_lab.analytics.named_series import frame_series
 from foundation_lab.analytics.named_series.grid import Grid, max_rows
 from foundation_lab.analytics.named_series.service_series import series_of_services
 from foundation_lab.analytics.named_series.stream_series import series_of_stream
+from foundation_lab.analytics.named_series.windows import round_window
 from foundation_lab.analytics.runs import Runs, Sweep, for_each_run
 from foundation_lab.analytics.selection import selects_values
-from foundation_lab.analytics.series.windows import round_window
+from foundation_lab.analytics.stats.floats import usual_step
 from foundation_lab.analytics.subjects import (
     are_named_series,
     are_samples,

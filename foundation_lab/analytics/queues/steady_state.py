@@ -16,13 +16,7 @@ from foundation_lab.analytics.arguments import (
     require_count,
     require_positive,
 )
-from foundation_lab.analytics.autocorrelation import (
-    CLEARLY_CORRELATED,
-    correlation_time,
-    inflation_of_mean,
-)
 from foundation_lab.analytics.display import as_sentence
-from foundation_lab.analytics.floats import RELATIVE_ROUNDING, magnitude
 from foundation_lab.analytics.frames import (
     Frame,
     Rows,
@@ -33,11 +27,17 @@ from foundation_lab.analytics.frames import (
     parts,
 )
 from foundation_lab.analytics.outcomes import next_step, rests_on_one_run
-from foundation_lab.analytics.quantiles import NumberList
-from foundation_lab.analytics.ranks import ranked
 from foundation_lab.analytics.runs import Sweep, for_each_run
-from foundation_lab.analytics.samples.intervals import is_too_short, mean_error, mean_interval
 from foundation_lab.analytics.selection import selects
+from foundation_lab.analytics.stats.autocorrelation import (
+    CLEARLY_CORRELATED,
+    correlation_time,
+    inflation_of_mean,
+)
+from foundation_lab.analytics.stats.floats import RELATIVE_ROUNDING, magnitude
+from foundation_lab.analytics.stats.intervals import is_too_short, mean_error, mean_interval
+from foundation_lab.analytics.stats.quantiles import NumberList
+from foundation_lab.analytics.stats.ranks import ranked
 from foundation_lab.analytics.subjects import messages_instead, unmixed
 from foundation_lab.clock import Moment
 from foundation_lab.presentation.prose import Note, statement_of

@@ -19,9 +19,9 @@ from typing import TYPE_CHECKING, Final
 
 import numpy as np
 
-from foundation_lab.analytics.autocorrelation import BATCHES
 from foundation_lab.analytics.metrics.ledger import ROUNDING
 from foundation_lab.analytics.replays.degradation import DEVIATIONS, FEW, TOLERANCE
+from foundation_lab.analytics.stats.autocorrelation import BATCHES
 
 if TYPE_CHECKING:
     from foundation_lab.analytics.replays.comparison import Pair

@@ -18,9 +18,9 @@ from typing import Final, Literal, NamedTuple, TypeAlias
 
 import numpy as np
 
-from foundation_lab.analytics.autocorrelation import BATCHES
 from foundation_lab.analytics.metrics.ledger import ROUNDING, Ledger, Pieces
 from foundation_lab.analytics.replays import noise
+from foundation_lab.analytics.stats.autocorrelation import BATCHES
 from foundation_lab.recording.work.kinds import Kind
 
 Measure: TypeAlias = Literal["errors", "unfinished", "latency", "tail", "wait", "rate"]

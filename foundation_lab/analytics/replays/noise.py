@@ -10,7 +10,7 @@ from typing import Final
 
 import numpy as np
 
-from foundation_lab.analytics.autocorrelation import (
+from foundation_lab.analytics.stats.autocorrelation import (
     BATCHES,
     batches_of,
     dispersion_of_batches,

@@ -14,7 +14,6 @@ from typing import Final, NamedTuple
 
 import numpy as np
 
-from foundation_lab.analytics.autocorrelation import BATCHES
 from foundation_lab.analytics.metrics.ledger import ROUNDING
 from foundation_lab.analytics.replays.arrivals import has_lost_traffic
 from foundation_lab.analytics.replays.comparison import DELAYS, Measure, Pair
@@ -29,6 +28,7 @@ from foundation_lab.analytics.replays.degradation import (
 )
 from foundation_lab.analytics.replays.episodes import Effect, Occurrence, episodes_of
 from foundation_lab.analytics.replays.recovery import MEASURES
+from foundation_lab.analytics.stats.autocorrelation import BATCHES
 from foundation_lab.formatting import nice_width
 
 _SLOW_SPELLS: Final = 60

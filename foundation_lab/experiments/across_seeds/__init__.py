@@ -3,8 +3,11 @@
 A sweep keeps no events, so each seed is rerun and reduced to a small summary on its worker.
 
 - `reruns`: performs those reruns.
-- `studies`: passes the summaries to the four `lab` analyses.
-- `dispatch`: routes each lower-level analysis to the module that builds its dataframe.
+- `studies`: passes the summaries to the `lab` analyses.
+
+The remaining modules mostly serve `analytics.frames_api`, and are supported, not extended.
+
+- `dispatch`: routes each older analysis to the module that builds its dataframe.
 - `work`: splits a run into streams.
 - `mean_curves`: the mean curves and bands for plots.
 - `result_frames`: the columns, captions and caveats that all results share.

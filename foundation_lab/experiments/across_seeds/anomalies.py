@@ -9,9 +9,8 @@ from typing import TYPE_CHECKING, Any, NamedTuple
 import numpy as np
 import polars as pl
 
-from foundation_lab.analytics.anomaly_search.findings import DROP, ERROR_RATE, Anomaly, as_pieces
-from foundation_lab.analytics.detection.anomalies import selects_values
-from foundation_lab.analytics.explore.anomalies import (
+from foundation_lab.analytics.analyses.anomalies import wording
+from foundation_lab.analytics.analyses.anomalies.analysis import (
     Summary,
     Tested,
     Verdict,
@@ -19,14 +18,20 @@ from foundation_lab.analytics.explore.anomalies import (
     examine,
     judge,
 )
+from foundation_lab.analytics.analyses.anomalies.findings import (
+    DROP,
+    ERROR_RATE,
+    Anomaly,
+    as_pieces,
+)
+from foundation_lab.analytics.analyses.anomalies.unusual_periods import FAILING, SLOW
 from foundation_lab.analytics.explore.query import Query, Scope
 from foundation_lab.analytics.explore.source import Source
 from foundation_lab.analytics.explore.study import Study, Variant
 from foundation_lab.analytics.explore.subjects import Label, Subject
+from foundation_lab.analytics.frames_api.detection.anomalies import selects_values
 from foundation_lab.analytics.outcomes import Outcome
 from foundation_lab.analytics.runs import AcrossSeeds
-from foundation_lab.analytics.series.unusual_periods import FAILING, SLOW
-from foundation_lab.analytics.wording import anomalies as wording
 from foundation_lab.clock import Clock
 from foundation_lab.experiments.across_seeds import detections, mean_curves, result_frames, work
 from foundation_lab.experiments.across_seeds.reruns import Run, repeat

@@ -7,17 +7,17 @@ from typing import TYPE_CHECKING, Any
 
 import polars as pl
 
+from foundation_lab.analytics.analyses.correlations import wording
+from foundation_lab.analytics.analyses.correlations.pooling import POOLED, pooled
+from foundation_lab.analytics.analyses.correlations.ranking import Finding, findings_of, in_order
+from foundation_lab.analytics.frames_api.relations.correlation_matrix import compare
 from foundation_lab.analytics.outcomes import Outcome
-from foundation_lab.analytics.relations.correlation_matrix import compare
-from foundation_lab.analytics.relations.pooling import POOLED, pooled
-from foundation_lab.analytics.relations.ranking import Finding, findings_of, in_order
 from foundation_lab.analytics.runs import AcrossSeeds
-from foundation_lab.analytics.wording import correlations as wording
 from foundation_lab.experiments.across_seeds import result_frames
 from foundation_lab.experiments.across_seeds.reruns import Run, repeat
 
 if TYPE_CHECKING:
-    from foundation_lab.analytics.relations.evidence import Evidence
+    from foundation_lab.analytics.analyses.correlations.evidence import Evidence
     from foundation_lab.experiments.results import Results
 
 

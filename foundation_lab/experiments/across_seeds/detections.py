@@ -16,7 +16,7 @@ import numpy as np
 import polars as pl
 
 from foundation_lab import analytics
-from foundation_lab.analytics.anomaly_search.coincidences import (
+from foundation_lab.analytics.analyses.anomalies.coincidences import (
     NEARLY_ALL,
     PLACES,
     SOME,
@@ -24,11 +24,11 @@ from foundation_lab.analytics.anomaly_search.coincidences import (
     coinciding,
 )
 from foundation_lab.analytics.arguments import require_count, require_positive
-from foundation_lab.analytics.detection.captions import in_unit
+from foundation_lab.analytics.frames_api.detection.captions import in_unit
+from foundation_lab.analytics.frames_api.series.levels import find_levels
 from foundation_lab.analytics.outcomes import Outcome, is_large_change, is_large_change_of_share
 from foundation_lab.analytics.runs import AcrossSeeds
-from foundation_lab.analytics.series.excursions import FEWEST_AFFECTED
-from foundation_lab.analytics.series.levels import find_levels
+from foundation_lab.analytics.stats.excursions import FEWEST_AFFECTED
 from foundation_lab.clock import Clock
 from foundation_lab.experiments.across_seeds import mean_curves, result_frames
 from foundation_lab.experiments.across_seeds.reruns import Repeats, Run, repeat

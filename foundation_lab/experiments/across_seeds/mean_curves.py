@@ -8,7 +8,7 @@ from typing import Final, NamedTuple
 import numpy as np
 import polars as pl
 
-from foundation_lab.analytics.floats import Numbers
+from foundation_lab.analytics.stats.floats import Numbers
 from foundation_lab.experiments.across_seeds.work import Subject
 from foundation_lab.presentation.values import NUMBER, SECONDS, SHARE
 from foundation_lab.recording.aggregates import intervals

@@ -8,12 +8,12 @@ from typing import TYPE_CHECKING, Any, NamedTuple
 
 import polars as pl
 
+from foundation_lab.analytics.analyses.percentiles.wording import listed
 from foundation_lab.analytics.arguments import require_confidence
 from foundation_lab.analytics.display import statistics_of
 from foundation_lab.analytics.outcomes import is_large_change_of_share
-from foundation_lab.analytics.quantiles import NumberList, as_quantiles, quantile_names
 from foundation_lab.analytics.runs import AcrossSeeds
-from foundation_lab.analytics.wording.percentiles import listed
+from foundation_lab.analytics.stats.quantiles import NumberList, as_quantiles, quantile_names
 from foundation_lab.experiments.across_seeds import result_frames
 from foundation_lab.experiments.across_seeds.reruns import Run, repeat
 from foundation_lab.experiments.across_seeds.work import Subject, work_in

@@ -10,7 +10,7 @@ from weakref import WeakKeyDictionary
 
 import polars as pl
 
-from foundation_lab.analytics.explore import percentiles
+from foundation_lab.analytics.analyses.percentiles import analysis as percentiles
 from foundation_lab.analytics.explore.query import Query, Scope
 from foundation_lab.analytics.explore.source import Source
 from foundation_lab.analytics.explore.study import Study, Variant

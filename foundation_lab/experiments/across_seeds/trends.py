@@ -15,17 +15,23 @@ from typing import TYPE_CHECKING, Any, Final, NamedTuple, cast
 import numpy as np
 import polars as pl
 
+from foundation_lab.analytics.analyses.trends import wording
+from foundation_lab.analytics.analyses.trends.analysis import examine
+from foundation_lab.analytics.analyses.trends.findings import Finding, find_trends
+from foundation_lab.analytics.analyses.trends.history import (
+    History,
+    Topic,
+    as_work,
+    history_of,
+    replicates,
+)
 from foundation_lab.analytics.arguments import require_confidence
-from foundation_lab.analytics.detection.trend_shapes import concluded
 from foundation_lab.analytics.explore.query import Query
 from foundation_lab.analytics.explore.source import Source
-from foundation_lab.analytics.explore.trends import examine
+from foundation_lab.analytics.frames_api.detection.trend_shapes import concluded
 from foundation_lab.analytics.metrics.definitions import LATENCY
 from foundation_lab.analytics.runs import AcrossSeeds
-from foundation_lab.analytics.series.slopes import Trend, can_be_tested, trend_of
-from foundation_lab.analytics.shapes.findings import Finding, find_trends
-from foundation_lab.analytics.shapes.history import History, Topic, as_work, history_of, replicates
-from foundation_lab.analytics.wording import trends as wording
+from foundation_lab.analytics.stats.slopes import Trend, can_be_tested, trend_of
 from foundation_lab.clock import Clock
 from foundation_lab.experiments.across_seeds import result_frames
 from foundation_lab.experiments.across_seeds.reruns import Run, repeat

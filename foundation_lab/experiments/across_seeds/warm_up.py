@@ -14,7 +14,7 @@ from typing import TYPE_CHECKING, Final, NamedTuple
 import numpy as np
 import polars as pl
 
-from foundation_lab.analytics.anomaly_search.rotation import p_value_of_pattern
+from foundation_lab.analytics.analyses.anomalies.rotation import p_value_of_pattern
 from foundation_lab.analytics.outcomes import Outcome, is_large_change
 from foundation_lab.analytics.queues.steady_state import warm_up as mser
 from foundation_lab.analytics.runs import AcrossSeeds
@@ -30,7 +30,7 @@ from foundation_lab.recording.aggregates.intervals import LEAST_RUNS
 if TYPE_CHECKING:
     from collections.abc import Sequence
 
-    from foundation_lab.analytics.floats import Numbers
+    from foundation_lab.analytics.stats.floats import Numbers
     from foundation_lab.experiments.results import Results
 
 SETTLED: Final = "settled"

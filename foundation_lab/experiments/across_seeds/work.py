@@ -9,10 +9,10 @@ import numpy as np
 import polars as pl
 
 from foundation_lab.analytics.arguments import group_columns, require_numbers
-from foundation_lab.analytics.floats import Numbers
 from foundation_lab.analytics.frames import as_polars, holds_seconds
 from foundation_lab.analytics.metrics.end_to_end import leading_streams
 from foundation_lab.analytics.metrics.streams import Stream, streams_of
+from foundation_lab.analytics.stats.floats import Numbers
 from foundation_lab.analytics.subjects import require_calls, unmixed
 from foundation_lab.experiments.across_seeds.reruns import Run
 from foundation_lab.recording.recording import Recording

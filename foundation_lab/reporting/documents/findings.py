@@ -10,7 +10,7 @@ from __future__ import annotations
 from dataclasses import replace
 from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
-from foundation_lab.analytics.explore import api
+from foundation_lab.analytics.analyses import api
 from foundation_lab.analytics.outcomes import Outcome
 from foundation_lab.analytics.replays.degradation import TOLERANCE
 from foundation_lab.presentation.card import Card

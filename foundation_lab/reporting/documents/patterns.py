@@ -11,7 +11,8 @@ from typing import TYPE_CHECKING
 
 import numpy as np
 
-from foundation_lab.analytics.explore import api, correlations
+from foundation_lab.analytics.analyses import api
+from foundation_lab.analytics.analyses.correlations import analysis as correlations
 from foundation_lab.analytics.explore.dispatch import study_of
 from foundation_lab.analytics.explore.query import Query
 from foundation_lab.analytics.metrics.streams import streams_of
@@ -64,4 +65,4 @@ def _correlations(evidence: Evidence) -> list[tuple[str, Card]]:
 def _correlated(run: Recording) -> Card:
     # The names of metrics contain their labels, which a page may have to hide.
     examine = partial(correlations.examine, with_metrics=False)
-    return correlations.conclude(study_of(run, Query(), examine))._card
+    return correlations.conclude(study_of("correlations", run, Query(), examine))._card

@@ -7,15 +7,15 @@ from typing import TYPE_CHECKING, Any, Final
 
 import polars as pl
 
+from foundation_lab.analytics.changes.wording import on_completions, on_ignored_failures
+from foundation_lab.analytics.explore.wording.phrases import column_label
+from foundation_lab.analytics.explore.wording.unfinished import Leftover, on_cut_off_work
 from foundation_lab.analytics.metrics.completions import differing_completion_rate
 from foundation_lab.analytics.metrics.definitions import UNITS
 from foundation_lab.analytics.metrics.ledger import ROUNDING
 from foundation_lab.analytics.metrics.table import KEY_PERCENTILES
 from foundation_lab.analytics.replays.fault_table import new_streams
 from foundation_lab.analytics.replays.ignored_failures import clearly_more, failed_calls
-from foundation_lab.analytics.wording.changes import on_completions, on_ignored_failures
-from foundation_lab.analytics.wording.phrases import column_label
-from foundation_lab.analytics.wording.unfinished import Leftover, on_cut_off_work
 from foundation_lab.presentation.card import Card
 from foundation_lab.presentation.prose import plain, sentence
 from foundation_lab.presentation.table import Strong, TextTable

@@ -5,11 +5,15 @@ from __future__ import annotations
 from collections import Counter
 from typing import TYPE_CHECKING, Final
 
+from foundation_lab.analytics.explore.wording.phrases import (
+    LATENCY_EXCLUDES_FAILURES,
+    metric_name,
+    moved,
+)
 from foundation_lab.analytics.metrics.definitions import UNITS
 from foundation_lab.analytics.metrics.end_to_end import is_derived
 from foundation_lab.analytics.replays.episodes import overlapping
 from foundation_lab.analytics.replays.reactions import FALLBACKS, OPENINGS
-from foundation_lab.analytics.wording.phrases import LATENCY_EXCLUDES_FAILURES, metric_name, moved
 from foundation_lab.formatting import count_text, first_few, plural
 from foundation_lab.presentation.prose import code
 from foundation_lab.presentation.table import Strong

@@ -10,16 +10,16 @@ from typing import TYPE_CHECKING, Final
 
 import polars as pl
 
-from foundation_lab.analytics.investigation.result import (
+from foundation_lab.formatting import count_text, share_text
+from foundation_lab.investigation.result import (
     UNKNOWN_OUTCOMES,
     basis,
     can_have_cause,
     further_clues,
     meaning_of_gap,
 )
-from foundation_lab.analytics.investigation.sources.freezes import STOOD_STILL
-from foundation_lab.analytics.investigation.timeline import describe_cause
-from foundation_lab.formatting import count_text, share_text
+from foundation_lab.investigation.sources.freezes import STOOD_STILL
+from foundation_lab.investigation.timeline import describe_cause
 from foundation_lab.presentation.card import Card
 from foundation_lab.presentation.prose import plain
 from foundation_lab.recording.schema import SAMPLE

@@ -10,7 +10,7 @@ from __future__ import annotations
 from dataclasses import replace
 from typing import TYPE_CHECKING, Final
 
-from foundation_lab.analytics.explore import api
+from foundation_lab.analytics.analyses import api
 from foundation_lab.analytics.explore.journey_cautions import cautions_on_journeys
 from foundation_lab.analytics.metrics.definitions import measure
 from foundation_lab.analytics.metrics.end_to_end import journey_streams, leading_streams

@@ -13,10 +13,10 @@ from weakref import WeakKeyDictionary
 
 import polars as pl
 
-from foundation_lab.analytics.explore import api
-from foundation_lab.analytics.relations.inner_spans import self_times, span_names
+from foundation_lab.analytics.analyses import api
+from foundation_lab.analytics.analyses.breakdown.wording import on_largest_spans
+from foundation_lab.analytics.analyses.correlations.inner_spans import self_times, span_names
 from foundation_lab.analytics.usage.bottleneck import NEGLIGIBLE
-from foundation_lab.analytics.wording.breakdown import on_largest_spans
 from foundation_lab.formatting import duration_text, joined
 from foundation_lab.presentation.prose import code
 from foundation_lab.presentation.values import Formatter

@@ -8,7 +8,7 @@ from foundation_lab.formatting import duration_text, first_few
 from foundation_lab.reporting.impact.faults import capitalised
 
 if TYPE_CHECKING:
-    from foundation_lab.analytics.series.latency_drift import Drift
+    from foundation_lab.analytics.analyses.trends.latency_drift import Drift
     from foundation_lab.presentation.card import Card
 
 LISTED: Final = 3

@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING, Final
 import msgspec
 import polars as pl
 
-from foundation_lab.analytics.series.counters import IS_COUNTER, RATE
+from foundation_lab.analytics.named_series.counters import IS_COUNTER, RATE
 from foundation_lab.recording.schema import SAMPLE
 from foundation_lab.recording.texts.redaction import HIDDEN, is_shown_of_metric
 from foundation_lab.reporting.drawing.canvas import Canvas

@@ -6,7 +6,7 @@ from typing import TYPE_CHECKING, Final
 
 import polars as pl
 
-from foundation_lab.analytics.breakdowns.stages import BANDS
+from foundation_lab.analytics.analyses.breakdown.stages import BANDS
 from foundation_lab.formatting import unit_of
 from foundation_lab.reporting.drawing.canvas import Canvas
 from foundation_lab.reporting.drawing.chart import Axis

@@ -15,8 +15,8 @@ from foundation_lab.analytics.changes.changed_metrics import Move, Overview
 from foundation_lab.analytics.changes.findings import blocks_of
 from foundation_lab.analytics.changes.redaction import for_pages
 from foundation_lab.analytics.changes.stream_table import Statement
+from foundation_lab.analytics.changes.wording import clause
 from foundation_lab.analytics.metrics.table import KEY_TAILS
-from foundation_lab.analytics.wording.changes import clause
 from foundation_lab.formatting import unit_of
 from foundation_lab.presentation.prose import plain
 from foundation_lab.reporting.drawing.canvas import Canvas, empty_chart

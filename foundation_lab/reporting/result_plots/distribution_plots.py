@@ -44,7 +44,7 @@ from foundation_lab.reporting.result_plots.parts import (
 if TYPE_CHECKING:
     from collections.abc import Iterator, Mapping, Sequence
 
-    from foundation_lab.analytics.floats import Numbers
+    from foundation_lab.analytics.stats.floats import Numbers
     from foundation_lab.reporting.drawing.chart import Chart, ScaleName
 
 _MOST_MAPS: Final = 6

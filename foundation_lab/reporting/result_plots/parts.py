@@ -20,7 +20,7 @@ if TYPE_CHECKING:
     from collections.abc import Sequence
 
     from foundation_lab.analytics.display import About
-    from foundation_lab.analytics.floats import Numbers
+    from foundation_lab.analytics.stats.floats import Numbers
     from foundation_lab.reporting.drawing.chart import Chart
     from foundation_lab.reporting.drawing.marks import Dash
 

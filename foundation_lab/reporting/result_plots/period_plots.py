@@ -10,11 +10,11 @@ from typing import Any, Final
 import numpy as np
 import polars as pl
 
-from foundation_lab.analytics.detection.sources import IS_MAIN, MOVED, STREAM
+from foundation_lab.analytics.analyses.anomalies.unusual_periods import IS_OK
 from foundation_lab.analytics.display import About
 from foundation_lab.analytics.frames import per_group
+from foundation_lab.analytics.frames_api.detection.sources import IS_MAIN, MOVED, STREAM
 from foundation_lab.analytics.runs import RUN
-from foundation_lab.analytics.series.unusual_periods import IS_OK
 from foundation_lab.formatting import count_text, number_text, share_text
 from foundation_lab.reporting.drawing.canvas import MAX_POINTS, Canvas
 from foundation_lab.reporting.drawing.chart import Axis, Chart

@@ -8,11 +8,11 @@ from typing import Any, Final, NamedTuple
 import numpy as np
 import polars as pl
 
+from foundation_lab.analytics.analyses.correlations.correlation_significance import SIGNIFICANT
+from foundation_lab.analytics.analyses.correlations.pairs import as_stated
+from foundation_lab.analytics.analyses.correlations.stream_pairs import IS_OF_A_STREAM
 from foundation_lab.analytics.display import About
 from foundation_lab.analytics.frames import Timed
-from foundation_lab.analytics.relations.correlation_significance import SIGNIFICANT
-from foundation_lab.analytics.relations.pairs import as_stated
-from foundation_lab.analytics.relations.stream_pairs import IS_OF_A_STREAM
 from foundation_lab.analytics.runs import RUN
 from foundation_lab.formatting import (
     count_text,

@@ -8,15 +8,15 @@ from typing import TYPE_CHECKING, Final, cast
 import numpy as np
 import polars as pl
 
-from foundation_lab.analytics.detection.sources import STREAM
-from foundation_lab.analytics.detection.trend_shapes import AboutShapes
-from foundation_lab.analytics.floats import rescaled
+from foundation_lab.analytics.analyses.trends import wording
+from foundation_lab.analytics.analyses.trends.history import ERROR_RATE
+from foundation_lab.analytics.explore.wording.phrases import metric_name
 from foundation_lab.analytics.frames import Timed
+from foundation_lab.analytics.frames_api.detection.sources import STREAM
+from foundation_lab.analytics.frames_api.detection.trend_shapes import AboutShapes
 from foundation_lab.analytics.outcomes import Outcome
-from foundation_lab.analytics.shapes.history import ERROR_RATE
+from foundation_lab.analytics.stats.floats import rescaled
 from foundation_lab.analytics.subjects import are_named_series
-from foundation_lab.analytics.wording import trends as wording
-from foundation_lab.analytics.wording.phrases import metric_name
 from foundation_lab.formatting import count_text, duration_text, value_text
 from foundation_lab.presentation.prose import plain
 from foundation_lab.recording.work.kinds import kind_of_rows
@@ -65,9 +65,9 @@ if TYPE_CHECKING:
     from collections.abc import Sequence
 
     from foundation_lab.analytics import Trend
+    from foundation_lab.analytics.analyses.trends.findings import Finding
     from foundation_lab.analytics.display import About
-    from foundation_lab.analytics.floats import Numbers
-    from foundation_lab.analytics.shapes.findings import Finding
+    from foundation_lab.analytics.stats.floats import Numbers
     from foundation_lab.reporting.drawing.chart import Chart
 
 _AVERAGES: Final = {"moving_average": "moving average", "ewma": "weighted average"}

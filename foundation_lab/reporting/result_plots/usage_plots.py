@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING, Final
 
 import polars as pl
 
-from foundation_lab.analytics.series.windows import round_window
+from foundation_lab.analytics.named_series.windows import round_window
 from foundation_lab.analytics.usage.history import OF_SIMPY
 from foundation_lab.formatting import unit_of, window_text
 from foundation_lab.reporting.drawing.canvas import Canvas

@@ -15,8 +15,9 @@ import numpy as np
 import polars as pl
 
 from foundation_lab import analytics
-from foundation_lab.analytics.breakdowns.api import breakdown
-from foundation_lab.analytics.breakdowns.selection import leading_spans
+from foundation_lab.analytics.analyses.breakdown.api import breakdown
+from foundation_lab.analytics.analyses.breakdown.selection import leading_spans
+from foundation_lab.analytics.analyses.trends.latency_drift import Drift, drift_of
 from foundation_lab.analytics.explore.result import Analysis
 from foundation_lab.analytics.metrics.end_to_end import (
     journey_streams,
@@ -24,7 +25,6 @@ from foundation_lab.analytics.metrics.end_to_end import (
     longer_journeys,
 )
 from foundation_lab.analytics.metrics.ledger import pieces_of
-from foundation_lab.analytics.series.latency_drift import Drift, drift_of
 from foundation_lab.analytics.usage.reading import is_too_large
 from foundation_lab.recording.calls import finished_requests, imported_calls
 from foundation_lab.recording.excerpt import between, excerpt, is_in_sample
@@ -101,7 +101,7 @@ class Evidence:
     def _is_large_import(self) -> bool:
         if not imported_calls(self.recording):
             return False
-        from foundation_lab.analytics.investigation.survey import is_large
+        from foundation_lab.investigation.survey import is_large
 
         return is_large(self.recording)
 
@@ -217,7 +217,7 @@ class Evidence:
     @cached_property
     def found(self) -> analytics.Investigation:
         """The investigation, with the figures of all requests."""
-        from foundation_lab.analytics.investigation.result import Requests
+        from foundation_lab.investigation.result import Requests
 
         found = analytics.investigate(self.recording)
         if self.weight == 1:
@@ -311,7 +311,7 @@ class Evidence:
 
     def _is_part_of(self, rise: Drift, start: float, end: float) -> bool:
         """Return whether a steady rise explains why a period is worse than the time before it."""
-        from foundation_lab.analytics.investigation.result import Requests
+        from foundation_lab.investigation.result import Requests
 
         rows, is_inside = (
             self.requests.select("time", "outcome", "duration"),

@@ -83,7 +83,7 @@ def _draw_strip(changes: list[Row], windows: Windows) -> str:
 
 def _describe_incident(incident: Row) -> list[str]:
     """Return the cells that follow the start and the length."""
-    from foundation_lab.analytics.investigation.timeline import describe_cause
+    from foundation_lab.investigation.timeline import describe_cause
 
     symptom = safe(incident["symptom"])
     if incident["confidence"] == "low":

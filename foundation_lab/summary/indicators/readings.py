@@ -31,7 +31,7 @@ from foundation_lab.telemetry.store_facts import QUEUE
 if TYPE_CHECKING:
     from collections.abc import Sequence
 
-    from foundation_lab.analytics.floats import Numbers
+    from foundation_lab.analytics.stats.floats import Numbers
     from foundation_lab.recording.recording import Recording
     from foundation_lab.recording.schema import Facts
 

@@ -7,7 +7,7 @@ import polars as pl
 import pytest
 
 from foundation_lab import analytics, formats
-from foundation_lab.analytics.investigation import service_blame
+from foundation_lab.investigation import service_blame
 from foundation_lab.reporting import charts
 
 NOON = datetime(2026, 3, 2, 12, tzinfo=UTC).timestamp()

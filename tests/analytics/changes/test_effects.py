@@ -6,11 +6,11 @@ import numpy as np
 import pytest
 from scipy import stats
 
+from foundation_lab.analytics.changes import wording
 from foundation_lab.analytics.changes.changed_metrics import Move, Overview, Row, move_of
 from foundation_lab.analytics.changes.effects import effects_of
 from foundation_lab.analytics.changes.findings import finding_of, without_repeats
 from foundation_lab.analytics.changes.replicates import Contrast, Profile
-from foundation_lab.analytics.wording import changes as wording
 from foundation_lab.presentation.table import Strong
 from foundation_lab.presentation.values import Formatter
 from tests.analytics.replays.by_hand import pieces_of

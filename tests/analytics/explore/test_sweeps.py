@@ -4,7 +4,7 @@ import numpy as np
 import pytest
 
 from foundation_lab import analytics, lab
-from foundation_lab.analytics.wording.correlations import on_doubt
+from foundation_lab.analytics.analyses.correlations.wording import on_doubt
 from foundation_lab.recording.aggregates import intervals
 from foundation_lab.recording.aggregates.sketch import Sample
 from tests.experiments.models import sweep_here

@@ -12,9 +12,9 @@ import simpy
 
 import foundation_lab as fl
 from foundation_lab import analytics, lab
-from foundation_lab.analytics.anomaly_search.stream_anomalies import calls_of, search_work
+from foundation_lab.analytics.analyses.anomalies.stream_anomalies import calls_of, search_work
+from foundation_lab.analytics.explore.wording.unfinished import LATE_EXCLUDED, STUCK, UNDERSTATED
 from foundation_lab.analytics.metrics.ledger import Pieces
-from foundation_lab.analytics.wording.unfinished import LATE_EXCLUDED, STUCK, UNDERSTATED
 from tests.analytics.replays.models import archive_run
 from tests.verdicts.unfinished import cautions_on
 

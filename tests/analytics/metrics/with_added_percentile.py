@@ -43,7 +43,7 @@ def outputs(folder):
 
     def report(name, run):
         page = lab.report(run, f"{folder}/{name}.html").read_text(encoding="utf-8")
-        loads[name] = "foundation_lab.analytics.investigation" in sys.modules
+        loads[name] = "foundation_lab.investigation" in sys.modules
         return page
 
     run = lab.run("first_run", until=10)

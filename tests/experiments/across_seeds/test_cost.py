@@ -1,7 +1,8 @@
 """A sweep computes only what was asked for."""
 
 from foundation_lab import lab
-from foundation_lab.analytics.explore import correlations, trends
+from foundation_lab.analytics.analyses.correlations import analysis as correlations
+from foundation_lab.analytics.analyses.trends import analysis as trends
 from foundation_lab.recording.aggregates.tally import Tally
 from tests.recording.mixed_model import mixed
 

@@ -4,7 +4,7 @@ import numpy as np
 import pytest
 
 from foundation_lab import Backend, Simulation, Workload, analytics, exponential, poisson
-from foundation_lab.analytics.anomaly_search.coincidences import Span, coinciding
+from foundation_lab.analytics.analyses.anomalies.coincidences import Span, coinciding
 from tests.experiments.across_seeds.models import analysed, caption, listed, outcome, shop
 from tests.experiments.models import sweep_here
 

@@ -7,8 +7,8 @@ import polars as pl
 import pytest
 
 from foundation_lab import analytics, formats, lab
-from foundation_lab.analytics.investigation.inquiry import Inquiry
-from foundation_lab.analytics.investigation.period import Period
+from foundation_lab.investigation.inquiry import Inquiry
+from foundation_lab.investigation.period import Period
 from foundation_lab.recording.traces import call_table
 from foundation_lab.recording.traces.call_table import add_callees, placed_calls, served_calls
 from foundation_lab.recording.traces.requests import table_of

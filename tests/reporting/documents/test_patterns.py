@@ -22,7 +22,7 @@ from foundation_lab import (
     poisson,
 )
 from foundation_lab.agents import AgentRegistry, Coordinator, MajorityVote, Network
-from foundation_lab.analytics.series.latency_drift import drift_of
+from foundation_lab.analytics.analyses.trends.latency_drift import drift_of
 from foundation_lab.presentation.prose import plain
 from foundation_lab.reporting import summarise
 from foundation_lab.reporting.documents.patterns import patterns

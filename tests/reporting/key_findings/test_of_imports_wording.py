@@ -6,7 +6,7 @@ from dataclasses import replace
 import polars as pl
 import pytest
 
-from foundation_lab.analytics.series.latency_drift import Drift
+from foundation_lab.analytics.analyses.trends.latency_drift import Drift
 from foundation_lab.formatting import duration_text
 from foundation_lab.reporting import summarise
 from foundation_lab.reporting.key_findings import answer, reasons

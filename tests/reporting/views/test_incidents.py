@@ -9,7 +9,7 @@ from foundation_lab.formatting import duration_text, share_text
 from foundation_lab.reporting import views
 from foundation_lab.reporting.report import render
 from foundation_lab.reporting.views import services
-from tests.analytics.investigation.days import DAY, HOUR, slower, traffic, troubled_day
+from tests.investigation.days import DAY, HOUR, slower, traffic, troubled_day
 from tests.reporting.drawn import share
 from tests.reporting.views.reading import parsed
 from tests.reporting.worlds import imported_incident, incident

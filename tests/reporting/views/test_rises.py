@@ -5,7 +5,7 @@ from types import SimpleNamespace
 import polars as pl
 import pytest
 
-from foundation_lab.analytics.series.latency_drift import Drift
+from foundation_lab.analytics.analyses.trends.latency_drift import Drift
 from foundation_lab.reporting.views.evidence import Evidence
 from tests.reporting.worlds import play
 

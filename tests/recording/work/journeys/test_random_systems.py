@@ -6,7 +6,7 @@ from functools import cache
 import polars as pl
 import pytest
 
-from foundation_lab.analytics.breakdowns.steps import steps
+from foundation_lab.analytics.analyses.breakdown.steps import steps
 from foundation_lab.recording.work.kinds import work_named
 from tests.recording.work.journeys.systems import System
 

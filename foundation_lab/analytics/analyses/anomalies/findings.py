@@ -1,0 +1,189 @@
+"""The `Anomaly` record, and the choice of the metric by which an anomaly is reported."""
+
+from __future__ import annotations
+
+import math
+from statistics import fmean
+from typing import TYPE_CHECKING, Final, NamedTuple
+
+import numpy as np
+
+from foundation_lab.analytics.metrics.definitions import Metrics, measure, measure_windows
+from foundation_lab.analytics.metrics.ledger import ROUNDING, Pieces
+from foundation_lab.analytics.metrics.significance import TAIL_LEAD, change_size
+from foundation_lab.analytics.metrics.table import (
+    KEY_LATENCIES,
+    KEY_TAILS,
+)
+from foundation_lab.analytics.outcomes import Outcome, is_large_change, is_large_change_of_share
+
+if TYPE_CHECKING:
+    from collections.abc import Sequence
+
+    from foundation_lab.analytics.analyses.anomalies.profiles import Profile
+    from foundation_lab.analytics.stats.floats import Numbers
+
+Interval = tuple[float, float]
+
+ERROR_RATE: Final = "error_rate"
+THROUGHPUT: Final = "throughput"
+RISE: Final = "rise"
+DROP: Final = "drop"
+"""The kinds of anomalies. The last two concern latency, or the values of a series."""
+
+_PLOTTED: Final = ("error_rate", *KEY_LATENCIES)
+
+
+class Anomaly(NamedTuple):
+    """An interval in which one subject departed from its baseline.
+
+    Attributes:
+        kind: What was tested.
+        start: The start of the interval, or NaN if it varies between seeds.
+        end: The end of the interval (exclusive).
+        inside: The metrics for the interval, in each seed that shows the anomaly.
+        outside: The metrics for the time outside anomalies, in the same seeds.
+        outcome: Whether the anomaly is significant, merely large, or explained by chance.
+        is_of_series: Whether the values are samples of a series, whose tail is not meaningful.
+        seed: A seed that shows the anomaly, if known.
+        completed: For a drop in throughput, the completion rate if it differs materially.
+        may_be_backlog: Whether the run shows no cause other than ordinary queueing.
+    """
+
+    kind: str
+    start: float
+    end: float
+    inside: Sequence[Metrics]
+    outside: Sequence[Metrics]
+    outcome: Outcome = Outcome.FOUND
+    is_of_series: bool = False
+    seed: int | None = None
+    completed: float | None = None
+    may_be_backlog: bool = False
+
+    @property
+    def metric(self) -> str:
+        """The metric that changed most.
+
+        This is the mean if both percentiles miss most of the change, for example when cache misses
+        double.
+        """
+        if self.kind in {ERROR_RATE, THROUGHPUT}:
+            return self.kind
+        best = "p50"
+        for tail in () if self.is_of_series else KEY_TAILS:
+            if self._size_of(tail) >= self._size_of(best) + TAIL_LEAD:
+                best = tail
+        return "mean" if self._size_of("mean") > 2 * self._size_of(best) else best
+
+    @property
+    def levels(self) -> tuple[float, float]:
+        """The baseline and the value of `metric`."""
+        return self._levels_of(self.metric)
+
+    @property
+    def size(self) -> float:
+        """The `change_size` of `metric`, positive in the direction implied by `kind`."""
+        return self._size_of(self.metric)
+
+    @property
+    def is_large(self) -> bool:
+        """Whether it is large enough to report without being statistically significant."""
+        is_large = is_large_change_of_share if self.kind == ERROR_RATE else is_large_change
+        return is_large(*self.levels)
+
+    @property
+    def has_cause(self) -> bool:
+        """Whether its own run shows that it is more than a backlog or a wandering level."""
+        if self.is_of_series:
+            return self.outcome is Outcome.FOUND
+        return not self.may_be_backlog
+
+    @property
+    def extra_failures(self) -> float:
+        """The number of failures per run in excess of the baseline."""
+        baseline, value = self._levels_of(ERROR_RATE)
+        return (value - baseline) * mean_of(self.inside, "total")
+
+    def overlaps(self, other: Anomaly) -> bool:
+        """Return whether `other` is of the same kind and may overlap in time."""
+        return self.kind == other.kind and not (self.end <= other.start or other.end <= self.start)
+
+    def _levels_of(self, metric: str) -> tuple[float, float]:
+        return mean_of(self.outside, metric), mean_of(self.inside, metric)
+
+    def _size_of(self, metric: str) -> float:
+        size = change_size(metric, *self._levels_of(metric))
+        return -size if self.kind in {DROP, THROUGHPUT} else size
+
+
+class Timeline(NamedTuple):
+    """The window edges for a plot, and the value of each metric in those windows."""
+
+    edges: Numbers
+    metrics: dict[str, Numbers]
+
+    @classmethod
+    def of(
+        cls, work: Pieces, horizon: Interval, anomalies: Sequence[Anomaly], windows: int
+    ) -> Timeline:
+        """Align the windows with the anomalies, so that a short one is not averaged away."""
+        regular, step = np.linspace(*horizon, windows + 1, retstep=True)
+        fixed = np.array([horizon, *((each.start, each.end) for each in anomalies)]).ravel()
+        is_apart = np.abs(regular[:, None] - fixed).min(axis=1) > step / 2
+        edges = np.union1d(regular[is_apart], fixed) if step else np.array(horizon)
+        metrics = measure_windows(work, horizon, edges)
+        return cls(edges, {name: metrics[name].to_numpy() for name in _PLOTTED})
+
+
+class Findings(NamedTuple):
+    """The findings for one subject in one run.
+
+    Attributes:
+        anomalies: All anomalies, whatever their outcome.
+        baseline: The metrics outside the anomalies.
+        is_testable: Whether there are enough values to establish a baseline.
+        drift: The log of the factor by which the values changed gradually.
+        timeline: The metrics over time.
+        profile: The input to the test across seeds.
+        seed: The seed of the run, if it was simulated.
+    """
+
+    anomalies: Sequence[Anomaly]
+    baseline: Metrics
+    is_testable: bool
+    drift: float
+    timeline: Timeline
+    profile: Profile
+    seed: int | None = None
+
+
+def mean_of(seeds: Sequence[Metrics], metric: str) -> float:
+    """Return the mean of a metric over the seeds in which it is defined."""
+    known = [value for seed in seeds if not math.isnan(value := getattr(seed, metric))]
+    return fmean(known) if known else math.nan
+
+
+def measure_outside(work: Pieces, horizon: Interval, intervals: Sequence[Interval]) -> Metrics:
+    """Return the metrics of the work that started outside all of the `intervals`."""
+    is_outside = np.ones(len(work), dtype=bool)
+    reached, length = horizon[0], horizon[1] - horizon[0]
+    for start, end in sorted(intervals):
+        cuts = start - ROUNDING, end - ROUNDING if end < horizon[1] else math.inf
+        is_outside[slice(*work.start.searchsorted(cuts))] = False
+        length -= max(end - max(start, reached), 0)
+        reached = max(reached, end)
+    return measure(work[is_outside], (horizon[0], horizon[0] + length))
+
+
+def as_pieces(starts: Numbers, durations: Numbers, is_failed: Numbers) -> Pieces:
+    """Convert finished work to the form that `measure` accepts. Pass NaN for unknown durations."""
+    none, is_timed = np.zeros(len(starts), dtype=bool), np.isfinite(durations)
+    waits = np.where(is_timed, durations, 0.0)
+    work = Pieces(starts, waits, is_failed, none, none, none.astype(int), is_timed=is_timed)
+    return work[np.argsort(starts, kind="stable")]
+
+
+def strictness(subjects: int) -> float:
+    """Return a threshold factor for many subjects, whose extremes grow logarithmically."""
+    return 1 + math.log10(max(subjects, 1))

@@ -1,0 +1,353 @@
+"""The periods in which calls were slower or failed more often than usual; see `anomalies`."""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Iterator, Sequence
+from dataclasses import dataclass
+from typing import Any, Final, NamedTuple
+
+import numpy as np
+import polars as pl
+
+from foundation_lab.analytics.analyses.anomalies.gaps import find_gaps, waits_through
+from foundation_lab.analytics.outcomes import is_large_change_of_share
+from foundation_lab.analytics.stats.excursions import (
+    FEWEST_AFFECTED,
+    FEWEST_VALUES,
+    MOST_BLOCKS,
+    OF_LOGARITHMS,
+    USUAL_SHARE,
+    Scale,
+    find_excursions,
+    fit_drift,
+)
+from foundation_lab.analytics.stats.floats import Numbers
+
+NORMAL_MAD: Final = 1.4826
+"""Standard deviation of a normal distribution, divided by its median absolute deviation."""
+
+OF_FAILURES: Final = Scale(
+    least_rise=0.01, huge_rise=0.5, least_noise=0.1, is_large=is_large_change_of_share
+)
+"""For shares: the least noise is that of 1 % of failures, so that a few are no period."""
+
+_OF_STALLS: Final = OF_LOGARITHMS._replace(least_rise=OF_LOGARITHMS.huge_rise)
+"""For calls in the order of their ends, where the slower ones gather by chance, too."""
+
+_FREEZE_FACTOR: Final = 3
+"""By which factor a freeze exceeds all gaps around it. A log of whole seconds has gaps of a second
+everywhere, and may show a freeze of five seconds as one of less than four."""
+
+_SHORTEST: Final = 1e-6
+"""The seconds that replace a duration of 0, which has no logarithm."""
+
+_ROUTE: Final = ("service", "operation", "protocol", "model")
+"""The columns whose values each have their own usual duration."""
+
+COLUMNS: Final[dict[str, Any]] = {
+    "time": pl.Float64,
+    "end": pl.Float64,
+    "finding": pl.String,
+    "count": pl.Int64,
+    "duration": pl.Float64,
+    "baseline": pl.Float64,
+    "error_ratio": pl.Float64,
+    "usual_error_ratio": pl.Float64,
+    "score": pl.Float64,
+    "episode": pl.Int64,
+    "is_start": pl.Boolean,
+    "spread": pl.Float64,
+    "points": pl.Int64,
+}
+
+SLOW: Final = "slow"
+FAILING: Final = "failing"
+"""The values of the column `finding`."""
+
+ROW: Final = "__row"
+
+IS_OK: Final = pl.col("outcome").cast(pl.String).eq_missing("ok")
+"""Whether a call has succeeded."""
+
+
+@dataclass(frozen=True)
+class Calls:
+    """Calls or other work, with an entry in each array for each call.
+
+    Attributes:
+        start: When it started.
+        end: When it ended.
+        duration: Its latency, in any unit; NaN if that is unknown. It may be `Pieces.late`.
+        failed: 1 for a failure, 0 for a success, and NaN if the end of the run cut it off.
+        route: Calls with the same number share their usual duration.
+    """
+
+    start: Numbers
+    end: Numbers
+    duration: Numbers
+    failed: Numbers
+    route: Numbers
+
+    @classmethod
+    def of_rows(cls, rows: pl.DataFrame, time: str = "time", *, has_dates: bool = False) -> Calls:
+        """Return the calls in some rows, whose column `time` holds the user's column `time`."""
+        end = pl.col("time").cast(pl.Float64)
+        duration = pl.col("duration").cast(pl.Float64)
+        duration = pl.when(duration.is_finite()).then(duration)
+        length = duration.fill_null(0).clip(0)
+        if time == "start":
+            start, end = end, end + length
+        elif time != "time":  # the user chose another clock
+            start = end
+        elif rows.schema["start"].is_numeric() and not has_dates:
+            start = pl.col("start").cast(pl.Float64).fill_nan(None).fill_null(end)
+        else:
+            start = end - length
+        names = [name for name in _ROUTE if name in rows.columns]
+        route = pl.struct(names).hash().reinterpret(signed=True) if names else pl.lit(0)
+        failed = (~IS_OK).cast(pl.Float64)
+        columns = rows.select(start=start, end=end, duration=duration, failed=failed, route=route)
+        return cls(*(column.to_numpy() for column in columns))
+
+    @classmethod
+    def joined(cls, parts: Sequence[Calls]) -> Calls:
+        """Return the calls of several parts, one part after the other."""
+        return cls(*map(np.concatenate, zip(*(vars(part).values() for part in parts), strict=True)))
+
+    def __len__(self) -> int:
+        return len(self.start)
+
+    def __getitem__(self, chosen: Numbers | slice) -> Calls:
+        return Calls(*(column[chosen] for column in vars(self).values()))
+
+    @property
+    def has_latency(self) -> Numbers:
+        """Whether each call succeeded, and its duration is known."""
+        return np.asarray((self.failed == 0) & ~np.isnan(self.duration))
+
+    def order(self) -> Numbers:
+        """Return the order for a search: by start, since calls end together after a freeze."""
+        # A log begins with an end. Of the calls that began earlier, it has only the slow ones.
+        is_early = self.start < self.end.min(initial=np.inf)
+        return np.argsort(np.where(is_early, self.end, self.start), kind="stable")
+
+    def slowness(self, chosen: Numbers) -> Numbers:
+        """Return the logarithm of each chosen duration, less the median of its route; else NaN.
+
+        So a time with more calls of a slow route is no slow period. Rare routes share one median.
+        """
+        slowness = np.full(len(self), np.nan)
+        if chosen.any():
+            logarithms = np.log(self.duration[chosen].clip(_SHORTEST))
+            usual, routes = np.full(len(logarithms), np.median(logarithms)), self.route[chosen]
+            for members in _positions_by_value(routes) if np.ptp(routes) else ():
+                if len(members) >= FEWEST_VALUES:
+                    usual[members] = np.median(logarithms[members])
+            slowness[chosen] = logarithms - usual
+        return slowness
+
+
+class Period(NamedTuple):
+    """The ascending positions of some calls, and what is unusual about them."""
+
+    calls: Numbers
+    score: float
+    findings: frozenset[str]
+
+    @property
+    def begin(self) -> int:
+        """The position of its first call."""
+        return int(self.calls[0])
+
+    @property
+    def end(self) -> int:
+        """The position after its last call."""
+        return int(self.calls[-1]) + 1
+
+
+class Search(NamedTuple):
+    """Periods, which may overlap; each call's `Calls.slowness`; and its steady drift."""
+
+    periods: list[Period]
+    slowness: Numbers
+    drift: Numbers
+
+
+def periods_of_calls(calls: pl.DataFrame, groups: Sequence[str] = ()) -> pl.DataFrame:
+    """Return the periods of a recording's calls, as if each group were given alone."""
+    outermost = drop_nested(calls, groups)
+    every, rows = Calls.of_rows(outermost), []
+    by_end = np.argsort(every.end, kind="stable")
+    for key, members in positions_by_group(outermost, groups, by_end).items():
+        own = every[np.sort(members)]
+        own = own[own.order()]
+        periods = merge_overlaps(find_periods(own).periods)
+        rows += [
+            dict(zip(groups, key, strict=True)) | row for row in describe_periods(own, periods)
+        ]
+    return pl.DataFrame(rows, {name: calls.schema[name] for name in groups} | COLUMNS)
+
+
+def drop_nested(calls: pl.DataFrame, groups: Sequence[str]) -> pl.DataFrame:
+    """Return the calls that are not part of another call of their group."""
+    if "parent" not in calls.columns or not calls["parent"].count():
+        return calls
+    enclosing = calls.select(*groups, parent=pl.col("sequence").cast(calls.schema["parent"]))
+    keys = [*groups, "parent"]
+    return calls.join(enclosing, on=keys, how="anti", nulls_equal=True, maintain_order="left")
+
+
+def positions_by_group(
+    rows: pl.DataFrame, groups: Sequence[str], order: Numbers
+) -> dict[tuple[Any, ...], Numbers]:
+    """Return the positions of each group's rows, as an `order` of all rows lists them."""
+    if not groups:
+        return {(): order}
+    numbered = rows.select(groups).with_row_index(ROW)[order]
+    parts = numbered.partition_by(groups, as_dict=True, maintain_order=True)
+    return {key: part[ROW].to_numpy() for key, part in parts.items()}
+
+
+def find_periods(calls: Calls, most_blocks: int = MOST_BLOCKS) -> Search:
+    """Search the failures and the typical latency of calls with an outcome, in `Calls.order`."""
+    slowness, drift = calls.slowness(calls.has_latency), np.zeros(len(calls))
+    if len(calls) < FEWEST_VALUES:
+        return Search([], slowness, drift)
+    periods = [
+        Period(np.arange(begin, end), score, frozenset({FAILING}))
+        for begin, end, score in find_excursions(calls.failed, OF_FAILURES, most_blocks)
+    ]
+    timed = np.flatnonzero(calls.has_latency)
+    drift[timed] = fit_drift(slowness[timed])
+    if np.ptp(drift) >= OF_LOGARITHMS.huge_rise:  # an overload, which is not usual
+        drift[:] = 0
+    residuals = (slowness - drift)[timed]
+    for begin, end, score in find_excursions(residuals, OF_LOGARITHMS, most_blocks):
+        periods.append(
+            Period(np.arange(timed[begin], timed[end - 1] + 1), score, frozenset({SLOW}))
+        )
+    for stall in (*_find_freezes(calls), *_find_releases(calls, timed, residuals)):
+        if not any(each.begin < stall.end and stall.begin < each.end for each in periods):
+            periods.append(stall)
+    return Search(periods, slowness, drift)
+
+
+def merge_overlaps(periods: Sequence[Period], reach: float = 0) -> list[Period]:
+    """Return the periods in their order; those that touch become one.
+
+    So do two whose gap is at most the share `reach` of the shorter one.
+    """
+    merged: list[Period] = []
+    for period in sorted(periods, key=lambda each: each.begin):
+        if not merged or period.begin - merged[-1].end > reach * min(
+            len(period.calls), len(merged[-1].calls)
+        ):
+            merged.append(period)
+            continue
+        last = merged[-1]
+        both, score = np.union1d(last.calls, period.calls), max(last.score, period.score)
+        merged[-1] = Period(both, score, last.findings | period.findings)
+    return merged
+
+
+def outside(periods: Sequence[Period], count: int) -> Numbers:
+    """Return which of so many calls belong to no period."""
+    is_outside = np.ones(count, dtype=bool)
+    for period in periods:
+        is_outside[period.calls] = False
+    return is_outside
+
+
+def describe_periods(calls: Calls, periods: Sequence[Period]) -> list[dict[str, Any]]:
+    """Return the `COLUMNS` of each period, and as `ROW` the position of its most unusual call.
+
+    That is its slowest call; if calls failed in the period, the slowest of these.
+    """
+    if not periods:
+        return []
+    usual = calls[outside(periods, len(calls)) & ~np.isnan(calls.failed)]
+    baseline, usual_errors = _median_and_errors(usual)
+    deviations = np.abs(usual.duration[usual.has_latency] - (baseline or 0.0))
+    spread = NORMAL_MAD * float(np.median(deviations)) if len(deviations) else None
+    rows = []
+    for number, period in enumerate(periods):
+        inside = calls[period.calls]
+        duration, errors = _median_and_errors(inside)
+        when = float(inside.start.min()), float(inside.end.max())
+        what = " and ".join(sorted(period.findings, reverse=True)), len(inside)
+        how_much = duration, baseline, errors, usual_errors, period.score
+        values = (*when, *what, *how_much, number, True, spread, len(usual))
+        is_typical = inside.failed == (FAILING in period.findings)
+        worst = np.lexsort((np.nan_to_num(inside.duration, nan=-np.inf), is_typical))[-1]
+        rows.append(dict(zip(COLUMNS, values, strict=True)) | {ROW: int(period.calls[worst])})
+    return rows
+
+
+# -- private ---------------------------------------------------------------------------------------
+
+
+def _positions_by_value(values: Numbers) -> list[Numbers]:
+    order = np.argsort(values, kind="stable")
+    return np.split(order, np.flatnonzero(np.diff(values[order])) + 1)
+
+
+def _median_and_errors(calls: Calls) -> tuple[float | None, float | None]:
+    latencies = calls.duration[calls.has_latency]
+    median = float(np.median(latencies)) if len(latencies) else None
+    return median, float(np.mean(calls.failed == 1)) if len(calls) else None
+
+
+def _find_freezes(calls: Calls) -> Iterator[Period]:
+    """Yield the far slower calls during which no other began, although many were due.
+
+    If a system with few users freezes, each user has only one slow call.
+    """
+    starts = np.sort(calls.start, kind="stable")
+    for gap in find_gaps(starts, starts, np.ones(len(starts)), _FREEZE_FACTOR):
+        slowness = calls.slowness(~np.isnan(calls.duration))
+        has_waited = waits_through(gap.start, gap.end, pl.lit(calls.start), pl.lit(calls.end))
+        is_frozen = pl.select(has_waited).to_series().to_numpy() & (
+            slowness >= _OF_STALLS.least_rise
+        )
+        if len(frozen := np.flatnonzero(is_frozen)):
+            others = slowness[np.isfinite(slowness) & ~is_frozen]
+            noise = max(float(others.std()), _OF_STALLS.least_noise)
+            score = float(slowness[frozen].mean()) * math.sqrt(len(frozen)) / noise
+            findings = frozenset(FAILING if failed else SLOW for failed in calls.failed[frozen])
+            yield Period(frozen, score, findings)
+
+
+def _find_releases(calls: Calls, numbers: Numbers, slowness: Numbers) -> Iterator[Period]:
+    """Yield the far slower calls that ended together, as when a lock is released.
+
+    By their starts, they lie among calls of usual length. As with failures, less than 1 % of those
+    calls is no period: lasting connections also end together, at a restart.
+
+    Args:
+        calls: All calls of a group.
+        numbers: Those of them that succeeded.
+        slowness: The result of `Calls.slowness` for these.
+    """
+    if len(slowness) < FEWEST_VALUES:
+        return
+    by_end = np.argsort(calls.end[numbers], kind="stable")
+    values = slowness[by_end]
+    brief, long = (
+        _moving_means(values, max(size, FEWEST_AFFECTED))
+        for size in (0, 2 * len(values) // MOST_BLOCKS)
+    )
+    if (
+        min(brief.max(), long.max() - np.quantile(long, USUAL_SHARE).clip(max=0))
+        < _OF_STALLS.least_rise
+    ):
+        return  # this saves the second search in most groups
+    for begin, end, score in find_excursions(values, _OF_STALLS):
+        period = Period(np.sort(numbers[by_end[begin:end]]), score, frozenset({SLOW}))
+        if end - begin >= OF_FAILURES.least_rise * (period.end - period.begin):
+            yield period
+
+
+def _moving_means(values: Numbers, size: int) -> Numbers:
+    sums = np.cumsum(np.append(0.0, values))
+    return np.asarray((sums[size:] - sums[:-size]) / size)

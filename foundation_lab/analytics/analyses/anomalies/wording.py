@@ -1,0 +1,242 @@
+"""The headline, footer and caveats for `lab.anomalies` and `analytics.anomalies`."""
+
+from __future__ import annotations
+
+import math
+from statistics import fmean
+from typing import TYPE_CHECKING, Final
+
+from foundation_lab.analytics.explore.wording.phrases import (
+    metric_name,
+    moved,
+    on_completions,
+    with_variant,
+)
+from foundation_lab.analytics.explore.wording.unfinished import growing_backlog
+from foundation_lab.analytics.outcomes import Outcome
+from foundation_lab.formatting import count_text, first_few, plural, share_text
+from foundation_lab.presentation.prose import Note, code, statement_of
+from foundation_lab.presentation.values import SECONDS, Formatter
+
+if TYPE_CHECKING:
+    from foundation_lab.analytics.analyses.anomalies.analysis import Entry, Tested, Verdict
+    from foundation_lab.analytics.explore.subjects import Label
+
+NOTHING_FOUND: Final = "no anomalies found"
+TOO_LITTLE_DATA: Final = "too little data to detect anomalies"
+STUCK_WORK_IS_MISSING: Final = "no anomalies in the work that ended, but other work got stuck"
+
+ONLY_SINGLE_VALUES: Final = Note(
+    "these arguments select the search for single values, which misses outages and slow periods",
+    "omit them to find periods, or confirm with `method='values'`",
+)
+
+SEED_HAS_NO_EFFECT: Final = Note(
+    "another seed produced an identical run, so the result is based on one run",
+    "if the model is random, give it a `seed` parameter and use `Simulation(seed=seed)`",
+)
+
+_MOST_NAMED: Final = 3
+_GROWING: Final = "and the backlog is growing"
+_SEE_TRENDS: Final = "see `lab.trends`"
+
+
+def headline(verdict: Verdict) -> str:
+    """Describe the largest anomaly, or any lasting problem that "no anomalies" would hide."""
+    if verdict.main is None:
+        clause = NOTHING_FOUND if verdict.has_data else TOO_LITTLE_DATA
+        backlogs = [growing_backlog(one.name, one.variant) for one in verdict.backlogs]
+        problems = _lasting_problems(verdict) or backlogs
+        return ", but ".join([clause, *map(statement_of, problems[:1])])
+    subject, anomaly = first = verdict.main
+    clause = with_variant(subject.variant.phrase, describe(first))
+    if math.isnan(anomaly.start):
+        return clause
+    if anomaly.outcome is Outcome.UNDECIDED:
+        is_growing = anomaly.may_be_backlog and subject.has_backlog
+        return f"{clause}, {_GROWING}" if is_growing else unproven(clause)
+    count, gap = verdict.recurrence
+    if gap is None:
+        return f"{clause} (largest of {count:,} periods)" if count > 1 else clause
+    apart = subject.variant.scope.write.value(float(f"{gap:.2g}"), SECONDS)
+    return f"{clause} (largest of {count:,} periods, about {apart} apart)"
+
+
+def describe(entry: Entry) -> str:
+    """Return a clause such as "`web` p99 latency rose from 95 ms to 12 s between 30 s and 92 s"."""
+    subject, anomaly = entry
+    name, unit = subject_metric(subject.label, anomaly.metric), subject.unit_of(anomaly.metric)
+    write = subject.variant.scope.write
+    if anomaly.start < subject.seeds[0].profile.edges[1]:
+        # In the first window, there is no earlier level from which the metric could have risen.
+        baseline, value = (write.value(level, unit) for level in anomaly.levels)
+        times = _times((anomaly.start, anomaly.end), write)
+        return f"{name} was {value} {times}, against a baseline of {baseline}"
+    if not math.isnan(anomaly.start):
+        return change(name, anomaly.levels, (anomaly.start, anomaly.end), unit, write)
+    time = "at varying times" if len(anomaly.inside) > 1 else "for a time"
+    seeds = f"{len(anomaly.inside):,} of {count_text(len(subject.seeds), 'seed')}"
+    example = "" if anomaly.seed is None else f" (see seed {anomaly.seed})"
+    return f"{name} {moved(*anomaly.levels, unit, write)} {time} in {seeds}{example}"
+
+
+def change(
+    name: str,
+    levels: tuple[float, float],
+    interval: tuple[float, float],
+    unit: str,
+    write: Formatter,
+) -> str:
+    """Describe a change from a baseline to a value, during an interval or at a single time."""
+    return f"{name} {moved(*levels, unit, write)} {_times(interval, write)}"
+
+
+def single_values(
+    count: int, column: str, first: tuple[float, float, float], unit: str, write: Formatter
+) -> str:
+    """Return the headline for outliers. `first` is the top one's time, baseline and value."""
+    time, baseline, value = first
+    clause = change(code(column), (baseline, value), (time, time), unit, write)
+    return f"{clause} (one of {count:,} unusual values)" if count > 1 else clause
+
+
+def error_rate(name: str, rate: float, *, has_anomaly: bool = False) -> str:
+    """Return the caveat for a persistently high error rate."""
+    time = "even outside anomalies" if has_anomaly else "overall"
+    return f"{code(name)} error rate is {share_text(rate)} {time}"
+
+
+def unproven(clause: str) -> str:
+    """Mark a change as inconclusive."""
+    return f"{clause}, but this may be random variation"
+
+
+def subject_metric(label: Label, metric: str) -> str:
+    """Return a noun phrase such as "`web` p99 latency". A series is described by its name."""
+    if not label.noun:
+        return f"mean {code(label.name)}" if metric == "mean" else code(label.name)
+    return f"{code(label.name)} {metric_name(metric, label.quantity)}"
+
+
+def pool_name(noun: str) -> str:
+    """Return the name for the pool of all streams of one kind."""
+    return f"all {plural(noun)}"
+
+
+def footer(verdict: Verdict) -> list[str]:
+    """Explain the values in the table, or suggest another analysis if it is empty."""
+    seeds = min((own.summary.seeds for own in verdict.subjects), default=1)
+    tested = [f"tested across {seeds:,} seeds"] * (seeds > 1)
+    if not verdict.entries:
+        refers = verdict.is_drift_confirmed and _leads_with_drift(verdict)
+        return tested + [Note("", _SEE_TRENDS)] * refers
+    has_seeds = any(len(own.seeds) > 1 for own in verdict.subjects)
+    return [
+        *tested,
+        "the baseline is the time outside anomalies",
+        *["values are means across seeds"] * has_seeds,
+        *on_completions(
+            (entry.subject.variant, entry.subject.label, fmean(rates))
+            for entry in verdict.entries
+            if (rates := _completion_rates(entry))
+        ),
+    ]
+
+
+def cautions(verdict: Verdict, *, with_stuck_work: bool = True) -> list[str]:
+    """Return caveats for the problems that the table does not show."""
+    problems = _lasting_problems(verdict if with_stuck_work else verdict._replace(stuck=()))
+    texts = problems[1 if _leads_with_drift(verdict) else 0 :]
+    texts += [
+        _on_dismissed(entry, verdict)
+        for entry in verdict.dismissed[:1]
+        if entry is not verdict.main
+    ]
+    if verdict.untested:
+        names = first_few(
+            (_in_variant(code(own.label.name), own) for own in verdict.untested), _MOST_NAMED
+        )
+        texts.append(Note(f"too little data to test {names}", "analyse a longer period"))
+    if verdict.main and verdict.outcome is Outcome.UNDECIDED:
+        (subject, anomaly), remedy = verdict.main, _more_evidence(verdict)
+        if anomaly.may_be_backlog and not subject.has_backlog:
+            texts.append(Note("this could be ordinary queueing", f"use {remedy} to decide"))
+        else:
+            texts.append(on_undecided(remedy))
+    return texts
+
+
+def on_undecided(remedy: str) -> str:
+    """Return the caveat for a result whose largest change is inconclusive."""
+    return Note("the change is large but not statistically significant", f"use {remedy} to decide")
+
+
+def on_skipped_seeds(errors: list[str]) -> str:
+    """Return the caveat for reruns that could not be analysed."""
+    return f"{count_text(len(errors), 'rerun')} could not be analysed: {errors[0]}"
+
+
+def _on_dismissed(entry: Entry, verdict: Verdict) -> str:
+    subject = entry.subject
+    text = with_variant(subject.variant.phrase, describe(entry))
+    if subject.has_backlog:
+        return f"{text}, {_GROWING}"
+    if len(subject.seeds) > 1:
+        return text
+    if subject.summary.seeds > 1:
+        return f"{text}, but other seeds do not confirm it"
+    remedy = "" if verdict.entries else f"use {_more_evidence(verdict)} to check"
+    return Note(f"{text}, which ordinary queueing can explain", remedy)
+
+
+def _more_evidence(verdict: Verdict) -> str:
+    """Return what would decide a doubtful result. Only a known model can be rerun."""
+    runs = [own.summary for own in verdict.subjects]
+    if verdict.is_sweep or any(run.seeds > 1 for run in runs):
+        return "more seeds"
+    return "`lab.anomalies(run, seeds=6)`" if all(run.can_rerun for run in runs) else "more data"
+
+
+def _times(interval: tuple[float, float], write: Formatter) -> str:
+    first, last = map(write.time, interval)
+    times = f"at {first}" if first == last else f"between {first} and {last}"
+    return f"{times} {write.clock.zone}".rstrip()
+
+
+def _completion_rates(entry: Entry) -> list[float]:
+    """Return each seed's completion rate during a drop in throughput, if most differ from it."""
+    drops = [
+        each
+        for seed in entry.subject.seeds
+        for each in seed.anomalies
+        if each.overlaps(entry.anomaly)
+    ]
+    rates = [each.completed for each in drops if each.completed is not None]
+    return rates if 2 * len(rates) > len(drops) else []
+
+
+def _leads_with_drift(verdict: Verdict) -> bool:
+    return bool(verdict.drifting) and not (verdict.main or verdict.failing or verdict.stuck)
+
+
+def _lasting_problems(verdict: Verdict) -> list[str]:
+    texts = []
+    for own in verdict.failing[:_MOST_NAMED]:
+        has_anomaly = any(entry.subject is own for entry in verdict.entries)
+        texts.append(
+            _in_variant(error_rate(own.label.name, own.error_rate, has_anomaly=has_anomaly), own)
+        )
+    for own in verdict.stuck[:_MOST_NAMED]:
+        work = count_text(own.stuck, f"{code(own.label.name)} {own.label.noun}")
+        texts.append(_in_variant(f"{work} got stuck", own))
+    for own in verdict.drifting[:_MOST_NAMED]:
+        name = f"{code(own.label.name)} {own.label.quantity}".rstrip()
+        drift = f"{name} {'rises' if own.drift > 0 else 'falls'} gradually"
+        texts.append(
+            Note(_in_variant(drift, own), _SEE_TRENDS if verdict.is_drift_confirmed else "")
+        )
+    return texts
+
+
+def _in_variant(text: str, subject: Tested) -> str:
+    return f"{text} {subject.variant.phrase}".rstrip()

@@ -1,0 +1,307 @@
+"""The exploratory analyses in `lab`: percentiles, trends, correlations and anomalies."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Sequence
+from dataclasses import replace
+from functools import partial
+from typing import Any, Literal, TypeAlias
+
+import polars as pl
+from numpy.typing import ArrayLike
+
+from foundation_lab._interface.suggestions import explains_keywords
+from foundation_lab.analytics.analyses import referrals
+from foundation_lab.analytics.analyses.anomalies import analysis as _anomalies, other_seeds
+from foundation_lab.analytics.analyses.correlations import analysis as _correlations
+from foundation_lab.analytics.analyses.percentiles import analysis as _percentiles
+from foundation_lab.analytics.analyses.trends import analysis as _trends
+from foundation_lab.analytics.explore.dispatch import study_of
+from foundation_lab.analytics.explore.query import Query
+from foundation_lab.analytics.explore.result import Analysis
+from foundation_lab.analytics.frames import Rows
+from foundation_lab.analytics.runs import Runs, Sweep
+from foundation_lab.analytics.stats.quantiles import NumberList, as_quantiles, quantile_names
+from foundation_lab.clock import Moment
+
+Data: TypeAlias = Rows[Any] | Runs[Any] | Sweep
+Names: TypeAlias = str | Sequence[str] | None
+Failed: TypeAlias = str | pl.Expr | ArrayLike | Callable[[Any], Any] | None
+
+
+@explains_keywords
+def percentiles(
+    data: Data,
+    *,
+    stream: Names = None,
+    series: Names = None,
+    by: Names = None,
+    start: Moment | None = None,
+    end: Moment | None = None,
+    column: str | None = None,
+    time: str = "time",
+    kind: Literal["requests"] | None = None,
+    failed: Failed = None,
+    q: float | NumberList = Query.quantiles,
+) -> Analysis:
+    """Compute latency percentiles, error rate and throughput for each stream.
+
+    A *stream* is the work of one client, queue, protocol or SimPy resource. Latency and throughput
+    include only successful work, and stuck work counts as failed.
+
+    Args:
+        data: A recording, a dict of recordings, the results of `lab.sweep`, or a polars or pandas
+            dataframe. A dataframe with a `duration` column is read as requests, where an `outcome`
+            of ``ok`` marks a success. Otherwise, each numeric column is a time series.
+        stream: Streams or series to include, or services with ``by="service"``. Defaults to all.
+        series: Event fields to analyse instead of a run's streams, such as ``"gpu.batch.size"``
+            for ``emit("gpu.batch", size=n)``.
+        by: Columns to group each stream by, such as ``route``. Pass ``"service"`` to analyse the
+            calls that each service received instead.
+        start: Include only work that started at or after this time, such as ``120`` (seconds),
+            ``"2m"`` or ``"12:05"``.
+        end: Include only work that started before this time.
+        column: Column to analyse, such as ``wait``. Defaults to `duration`.
+        time: Name of the time column in a dataframe. By default, it is detected as in `lab.read`.
+        kind: Pass ``"requests"`` if each row of a dataframe is a request. `column` is then its
+            latency, in the unit given by its name (``latency_ms``), its dtype or a known tool.
+        failed: Which rows are failed requests: a boolean column's name, Series or array, a polars
+            expression, or a function of the dataframe. Implies ``kind="requests"``.
+        q: Quantiles to compute, from 0 to 1. Defaults to p50, p95 and p99.
+
+    Returns:
+        An `Analysis` whose frame has the columns `stream`, `count`, `error_rate`, `throughput`,
+        `p50`, `p95` and `p99`. For a sweep, percentiles are pooled across seeds to within 1%, and
+        `p99_low` and `p99_high` are added.
+
+    Raises:
+        ValueError: If a name is unknown or the selection is empty.
+
+    Examples:
+        >>> from foundation_lab import lab
+        >>> lab.percentiles(lab.run("first_run", until=10)).frame["stream"].to_list()
+        ['shop']
+
+    See Also:
+        `trends` shows how latency changes over time, and `breakdown` shows where it is spent.
+    """
+    quantiles = tuple(as_quantiles(q))
+    quantile_names(quantiles)  # rejects invalid ones before a sweep is rerun
+    query = Query(_names(stream), _names(by), start, end, column, time, quantiles, _names(series))
+    query = replace(query, kind=kind, failed=failed)
+    return _percentiles.conclude(study_of("percentiles", data, query, _percentiles.examine))
+
+
+@explains_keywords
+def trends(
+    data: Data,
+    *,
+    stream: Names = None,
+    series: Names = None,
+    by: Names = None,
+    start: Moment | None = None,
+    end: Moment | None = None,
+    column: str | None = None,
+    time: str = "time",
+    kind: Literal["requests"] | None = None,
+    failed: Failed = None,
+) -> Analysis:
+    """Detect how each stream's latency and error rate change over time.
+
+    Each metric is classified as ``flat``, a ``gradual`` drift, a ``step`` change, or a
+    ``temporary`` change, which includes recurring peaks. Brief spikes and the warm-up period are
+    ignored. A stream with a growing backlog is never flat: if its finished work shows no change, it
+    has no shape and is ``undecided``.
+
+    Args:
+        data: A recording, a dict of recordings, the results of `lab.sweep`, or a polars or pandas
+            dataframe. A dataframe with a `duration` column is read as requests, where an `outcome`
+            of ``ok`` marks a success. Otherwise, each numeric column is a time series.
+        stream: Streams or series to include, or services with ``by="service"``. Defaults to all.
+        series: Event fields to analyse instead of a run's streams, such as ``"gpu.batch.size"``
+            for ``emit("gpu.batch", size=n)``.
+        by: Columns to group each stream by, such as ``route``. Pass ``"service"`` to analyse the
+            calls that each service received instead.
+        start: Include only work that started at or after this time, such as ``120`` (seconds),
+            ``"2m"`` or ``"12:05"``.
+        end: Include only work that started before this time.
+        column: Column to analyse, such as ``wait``. Defaults to `duration`.
+        time: Name of the time column in a dataframe. By default, it is detected as in `lab.read`.
+        kind: Pass ``"requests"`` if each row of a dataframe is a request. `column` is then its
+            latency, in the unit given by its name (``latency_ms``), its dtype or a known tool.
+        failed: Which rows are failed requests: a boolean column's name, Series or array, a polars
+            expression, or a function of the dataframe. Implies ``kind="requests"``.
+
+    Returns:
+        An `Analysis` whose frame has the columns `stream`, `metric`, `shape`, `start`, `end`,
+        `baseline`, `value`, `slope` (per second, for gradual changes only) and `outcome`. Each
+        stream has one row for the latency percentile that changed most, and another for its error
+        rate if that changed.
+
+    Raises:
+        ValueError: If a name is unknown, the selection is empty, or the data has no timestamps.
+
+    Examples:
+        >>> import polars as pl
+        >>> from foundation_lab import lab
+        >>> memory = pl.DataFrame({"time": range(20), "mib": range(100, 140, 2)})
+        >>> lab.trends(memory).frame["shape", "slope"].row(0)
+        ('gradual', 2.0)
+
+    See Also:
+        `anomalies` finds individual incidents.
+    """
+    query = Query(_names(stream), _names(by), start, end, column, time, series=_names(series))
+    query = replace(query, kind=kind, failed=failed)
+    is_anomaly = partial(referrals.is_shown_by_anomalies, data, query)
+    return _trends.conclude(study_of("trends", data, query, _trends.examine), is_anomaly)
+
+
+@explains_keywords
+def correlations(
+    data: Data,
+    *,
+    stream: Names = None,
+    series: Names = None,
+    by: Names = None,
+    start: Moment | None = None,
+    end: Moment | None = None,
+    column: str | None = None,
+    time: str = "time",
+    kind: Literal["requests"] | None = None,
+    failed: Failed = None,
+) -> Analysis:
+    """Find the services whose behaviour correlates with each stream's errors and latency.
+
+    Where the data allows, failures are traced to the service in which they originated. Otherwise,
+    the stream's error rate and its p50, mean and p99 latency are correlated with each service's
+    self time, queue length, errors and load. The most degraded stream comes first. A correlation
+    alone does not establish a cause.
+
+    Args:
+        data: A recording, a dict of recordings, the results of `lab.sweep`, or a polars or pandas
+            dataframe. A dataframe with a `duration` column is read as requests, and its other
+            numeric columns as possible explanations. Otherwise, each numeric column is a time
+            series, and every pair is compared.
+        stream: Streams or series to explain. They are still compared with all the others.
+        series: Event fields to test as explanations, such as ``"gpu.batch.size"`` for
+            ``emit("gpu.batch", size=n)``. Each gets a row, even if it does not correlate. They are
+            compared with each other if `stream` names one of them, or the run has no streams.
+        by: Columns to group each stream by, such as ``route``. Pass ``"service"`` to analyse the
+            calls that each service received instead.
+        start: Include only work that started at or after this time, such as ``120`` (seconds),
+            ``"2m"`` or ``"12:05"``.
+        end: Include only work that started before this time.
+        column: Column to analyse, such as ``wait``. Defaults to `duration`.
+        time: Name of the time column in a dataframe. By default, it is detected as in `lab.read`.
+        kind: Pass ``"requests"`` if each row of a dataframe is a request. `column` is then its
+            latency, in the unit given by its name (``latency_ms``), its dtype or a known tool.
+        failed: Which rows are failed requests: a boolean column's name, Series or array, a polars
+            expression, or a function of the dataframe. Implies ``kind="requests"``.
+
+    Returns:
+        An `Analysis` whose frame has the columns `stream`, `metric`, `related`, `related_metric`,
+        `r` (the Pearson coefficient), `failures` (the number that originated in `related`) and
+        `outcome`. For time series, it lists up to 20 pairs with `series`, `related`, `r`, `lag`
+        (how far `related` leads) and `outcome`. The overall outcome is that of the first row.
+
+    Raises:
+        ValueError: If a name is unknown, the selection is empty, or the requests have neither
+            timestamps nor other numeric columns.
+
+    Examples:
+        >>> from foundation_lab import lab
+        >>> lab.correlations(lab.run("slow_payments")).frame["related"][0]
+        'payments'
+
+    See Also:
+        `impact` measures the effect of injected faults by rerunning without them.
+    """
+    query = Query(_names(stream), _names(by), start, end, column, time, offered=_names(series))
+    query = replace(query, kind=kind, failed=failed)
+    return _correlations.conclude(study_of("correlations", data, query, _correlations.examine))
+
+
+@explains_keywords
+def anomalies(
+    data: Data,
+    *,
+    stream: Names = None,
+    series: Names = None,
+    by: Names = None,
+    start: Moment | None = None,
+    end: Moment | None = None,
+    column: str | None = None,
+    time: str = "time",
+    kind: Literal["requests"] | None = None,
+    failed: Failed = None,
+    seeds: int | None = None,
+) -> Analysis:
+    """Find the intervals in which a stream or time series deviates from its baseline.
+
+    Streams are checked for stalls and for increases in error rate, typical latency and tail
+    latency. Stuck work counts as failed. Time series are checked for rises, and also for drops
+    unless they measure latency or errors.
+
+    One run cannot always tell an incident from a backlog that formed by chance, and the outcome is
+    then ``"undecided"``. Pass `seeds` or a sweep to decide by a randomisation test across seeds.
+    More seeds also make smaller anomalies detectable.
+
+    Args:
+        data: A recording, a dict of recordings, the results of `lab.sweep`, or a polars or pandas
+            dataframe. A dataframe with a `duration` column is read as requests. Otherwise, each
+            numeric column is a time series.
+        stream: Streams or series to include, or services with ``by="service"``. Defaults to all.
+        series: Event fields to analyse instead of a run's streams, such as ``"gpu.batch.size"``
+            for ``emit("gpu.batch", size=n)``.
+        by: Columns to group each stream by, such as ``route``. Pass ``"service"`` to analyse the
+            calls that each service received instead.
+        start: Include only work that started at or after this time, such as ``120`` (seconds),
+            ``"2m"`` or ``"12:05"``.
+        end: Include only work that started before this time.
+        column: Column to analyse, such as ``wait``. Defaults to `duration`.
+        time: Name of the time column in a dataframe. By default, it is detected as in `lab.read`.
+        kind: Pass ``"requests"`` if each row of a dataframe is a request. `column` is then its
+            latency, in the unit given by its name (``latency_ms``), its dtype or a known tool.
+        failed: Which rows are failed requests: a boolean column's name, Series or array, a polars
+            expression, or a function of the dataframe. Implies ``kind="requests"``.
+        seeds: Number of runs to decide by, including the given one. The minimum is 3, and 6 is
+            usually enough. The model is rerun with the seeds that follow the run's own, but the
+            rows still describe the given run.
+
+    Returns:
+        An `Analysis` whose frame has the columns `stream`, `metric` (the one that changed most),
+        `start`, `end`, `baseline` (measured outside all anomalies), `value`, `count` and `outcome`,
+        with the largest change first. Errors and latency get separate rows. A sweep adds `seeds`,
+        the number of seeds averaged, and has null `start` and `end` if the timing varies by seed.
+
+    Raises:
+        ValueError: If a name is unknown, the selection is empty, or the data has no timestamps.
+        TypeError: If `seeds` is passed with a dataframe or a sweep.
+        InvalidRecording: If `seeds` is passed with a recording that cannot be rerun.
+
+    Examples:
+        >>> from foundation_lab import lab
+        >>> found = lab.anomalies(lab.run("slow_payments"), stream="buyers")
+        >>> found.outcome, round(found.frame["start"].min())
+        ('found', 20)
+
+    See Also:
+        `investigate` looks for the root cause of an incident.
+    """
+    query = Query(_names(stream), _names(by), start, end, column, time, series=_names(series))
+    query = replace(query, kind=kind, failed=failed)
+    with_trend = partial(referrals.shown_by_trends, data, query)
+    if seeds is None:
+        return _anomalies.conclude(
+            study_of("anomalies", data, query, _anomalies.examine), with_trend
+        )
+    other_seeds.require_reruns(data, seeds)
+    study = other_seeds.with_other_seeds(
+        study_of("anomalies", data, query, _anomalies.examine), data, seeds
+    )
+    return _anomalies.conclude(study, with_trend)
+
+
+def _names(names: Names) -> tuple[str, ...]:
+    return (names,) if isinstance(names, str) else tuple(() if names is None else names)

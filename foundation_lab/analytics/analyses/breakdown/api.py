@@ -1,0 +1,68 @@
+"""`lab.breakdown`, which splits end-to-end latency by stage."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from functools import partial
+from typing import Any
+
+from foundation_lab._interface.suggestions import explains_keywords
+from foundation_lab.analytics.analyses.breakdown import stages
+from foundation_lab.analytics.explore.dispatch import study_of
+from foundation_lab.analytics.explore.query import Query
+from foundation_lab.analytics.explore.result import Analysis
+from foundation_lab.analytics.runs import Runs, Sweep
+from foundation_lab.clock import Moment
+from foundation_lab.recording.aggregates.aggregates import Aggregates
+from foundation_lab.recording.recording import Recording
+
+
+@explains_keywords
+def breakdown(
+    run: Recording | Runs[Any] | Sweep,
+    *,
+    stream: str | Sequence[str] | None = None,
+    start: Moment | None = None,
+    end: Moment | None = None,
+) -> Analysis:
+    """Break down end-to-end latency by stage, into waiting time and service time.
+
+    The analysis covers *journeys*. A journey is a request together with all the work that it
+    caused, or an entity's time in a SimPy model, which `telemetry.span` can declare. Its time is
+    attributed to the stages on its critical path without overlap, so the parts add up to its
+    duration. A caveat names any stage whose waiting and service cannot be separated. `lab.plot`
+    draws the result as stacked bars.
+
+    In the recording of an application, a journey is an outermost span, and the stages are the self
+    times of the spans within it. Of concurrent spans, the one that ended last counts. A span that
+    outlives a successful parent does not. The phase is always ``service``, so give a wait its own
+    span to see it separately.
+
+    Args:
+        run: A recording of a simulation or an application, a dict of them, or sweep results.
+        stream: Clients, SimPy entities or spans to include. Defaults to all, slowest first.
+        start: Include only journeys that started at or after this time, such as ``120`` (seconds)
+            or ``"2m"``.
+        end: Include only journeys that started before this time.
+
+    Returns:
+        An `Analysis` whose frame has the columns `stream`, `stage`, `phase` (``waiting`` or
+        ``service``), `typical`, `typical_share`, `slowest` and `slowest_share`. `typical` is the
+        mean time for successful journeys between p40 and p60, and `slowest` is the mean for the
+        slowest 5%. For a sweep, values are averaged across seeds.
+
+    Raises:
+        ValueError: If a name is unknown or the run has no journeys. Imports never have any.
+        TypeError: If `run` is a dataframe or contains only aggregates.
+
+    Examples:
+        >>> from foundation_lab import lab
+        >>> stages = lab.breakdown(lab.run("food_delivery", until="5m"), stream="orders").frame
+        >>> stages.sort("slowest")["stage", "phase"].row(-1)
+        ('dispatch_jobs', 'waiting')
+    """
+    if isinstance(run, Aggregates):
+        raise TypeError("a breakdown needs the events of a run; use lab.run, not lab.aggregate")
+    names = (stream,) if isinstance(stream, str) else tuple(stream or ())
+    examine = partial(stages.examine, names=names)
+    return stages.conclude(study_of("breakdown", run, Query(start=start, end=end), examine))

@@ -1,0 +1,66 @@
+"""The headline and footer for `lab.breakdown`."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING
+
+from foundation_lab.analytics.explore.wording.phrases import with_variant
+from foundation_lab.formatting import first_few, share_text
+from foundation_lab.presentation.prose import code
+
+if TYPE_CHECKING:
+    from collections.abc import Collection, Mapping, Sequence
+
+    from foundation_lab.analytics.explore.study import Row
+
+
+def headline(rows: Sequence[Row], workers: Mapping[str, Sequence[str]]) -> str:
+    """Name the stage in which one stream's slowest journeys spend the most time.
+
+    A SimPy queue is named by its `workers`, since it is they who are slow or too few.
+    """
+    if not rows:
+        return "no successful journey took any time"
+    variant, label, values, unit = max(rows, key=lambda row: row.values["slowest"])
+    total = variant.scope.write.value(sum(row.values["slowest"] for row in rows), unit)
+    share = share_text(round(values["slowest_share"], 2))
+    place = "waiting for" if values["phase"] == "waiting" else "in service at"
+    if 2 * values["slowest_mixed"] > values["slowest"]:
+        place = "waiting or in service at"
+    journeys = f"the slowest {code(label.name)} journeys (mean {total})"
+    stage = code(values["stage"])
+    if takers := workers.get(values["stage"]):
+        stage = f"{first_few(map(code, takers), 2)} (queue {stage})"
+    clause = f"{journeys} spend {share} of their time {place} {stage}"
+    return with_variant(variant.phrase, clause)
+
+
+def headline_of_spans(rows: Sequence[Row]) -> str:
+    """Name the inner span in which one stream's slowest spans spend the most time."""
+    variant, label, values, unit = max(rows, key=lambda row: row.values["slowest"])
+    total = variant.scope.write.value(sum(row.values["slowest"] for row in rows), unit)
+    clause = on_largest_spans(label.name, total, {values["stage"]: values["slowest_share"]})
+    return with_variant(variant.phrase, clause)
+
+
+def on_largest_spans(stream: str, mean: str, shares: Mapping[str, float]) -> str:
+    """Return the clause for the stages that have the largest shares of the slowest spans."""
+    (stage, share), *others = shares.items()
+    rest = "".join(f", and {share_text(round(part, 2))} in {code(name)}" for name, part in others)
+    place = "outside any other span" if stage == stream else f"in {code(stage)}"
+    spans = f"the slowest {code(stream)} spans (mean {mean})"
+    return f"{spans} spend {share_text(round(share, 2))} of their time {place}{rest}"
+
+
+def footer_of_spans(background: Collection[str]) -> list[str]:
+    """Explain what the stages of a span include, and name the spans that they leave out."""
+    clauses = ["each stage is a span's self time on the critical path, including any waiting"]
+    if names := first_few(map(code, sorted(background)), 3):
+        clauses.append(f"{names} spans that outlived their parents are not counted")
+    return clauses
+
+
+def footer(sample_size: int | None) -> list[str]:
+    """Explain the typical and slowest bands."""
+    bands = "means of successful journeys: typical is p40 to p60, slowest is the top 5 %"
+    return [bands if sample_size is None else f"{bands}; up to {sample_size} are sampled from each"]

@@ -1,0 +1,325 @@
+"""`lab.correlations`, which finds the series that explain each stream's errors and latency."""
+
+from __future__ import annotations
+
+import heapq
+import math
+from dataclasses import replace
+from functools import partial
+from typing import TYPE_CHECKING, Any, Final, NamedTuple
+
+import numpy as np
+import polars as pl
+
+from foundation_lab.analytics.analyses.correlations import compared_series, wording
+from foundation_lab.analytics.analyses.correlations.all_pairs import compare_all
+from foundation_lab.analytics.analyses.correlations.best_lags import FEWEST_PAIRS
+from foundation_lab.analytics.analyses.correlations.dependencies import direct_pairs
+from foundation_lab.analytics.analyses.correlations.evidence import LATENCIES, Evidence, Series
+from foundation_lab.analytics.analyses.correlations.inner_spans import (
+    main_self_times,
+    span_names,
+    with_directions,
+)
+from foundation_lab.analytics.analyses.correlations.origins import count_origins
+from foundation_lab.analytics.analyses.correlations.pooling import pooled
+from foundation_lab.analytics.analyses.correlations.ranking import Finding, findings_of
+from foundation_lab.analytics.analyses.correlations.stream_pairs import (
+    compare_streams,
+    degraded_streams,
+)
+from foundation_lab.analytics.explore.query import SERIES
+from foundation_lab.analytics.explore.result import Curve
+from foundation_lab.analytics.explore.source import Source
+from foundation_lab.analytics.explore.study import Row
+from foundation_lab.analytics.explore.wording.phrases import with_variant
+from foundation_lab.analytics.metrics.definitions import measure_windows
+from foundation_lab.analytics.named_series import table
+from foundation_lab.analytics.named_series.grid import METRIC, STREAM, Grid, Measured
+from foundation_lab.analytics.named_series.service_series import series_of_services
+from foundation_lab.analytics.named_series.stream_series import RATE
+from foundation_lab.analytics.outcomes import Outcome
+from foundation_lab.analytics.subjects import measures_of
+from foundation_lab.formatting import window_text
+from foundation_lab.presentation.values import (
+    COEFFICIENT,
+    COUNT,
+    NUMBER,
+    PER_SECOND,
+    SECONDS,
+    SHARE,
+    TEXT,
+)
+from foundation_lab.recording.recording import Recording
+from foundation_lab.recording.work.declared.span_tree import span_tree
+from foundation_lab.recording.work.kinds import JOURNEYS, PROCESSES, RESOURCE_VISITS, STORE_ITEMS
+
+if TYPE_CHECKING:
+    from collections.abc import Iterable, Iterator, Sequence
+
+    from foundation_lab.analytics.explore.result import Analysis
+    from foundation_lab.analytics.explore.study import Study, Variant
+    from foundation_lab.analytics.explore.subjects import Label, Subject
+    from foundation_lab.analytics.stats.floats import Numbers
+
+_OF_STREAMS: Final = {
+    **dict.fromkeys(("metric", "related", "related_metric"), TEXT),
+    "r": COEFFICIENT,
+    "failures": COUNT,
+    "outcome": TEXT,
+}
+_OF_SERIES: Final = {"related": TEXT, "r": COEFFICIENT, "lag": SECONDS, "outcome": TEXT}
+
+_OF_ENTITIES: Final = {PROCESSES.noun, JOURNEYS.noun}
+_OF_STAGES: Final = {RESOURCE_VISITS.noun, STORE_ITEMS.noun}
+
+_MOST_PLOTTED: Final = 4
+
+_MOST_SINGLE_ROWS: Final = 2_000
+"""Requests without timestamps are compared row by row up to this number, and in blocks above it."""
+
+
+class Examined(NamedTuple):
+    """The summary of one run: its evidence, selected subjects and windows."""
+
+    evidence: Evidence
+    labels: dict[str, Label]
+    times: Numbers
+    window: float
+
+
+def examine(source: Source, *, with_metrics: bool = True) -> Examined:
+    """Compare the selected subjects with all other series, including unselected ones.
+
+    If `with_metrics` is false, imported metrics are skipped because their names contain labels.
+    """
+    are_series = source.scope.keys == (SERIES,)
+    query = replace(source.query, streams=(), column=None if are_series else source.query.column)
+    whole = source if query == source.query else Source.of(source.data, query)
+    subjects = {subject.label.name: subject for subject in whole.subjects}
+    selected = {subject.label.name: subject for subject in source.subjects}
+    if are_series:
+        return _of_series(source, selected | subjects)
+    subjects |= selected
+    nouns = {subject.label.noun for subject in subjects.values()}
+    declared = {name: one for name, one in subjects.items() if source.scope.leads(one.label)}
+    if not source.query.streams and (declared or nouns & _OF_ENTITIES):
+        # Time at a resource always correlates with its queue, so only entities need explaining.
+        subjects = declared or {
+            name: one for name, one in subjects.items() if one.label.noun not in _OF_STAGES
+        }
+        source = replace(source, subjects=list(subjects.values()))
+    return _of_streams(source, subjects, with_metrics=with_metrics)
+
+
+def conclude(study: Study[Examined]) -> Analysis:
+    """Return a row for each explanation, starting with the most degraded stream."""
+    settings = [[run.evidence for run in variant.replicates] for variant in study.variants]
+    findings = [
+        (variant, finding)
+        for variant, runs, pairs in zip(study.variants, settings, pooled(settings), strict=True)
+        for finding in findings_of(runs, pairs)
+        if finding.target is None
+        or any(finding.target.subject in run.labels for run in variant.replicates)
+    ]
+    findings.sort(key=lambda found: found[1].rank)
+    rows = [row for variant, finding in findings for row in _rows(variant, finding)]
+    variant, first = findings[0]
+    quantity = rows[0].label.quantity if rows else ""
+    in_model_time = variant.scope.write.in_model_time
+    headline = wording.headline(first, in_model_time=in_model_time, quantity=quantity)
+    headline += wording.on_offered(first)
+
+    runs = [run for variant in study.variants for run in variant.replicates]
+    footer = []
+    if variant.scope.has_times and len({run.window for run in runs}) == 1:
+        footer.append(f"windows of {window_text(runs[0].window, in_model_time=in_model_time)}")
+    if study.is_sweep and any(finding.origins for _, finding in findings):
+        footer.append("failures are summed over the seeds")
+    return study.result(
+        "correlations",
+        with_variant(variant.phrase, headline),
+        _OF_SERIES if variant.scope.keys == (SERIES,) else _OF_STREAMS,
+        rows,
+        outcome=first.outcome or Outcome.UNDECIDED,
+        footer=footer,
+        cautions=list(_cautions(runs, first, is_sweep=study.is_sweep)),
+        curves=list(_curves(study, [finding for _, finding in findings], quantity)),
+    )
+
+
+# -- One run ---------------------------------------------------------------------------------------
+
+
+def _of_streams(source: Source, subjects: dict[str, Subject], *, with_metrics: bool) -> Examined:
+    data, most = source.data, table.MOST_FOR_PAIRS
+    selected = {subject.label.name for subject in source.subjects}
+    kept = heapq.nlargest(most, subjects, lambda name: (name in selected, len(subjects[name].work)))
+    kept = [name for name in subjects if name in kept]
+    grid = _grid(source, subjects.values())
+    series = [one for name in kept for one in _metrics(subjects[name], grid)]
+    columns = [_offered(one, grid) for one in source.offered]
+    if isinstance(data, Recording):
+        series += series_of_services(data, grid, most, by_start=True).series
+    else:
+        columns = [one for name in kept for one in _columns(source, subjects[name], grid)]
+    if not columns:
+        source.require_times()
+    if not source.scope.has_times:
+        series = [one for one in series if one.measure in {"error_rate", "mean"}]
+    rows = grid.rows(series)
+    if isinstance(data, Recording) and with_metrics:
+        rows = table.with_imported_metrics(rows, data, grid)
+
+    evidence = _compared(source, {name: subjects[name] for name in kept}, rows, columns, grid)
+    origins = {
+        name: count_origins(data, one.load_rows(), one.work, is_service=one.label.noun == "call")
+        for name in kept
+        if (one := subjects[name]).work.is_failed.any()
+    }
+    omitted = evidence.omitted + len(selected.difference(kept)) * len(LATENCIES)
+    direct = direct_pairs(data, evidence, lambda name: subjects[name].label.key[0])
+    return Examined(
+        replace(evidence, origins=origins, direct={*evidence.direct, *direct}, omitted=omitted),
+        {name: subjects[name].label for name in kept if name in selected},
+        (grid.edges[:-1] + grid.edges[1:]) / 2,
+        grid.length,
+    )
+
+
+def _compared(
+    source: Source,
+    subjects: dict[str, Subject],
+    rows: pl.DataFrame,
+    columns: Sequence[Series],
+    grid: Grid,
+) -> Evidence:
+    """Compare the streams with all series, and an application's degraded spans with their parts."""
+    selected = {subject.label.name for subject in source.subjects}
+    compare = partial(compare_streams, selected=selected, most=table.MOST_FOR_PAIRS)
+    tree = span_tree(source.data) if isinstance(source.data, Recording) else None
+    if tree is None or not tree.with_children or source.query.column not in {None, "duration"}:
+        return compare(rows, grid.length, columns=columns)
+    span_of = span_names(source.data)
+    spans = {name: span_of.get(str(one.label.key[0]), "") for name, one in subjects.items()}
+    spans = {name: span for name, span in spans.items() if span in tree.callers}
+    degraded = {spans[name] for name in degraded_streams(rows) if name in spans}
+    affected = degraded.union(*(tree.callers[span] for span in degraded)) & tree.with_children
+    inner = [
+        series
+        for name, span in spans.items()
+        if span in affected
+        for series in main_self_times(tree, name, subjects[name].load_rows(), grid, degraded)
+    ]
+    return with_directions(compare(rows, grid.length, columns=[*columns, *inner]), tree, spans)
+
+
+def _grid(source: Source, subjects: Iterable[Subject]) -> Grid:
+    first, last = source.scope.period
+    if not source.scope.has_times:
+        return Grid.over(first, last + 1, math.ceil((last + 1) / _MOST_SINGLE_ROWS))
+    work = [subject.work for subject in subjects]
+    return Grid.over(first, last, table.window_for(work, first, last, is_fine=True))
+
+
+def _metrics(subject: Subject, grid: Grid) -> Iterator[Measured]:
+    period = grid.edges[0], grid.edges[-1]
+    name, windows = subject.label.name, measure_windows(subject.work, period, grid.edges)
+    counts = windows["total"].to_numpy()
+    yield Measured(name, RATE, STREAM, PER_SECOND, *grid.rates(subject.work.start))
+    yield Measured(name, "error_rate", STREAM, SHARE, windows["error_rate"].to_numpy(), counts)
+    for metric in LATENCIES:
+        yield Measured(name, metric, STREAM, subject.label.unit, windows[metric].to_numpy(), counts)
+
+
+def _offered(subject: Subject, grid: Grid) -> Series:
+    name, means = subject.label.name, grid.means(subject.times, subject.values)
+    return Series(name, name, "value", METRIC, subject.label.unit, *means, is_offered=True)
+
+
+def _columns(source: Source, subject: Subject, grid: Grid) -> Iterator[Series]:
+    """Yield the other numeric columns of a stream in a dataframe."""
+    query, rows, stream = source.query, subject.load_rows(), subject.label.name
+    used = {"start", "end", "duration", query.time, query.column, *query.groups}
+    for name in (name for name in measures_of(rows) if name not in used):
+        column, unit = rows[name], NUMBER
+        if column.dtype == pl.Duration:
+            column, unit = column.dt.total_nanoseconds() / 1e9, SECONDS
+        values = column.cast(pl.Float64).to_numpy()
+        is_known = np.isfinite(values)
+        means = grid.means(rows["start"].to_numpy()[is_known], values[is_known])
+        yield Series(f"{name} in {stream}", name, "value", METRIC, unit, *means, owner=stream)
+
+
+def _of_series(source: Source, subjects: dict[str, Subject]) -> Examined:
+    samples = pl.concat(
+        pl.DataFrame({"time": one.times, "value": one.values}).with_columns(name=pl.lit(name))
+        for name, one in subjects.items()
+    )
+    labels = {name: subject.label for name, subject in subjects.items()}
+    compared = compared_series.of_table(table.series_of(samples, column="value", by="name"))
+    compared = replace(compared, units={name: label.unit for name, label in labels.items()})
+    evidence = compare_all(compared, max_lag=None if source.scope.has_times else 0)
+    # The selected series come first, and a finding is about the second series of its pair.
+    selected = pl.col("first").is_in([subject.label.name for subject in source.subjects])
+    pairs = evidence.pairs.filter(selected)
+    pairs = pairs.with_columns(first="second", second="first", lag=0 - pl.col("lag"))
+    times = compared.times.to_numpy()
+    return Examined(replace(evidence, pairs=pairs), labels, times, compared.window)
+
+
+# -- The result ------------------------------------------------------------------------------------
+
+
+def _rows(variant: Variant[Examined], finding: Finding) -> list[Row]:
+    if (target := finding.target) is None:
+        return []
+    explanations: list[dict[str, Any]] = [
+        {"related": origin.service, "related_metric": "failures", "failures": origin.failures}
+        for origin in finding.origins
+    ]
+    explanations += [
+        {
+            "related": link.related.subject,
+            "related_metric": link.related.metric,
+            "r": link.r,
+            "lag": link.lag,
+            "outcome": link.outcome.value,
+        }
+        for link in (*finding.links, *finding.rejected)
+    ]
+    shared = {"metric": target.metric, "outcome": (finding.outcome or Outcome.UNDECIDED).value}
+    labels = (run.labels.get(target.subject) for run in variant.replicates)
+    label = next(filter(None, labels))
+    return [Row(variant, label, shared | own, target.unit) for own in explanations or [{}]]
+
+
+def _cautions(runs: Sequence[Examined], first: Finding, *, is_sweep: bool) -> Iterator[str]:
+    if omitted := max(run.evidence.omitted for run in runs):
+        yield wording.on_omitted(omitted)
+    offered = {name for run in runs for name, one in run.evidence.series.items() if one.is_offered}
+    if unpaired := offered.difference(*(run.evidence.pairs["first"] for run in runs)):
+        yield wording.on_unpaired(sorted(unpaired), FEWEST_PAIRS)
+    if first.outcome == Outcome.UNDECIDED:
+        yield wording.on_doubt(is_sweep=is_sweep)
+
+
+def _curves(study: Study[Examined], findings: Sequence[Finding], quantity: str) -> Iterator[Curve]:
+    """Yield the curves of the top-ranked pairs, averaged across seeds."""
+    plotted = {
+        series.name: series
+        for finding in findings
+        if finding.target
+        for series in [finding.target, *finding.related[:1], *finding.offered]
+        if len(series.known)
+    }
+    for name, series in list(plotted.items())[:_MOST_PLOTTED]:
+        for variant in study.variants:
+            if runs := [run for run in variant.replicates if name in run.evidence.series]:
+                times, panel = runs[0].times, wording.series_name(series, quantity)
+                values = [
+                    np.interp(times, run.times, run.evidence.series[name].values, np.nan, np.nan)
+                    for run in runs
+                ]
+                means = np.ma.masked_invalid(values).mean(0).filled(np.nan)
+                yield Curve(panel, variant.name, series.unit, times, means)

@@ -1,0 +1,158 @@
+"""The p-values of correlations between series that may be autocorrelated, skewed or mostly 0."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from typing import TYPE_CHECKING, Final, NamedTuple
+
+import numpy as np
+from numpy.lib.stride_tricks import sliding_window_view
+
+from foundation_lab.analytics.stats.autocorrelation import (
+    inflations_of_correlations,
+    innovations,
+    neighbour_correlation,
+)
+from foundation_lab.analytics.stats.floats import (
+    RELATIVE_ROUNDING,
+    Numbers,
+    magnitude,
+    without_mean,
+)
+from foundation_lab.analytics.stats.permutations import evidence_by_row, is_about_normal
+from foundation_lab.analytics.stats.ranks import ranked
+
+if TYPE_CHECKING:
+    from foundation_lab.analytics.analyses.correlations.best_lags import Lagged
+
+SIGNIFICANT: Final = 0.05
+"""The p-value below which two series are said to move together."""
+
+_CLEAR_SCORE: Final = 1.96
+"""The standard errors by which a correlation with a lag must exceed that without one."""
+
+_VALUES_AT_ONCE: Final = 2**15
+"""Pairs are compared in blocks of this many values, which fit into the processor's cache."""
+
+
+class Pairs(NamedTuple):
+    """Pairs of rows of a matrix, each with the number of columns by which the second follows."""
+
+    first: Numbers
+    second: Numbers
+    lag: Numbers
+
+    def aligned(self, values: Numbers) -> Iterator[tuple[Numbers, Numbers, Numbers]]:
+        """Yield the indices of a block of pairs, and the values of their first and second series.
+
+        Values without a partner are left out. The pairs of a block keep equally many.
+        """
+        if not len(self.lag):
+            return
+        length, reach = values.shape[1], np.abs(self.lag).max()
+        padded = np.pad(values, [(0, 0), (reach, reach)], constant_values=np.nan)
+        at_each_lag = sliding_window_view(padded, length, axis=1)
+        size = max(_VALUES_AT_ONCE // length, 1)
+
+        def blocks(indices: Numbers) -> Iterator[tuple[Numbers, Numbers, Numbers, Numbers]]:
+            for block in np.split(indices, range(size, len(indices), size)):
+                now = values[self.first[block]]
+                later = at_each_lag[self.second[block], reach + self.lag[block]]
+                yield block, now, later, np.isfinite(now) & np.isfinite(later)
+
+        counts = np.concatenate([both.sum(1) for *_, both in blocks(np.arange(len(self.lag)))])
+        for count in np.unique(counts):
+            for block, now, later, both in blocks(np.flatnonzero(counts == count)):
+                yield block, now[both].reshape(-1, count), later[both].reshape(-1, count)
+
+
+def p_values(
+    values: Numbers, pairs: Pairs, correlations: Numbers, counts: Numbers, tried: int
+) -> Numbers:
+    """Return the p-value of each correlation, times the number of those that were tried.
+
+    Student's test holds if one of the two series is about normal. Other pairs get a permutation
+    test, of the ranks, which show a relation of the usual values, and of the innovations (what the
+    previous value does not predict), which show common spikes and steps.
+
+    Args:
+        values: One series in each row, with NaN for missing values.
+        pairs: The series and lags to test.
+        correlations: The correlation of each pair; NaN gives NaN.
+        counts: The number of values that each correlation is based on.
+        tried: The number of lags times the number of pairs.
+    """
+    is_normal = np.array([is_about_normal(row[np.isfinite(row)]) for row in values])
+    chances = _student(correlations**2, counts * _effective_shares(values, pairs))
+    is_skewed = ~(is_normal[pairs.first] | is_normal[pairs.second] | np.isnan(correlations))
+    if is_skewed.any():
+        skewed = Pairs(*(each[is_skewed] for each in pairs))
+        views = [np.array([view(row) for row in values]) for view in (ranked, _innovations)]
+        lowest = np.min([_permuted(view, skewed, tried) for view in views], axis=0)
+        # Among many lags, neither test gets its own best one, which makes up for using two.
+        chances[is_skewed] = lowest * (len(views) if tried == len(correlations) else 1)
+    return np.asarray(np.minimum(tried * chances, 1))
+
+
+def clear_lags(values: Numbers, found: Lagged, chances: Numbers) -> Numbers:
+    """Return for each pair whether its best lag is significant, and clearly better than none.
+
+    Smooth series correlate about as much at neighbouring lags, so chance picks the best one. The
+    two correlations are compared by Fisher's z. That test is too strict for a weak correlation,
+    whose lag is also clear if less than half of it remains without the lag.
+    """
+    strength = np.abs(found.correlation)
+    without_lag = np.nan_to_num(found.unshifted) * np.sign(found.correlation)
+    gain = np.arctanh(strength.clip(max=1 - 1e-12)) - np.arctanh(without_lag.clip(0, 1 - 1e-12))
+    sizes = found.windows * _effective_shares(values, found.pairs)
+    is_better = (gain * np.sqrt((sizes - 3).clip(0) / 2) > _CLEAR_SCORE) | (
+        without_lag < strength / 2
+    )
+    return np.asarray((found.pairs.lag != 0) & (chances < SIGNIFICANT) & is_better)
+
+
+def deviations(values: Numbers) -> Numbers:
+    """Return the deviations from the mean, scaled to about 1; 0 for NaN and for a constant."""
+    known = values[np.isfinite(values)]
+    unit = magnitude(known)
+    if not len(known) or np.ptp(known / unit) <= RELATIVE_ROUNDING:
+        return np.zeros(len(values))
+    centred = np.nan_to_num(values / unit - (known / unit).mean())
+    return np.asarray(centred / magnitude(centred))
+
+
+def _innovations(values: Numbers) -> Numbers:
+    """Return the residuals of a first-order autoregression."""
+    centred = deviations(values)
+    residuals = innovations(centred, neighbour_correlation(centred))
+    return np.where(np.isfinite(values), np.append(np.nan, residuals), np.nan)
+
+
+def _effective_shares(values: Numbers, pairs: Pairs) -> Numbers:
+    """Return the effective sample size of each pair, as a share of its length."""
+    inflations = inflations_of_correlations(np.array([deviations(row) for row in values]))
+    return np.asarray(1 / inflations[pairs.first, pairs.second])
+
+
+def _permuted(values: Numbers, pairs: Pairs, tried: int) -> Numbers:
+    """Return the p-values of correlations of normal values that are as unlikely as these."""
+    shares = _effective_shares(values, pairs)
+    chances = np.ones(len(shares))
+    for block, now, later in pairs.aligned(values):
+        first, second, count = without_mean(now), without_mean(later), now.shape[1]
+        scale = np.vecdot(first, first) * np.vecdot(second, second)
+        squared = np.minimum(np.vecdot(first, second) ** 2 / np.where(scale > 0, scale, 1.0), 1.0)
+        sizes = count * shares[block]
+        matters = tried * _student(squared, sizes) < 1  # the permutations can only raise it
+        if matters.any():
+            as_normal = evidence_by_row(first[matters], second[matters]) / count
+            weaker = np.minimum(as_normal, squared[matters])
+            chances[block[matters]] = _student(weaker, sizes[matters])
+    return chances
+
+
+def _student(squared: Numbers, pairs: Numbers) -> Numbers:
+    """Return the two-sided p-value of a squared correlation of independent normal pairs."""
+    from scipy.special import betainc  # noqa: PLC0415 - scipy is slow to import
+
+    return np.asarray(betainc(np.maximum(pairs - 2, 1) / 2, 0.5, 1 - squared))

@@ -1,0 +1,229 @@
+"""Correlates the error rate and the latency of each stream with all other series of a run."""
+
+from __future__ import annotations
+
+import math
+from typing import TYPE_CHECKING, Final
+
+import numpy as np
+import polars as pl
+
+from foundation_lab.analytics.analyses.correlations.best_lags import Lagged, best_lags
+from foundation_lab.analytics.analyses.correlations.compared_series import MOST_GROUPS
+from foundation_lab.analytics.analyses.correlations.correlation_significance import (
+    Pairs,
+    clear_lags,
+    p_values,
+)
+from foundation_lab.analytics.analyses.correlations.evidence import LATENCIES, Evidence, Series
+from foundation_lab.analytics.analyses.correlations.pairs import PAIRS, table_of_pairs
+from foundation_lab.analytics.metrics.significance import change_size
+from foundation_lab.analytics.named_series.grid import METRIC, STREAM
+from foundation_lab.analytics.named_series.stream_series import FAILURES, LATENCY
+from foundation_lab.recording.aggregates.intervals import wilson
+
+if TYPE_CHECKING:
+    from collections.abc import Collection, Sequence
+
+    from foundation_lab.analytics.stats.floats import Numbers
+
+IS_OF_A_STREAM: Final = pl.col("second").str.contains(f"^({LATENCY}|{FAILURES}) of ")
+"""Whether a row of `analytics.correlations` comes from this module."""
+
+SEVERE: Final = math.log(2)
+"""A metric that degraded this much is listed first, even if it was brief or is unexplained."""
+
+_SECTIONS: Final = 10
+"""Degradation is measured between the best and the worst tenth of a series."""
+
+_SAME_VALUES: Final = 0.1
+"""How far a series may differ from one that it mirrors, as a fraction of its spread.
+
+The caller of a service adds a little to each duration, and its call may end in the next window.
+"""
+
+_SAME_CALLS: Final = 0.02
+"""The fraction by which the counts of two such series may differ."""
+
+
+def has_streams(rows: pl.DataFrame) -> bool:
+    """Return whether a table of series has the latency or the failures of a stream."""
+    is_seen = (pl.col("role") == STREAM) & pl.col("measure").is_in([LATENCY, FAILURES])
+    return bool(rows.select(is_seen.any()).item())
+
+
+def is_target(series: Series) -> bool:
+    """Return whether a series is the error rate or a latency metric of a stream."""
+    return series.role == STREAM and series.metric in {"error_rate", *LATENCIES}
+
+
+def compare_streams(
+    rows: pl.DataFrame,
+    window: float,
+    *,
+    most: int,
+    steps: int = 0,
+    selected: Collection[str] = (),
+    columns: Sequence[Series] = (),
+) -> Evidence:
+    """Return the correlations for the stream metrics that degraded most.
+
+    Args:
+        rows: Series on the same windows, in the format of `time_series`.
+        window: The length of a window.
+        most: The maximum number of stream metrics to explain. Each one makes the test stricter.
+        steps: The largest lag to try, in windows.
+        selected: The streams to keep in preference to others if there are too many.
+        columns: Additional candidate series on the same windows.
+    """
+    every = [Series.of(part) for part in rows.partition_by("series", maintain_order=True)]
+    every += columns
+    wanted = [one for one in every if is_target(one)]
+    wanted = [one for one in wanted if one.metric in LATENCIES or one.known.any()] or wanted
+    sizes = {one.name: degradation(one) for one in wanted}
+    targets = [one for one in wanted if one.is_comparable]
+    targets.sort(key=lambda one: (-sizes[one.name], -one.spread))
+    # Work in flight is the rate times the latency (Little's law), so it explains nothing.
+    others = [
+        one
+        for one in every
+        if one.name not in sizes and one.metric != "in_flight" and one.is_comparable
+    ]
+    if len(others) > MOST_GROUPS:
+        others.sort(
+            key=lambda series: (
+                not series.is_offered,
+                not series.is_inner_span,
+                -series.counts.sum(),
+            )
+        )
+        others = others[:MOST_GROUPS]
+    excess = sorted(targets, key=lambda one: one.subject not in selected)[most:]
+    for one in excess:
+        del sizes[one.name]
+    pairs = _pairs([one for one in targets if one.name in sizes], others, steps, window)
+    omitted = sum(not selected or one.subject in selected for one in excess)
+    return Evidence({one.name: one for one in every}, pairs, sizes, omitted=omitted)
+
+
+def degraded_streams(rows: pl.DataFrame) -> set[str]:
+    """Return the streams whose latency or error rate degraded, given a table of series."""
+    every = map(Series.of, rows.partition_by("series"))
+    return {one.subject for one in every if is_target(one) and degradation(one)}
+
+
+def degradation(series: Series) -> float:
+    """Return the `change_size` from the best to the worst part of a series, net of noise.
+
+    A steady error rate is not a change, so it is ranked by a lower bound on the throughput lost.
+    """
+    values = series.known
+    if len(values) < 2:
+        return 0.0
+    length = math.ceil(len(values) / _SECTIONS)
+    means = np.convolve(values, np.ones(length) / length, "valid")
+    # About two standard errors. Unlike the variance, differences hardly grow with an incident.
+    noise = 2 * np.abs(np.diff(values)).mean() / math.sqrt(length)
+    if series.metric == "error_rate":  # in a sparse stream, two close failures may be chance
+        noise = max(noise, _SECTIONS / max(series.counts.sum(), 1))
+    best, worst = means.min() + noise, means.max() - noise
+    size = change_size(series.metric, best, worst) if worst > best else 0.0
+    if size < SEVERE and not is_sustained(series):
+        size = 0.0
+    if series.metric == "error_rate":
+        total = int(series.counts.sum())
+        at_least = wilson(round(values.mean() * total), total, 0.95).low or 0.0
+        return max(size, change_size("throughput", 1 - at_least, 1))
+    return size
+
+
+def is_sustained(series: Series) -> bool:
+    """Return whether changes outlast a window: the autocorrelation exceeds 3 standard errors."""
+    if not series.varies:
+        return False
+    changes = series.known - series.known.mean()
+    return bool(changes[1:] @ changes[:-1] > 3 / math.sqrt(len(changes)) * (changes @ changes))
+
+
+def _pairs(targets: list[Series], others: list[Series], steps: int, window: float) -> pl.DataFrame:
+    """Return a row for each target with each other series; the target is the `second`."""
+    series = [*targets, *others]
+    if not targets or len(series) < 2:
+        return pl.DataFrame(schema=PAIRS)
+    values = np.array([one.values for one in series])
+    found = best_lags(values, steps, len(targets))
+    target, other, lag = found.pairs
+    found = found._replace(pairs=Pairs(other, target, -lag))
+    # A stream's failures and its latency are two sides of one incident, and not cause and effect.
+    streams = np.array([one.subject if is_target(one) else "" for one in series])
+    is_own_arrival = np.array([_own_arrivals(one, series) for one in targets])
+    is_apart = (streams[target] != streams[other]) & ~is_own_arrival[target, other]
+    may_explain = np.array([[one.owner in {None, of.subject} for one in series] for of in targets])
+    found = found.take(is_apart & may_explain[target, other] & np.isfinite(found.correlation))
+    if not len(found.correlation):
+        return pl.DataFrame(schema=PAIRS)
+    found, chances, is_lag_clear = _at_clear_lags(values, found, steps)
+    is_repeat = [
+        _repeats(series[other], series[target])
+        for other, target, _ in zip(*found.pairs, strict=True)
+    ]
+    return table_of_pairs(
+        [one.name for one in series],
+        found,
+        window,
+        p_value=chances,
+        is_lag_clear=is_lag_clear,
+        is_repeat=np.array(is_repeat),
+    ).drop_nulls("correlation")
+
+
+def _own_arrivals(target: Series, series: Sequence[Series]) -> list[bool]:
+    """Flag the series that only count the arrivals of a sparse target's own work.
+
+    If most windows contain a single work item, such a rate only indicates whether the item started
+    in the window in which it ended. It would correlate negatively with anything slow, such as a
+    timeout.
+    """
+    is_sparse = np.median(target.counts[np.isfinite(target.values)]) <= 1
+    own_rates = [
+        one for one in series if (one.subject, one.metric) == (target.subject, "arrival_rate")
+    ]
+    if not is_sparse or not own_rates:
+        return [False] * len(series)
+    return [
+        one.metric in {"arrival_rate", "call_rate"}
+        and np.array_equal(one.counts, own_rates[0].counts)
+        for one in series
+    ]
+
+
+def _at_clear_lags(values: Numbers, found: Lagged, steps: int) -> tuple[Lagged, Numbers, Numbers]:
+    """Reset unclear lags to zero, and return the pairs, their p-values and which lags are clear.
+
+    Most relationships have no lag, and would be lost in a correction across all lags. The zero-lag
+    test therefore gets half of the error budget, and all other lags share the other half.
+    """
+    count, tests = len(found.correlation), 2 if steps else 1
+    unshifted = found.pairs._replace(lag=np.zeros(count, np.int64))
+    at_once = tests * p_values(values, unshifted, found.unshifted, found.unshifted_windows, count)
+    lagged = at_once
+    if steps:
+        tried = (2 * steps + 1) * count
+        lagged = tests * p_values(values, found.pairs, found.correlation, found.windows, tried)
+    is_clear = clear_lags(values, found, lagged)
+    stated = found._replace(
+        pairs=found.pairs._replace(lag=np.where(is_clear, found.pairs.lag, 0)),
+        correlation=np.where(is_clear, found.correlation, found.unshifted),
+        windows=np.where(is_clear, found.windows, found.unshifted_windows),
+    )
+    return stated, np.minimum(np.where(is_clear, lagged, at_once), 1), is_clear
+
+
+def _repeats(other: Series, target: Series) -> bool:
+    """Return whether two series measure the same calls, and have the same values."""
+    if other.unit != target.unit or other.role == METRIC or other.is_inner_span:
+        return False
+    if np.abs(other.counts - target.counts).sum() > _SAME_CALLS * target.counts.sum():
+        return False
+    distance = np.sqrt(np.nanmean((other.values - target.values) ** 2))
+    return bool(distance <= _SAME_VALUES * target.known.std())

@@ -1,0 +1,50 @@
+"""Checks that `lab.trends` and `lab.anomalies` agree before one refers the user to the other.
+
+They use different tests, so either can miss what the other notices in passing. The other analysis
+runs only if there is something to refer to, because it has to rerun a sweep.
+"""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, Any
+
+from foundation_lab.analytics.analyses.anomalies import analysis as anomalies
+from foundation_lab.analytics.analyses.trends import analysis as trends
+from foundation_lab.analytics.analyses.trends.history import ERROR_RATE
+from foundation_lab.analytics.analyses.trends.templates import Shape
+from foundation_lab.analytics.explore.dispatch import study_of
+from foundation_lab.analytics.outcomes import Outcome
+
+if TYPE_CHECKING:
+    from collections.abc import Sequence
+
+    from foundation_lab.analytics.analyses.trends.findings import Finding
+    from foundation_lab.analytics.explore.query import Query
+
+
+def shown_by_trends(
+    data: Any, query: Query, drifting: Sequence[anomalies.Tested]
+) -> list[anomalies.Tested]:
+    """Return the subjects for which `lab.trends` reports a lasting change in the same direction."""
+    if not drifting:
+        return []
+    shown = {
+        (row.topic.variant, row.topic.name, row.change.value > row.change.baseline)
+        for row in trends.judge(study_of("trends", data, query, trends.examine)).rows
+        if row.metric != ERROR_RATE
+        if row.outcome is Outcome.FOUND and row.change.shape in {Shape.GRADUAL, Shape.STEP}
+    }
+    return [own for own in drifting if (own.variant.phrase, own.label.name, own.drift > 0) in shown]
+
+
+def is_shown_by_anomalies(data: Any, query: Query, peak: Finding) -> bool:
+    """Return whether `lab.anomalies` reports the outlying window of a metric."""
+    start, end = peak.windows.edges[peak.outlier :][:2]
+    return any(
+        (subject.variant.phrase, subject.label.name) == (peak.topic.variant, peak.topic.name)
+        and (anomaly.kind == ERROR_RATE) == (peak.metric == ERROR_RATE)
+        and not (anomaly.end < start or end < anomaly.start)  # times that vary by seed are NaN
+        for subject, anomaly in anomalies.judge(
+            study_of("anomalies", data, query, anomalies.examine)
+        ).entries
+    )

@@ -1,0 +1,12 @@
+"""`lab.trends`, which classifies a metric as flat, gradual, step or temporary.
+
+Start with `analysis`.
+
+- `findings`: decides which metrics changed.
+- `history`: the windowed metrics of one stream in one run.
+- `templates`: the candidate curves for each shape.
+- `fitting`: fits the templates to the histories of one or more seeds.
+- `change`: converts a fit to times and measured values.
+- `wording`: the headline and caveats.
+- `latency_drift`: the simpler drift test that reports and root cause analysis apply to imports.
+"""

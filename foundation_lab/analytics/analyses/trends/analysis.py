@@ -1,0 +1,120 @@
+"""`lab.trends`, which classifies how each subject's latency and error rate change over time."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, Any, Final
+
+from foundation_lab.analytics.analyses.trends import wording
+from foundation_lab.analytics.analyses.trends.findings import Finding, Trends, find_trends
+from foundation_lab.analytics.analyses.trends.history import History, Topic, history_of, replicates
+from foundation_lab.analytics.explore.query import STREAM
+from foundation_lab.analytics.explore.result import Curve
+from foundation_lab.analytics.explore.study import ROW_SLOPE, ROW_UNIT, Row
+from foundation_lab.analytics.explore.wording.phrases import LATENCY_EXCLUDES_FAILURES
+from foundation_lab.analytics.explore.wording.unfinished import growing_backlog
+from foundation_lab.analytics.metrics.unfinished import Unfinished
+from foundation_lab.analytics.outcomes import Outcome
+from foundation_lab.presentation.values import SECONDS, TEXT, TIME
+
+if TYPE_CHECKING:
+    from collections.abc import Callable
+
+    from foundation_lab.analytics.explore.result import Analysis
+    from foundation_lab.analytics.explore.source import Source
+    from foundation_lab.analytics.explore.study import Study
+    from foundation_lab.analytics.explore.subjects import Label
+
+_CONFIDENCE: Final = 0.95
+
+_COLUMNS: Final = {
+    "metric": TEXT,
+    "shape": TEXT,
+    "start": TIME,
+    "end": TIME,
+    "baseline": ROW_UNIT,
+    "value": ROW_UNIT,
+    "slope": ROW_SLOPE,
+    "outcome": TEXT,
+}
+
+
+def examine(source: Source) -> dict[Label, History]:
+    """Return the windowed metrics of each subject."""
+    source.require_times()
+    histories, unfinished = {}, _unfinished_by_subject(source)
+    for subject in source.subjects:
+        label = subject.label
+        topic = Topic(label.name, label.quantity, label.unit, source.scope.write)
+        histories[label] = history_of(
+            topic,
+            subject.work,
+            source.scope.period,
+            source.scope.backdrop,
+            unfinished.get(label, Unfinished()),
+        )
+    return histories
+
+
+def conclude(study: Study[dict[Label, History]], is_anomaly: Callable[[Finding], bool]) -> Analysis:
+    """Return a row for each subject and each error rate that changed, largest change first.
+
+    `is_anomaly` says whether `lab.anomalies` reports a finding's outlier.
+    """
+    subjects, trends = list(study.by_subject(dict)), judge(study)
+    rows, curves = [], []
+    for found in trends.rows:
+        variant, label, _ = subjects[found.group]
+        rows.append(Row(variant, label, _values(found), found.unit))
+        curves.append(_curve(found, variant.name))
+    headline, outcome = wording.headline(trends), trends.outcome
+    growing = [one for one in study.leftovers if one.work.is_growing]
+    if growing and outcome is Outcome.NOT_FOUND:  # no row belongs to it, as with `by="service"`
+        headline += f", but {growing_backlog(growing[0].name, growing[0].variant)}"
+        outcome = Outcome.UNDECIDED
+    footer = [LATENCY_EXCLUDES_FAILURES] if any(row.label.has_outcomes for row in rows) else []
+    # A pointer to another analysis is not worth rerunning a sweep.
+    has_referral = not study.is_sweep and any(map(is_anomaly, trends.outliers[:1]))
+    return study.result(
+        "trends",
+        headline,
+        _COLUMNS,
+        rows,
+        outcome=outcome,
+        footer=[*footer, *wording.on_omitted_windows(trends)],
+        cautions=wording.cautions(trends, is_anomaly=has_referral),
+        curves=curves,
+    )
+
+
+def judge(study: Study[dict[Label, History]]) -> Trends:
+    """Combine the seeds of each subject, and rank the trends."""
+    subjects = list(study.by_subject(dict))
+    trends = find_trends(
+        [replicates(seeds, variant.phrase) for variant, _, seeds in subjects], _CONFIDENCE
+    )
+    leading = {
+        group for group, (variant, label, _) in enumerate(subjects) if variant.scope.leads(label)
+    }
+    return trends.led_by(leading)
+
+
+def _unfinished_by_subject(source: Source) -> dict[Label, Unfinished]:
+    """Return the unfinished work that may hide a rise in each subject's durations."""
+    if not source.parents or source.scope.keys[0] != STREAM:
+        return dict(source.scope.unfinished)
+    # Unfinished work has no row, so it may belong to any group of its stream.
+    of_stream = {label.key: work for label, work in source.scope.unfinished}
+    labels = [subject.label for subject in source.subjects if subject.label.unit == SECONDS]
+    return {label: of_stream.get(label.key[:1], Unfinished()) for label in labels}
+
+
+def _values(found: Finding) -> dict[str, Any]:
+    shape = None if found.p_value is None or found.has_backlog else found.change.shape.value
+    verdict = {"metric": found.metric, "shape": shape, "outcome": found.outcome.value}
+    return found.change._asdict() | verdict
+
+
+def _curve(found: Finding, variant: str) -> Curve:
+    band = found.band(_CONFIDENCE) if len(found.seeds) > 1 else None
+    times, values = found.windows.middles, found.windows.values
+    return Curve(wording.subject(found), variant, found.unit, times, values, band, found.fitted)

@@ -1,0 +1,306 @@
+"""Decides which metrics of a set of streams changed, using one or more seeds per stream."""
+
+from __future__ import annotations
+
+from functools import partial
+from itertools import chain
+from typing import TYPE_CHECKING, Final, NamedTuple
+
+import numpy as np
+
+from foundation_lab.analytics.analyses.trends.change import OUTLIER, Change, Windows, change_of
+from foundation_lab.analytics.analyses.trends.fitting import (
+    CLEAR,
+    FEWEST_WINDOWS,
+    fit_shape,
+    mean_of_seeds,
+)
+from foundation_lab.analytics.analyses.trends.history import ERROR_RATE, History, Topic, pooled
+from foundation_lab.analytics.analyses.trends.templates import Shape
+from foundation_lab.analytics.metrics.significance import TAIL_LEAD, change_size, mean_effect
+from foundation_lab.analytics.metrics.unfinished import Unfinished
+from foundation_lab.analytics.outcomes import Outcome, is_large_change, is_large_change_of_share
+from foundation_lab.analytics.stats.excursions import OF_LOGARITHMS
+from foundation_lab.presentation.values import SHARE
+from foundation_lab.recording.aggregates import intervals
+
+if TYPE_CHECKING:
+    from collections.abc import Collection, Sequence
+
+    from foundation_lab.analytics.stats.floats import Numbers
+
+
+_SUSPECT: Final = 0.4
+"""The corrected p-value below which a large, lasting change is reported as inconclusive."""
+
+_FALSE_ALARMS: Final = 0.02
+"""An upper bound on the fraction of healthy seeds that individually show a clear change."""
+
+_FEWEST_FAILURES: Final = 10
+"""The minimum number of failures for a window to count as an outlier."""
+
+
+class Finding(NamedTuple):
+    """The trend in one metric of a stream or series.
+
+    Attributes:
+        group: The index of the stream among those examined.
+        seeds: The stream's history in each seed.
+        metric: The metric's name.
+        windows: The metric over time, averaged across seeds.
+        change: The shape and size of the change.
+        p_value: The uncorrected p-value, or ``None`` if too few windows have data.
+        affected: The number of seeds that show the change if no single fit suits all, otherwise 0.
+        outcome: The verdict, corrected for the number of metrics and streams tested.
+        has_backlog: Whether finished work shows no change, although the backlog is growing.
+    """
+
+    group: int
+    seeds: Sequence[History]
+    metric: str
+    windows: Windows
+    change: Change
+    p_value: float | None
+    affected: int = 0
+    outcome: Outcome = Outcome.UNDECIDED
+    has_backlog: bool = False
+
+    @property
+    def topic(self) -> Topic:
+        """The stream or series."""
+        return self.seeds[0].topic
+
+    @property
+    def unit(self) -> str:
+        """The unit of the metric."""
+        return SHARE if self.metric == ERROR_RATE else self.topic.unit
+
+    @property
+    def size(self) -> float:
+        """The size of the change, for ranking."""
+        return abs(change_size(self.metric, self.change.baseline, self.change.value))
+
+    @property
+    def direction(self) -> str:
+        """The corresponding `Trend.direction`. Only a gradual change in the values has one."""
+        if self.outcome is not Outcome.FOUND or self.metric == ERROR_RATE or not self.change.slope:
+            return "none"
+        return "increasing" if self.change.slope > 0 else "decreasing"
+
+    @property
+    def fitted(self) -> Numbers | None:
+        """The fitted value in each window, if a shape was found."""
+        is_shown = self.outcome is Outcome.FOUND and not self.affected
+        return self.levels if is_shown else None
+
+    @property
+    def levels(self) -> Numbers:
+        """The shape in each window, scaled to the measured values unless it is gradual."""
+        change, times = self.change, self.windows.middles
+        if change.fit is None or (change.slope is None and change.peaks <= 1):
+            after = change.baseline if change.peaks else np.nan
+            during = np.where(times < change.end, change.value, after)
+            return np.where(times < change.start, change.baseline, during)
+        is_known = np.isfinite(change.fit.levels)
+        levels = change.fit.levels[is_known]
+        if change.peaks:
+            measured = sorted([change.baseline, change.value])
+            levels = np.interp(levels, [levels.min(), levels.max()], measured)
+        return np.asarray(np.interp(times, times[is_known], levels, np.nan, np.nan))
+
+    @property
+    def outlier(self) -> int | None:
+        """The index of the highest window, if it lies far above a flat or gradual shape."""
+        values, fit = self.windows.values, self.change.fit
+        if self.p_value is None or self.change.shape in {Shape.STEP, Shape.TEMPORARY}:
+            return None
+        place = int(np.nanargmax(values))
+        usual = np.nanquantile(np.abs(values), 0.9) if fit is None else np.nanmax(fit.levels)
+        count = sum(seed.tracks[self.metric].signal.counts[0, place] for seed in self.seeds)
+        if self.metric == ERROR_RATE and values[place] * count < _FEWEST_FAILURES:
+            return None
+        return place if values[place] > OUTLIER * abs(usual) else None
+
+    @property
+    def lingers(self) -> bool:
+        """Whether the last tenth of the run is still far from the baseline after a single peak."""
+        change, values = self.change, self.windows.values
+        if change.peaks != 1 or self.affected:
+            return False
+        return all(
+            (value > change.baseline) == (change.value > change.baseline)
+            and _is_large(self.metric, change.baseline, value)
+            for value in values[np.isfinite(values)][-len(values) // 10 :]
+        )
+
+    def band(self, confidence: float) -> tuple[Numbers, Numbers]:
+        """Return the confidence interval of each window's mean across seeds."""
+        values = np.array([seed.tracks[self.metric].windows.values for seed in self.seeds])
+        ends = np.array([mean_effect(window, confidence)[1:3] for window in values.T], dtype=float)
+        lowest = -np.inf if np.any(values < 0) else 0
+        low, high = ends.clip(lowest, 1 if self.metric == ERROR_RATE else np.inf).T
+        return low, high
+
+
+class Trends(NamedTuple):
+    """The findings for a set of streams.
+
+    Attributes:
+        rows: For each stream, the latency metric that changed most, plus the error rate if it
+            changed. The largest change comes first, and streams with too little data come last.
+        outliers: The metrics with a `Finding.outlier` that no row explains.
+    """
+
+    rows: list[Finding]
+    outliers: list[Finding]
+
+    @property
+    def outcome(self) -> Outcome:
+        """The outcome of the first row."""
+        return self.rows[0].outcome if self.rows else Outcome.UNDECIDED
+
+    def led_by(self, groups: Collection[int]) -> Trends:
+        """Return the findings with some groups first, among those that have the same outcome."""
+        rows = sorted(self.rows, key=lambda found: (*_rank(found)[:2], found.group not in groups))
+        return self._replace(rows=rows)
+
+    def named(self, name: str) -> Trends:
+        """Return the findings for one stream."""
+        return Trends(*([found for found in own if found.topic.name == name] for own in self))
+
+
+def find_trends(groups: Sequence[Sequence[History]], confidence: float = 0.95) -> Trends:
+    """Find the trends in a set of streams. Each group has the independent seeds of one stream."""
+    tested = [
+        [_tested(group, seeds, metric, confidence) for metric in seeds[0].tracks]
+        for group, seeds in enumerate(groups)
+    ]
+    p_values = [found.p_value for found in chain(*tested)]
+    marks, tests = iter(intervals.holm(p_values, confidence)), len(p_values) - p_values.count(None)
+    rows, outliers = [], []
+    for own in tested:
+        judged = [_judged(found, tests, is_significant=bool(next(marks))) for found in own]
+        errors = [found for found in judged if found.metric == ERROR_RATE]
+        latency = _moved_most([found for found in judged if found.metric != ERROR_RATE])
+        changed = [found for found in errors if found.change.shape is not Shape.FLAT]
+        rows += [_with_backlog(latency, has_error_trend=bool(changed)), *changed]
+        outliers += [found for found in (*errors, latency) if found.outlier is not None]
+    outliers.sort(key=lambda found: found.metric != ERROR_RATE)
+    return Trends(sorted(rows, key=_rank), outliers)
+
+
+def _tested(group: int, seeds: Sequence[History], metric: str, confidence: float) -> Finding:
+    tracks = [seed.tracks[metric] for seed in seeds]
+    windows = Windows(*map(_mean, zip(*(track.windows for track in tracks), strict=True)))
+    signal = tracks[0].signal._replace(
+        values=np.vstack([track.signal.values for track in tracks]),
+        halves=np.vstack([track.signal.halves for track in tracks]),
+        counts=np.vstack([track.signal.counts for track in tracks]),
+        faults=frozenset.intersection(*(track.signal.faults for track in tracks)),
+    )
+    found = partial(Finding, group, seeds, metric, windows)
+    has_enough = np.isfinite(signal.values).sum(axis=1).max() >= FEWEST_WINDOWS
+    if len(seeds) == 1:
+        return found(tracks[0].change, tracks[0].change.p_value if has_enough else None)
+
+    fit = fit_shape(signal.without(np.isnan(windows.values + windows.times)))
+    common = change_of(fit, windows, partial(pooled, seeds, metric))
+    p_value = common.p_value
+    if fit and abs(np.sign(fit.effects).sum()) < len(fit.effects):  # the seeds disagree
+        p_value = max(p_value, mean_effect(fit.effects, confidence).p_value or 0)
+    # The mean of steps at different times would look gradual.
+    alike = _most_common([track.change for track in tracks])
+    if alike and _are_unrelated(alike, common):
+        typical = sorted(alike, key=lambda change: change.start)[len(alike) // 2]
+        chance = _chance_of(len(alike), len(seeds))
+        if chance <= max(p_value, CLEAR):
+            return found(typical, chance, len(alike))
+    return found(common, p_value if has_enough else None)
+
+
+def _mean(rows: Sequence[Numbers]) -> Numbers:
+    return mean_of_seeds(np.array(rows))
+
+
+def _most_common(changes: Sequence[Change]) -> list[Change]:
+    """Return the largest set of clear changes that agree in shape and majority direction."""
+    clear = [change for change in changes if change.p_value < CLEAR]
+    sign = np.sign(sum(np.sign(change.value - change.baseline) for change in clear))
+    clear = [change for change in clear if np.sign(change.value - change.baseline) == sign]
+    return max(([change for change in clear if change.shape is shape] for shape in Shape), key=len)
+
+
+def _are_unrelated(changes: Sequence[Change], common: Change) -> bool:
+    """Return whether separate per-seed fits explain far more than one common fit."""
+    own = sum(change.fit.score for change in changes if change.fit)
+    return common.fit is None or own > 1.5 * common.fit.score
+
+
+def _chance_of(affected: int, seeds: int) -> float:
+    """Return the probability that `affected` or more healthy seeds show a clear change."""
+    from scipy.special import bdtrc  # noqa: PLC0415 - scipy is slow to import
+
+    return float(bdtrc(affected - 1, seeds, _FALSE_ALARMS))
+
+
+def _judged(found: Finding, tests: int, *, is_significant: bool) -> Finding:
+    if found.p_value is None:
+        return found
+    change = found.change
+    is_latency_peak = change.peaks == 1 and found.topic.quantity and found.metric != ERROR_RATE
+    if is_latency_peak and found.size < OF_LOGARITHMS.huge_rise:
+        is_significant &= change.p_value * tests < CLEAR  # a busy queue has such peaks by chance
+    is_suspect = change.shape is not Shape.TEMPORARY and change.p_value * tests < _SUSPECT
+    is_large = is_suspect and _is_large(found.metric, change.baseline, change.value)
+    outcome = Outcome.of(is_significant=is_significant, is_large=is_large)
+    return _by_ending(found) if outcome is Outcome.NOT_FOUND else found._replace(outcome=outcome)
+
+
+def _by_ending(found: Finding) -> Finding:
+    """Classify a metric with no significant shape as flat, unless most seeds end degraded."""
+    seeds, metric = found.seeds, found.metric
+    endings = [ending for seed in seeds if (ending := _large_ending(seed, metric))]
+    if 2 * len(endings) > len(seeds):
+        typical = sorted(endings, key=lambda ending: ending.value)[len(endings) // 2]
+        affected = len(endings) if len(seeds) > 1 else 0
+        return found._replace(change=typical, affected=affected, outcome=Outcome.UNDECIDED)
+    flat = change_of(None, found.windows, partial(pooled, seeds, metric))
+    is_stalled = 2 * sum(seed.is_stalled for seed in seeds) > len(seeds)
+    outcome = Outcome.UNDECIDED if is_stalled else Outcome.NOT_FOUND
+    return found._replace(change=flat, affected=0, outcome=outcome)
+
+
+def _with_backlog(latency: Finding, *, has_error_trend: bool) -> Finding:
+    """Withhold the verdict "flat" if the work that would show a rise is still in a backlog."""
+    unfinished = Unfinished.pooled([seed.unfinished for seed in latency.seeds])
+    has_shape = latency.p_value is not None and latency.change.shape is not Shape.FLAT
+    is_reported = has_shape or (has_error_trend and unfinished.is_mostly_stuck)
+    if is_reported or not unfinished.is_growing:
+        return latency
+    return latency._replace(outcome=Outcome.UNDECIDED, has_backlog=True)
+
+
+def _large_ending(seed: History, metric: str) -> Change | None:
+    track = seed.tracks[metric]
+    if (ending := track.ending) is None or metric != ERROR_RATE:
+        return ending
+    failures = ending.value * track.signal.counts[0, track.windows.middles > ending.start].sum()
+    is_large = failures >= _FEWEST_FAILURES and _is_large(metric, ending.baseline, ending.value)
+    return ending if is_large else None
+
+
+def _is_large(metric: str, before: float, after: float) -> bool:
+    if metric == ERROR_RATE:
+        return is_large_change_of_share(before, after)
+    return before * after >= 0 and is_large_change(before, after)  # a ratio needs equal signs
+
+
+def _moved_most(latencies: Sequence[Finding]) -> Finding:
+    typical, first = latencies[0], min(latencies, key=_rank)
+    is_alike = typical.outcome is first.outcome and first.size < typical.size + TAIL_LEAD
+    return typical if is_alike else first
+
+
+def _rank(found: Finding) -> tuple[bool, int, float]:
+    is_untested = found.p_value is None and not found.has_backlog
+    return is_untested, list(Outcome).index(found.outcome), -found.size

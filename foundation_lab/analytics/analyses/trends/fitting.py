@@ -1,0 +1,271 @@
+"""Fits shapes to a windowed metric, and tests the best one against a flat line.
+
+Noise is modelled as a first-order autoregressive process, because a busy queue drifts even when
+nothing changes. Each seed is a row with a separate level, while the shape and the noise parameters
+are shared.
+"""
+
+from __future__ import annotations
+
+import math
+from functools import lru_cache
+from typing import TYPE_CHECKING, Final, NamedTuple
+
+import numpy as np
+from numpy.lib.stride_tricks import sliding_window_view
+
+from foundation_lab.analytics.analyses.trends import templates
+from foundation_lab.analytics.analyses.trends.templates import SHORTEST, WINDOWS, Family, Shape
+
+if TYPE_CHECKING:
+    from foundation_lab.analytics.stats.floats import Numbers
+
+FEWEST_WINDOWS: Final = 5
+"""Four values are too few: they are monotonic by chance in one run out of twelve."""
+
+CLEAR: Final = 0.001
+"""The p-value below which a fit needs no correction for the other metrics and streams."""
+
+_CORRELATIONS: Final = np.array([0, 0.2, 0.4, 0.55, 0.7, 0.8, 0.9, 0.96])[:, None, None]
+"""The candidate lag-1 autocorrelations over which the likelihood is maximised."""
+
+_WANDERING: Final = {Shape.GRADUAL: 0.5, Shape.STEP: 0.5, Shape.TEMPORARY: 1.0}
+"""Autocorrelation raises a family's penalty by up to this fraction.
+
+A busy queue has more pronounced excursions than an autoregressive process.
+"""
+
+_SPIKE: Final = 5
+"""A spike differs from the median of its neighbours by this multiple of the typical step."""
+
+_WARM_UP: Final = 6
+"""The maximum length of a warm-up, in windows."""
+
+_COLLAPSE: Final = 25
+"""An early rise with this score per seed is a collapse, not just an empty queue filling up."""
+
+_ROUNDING: Final = 1e-9
+
+
+class Signal(NamedTuple):
+    """A windowed metric, with one row per seed.
+
+    Attributes:
+        values: The metric, or NaN where it is unknown.
+        halves: The metric for half of the samples. Its difference from `values` estimates the
+            sampling noise.
+        counts: The number of samples behind each value.
+        is_rate: Whether the metric is a fraction of the samples, and so has at least binomial
+            noise.
+        faults: The start and end of each injected fault, in windows.
+    """
+
+    values: Numbers
+    halves: Numbers
+    counts: Numbers
+    is_rate: bool = False
+    faults: frozenset[tuple[float, float]] = frozenset()
+
+    def without(self, windows: Numbers) -> Signal:
+        """Return a copy in which the flagged windows are NaN."""
+        return self._replace(values=np.where(windows, np.nan, self.values))
+
+
+class Fit(NamedTuple):
+    """The best-fitting shape other than a flat line.
+
+    Attributes:
+        shape: The kind of shape.
+        score: Twice the log-likelihood ratio against a flat line, minus the family's penalty.
+        curve: The template, with NaN in the windows that were excluded.
+        levels: The fitted value in each window.
+        effects: The signed size of the change in each seed, on the scale of the fit.
+    """
+
+    shape: Shape
+    score: float
+    curve: Numbers
+    levels: Numbers
+    effects: Numbers
+
+    @property
+    def p_value(self) -> float:
+        """The approximate probability of such a score if the metric is flat."""
+        return math.erfc(math.sqrt(max(self.score, 0) / 2))
+
+
+def fit_shape(signal: Signal) -> Fit | None:
+    """Return the best shape, ignoring spikes and warm-up, or ``None`` if nothing varies."""
+    signal = signal._replace(values=np.array([_without_spikes(row) for row in signal.values]))
+    fit = _best_fit(signal)
+    if fit and _is_warm_up(fit):
+        signal = signal.without(np.arange(WINDOWS) < _WARM_UP)
+        fit = _best_fit(signal)
+    if fit and fit.shape is Shape.TEMPORARY:
+        return _underlying_trend(signal, fit) or fit
+    return fit
+
+
+def mean_of_seeds(values: Numbers) -> Numbers:
+    """Return the mean across seeds for each window, or NaN where most seeds have no value."""
+    known = np.isfinite(values).sum(axis=0)
+    is_known = (known > 0) & (2 * known >= np.median(known))
+    return np.where(is_known, np.nansum(values, axis=0) / known.clip(min=1), np.nan)
+
+
+def _without_spikes(values: Numbers) -> Numbers:
+    """Drop the two most isolated outliers, or cap them if they lie on the edge of a change."""
+    values, known = values.copy(), np.flatnonzero(np.isfinite(values))
+    if len(known) < 2 * FEWEST_WINDOWS:
+        return values
+    neighbours = sliding_window_view(np.pad(values[known], 2, "reflect"), 5)
+    medians = np.median(neighbours, axis=1)
+    excess, steps = values[known] - medians, np.diff(values[known])
+    # A low start may precede a collapse, and a low end may be a recovery.
+    excess[:2] = excess[:2].clip(min=0)
+    excess[-2:] = max(min(excess[-2], -steps[-1]), 0), max(steps[-1], 0)
+    noise = _SPIKE * np.median(np.abs(steps))
+    for place in np.argsort(np.abs(excess), kind="stable")[-2:]:
+        if abs(excess[place]) > max(noise, np.ptp(medians) / 2):
+            rise = np.max(np.sign(excess[place]) * (medians[place] - neighbours[place]))
+            values[known[place]] = medians[place] if rise > noise else np.nan
+    return values
+
+
+def _is_warm_up(fit: Fit) -> bool:
+    """Return whether a change begins with the run, ends early, and is not a collapse."""
+    first, last = fit.levels[np.isfinite(fit.levels)][[0, -1]]
+    is_early = np.sum(fit.curve == 0) < SHORTEST and not np.any(fit.curve[_WARM_UP:] < 0.75)
+    return bool(is_early and (last < first or fit.score < _COLLAPSE * len(fit.effects)))
+
+
+def _underlying_trend(signal: Signal, peaks: Fit) -> Fit | None:
+    """Return a gradual change, such as a leak, that an incident or a daily cycle would hide."""
+    is_peak = peaks.curve > 0.5
+    if len(templates.spans_of(is_peak)) > 1:
+        cycle = peaks.levels - peaks.levels[np.nanargmin(peaks.curve)]
+        signal = signal._replace(values=signal.values - cycle, halves=signal.halves - cycle)
+    else:
+        is_peak = peaks.curve > 0
+    rest = _best_fit(signal.without(is_peak))
+    if not rest or rest.shape is not Shape.GRADUAL or rest.p_value >= CLEAR:
+        return None
+    # A shorter change may be the flank of a peak.
+    return rest if np.sum((rest.curve > 0) & (rest.curve < 1)) >= WINDOWS / 3 else None
+
+
+def _best_fit(signal: Signal) -> Fit | None:
+    """Fit on the linear and the logarithmic scale, and keep the more likely result."""
+    signal = signal.without(np.isnan(mean_of_seeds(signal.values)))
+    has_enough = np.isfinite(signal.values).sum(axis=1) >= FEWEST_WINDOWS
+    values, halves, counts = (rows[has_enough] for rows in signal[:3])
+    known = values[np.isfinite(values)]
+    if not len(known) or np.ptp(known) <= _ROUNDING * np.abs(known).max():
+        return None
+    typical = np.median(counts[np.isfinite(values)])
+    weights = np.sqrt(np.minimum(counts / typical, 1))
+    low, spread = known.min(), np.ptp(known)
+    halves = halves.clip(low, low + spread)
+    least_noise = _sampling_noise((values - halves) / spread, weights)
+    if signal.is_rate:  # add half a failure, so that a few in a row are not significant
+        variance = np.mean(known * (1 - known)) / typical + (0.5 / (typical + 1)) ** 2
+        least_noise = variance / spread**2
+    families = [*templates.families(), *templates.of_faults(signal.faults)]
+    flat, fits = _fits(families, (values - low) / spread, weights, least_noise)
+    fits = [fit._replace(levels=low + spread * fit.levels) for fit in fits]
+    if low >= 0 and not signal.is_rate:
+        offset = 0 if low > _ROUNDING * spread else known.mean() / 4
+        centre = np.exp(np.log(known + offset).mean())
+        factor = centre / spread  # makes the likelihoods of both scales comparable
+        logs = np.log((values + offset) / centre) * factor
+        differences = np.log((values + offset) / (halves + offset)) * factor
+        log_flat, log_fits = _fits(families, logs, weights, _sampling_noise(differences, weights))
+        flat = max(flat, log_flat)
+        for fit in log_fits:
+            fits.append(fit._replace(levels=centre * np.exp(fit.levels / factor) - offset))
+    best = max(fits, key=lambda fit: round(fit.score, 6))
+    return best._replace(score=best.score - flat, levels=best.levels.clip(low, low + spread))
+
+
+def _sampling_noise(differences: Numbers, weights: Numbers) -> float:
+    """Return a lower bound on the variance. A percentile between two modes flips at random."""
+    return max(float(np.nanmean((differences * weights) ** 2)) / 2, _ROUNDING**2)
+
+
+def _fits(
+    families: list[Family], values: Numbers, weights: Numbers, least_noise: float
+) -> tuple[float, list[Fit]]:
+    """Return twice the log-likelihood of a flat line, and the best fit if any, scored alike."""
+    mean = mean_of_seeds(values)
+    families = [*families, *templates.irregular_peaks(mean)]
+    is_known = np.isfinite(mean)
+    shares = is_known * weights.mean(axis=0) ** 2
+    shares /= shares.sum()
+    deviations = np.nan_to_num(mean) - shares @ np.nan_to_num(mean)
+    closest = [(family, _closest(family, deviations, shares, is_known)) for family in families]
+    chosen = [(family, curve) for family, curve in closest if curve is not None]
+    curves = np.array([np.zeros(WINDOWS), *(curve for _, curve in chosen)])
+    penalties = np.array([0, *(family.penalty for family, _ in chosen)])
+    wandering = np.array([0, *(_WANDERING[family.shape] for family, _ in chosen)])
+    penalties = penalties * (1 + wandering * _CORRELATIONS[:, 0] / len(values))
+    flat, *scores = (_likelihoods(values, weights, curves, least_noise) - penalties).max(axis=0)
+    fits = []
+    if chosen:
+        (family, curve), score = max(
+            zip(chosen, scores, strict=True), key=lambda one: round(one[1], 6)
+        )
+        shown = np.where(np.isfinite(values), curve, np.nan)
+        centred = shown - np.nanmean(shown, axis=1, keepdims=True)
+        products, squares = np.nansum(centred * values, axis=1), np.nansum(centred**2, axis=1)
+        effect = products.sum() / max(squares.sum(), _ROUNDING)
+        levels = np.nanmean(values - effect * curve) + effect * curve
+        effects = products / squares.clip(min=_ROUNDING)
+        fits.append(Fit(family.shape, score, curve, levels, effects))
+    return flat, fits
+
+
+def _closest(
+    family: Family, deviations: Numbers, shares: Numbers, is_known: Numbers
+) -> Numbers | None:
+    """Return the least-squares curve of a family, or ``None`` if too few windows support it."""
+    curves = family.curves
+    variances = _variances(family, shares.tobytes())
+    explained = (curves @ (shares * deviations)) ** 2 / variances
+    curve = np.where(is_known, curves[explained.round(12).argmax()], np.nan)
+    is_changed = curve[is_known] > (np.nanmin(curve) + np.nanmax(curve)) / 2
+    if family.shape is Shape.TEMPORARY:
+        is_supported = is_changed.sum() >= SHORTEST and np.diff(is_changed).sum() > 1
+    elif family.shape is Shape.GRADUAL:
+        is_supported = np.sum((curve > 0) & (curve < 1)) >= FEWEST_WINDOWS
+    else:
+        is_supported = is_changed.sum() > 1
+    return curve if is_supported else None
+
+
+@lru_cache(maxsize=64)
+def _variances(family: Family, packed_shares: bytes) -> Numbers:
+    """Return the weighted variance of each curve. Both scales and most metrics share weights."""
+    shares = np.frombuffer(packed_shares)
+    return np.asarray(family.squares @ shares - (family.curves @ shares) ** 2).clip(min=_ROUNDING)
+
+
+def _likelihoods(values: Numbers, weights: Numbers, curves: Numbers, least_noise: float) -> Numbers:
+    """Return twice the log likelihood for each correlation and curve (Prais-Winsten)."""
+    parts = []
+    for row, weight in zip(values, weights, strict=True):
+        terms = (np.vstack([np.ones(WINDOWS), row, curves]) * weight)[:, np.isfinite(row)]
+        first = terms[:, :1] * np.sqrt(1 - _CORRELATIONS**2)
+        terms = np.concatenate([first, terms[:, 1:] - _CORRELATIONS * terms[:, :-1]], axis=2)
+        parts.append(_residuals(terms[:, 1:], terms[:, :1]))
+    joined = np.concatenate(parts, axis=2)
+    errors = np.mean(_residuals(joined[:, :1], joined[:, 1:]) ** 2, axis=2)
+    noise = errors.clip(min=least_noise)
+    degrees = joined.shape[2] - len(values) - 2
+    of_start = len(values) * np.log(1 - _CORRELATIONS[:, 0] ** 2)
+    return np.asarray(of_start - degrees * (np.log(noise) + errors / noise))
+
+
+def _residuals(values: Numbers, term: Numbers) -> Numbers:
+    """Subtract the least-squares multiple of `term` from `values`, along the last axis."""
+    squares = np.sum(term**2, axis=-1, keepdims=True).clip(min=_ROUNDING)
+    return np.asarray(values - term * np.sum(values * term, axis=-1, keepdims=True) / squares)

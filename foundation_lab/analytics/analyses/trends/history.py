@@ -1,0 +1,281 @@
+"""The windowed metrics of one stream or series in one run, compact enough to send from a worker."""
+
+from __future__ import annotations
+
+import math
+from dataclasses import replace
+from functools import cache, partial
+from itertools import compress
+from typing import TYPE_CHECKING, Final, NamedTuple
+
+import numpy as np
+
+from foundation_lab.analytics.analyses.trends.change import (
+    OUTLIER,
+    Change,
+    Span,
+    Windows,
+    change_of,
+    raised_ending,
+)
+from foundation_lab.analytics.analyses.trends.fitting import CLEAR, Signal, fit_shape
+from foundation_lab.analytics.analyses.trends.templates import WINDOWS, Shape
+from foundation_lab.analytics.metrics.definitions import (
+    LATENCY,
+    Metrics,
+    measure,
+    measure_between,
+    percentiles_of,
+    started_in,
+)
+from foundation_lab.analytics.metrics.ledger import Pieces
+from foundation_lab.analytics.metrics.table import (
+    METRICS,
+    QUANTILES,
+)
+from foundation_lab.analytics.metrics.unfinished import Unfinished, is_unmeasured, unfinished_in
+from foundation_lab.analytics.replays.spans import fault_spans
+from foundation_lab.analytics.stats.floats import DURATION_DIGITS
+from foundation_lab.presentation.values import SECONDS, Formatter
+from foundation_lab.recording.aggregates import intervals
+from foundation_lab.recording.aggregates.sketch import Sample
+
+if TYPE_CHECKING:
+    from collections.abc import Callable, Sequence
+
+    from foundation_lab.analytics.stats.floats import Numbers
+    from foundation_lab.recording.dataframes import Backdrop
+
+ERROR_RATE: Final = "error_rate"
+VALUE: Final = "value"
+"""The only metric of a series: the mean of its samples."""
+
+_FEWEST_FOR_TAIL: Final = {
+    name: METRICS[name].min_samples for name in QUANTILES if QUANTILES[name] > 0.5
+}
+"""The minimum number of successes that a window needs for each tail percentile to be tested."""
+
+_FLOOR: Final = 0.1
+"""The quantile that represents the fastest work."""
+
+_GOLDEN_RATIO: Final = (1 + math.sqrt(5)) / 2
+
+
+class Topic(NamedTuple):
+    """Describes a stream or series.
+
+    Attributes:
+        name: The name of the stream or series.
+        quantity: What the values measure, such as ``latency``. Empty for a series.
+        unit: The unit of the values.
+        write: The formatter for values and times.
+        variant: The phrase that identifies the run or setting, if there are several.
+    """
+
+    name: str
+    quantity: str
+    unit: str
+    write: Formatter = Formatter()
+    variant: str = ""
+
+    @property
+    def metrics(self) -> tuple[str, ...]:
+        """The metrics to examine, beginning with the typical value."""
+        if self.quantity == LATENCY:
+            return (*QUANTILES, ERROR_RATE)
+        return tuple(QUANTILES) if self.quantity else (VALUE,)
+
+
+class Track(NamedTuple):
+    """The history of one metric: its windows, the signal tested, and the changes found."""
+
+    windows: Windows
+    signal: Signal
+    change: Change
+    overall: float
+    ending: Change | None
+
+
+class History(NamedTuple):
+    """The history of one stream or series in one run.
+
+    Attributes:
+        topic: The stream or series.
+        tracks: The metrics by name, starting with the typical value.
+        sketches: The values in each window, in a form that can be pooled across seeds.
+        omitted: The number of windows that have no value because most of their work was cut off.
+        is_stalled: Whether the work in any such window is already far older than normal.
+        unfinished: The unfinished work of the stream.
+    """
+
+    topic: Topic
+    tracks: dict[str, Track]
+    sketches: list[Sample]
+    omitted: int
+    is_stalled: bool
+    unfinished: Unfinished
+
+
+def history_of(
+    topic: Topic,
+    work: Pieces,
+    period: tuple[float, float],
+    backdrop: Backdrop | None = None,
+    unfinished: Unfinished | None = None,
+) -> History:
+    """Measure `work` in equal windows across a period, and fit a shape to each metric.
+
+    Pass `unfinished` if `work` is only a part of its stream.
+    """
+    if unfinished is None:
+        unfinished = unfinished_in(work, period)
+    if topic.unit == SECONDS:
+        work = replace(work, wait=work.wait.round(DURATION_DIGITS))
+    edges = np.linspace(*period, WINDOWS + 1)
+    parts = [started_in(work, period, *edges[place : place + 2]) for place in range(WINDOWS)]
+    metrics = measure_between(work, period, edges)
+    samples = [part.latencies for part in parts]
+    times = np.array([part.start.mean() if len(part) else np.nan for part in parts])
+    # If the end of the run cut off most of a window, only fast and rejected work remains in it.
+    cut_off = np.array([_cut_off(part) for part in parts])
+    lacks_outcomes = np.array([2 * part.judged < len(part) for part in parts])
+    is_cut_off = cut_off > 0.5
+    # In an initial backlog, latency reflects an item's position in the queue, not its start time.
+    is_backlog = (np.arange(WINDOWS) == 0) & (len(parts[0]) > 3 * max(map(len, parts[1:])))
+
+    @cache
+    def metrics_in(span: Span) -> Metrics:
+        return measure(work, period, *edges[list(span)])
+
+    def measured(field: str, span: Span) -> float:
+        return float(getattr(metrics_in(span), field))
+
+    tracks, faults = {}, _faults(backdrop, period)
+    for metric in topic.metrics:
+        field = "mean" if metric == VALUE else metric
+        is_unknown = lacks_outcomes if metric == ERROR_RATE else is_cut_off
+        values = np.where(is_unknown, np.nan, [getattr(window, field) for window in metrics])
+        if metric == ERROR_RATE:
+            counts = np.array([[window.total for window in metrics]])
+            signal = Signal(values[None], values[None], counts, is_rate=True)
+        else:
+            is_biased = is_cut_off | _lacks_slow_work(cut_off, QUANTILES.get(metric, 0.5))
+            tested = _equally_many(samples, metric) if metric in _FEWEST_FOR_TAIL else samples
+            signal = _signal(tested, QUANTILES.get(metric)).without(is_biased | is_backlog)
+        windows, signal = Windows(edges, times, values), signal._replace(faults=faults)
+        tracks[metric] = _track(metric, windows, signal, samples, partial(measured, field))
+    sketches = [Sample.of(values) for values in samples if topic.quantity]
+    ages = [np.median(part.wait) for part in compress(parts, is_cut_off)]
+    is_stalled = any(age > OUTLIER * measured("p95", (0, WINDOWS)) for age in ages)
+    return History(topic, tracks, sketches, len(ages), is_stalled, unfinished)
+
+
+def as_work(times: Numbers, values: Numbers, is_ok: Numbers) -> Pieces:
+    """Convert time-ordered values to finished work items, using each value as the latency."""
+    never = np.zeros(len(times), bool)
+    work = Pieces(times, values, ~is_ok, never, never, np.zeros(len(times), int))
+    return work[np.isfinite(times) & np.isfinite(values)]
+
+
+def replicates(seeds: Sequence[History], variant: str) -> list[History]:
+    """Label the seeds of one stream with their variant. If all are identical, they count as one."""
+    distinct = {
+        tuple(track.windows.values.tobytes() for track in seed.tracks.values()) for seed in seeds
+    }
+    kept = seeds if len(distinct) > 1 else seeds[:1]
+    return [seed._replace(topic=seed.topic._replace(variant=variant)) for seed in kept]
+
+
+def pooled(seeds: Sequence[History], metric: str, span: Span) -> float:
+    """Return a metric pooled across seeds for a range of windows. Percentiles are within 1 %."""
+    if len(seeds) == 1 and span == (0, WINDOWS):
+        return seeds[0].tracks[metric].overall
+    chosen = slice(*span)
+    if metric in QUANTILES:
+        sketches = [sketch for seed in seeds for sketch in seed.sketches[chosen]]
+        return intervals.pooled_quantile(sketches, QUANTILES[metric])
+    signals = [seed.tracks[metric].signal for seed in seeds]
+    values = np.concatenate([signal.values[0, chosen] for signal in signals])
+    counts = np.concatenate([signal.counts[0, chosen] for signal in signals]) * np.isfinite(values)
+    return float(np.nansum(values * counts) / counts.sum()) if counts.any() else math.nan
+
+
+def _track(
+    metric: str,
+    windows: Windows,
+    signal: Signal,
+    samples: Sequence[Numbers],
+    measured: Callable[[Span], float],
+) -> Track:
+    change, ending = change_of(fit_shape(signal), windows, measured), None
+    if metric == "p50" and change.p_value >= CLEAR:
+        # Queueing can hide a step in the median, but hardly affects the fastest work.
+        floors = _signal(samples, _FLOOR)._replace(faults=signal.faults)
+        ending = raised_ending(windows, floors.values[0], measured)
+        fit = fit_shape(floors.without(np.isnan(signal.values))) if ending else None
+        if fit and fit.shape is Shape.STEP:
+            change = min(change, change_of(fit, windows, measured), key=lambda own: own.p_value)
+    elif metric not in _FEWEST_FOR_TAIL:
+        ending = raised_ending(windows, windows.values, measured)
+    return Track(windows, signal, change, measured((0, WINDOWS)), ending)
+
+
+def _faults(
+    backdrop: Backdrop | None, period: tuple[float, float]
+) -> frozenset[tuple[float, float]]:
+    """Return the start and end, in windows, of each fault that began within a period."""
+    if backdrop is None or not backdrop.injected:
+        return frozenset()
+    times = fault_spans(backdrop).select("start", "end").to_numpy()
+    spans = np.interp(times, period, (0, WINDOWS)).round(6).tolist()
+    return frozenset((start, end) for start, end in spans if 1 <= start < WINDOWS)
+
+
+def _cut_off(work: Pieces) -> float:
+    """Return the fraction of `work` that has neither an outcome nor a latency."""
+    return float(np.mean(is_unmeasured(work))) if len(work) else 0
+
+
+def _lacks_slow_work(cut_off: Numbers, quantile: float) -> Numbers:
+    """Flag the final windows, from the first in which a fifth of the tail was cut off."""
+    is_late = np.arange(WINDOWS) >= WINDOWS / 2
+    return np.logical_or.accumulate(is_late & (cut_off > (1 - quantile) / 5))
+
+
+def _signal(samples: Sequence[Numbers], quantile: float | None) -> Signal:
+    """Return a quantile of each window, or its mean if `quantile` is ``None``."""
+
+    def statistic(values: Numbers) -> float:
+        if quantile is None:
+            return float(values.mean()) if len(values) else math.nan
+        return percentiles_of(values, [quantile])[0]
+
+    rows = [
+        (statistic(values), statistic(_thinned(values, (len(values) + 1) // 2)), len(values))
+        for values in samples
+    ]
+    whole, halves, counts = np.array(rows).T[:, None]
+    return Signal(whole, halves, counts)
+
+
+def _equally_many(samples: Sequence[Numbers], metric: str) -> list[Numbers]:
+    """Subsample the windows to about the same size, emptying those that have too few values.
+
+    The p99 of a small sample is lower than that of a large one, so without this step, growing
+    traffic alone would raise it.
+    """
+    counts = np.array([len(values) for values in samples])
+    full = counts[counts >= _FEWEST_FOR_TAIL[metric]]
+    size = int(np.quantile(full, 0.1)) if 2 * len(full) > np.count_nonzero(counts) else 0
+    return [_thinned(values, size if len(values) >= 0.8 * size else 0) for values in samples]
+
+
+def _thinned(values: Numbers, size: int) -> Numbers:
+    """Select up to `size` values, spread evenly but aperiodically to avoid aliasing."""
+    order = _scattered(len(values).bit_length())
+    return np.asarray(values[order[order < len(values)][:size]])
+
+
+@cache
+def _scattered(bits: int) -> Numbers:
+    return np.argsort(np.arange(2**bits) * _GOLDEN_RATIO % 1)

@@ -1,0 +1,109 @@
+"""The headline and caveats for `lab.trends` and `analytics.trend`."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, Final
+
+from foundation_lab.analytics.explore.wording.phrases import metric_name, moved, with_variant
+from foundation_lab.analytics.outcomes import Outcome
+from foundation_lab.presentation.prose import Note, code
+
+if TYPE_CHECKING:
+    from foundation_lab.analytics.analyses.trends.findings import Finding, Trends
+
+STRAIGHT_LINE: Final = Note(
+    "`direction` and the slope assume a straight line through all rows, which may not fit",
+    "see `lab.trends`",
+)
+
+UNCONFIRMED: Final = "a rank test finds a trend, but the metrics per window do not confirm it"
+
+
+def headline(trends: Trends) -> str:
+    """Describe the first row, or report that there is no trend."""
+    if not trends.rows:
+        return "there are too few values to test for a trend"
+    first = trends.rows[0]
+    if first.outcome is not Outcome.NOT_FOUND:
+        return with_variant(first.topic.variant, clause(first))
+    names = {row.topic.name for row in trends.rows if row.p_value is not None}
+    if len(names) == 1:
+        return f"{code(first.topic.name)} {first.topic.quantity}".rstrip() + " shows no trend"
+    noun = "streams" if first.topic.quantity else "series"
+    return f"none of the {len(names):,} {noun} shows a trend"
+
+
+def subject(found: Finding) -> str:
+    """Return a metric with its stream, such as "`web` p99 latency"."""
+    name, quantity = code(found.topic.name), found.topic.quantity
+    return f"{name} {metric_name(found.metric, quantity)}" if quantity else name
+
+
+def clause(found: Finding) -> str:
+    """Describe the shape and size of one finding."""
+    name, change, write = subject(found), found.change, found.topic.write
+    if found.has_backlog:
+        return f"{name} may be rising: the stream has a growing backlog"
+    if found.p_value is None:
+        return f"{name} has too few values over time to test for a trend"
+    if found.outcome is Outcome.NOT_FOUND:
+        return f"{name} shows no trend"
+    if change.shape == "flat":
+        return f"{name} may be rising: unfinished work is far older than usual"
+    size = moved(change.baseline, change.value, found.unit, write)
+    if found.outcome is Outcome.UNDECIDED:
+        return f"{name} {size}, but this is not statistically significant"
+    span = write.span(change.start, change.end)
+    if change.slope is not None:
+        text = f"{name} gradually {size} ({write.slope(change.slope, found.unit)})"
+    elif change.peaks > 1:
+        text = f"{name} repeatedly {size} (largest change: {span})"
+    elif change.peaks:
+        text = f"{name} temporarily {size} ({span})"
+    else:
+        text = f"{name} {size} in a step at about {write.time(change.start)}"
+    return f"{text}, in {found.affected} of {len(found.seeds)} seeds" if found.affected else text
+
+
+def on_omitted_windows(trends: Trends) -> list[str]:
+    """Return the note, if any, that explains why a metric ends before the run does."""
+    affected = [row for row in trends.rows if any(seed.omitted > 1 for seed in row.seeds)]
+    return list(map(_on_unfinished_work, affected[:1]))
+
+
+def cautions(trends: Trends, *, is_anomaly: bool = False) -> list[str]:
+    """Return caveats for what the shapes do not capture, naming the first metric affected.
+
+    Set `is_anomaly` if `lab.anomalies` is known to report the first outlier.
+    """
+    advice = "see `lab.anomalies`" if is_anomaly else ""
+    scattered = [row for row in trends.rows if row.affected]
+    lingering = [row for row in trends.rows if row.lingers]
+    return [
+        *map(_on_partial_recovery, lingering[:1]),
+        *(Note(_on_outlier(found), advice) for found in trends.outliers[:1]),
+        *map(_on_scattered_changes, scattered[:1]),
+    ]
+
+
+def _on_partial_recovery(found: Finding) -> str:
+    text = f"{subject(found)} had not settled at its baseline by the end"
+    return with_variant(found.topic.variant, text)
+
+
+def _on_outlier(found: Finding) -> str:
+    write, place = found.topic.write, found.outlier or 0
+    value = write.value(found.windows.values[place], found.unit)
+    span = write.span(*found.windows.edges[place : place + 2])
+    text = f"{subject(found)} peaked at {value} ({span}), which is not part of a trend"
+    return with_variant(found.topic.variant, text)
+
+
+def _on_unfinished_work(found: Finding) -> str:
+    text = f"windows in which most {code(found.topic.name)} work never finished are left out"
+    return with_variant(found.topic.variant, text)
+
+
+def _on_scattered_changes(found: Finding) -> str:
+    text = f"{subject(found)} differs between seeds; times and values are from the median one"
+    return with_variant(found.topic.variant, text)

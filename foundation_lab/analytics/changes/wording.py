@@ -1,0 +1,192 @@
+"""The headline, table and caveats for `what_changed` on simulations."""
+
+from __future__ import annotations
+
+import math
+from typing import TYPE_CHECKING, Final
+
+from foundation_lab.analytics.explore.wording import phrases
+from foundation_lab.analytics.explore.wording.unfinished import Leftover, on_cut_off_work
+from foundation_lab.analytics.metrics.definitions import UNITS
+from foundation_lab.analytics.metrics.table import KEY_LATENCIES
+from foundation_lab.formatting import count_text, first_few
+from foundation_lab.presentation.prose import Note, code, sentence
+from foundation_lab.presentation.table import Strong, TextTable
+from foundation_lab.presentation.values import COUNT, NUMBER, PER_SECOND, SECONDS, SHARE
+
+if TYPE_CHECKING:
+    from collections.abc import Mapping, Sequence
+
+    from foundation_lab.analytics.changes.changed_metrics import Move, Overview, Row
+    from foundation_lab.presentation.values import Formatter
+
+_COLUMNS: Final = ("error_rate", *KEY_LATENCIES, "throughput")
+
+_MOST_ROWS: Final = 30
+
+_OTHERS: Final = {
+    "errors": ("error rate of finished work", SHARE),
+    "stuck": ("stuck work", COUNT),
+    "unfinished": ("stuck fraction", SHARE),
+    "backlog": ("backlog", COUNT),
+    "wait": ("mean time in system", SECONDS),
+    "rate": ("arrival rate", PER_SECOND),
+    "tail": ("slow outliers", SHARE),
+    "traffic": ("traffic share", SHARE),
+    "relative_latency": ("relative latency", NUMBER),
+}
+"""The name and unit of each metric that gets a column only if it changed."""
+
+
+def headline(found: Overview, *, is_identical: bool) -> str:
+    """Describe the most important change and, if there is a trade-off, its other side."""
+    named = found.leading
+    if named:
+        first, *others = named
+        text = clause(first, found.write)
+        for move in others:
+            text += f", but {clause(move, found.write, is_named=move.row.name != first.row.name)}"
+            text += " (not significant)" * (move in found.doubts)
+    elif found.is_inconclusive:
+        named = [found.doubts[0]]
+        text = f"the result is inconclusive: {_doubt(named[0], found.write)}"
+    else:
+        text = (
+            "every stream behaved identically"
+            if is_identical
+            else "no metric changed significantly"
+        )
+    setting = (named[0].row if named else found.rows[0]).setting if found.rows else ""
+    if named or len({row.setting for row in found.rows}) == 1:
+        text = "; ".join([text, *_new_and_gone(found, setting, named)])
+    text = phrases.with_variant(found.edits and f"with {found.edits}", text)
+    return sentence(_with_setting(named[0].row, text) if named else text)
+
+
+def clause(move: Move, write: Formatter, *, is_named: bool = True) -> str:
+    """Return a clause such as "`web` p99 latency rose from 95 ms to 12.6 s"."""
+    row, (before, after), unit = move.row, move.values, _unit(move.metric)
+    name = phrases.metric_name(move.metric, "" if row.noun == "value" else "latency")
+    if move.metric in _OTHERS:
+        name = f"stuck {row.noun}s" if move.metric == "stuck" else _OTHERS[move.metric][0]
+    if row.presence and move.metric in {"throughput", "rate"}:
+        value = write.value(max(before, after), unit)
+        return f"{code(row.name)} is {row.presence} ({name} {'was ' * (before > after)}{value})"
+    if math.isnan(after):
+        change = f"was {write.value(before, unit)} in the first run"
+    elif math.isnan(before) or before == after:
+        change = f"is {write.value(after, unit)}"
+    else:
+        change = phrases.moved(before, after, unit, write)
+    period = f" during {write.span(*row.period)}" if row.period else ""
+    return f"{code(row.name) if is_named else 'its'} {name} {change}{period}"
+
+
+def table(found: Overview) -> TextTable:
+    """Return a row for each stream, and for each period or slice that changed."""
+    significant = {(move.row, move.metric): move.values for move in found.significant}
+    metrics = list(dict.fromkeys([*_COLUMNS, *(move.metric for move in found.moves)]))
+    settings = list(dict.fromkeys(row.setting for row in found.rows))
+    rows = found.table_rows[:_MOST_ROWS]
+    if any(settings):
+        rows.sort(key=lambda row: settings.index(row.setting))
+
+    def cell(row: Row, metric: str) -> str:
+        values = significant.get((row, metric)) or row.values.get(metric)
+        text = found.write.change(*values, _unit(metric)) if values else ""
+        return Strong(f"{text}*") if (row, metric) in significant else text
+
+    def keys(row: Row) -> list[str]:
+        period = f", {found.write.span(*row.period)}" if row.period else ""
+        presence = f" ({row.presence})" if row.presence else ""
+        return [row.setting] * any(settings) + [row.name + presence + period]
+
+    numeric = [
+        _OTHERS[name][0] if name in _OTHERS else phrases.column_label(name) for name in metrics
+    ]
+    cells = [[*keys(row), *(cell(row, metric) for metric in metrics)] for row in rows]
+    return TextTable(["setting"] * any(settings) + ["stream", *numeric], cells, numeric)
+
+
+def footer(found: Overview) -> list[str]:
+    """Return the legend of the table and the scope of the comparison."""
+    rows = len(found.table_rows)
+    has_failures = any(any(row.values["failed"]) for row in found.rows)
+    completions = [
+        (row.name, row.period, found.write.change(*row.completions, PER_SECOND))
+        for row in found.table_rows[:_MOST_ROWS]
+        if row.period and row.completions
+    ]
+    return [
+        "before → after" + "; * marks a significant change" * bool(found.moves),
+        found.scope,
+        f"showing {_MOST_ROWS} of {rows:,} rows" * (rows > _MOST_ROWS),
+        "latency and throughput exclude failures" * has_failures,
+        "times are in the model's unit" * found.write.in_model_time,
+        *on_completions(completions, found.write),
+    ]
+
+
+def on_completions(
+    rates: Sequence[tuple[str, tuple[float, float], str]], write: Formatter
+) -> list[str]:
+    """Return a footer clause for the given streams, periods and formatted completion rates."""
+    texts = [f"{code(name)} {rate} in {write.span(*period)}" for name, period, rate in rates]
+    listed = first_few(dict.fromkeys(texts), 3) if texts else ""
+    return [f"throughput is by start time; by completion time: {listed}"] if texts else []
+
+
+def on_ignored_failures(counts: Mapping[str, int]) -> list[str]:
+    """Return the clause, if any, for failed calls that no stream counts."""
+    texts = [count_text(count, f"{code(service)} call") for service, count in counts.items()]
+    reason = "handled and background failures do not count towards a stream's error rate"
+    return [f"{first_few(texts, 3)} failed, but {reason}"] if texts else []
+
+
+def cautions(found: Overview, *, is_sweep: bool) -> list[str]:
+    """Return the reasons why numbers in the table may mislead."""
+    notes = []
+    for move in found.biased[:1]:
+        reason = "includes work that failed before" if move.is_harm else "excludes the new failures"
+        notes.append(_with_setting(move.row, f"{clause(move, found.write)}, but that {reason}"))
+    for move in found.doubts[:1]:
+        advice = "run more seeds" if is_sweep else "compare several seeds with `lab.sweep`"
+        is_headline = move in found.leading if found.moves else found.is_inconclusive
+        doubt = "" if is_headline else _with_setting(move.row, _doubt(move, found.write))
+        notes.append(Note(doubt, f"to decide, {advice}"))
+    if names := dict.fromkeys(code(row.name) for row in found.overloaded):
+        notes.append(f"a backlog in {first_few(names, 3)} makes latency depend on the run's length")
+    leftovers = [
+        Leftover(row.name, row.noun, work, side)
+        for row in found.rows
+        if row.stream
+        for work, side in zip(row.stream.unfinished, _sides(row), strict=True)
+    ]
+    return notes + on_cut_off_work(list(dict.fromkeys(leftovers)))
+
+
+def _sides(row: Row) -> tuple[str, str]:
+    return "in the baseline", f"with {code(row.setting)}" if row.setting else "after the change"
+
+
+def _new_and_gone(found: Overview, setting: str, named: Sequence[Move]) -> list[str]:
+    """Return clauses on the streams that only one side has, unless the headline states that."""
+    stated = {move.row.name for move in named if move.metric in {"throughput", "rate"}}
+    rows = [row for row in found.rows if row.setting == setting and row.name not in stated]
+    return [
+        f"{first_few(names, 3)} {'is' if len(names) == 1 else 'are'} {presence}"
+        for presence in ("new", "gone")
+        if (names := [code(row.name) for row in rows if row.presence == presence])
+    ]
+
+
+def _doubt(move: Move, write: Formatter) -> str:
+    return f"{clause(move, write)}, which is not statistically significant"
+
+
+def _with_setting(row: Row, text: str) -> str:
+    return phrases.with_variant(row.setting and f"with {code(row.setting)}", text)
+
+
+def _unit(metric: str) -> str:
+    return _OTHERS[metric][1] if metric in _OTHERS else UNITS[metric]

@@ -1,0 +1,11 @@
+"""Statistical methods that several analyses share. They know nothing of streams or recordings.
+
+Start with `autocorrelation`, on which most of the tests and intervals depend.
+
+- `quantiles`, `intervals`: quantiles, and confidence intervals for autocorrelated values.
+- `pearson`, `ranks`, `permutations`: correlation coefficients and permutation tests.
+- `slopes`: the Mann-Kendall test and the Theil-Sen slope.
+- `segmentation`, `change_significance`: split a series where its mean changes.
+- `excursions`: finds the stretches in which a series is far above its baseline.
+- `floats`: guards against rounding and overflow.
+"""

@@ -1,0 +1,36 @@
+"""Anomalies and findings that are written by hand, so that nothing has to be searched."""
+
+import numpy as np
+
+from foundation_lab.analytics.analyses.anomalies.findings import (
+    RISE,
+    Anomaly,
+    Findings,
+    Timeline,
+    as_pieces,
+)
+from foundation_lab.analytics.analyses.anomalies.profiles import Profile
+from foundation_lab.analytics.metrics.definitions import Metrics
+
+RUN = (0, 600)
+TIMES = np.arange(600.0)
+USUAL = Metrics(100, 0, 0, error_rate=0, throughput=1, p50=1, mean=1, p95=1, p99=1, in_flight=0)
+
+
+def anomaly(start=100, end=110, kind=RISE, **metrics):
+    """Return an anomaly in which some metrics differ from `USUAL`."""
+    return Anomaly(kind, start, end, [USUAL._replace(**metrics)], [USUAL])
+
+
+def findings(*anomalies, latency=1.0, failed=False, drift=0.0):
+    """Return the findings of a run with one request per second."""
+    work = as_pieces(TIMES, np.full(600, latency), np.full(600, failed))
+    signals = {"error_rate": 1.0 * work.is_failed, "p50": np.log(np.abs(work.wait))}
+    timeline, profile = Timeline.of(work, RUN, [], 2), Profile.of(work, RUN, TIMES, signals)
+    return Findings(
+        anomalies, USUAL, is_testable=True, drift=drift, timeline=timeline, profile=profile
+    )
+
+
+def during(start, end):
+    return (start <= TIMES) & (end > TIMES)

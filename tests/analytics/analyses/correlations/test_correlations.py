@@ -1,0 +1,271 @@
+"""`lab.correlations` of runs, sweeps and dataframes."""
+
+from functools import cache
+
+import numpy as np
+import polars as pl
+import pytest
+
+import foundation_lab as fl
+from foundation_lab import Backend, Simulation, Window, Workload, analytics, inject, lab, poisson
+from foundation_lab.agents import AgentRegistry, Coordinator, MajorityVote, Network
+from foundation_lab.analytics.analyses.correlations.analysis import examine
+from foundation_lab.analytics.analyses.correlations.dependencies import _awaited
+from foundation_lab.analytics.explore.query import Query
+from foundation_lab.analytics.explore.source import Source
+from tests.experiments.models import sweep_here
+
+
+def shop(seed=1, factor=6):
+    """`store` is slow from 40 s to 60 s, and `auth` fails 2 % of its calls throughout."""
+    sim = Simulation(seed)
+    auth = Backend(sim, "auth", service_time=0.005, concurrency=4, error_rate=0.02)
+    store = Backend(sim, "store", service_time=fl.lognormal(0.03, 0.3), concurrency=4)
+    inject(sim, store, fl.SlowDown(factor=factor), when=Window(start=40, duration=20))
+
+    def call():
+        yield from auth.request()
+        yield from store.request()
+
+    Workload(sim, "web", poisson(10), call)
+    return sim
+
+
+@cache
+def run():
+    return lab.run(shop, until=100)
+
+
+@cache
+def delivery():
+    return lab.run("food_delivery", until=270)
+
+
+def requests(times, durations=0.1, **columns):
+    return pl.DataFrame({"time": times, "duration": durations, **columns})
+
+
+def first(result, *columns):
+    return result.frame.select(columns).row(0)
+
+
+def test_a_slowdown_outranks_steady_errors():
+    result, failed = lab.correlations(run()), len(run().requests.filter(outcome="error"))
+    assert first(result, "related", "related_metric", "outcome") == ("store", "self_time", "found")
+    assert result.frame.row(-1) == ("web", "error_rate", "auth", "failures", None, failed, "found")
+    assert "`store`" in analytics.conclusion(analytics.correlations(run())).caption
+    own, related = result._plot.curves[:2]
+    assert result.frame["r"][0] == pytest.approx(np.corrcoef(own.values, related.values)[0, 1])
+    assert own.times[:2].tolist() == [0.5, 1.5]
+
+
+def test_streams_and_services_count_by_their_starts():
+    series = examine(Source.of(run(), Query())).evidence.series
+    calls = run().calls.filter(pl.col("start") // 1 == 59, outcome="ok")
+    assert series["p99 of web"].values[59] == pytest.approx(
+        np.quantile(calls.filter(service="web")["duration"], 0.99)
+    )
+    assert series["own time of store"].counts[59] == len(calls.filter(service="store"))
+
+
+def test_failures_are_counted_by_origin():
+    result = lab.correlations(delivery())
+    assert result.headline == (
+        "All 176 `orders` failures trace back to `pay_breaker` (174) or `payments` (2)."
+    )
+    assert (result.outcome, result.cautions) == ("found", ())
+    assert len(result.frame) <= 12
+    assert lab.correlations(delivery().requests.to_pandas()).headline == result.headline
+
+
+def test_selection():
+    result = lab.correlations(delivery(), stream="orders", start=130, end=150)
+    failed = delivery().requests.filter(pl.col("start").is_between(130, 150), outcome="error")
+    assert (set(result.frame["stream"]), result.frame["failures"].sum()) == (
+        {"orders"},
+        len(failed),
+    )
+    by_service = lab.correlations(run(), by="service").frame
+    assert by_service.drop_nulls("failures").select("service", "related").rows() == [("auth",) * 2]
+
+
+@pytest.mark.parametrize(
+    ("roots", "headline"),
+    [
+        (["db"], "The only `web` failure traces back to `db`."),
+        (["db", "web"], "1 of 2 `web` failures trace back to `db`."),
+        (list("aabcd"), "All 5 `web` failures trace back to `a` (2), `b` (1) and 2 more."),
+        (
+            ["db", "web", None],
+            "`web` error rate is constant at 100 %, so nothing correlates with it.",
+        ),
+    ],
+)
+def test_failures_without_a_known_origin(roots, headline):
+    rows = requests(range(len(roots)), outcome="error", service="web", root_service=roots)
+    assert lab.correlations(rows).headline == headline
+
+
+def test_timeouts_name_the_queue_behind_them():
+    sim = Simulation(seed=1)
+    db, limit = Backend(sim, "db", service_time=0.05), fl.Timeout(sim, "limit", 1)
+    Workload(sim, "web", fl.piecewise([(0, 5), (30, 40)]), lambda: limit.call(db.request))
+    headline = lab.correlations(lab.run(sim, until=60)).headline
+    assert "trace back to `limit`, and correlate with `db` queue length (r = 0.9" in headline
+
+
+def test_sessions_trace_back_to_more_losses_than_successes_have():
+    sessions = delivery().sessions.head(5)
+    rows = sessions.with_columns(
+        outcome=pl.Series(["ok", "ok", *["timeout"] * 3]), lost=pl.Series([1, 1, 1, 2, 2])
+    )
+    assert lab.correlations(rows).headline == (
+        "2 of 3 `contract_net` failures trace back to lost messages."
+    )
+
+
+def test_sessions_trace_back_to_the_agents_that_were_down():
+    sim = Simulation(seed=1)
+    agents = AgentRegistry(sim, network=Network(sim, latency=0.01))
+    team = [agents.register(name) for name in "abcd"]
+    vote = MajorityVote("Go?", ["yes", "no"], ballot=lambda _agent: "yes")
+    Coordinator(sim, agents).repeat(list("abc"), vote, interval=1, timeout=0.5)
+    inject(sim, team[0], fl.Crash(), when=Window(start=2.7, duration=2))
+    inject(sim, team[1:], fl.Crash(), when=Window(start=10.7, duration=5))
+    assert first(lab.correlations(lab.run(sim, until=30)), "related", "failures") == ("b, c", 5)
+
+
+@pytest.mark.parametrize(("ballots", "origin"), [("yyy", "b, c"), ("xyz", "majority_vote")])
+def test_work_that_failed_through_a_session_takes_its_origin(ballots, origin):
+    sim = Simulation(seed=1)
+    agents = AgentRegistry(sim, network=Network(sim, latency=0.01))
+    team, coordinator = [agents.register(name) for name in "abc"], Coordinator(sim, agents)
+    vote = MajorityVote("Go?", list("xyz"), ballot=lambda agent: ballots[team.index(agent)])
+
+    def decide(*_message):
+        yield from coordinator.coordinate(list("abc"), vote, timeout=0.2)
+
+    jobs = fl.Queue(sim, "jobs", max_deliveries=1)
+    fl.Consumer(sim, "worker", jobs, decide)
+    Workload(sim, "pub", fl.constant_rate(1), lambda: jobs.publish("x", delay=0.5))
+    Workload(sim, "web", fl.constant_rate(1), decide)
+    if ballots == "yyy":
+        inject(sim, team[1:], fl.Crash(), when=Window(start=10.7, duration=4))
+    votes = lab.run(sim, until=19.9)
+    traced = lab.correlations(votes, stream=["web", "jobs"]).frame.drop_nulls("failures")
+    assert traced.sort("stream").select("related", "failures").rows() == [
+        (origin, (votes.work(kind)["outcome"] != "ok").sum()) for kind in ("messages", "requests")
+    ]
+    assert set(votes.requests["root_service"]) <= {"coordinator", None}
+
+
+@pytest.mark.parametrize("stream", ["menus", "dispatch_jobs"])
+def test_a_stream_only_selects_rows(stream):
+    expected = lab.correlations(delivery()).frame.filter(stream=stream)
+    assert lab.correlations(delivery(), stream=stream).frame.equals(expected)
+
+
+def test_a_selected_stream_is_compared_however_many_others_degraded_more():
+    streams, dice = np.tile(np.arange(40), 60), np.random.default_rng(1)
+    times = np.arange(len(streams))
+    rows = requests(
+        times, 1 + dice.random(len(times)) + streams * times, stream=streams, outcome="ok"
+    )
+    result = lab.correlations(rows, stream="0")
+    assert (set(result.frame["stream"]), result.cautions) == ({"0"}, ())
+
+
+@pytest.mark.parametrize(("factor", "outcome"), [(1.001, "not found"), (1.5, "found")])
+def test_a_series_that_is_equal_by_construction_explains_only_a_degradation(factor, outcome):
+    sim = Simulation(seed=1)
+    db = Backend(sim, "db", concurrency=99, service_time=fl.lognormal(0.02, 0.4))
+    inject(sim, db, fl.SlowDown(factor=factor), when=Window(start=30, duration=20))
+    Workload(sim, "web", poisson(15), db.request)
+    alone = lab.run(sim, until=60)
+    result = lab.correlations(alone)
+    assert result.frame.select("related", "outcome").rows() == [("db", outcome)]
+    assert analytics.conclusion(analytics.correlations(alone)).outcome == outcome
+    assert result.headline.startswith("No notable") == (outcome == "not found")
+
+
+@pytest.mark.parametrize("time", ["time", "timestamp", None])
+def test_the_numeric_columns_of_requests_are_candidates(time):
+    cpu, free, other = np.random.default_rng(1).normal(9, 1, (3, 600))
+    durations = 3 * cpu - 2 * free + 9
+    rows = requests(range(600), durations, free=free, cpu=cpu, other=other, user_id=durations)
+    result = lab.correlations(rows.rename({"time": time}) if time else rows.drop("time"))
+    assert result.frame["related"].to_list() == ["cpu", "free"]
+    expected = np.corrcoef([durations, cpu, free])[0, 1:]
+    assert result.frame["r"].to_list() == pytest.approx(expected, abs=0.15 if time else 1e-9)
+
+
+def test_a_column_explains_only_its_own_stream():
+    size, other = np.random.default_rng(1).normal(9, 1, (2, 100))
+    rows = [
+        requests(range(100), size, stream="a", size=size),
+        requests(range(100), size, stream="b", size=other),
+    ]
+    found = lab.correlations(pl.concat(rows)).frame
+    assert found.filter(related="size")["stream"].to_list() == ["a"]
+
+
+def test_a_stream_depends_only_on_what_it_waits_for():
+    awaited = _awaited(delivery())
+    assert {("orders", "payments"), ("dispatch_jobs", "dispatcher")} <= awaited
+    assert ("contract_net", "agent messages") in awaited
+    assert not {("menus", "payments"), ("orders", "dispatcher")} & awaited
+
+
+def test_a_dict_and_a_sweep_lead_with_the_degraded_variant():
+    calm = lab.run(shop(factor=1.01), until=100)
+    assert first(lab.correlations({"calm": calm, "slow": run()}), "run") == ("slow",)
+    results = sweep_here(shop, {"factor": [1.01, 6]}, seeds=2, until=70)
+    result = lab.correlations(results)
+    assert first(result, "factor", "related", "outcome") == (6, "store", "found")
+    failed = sum(len(results.recording(n).requests.filter(outcome="error")) for n in range(4))
+    assert result.frame["failures"].sum() == failed
+
+
+def test_stuck_work_is_a_caution():
+    sim = Simulation(seed=1)
+
+    def serve():
+        yield 0.1 if sim.now < 20 else sim.event()
+
+    Workload(sim, "web", poisson(5), serve)
+    result = lab.correlations(lab.run(sim, until=60))
+    assert result.headline == "No series correlates clearly with `web` error rate."
+    assert result.cautions[-1].startswith("Stuck work counts as failed: ")
+
+
+def test_a_window_with_more_requests_has_no_longer_tail():
+    dice = np.random.default_rng(1)
+    times = np.arange(100).repeat(dice.choice([3, 60], 100))
+    rows = requests(times + dice.random(len(times)), dice.normal(9, 1, len(times)))
+    assert lab.correlations(rows).outcome == "not found"
+
+
+def test_a_wide_frame_has_its_pairs_with_their_lags():
+    load, noise, other = np.random.default_rng(1).normal(size=(3, 100))
+    wait = np.roll(load, 2) + noise / 3
+    frame = pl.DataFrame({"time": range(0, 500, 5), "load": load, "other": other, "wait": wait})
+    assert lab.correlations(frame).frame["outcome"].to_list() == ["found", *["not found"] * 2]
+    for selection in ({"stream": "wait"}, {"column": "wait"}):
+        result = lab.correlations(frame, **selection)
+        assert result.frame["series"].to_list() == ["wait"] * 2
+        r = np.corrcoef(load[:-2], wait[2:])[0, 1]
+        assert first(result, "related", "r", "lag") == ("load", pytest.approx(r), 10)
+    assert lab.correlations(frame.drop("time")).headline.startswith("No significant correlation")
+
+
+@pytest.mark.parametrize(
+    ("rows", "words"),
+    [
+        (requests([1, 2, 3], [1, 3, 2]), "too few values"),
+        (pl.DataFrame({"a": range(30)}), "fewer than two series"),
+        (pl.DataFrame({"a": range(30), "b": 1}), "Too few varying values"),
+    ],
+)
+def test_lack_of_data_is_undecided(rows, words):
+    result = lab.correlations(rows)
+    assert (result.outcome, words in result.headline) == ("undecided", True)
