@@ -106,8 +106,8 @@ class Clock:
             return first
         if first + _DAY < self.length:
             raise ValueError(
-                f"{argument}={moment!r} occurs on several days of the recording; "
-                f"add the date: {self.text(first, date=True)!r}"
+                f"{argument}={moment!r} is ambiguous, because the recording spans several days. "
+                f"Add the date, as in {self.text(first, date=True)!r}."
             )
         return first - _DAY if _DAY - first < first - self.length else first
 
@@ -127,8 +127,8 @@ class Clock:
         """Return `start`; if there is none, raise a `ValueError` that says what needed it."""
         if self.start is None:
             raise ValueError(
-                f"{subject} needs a wall-clock start; use seconds, "
-                "or set start in the scenario or in Simulation(...)"
+                f"{subject} requires a wall-clock start time. Use seconds instead, or set start "
+                "in the scenario or in Simulation(...)."
             )
         return self.start
 
@@ -206,8 +206,8 @@ def elapsed(moment: object, argument: str = "time") -> float:
     seconds = as_seconds(str(moment).replace(",", "") if is_grouped else moment)
     if seconds is None or math.isnan(seconds):
         raise ValueError(
-            f"{argument}={moment!r} is not a time; give seconds since the start, "
-            "or text such as '5m', '12:05' or '2026-03-02 12:05'"
+            f"{argument}={moment!r} is not a valid time; use seconds since the start, or a string "
+            "such as '5m', '12:05' or '2026-03-02 12:05'"
         )
     return float(seconds)
 

@@ -481,17 +481,19 @@ class AgentLost(SessionFailed):
 
 def with_tls_remedy(problem: str) -> str:
     """Return the text of a failed connection, with a remedy if it quotes an error of OpenSSL."""
-    authority = "if your own authority signed the server's certificate"
+    authority = "if the server's certificate was signed by a private CA"
     remedies = {
-        "mismatch, certificate": "write the host in the URL as the server's certificate names it",
+        "mismatch, certificate": "use a host name that matches the server's certificate",
         "certificate has expired": "renew the server's certificate, or correct this host's clock",
         "certificate is not yet valid": "correct this host's clock, or wait until it is valid",
         "CERTIFICATE_VERIFY_FAILED": (
-            f"{authority}, set SSL_CERT_FILE to a file with the authority's certificate"
+            f"{authority}, set SSL_CERT_FILE to that CA's certificate file"
         ),
-        "CERTIFICATE_REQUIRED": "no client certificate can be sent; use a proxy that has one",
-        "WRONG_VERSION_NUMBER": "the server does not speak TLS; write http://",
-        "record layer failure": "if the server does not speak TLS, write http://",
+        "CERTIFICATE_REQUIRED": (
+            "client certificates are not supported, so connect through a proxy that provides one"
+        ),
+        "WRONG_VERSION_NUMBER": "the server does not support TLS, so use http://",
+        "record layer failure": "if the server does not support TLS, use http://",
     }
     remedy = next((text for words, text in remedies.items() if words in problem), None)
     return problem if remedy is None else f"{problem}; {remedy}"

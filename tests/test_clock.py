@@ -34,9 +34,9 @@ def test_times_become_seconds(moment, seconds):
 @pytest.mark.parametrize(
     ("clock", "moment", "text"),
     [
-        (NIGHT, "25:00", "is not a time"),
-        (Clock(), "12:05", "needs a wall-clock start"),
-        (Clock.of("2026-03-02", 200_000), "12:05", "add the date: '2026-03-02 12:05:00'"),
+        (NIGHT, "25:00", "is not a valid time"),
+        (Clock(), "12:05", "requires a wall-clock start"),
+        (Clock.of("2026-03-02", 200_000), "12:05", "Add the date, as in '2026-03-02 12:05:00'"),
     ],
 )
 def test_unclear_times_are_refused(clock, moment, text):

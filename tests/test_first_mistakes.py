@@ -54,7 +54,7 @@ def test_the_answer_names_a_forgotten_yield_from(order):
     ("order", "remedy"),
     [
         (lambda db, breaker: breaker.call(db.request()), "the function itself, without calling it"),
-        (lambda db, breaker: breaker.call(db), "<Backend 'db' up>; give a function"),
+        (lambda db, breaker: breaker.call(db), "<Backend 'db' up> is invalid. Pass a function"),
     ],
 )
 def test_a_wrapper_says_that_it_needs_a_function(order, remedy):
@@ -145,7 +145,7 @@ def test_lab_offers_plots_and_reports():
         (lambda: Backend(Simulation(), "db", capacity=2), "did you mean concurrency"),
         (lambda: ErrorRate(probability=0.5), "did you mean rate"),
         (lambda: CapacityLoss(fraction=0.5), "did you mean share"),
-        (lambda: Window(start=1, end=5), "it takes duration, start"),
+        (lambda: Window(start=1, end=5), "valid arguments: duration, start"),
     ],
 )
 def test_a_wrong_keyword_is_refused_with_the_right_one(call, remedy):
@@ -191,15 +191,15 @@ def test_a_name_that_only_looks_like_another_is_not_taken_for_it():
 
 def test_a_keyword_of_a_verb_may_be_ours_or_the_models(names):
     assert refusal(lambda: lab.run("first_run", duration=5)) == (
-        "did you mean until? To change a parameter of the model, give overrides={'duration': value}"
+        "did you mean until? To change a model parameter, pass overrides={'duration': value}"
     )
     assert refusal(lambda: lab.sweep("first_run", runs=5)) == (
-        "did you mean seeds? To change a parameter of the model, give its values, as in "
+        "did you mean seeds? To change a model parameter, pass its values, as in "
         "lab.sweep(model, {'runs': [1, 2]})"
     )
     assert (
         refusal(lambda: lab.aggregate("first_run", slots=5))
-        == "to change a parameter of the model, give overrides={'slots': value}"
+        == "to change a model parameter, pass overrides={'slots': value}"
     )
     assert (
         refusal(lambda: lab.reproduce(names["run"], seed=5))
@@ -208,7 +208,7 @@ def test_a_keyword_of_a_verb_may_be_ours_or_the_models(names):
 
 
 def test_a_name_from_elsewhere_is_answered_with_its_import_and_an_odd_one_with_nothing(names):
-    assert refusal(lambda: lab.Workload) == "write: from foundation_lab import Workload"
+    assert refusal(lambda: lab.Workload) == "use: from foundation_lab import Workload"
     assert refusal(lambda: names["run"].reqests) == "did you mean requests?"
     assert "import" not in refusal(lambda: names["run"].Workload)
     assert refusal(lambda: lab.qqqq) == ""

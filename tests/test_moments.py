@@ -99,7 +99,9 @@ def test_a_time_of_day_is_in_the_zone_of_the_import(log):
 
 def test_an_import_refuses_a_time_of_day_that_occurs_twice(tmp_path):
     log = write_log(tmp_path / "shop.log", [0, 3000])
-    with pytest.raises(InvalidFile, match=r"several days.*add the date: '2026-03-02 12:20:00'"):
+    with pytest.raises(
+        InvalidFile, match=r"several days.*Add the date, as in '2026-03-02 12:20:00'"
+    ):
         formats.read(log, start="12:20")
 
 

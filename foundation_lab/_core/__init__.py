@@ -57,10 +57,10 @@ def _load() -> tuple[ModuleType | None, str]:
         if not sources.files() or sources.checksum() == module.CHECKSUM:
             return module, "compiled core"
         problem = "is out of date"
-    description = f"pure Python: the compiled core {problem}; install the package again to build it"
+    description = f"pure Python: the compiled core {problem}; reinstall the package to rebuild it"
     if sys.stderr is not None and (os.isatty(2) or "ipykernel" in sys.modules):
         # Not a warning: results are the same, and test suites turn warnings into errors.
-        sys.stderr.write(f"foundation-lab runs in {description}\n")
+        sys.stderr.write(f"foundation-lab is running in {description}\n")
     return None, description
 
 

@@ -35,8 +35,8 @@ class MissingDependencies:
         later_finders = sys.meta_path[sys.meta_path.index(self) + 1 :]
         if not any(finder.find_spec(name, None) for finder in later_finders):
             raise MissingDependency(
-                f"this feature needs the package {name!r}, which the light installation of "
-                f"foundation-lab lacks; {_how_to_complete()}",
+                f"This feature requires the package {name!r}, which is not included in the light "
+                f"installation of foundation-lab; {_how_to_complete()}",
                 name=name,
             )
 
@@ -61,4 +61,4 @@ def _how_to_complete() -> str:
         folder = Path(url2pathname(urlsplit(origin["url"]).path))
         if "dir_info" in origin and folder.name == "light" and folder.is_dir():
             return how_to_install(str(folder.parent))
-    return "install the project's own folder in place of its folder 'light'"
+    return "install from the project's root folder instead of its 'light' folder"

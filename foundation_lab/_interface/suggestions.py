@@ -36,7 +36,7 @@ _CALLS: Final = {
         "load open load_run load_sweep load_results read_sweep"
     ),
     "run.parameters": "parameters params arguments args kwargs overrides settings config inputs",
-    "run.parameters, and run.facts for the seed, the end and the model": (
+    "run.parameters, or run.facts for the seed, end time and model": (
         "seed until function metadata meta info"
     ),
     "run.save(folder)": "save",
@@ -46,11 +46,11 @@ _CALLS: Final = {
         "df data dataframe table to_frame to_polars"
     ),
     "analytics.moving_average(run.work(), 'duration', window='30s')": "rolling smooth",
-    "analytics.red_metrics(run.work()), which has the rate, the errors and the latencies": (
+    "analytics.red_metrics(run.work()) for request rate, errors and latency": (
         "throughput rate error_rate failure_rate success_rate availability"
     ),
-    "analytics.resource_usage(run), which has utilisation, queues, waits and the bottleneck; "
-    "with window='10s', over time": (
+    "analytics.resource_usage(run) for utilisation, queue lengths, waits and the bottleneck (add "
+    "window='10s' for a time series)": (
         "utilisation utilization usage busy occupancy saturation resources bottleneck bottlenecks "
         "queue_length queue_lengths queue_size queue_depth backlog waits wait_time wait_times "
         "waiting_time waiting_times"
@@ -60,36 +60,34 @@ _CALLS: Final = {
     "analytics.causes(run, name), with a request's correlation_id or a session_id": (
         "why explain why_failed"
     ),
-    "run.errors, which counts them by origin, or run.requests.remove(outcome='ok')": (
+    "run.errors for failure counts by origin, or run.requests.remove(outcome='ok')": (
         "failures failed failed_requests"
     ),
-    "run.periods, which has each stream before, during and after each fault": (
+    "run.periods for each stream's metrics before, during and after each fault": (
         "phases phase during before_after by_period streams"
     ),
     "lab.breakdown(run) for the time in each stage, analytics.critical_path(run) for the slowest "
-    "request, or analytics.self_times(run) for the time that each call spent outside its inner "
-    "calls; the last two need requests that wait for calls": (
-        "breakdown time_spent profile slowest"
-    ),
+    "request, or analytics.self_times(run) for each call's self time (the last two require "
+    "synchronous calls)": ("breakdown time_spent profile slowest"),
     'run.work("journeys"), which has the end-to-end duration of each request or SimPy entity': (
         "end_to_end time_in_system sojourn lead_time"
     ),
-    "lab.impact(run), which repeats the run without each fault": "recovery harm damage",
+    "lab.impact(run), which reruns the model without each fault": "recovery harm damage",
     "analytics.agent_activity(run), which has a row for each agent": "agents",
-    "run.work('messages') for those of queues, or analytics.messages(run) for those of agents": (
+    "run.work('messages') for queue messages, or analytics.messages(run) for agent messages": (
         "messages"
     ),
     "analytics.investigate(run)": "root_cause blame diagnose",
-    "lab.plot(run, request=session_id), with an id of run.sessions": (
+    "lab.plot(run, request=session_id), with an id from run.sessions": (
         "sequence diagram show_session"
     ),
-    "charts.waterfall(run, request), after: from foundation_lab.reporting import charts": (
+    "charts.waterfall(run, request) (from foundation_lab.reporting import charts)": (
         "waterfall trace gantt"
     ),
     "run.sessions, or run.frame('mabeam.coordination.vote') for each agent's choice": (
         "votes ballots"
     ),
-    "lab.plot({{'before': run, 'after': other_run}}); analyses take such a dict, too": (
+    "lab.plot({{'before': run, 'after': other_run}}); analyses accept the same kind of dict": (
         "compare_runs side_by_side concat"
     ),
 }
@@ -133,9 +131,9 @@ _OPTIONS_OF_RUN: Final = ("overrides", "seed", "until", "variant")
 
 _PARAMETERS: Final = {
     **dict.fromkeys(
-        ("run", "aggregate", "find", "sensitivity", "gate"), "give overrides={{{!r}: value}}"
+        ("run", "aggregate", "find", "sensitivity", "gate"), "pass overrides={{{!r}: value}}"
     ),
-    "sweep": "give its values, as in lab.sweep(model, {{{!r}: [1, 2]}})",
+    "sweep": "pass its values, as in lab.sweep(model, {{{!r}: [1, 2]}})",
     "feed_events": "call lab.run(run, overrides={{{!r}: value}})",
     "reproduce": "call lab.run(run, overrides={{{!r}: value}})",
 }
@@ -145,13 +143,15 @@ _OTHER_FUNCTIONS: Final = {
     (
         "percentiles",
         "window",
-    ): "analytics.tumbling(run.work(), {!r}, 'duration') gives them over time",
+    ): "for percentiles over time, use analytics.tumbling(run.work(), {!r}, 'duration')",
     (
         "histogram",
         "window",
-    ): "analytics.heat_map(run.work(), window={!r}) gives one for each window",
+    ): "for one histogram per window, use analytics.heat_map(run.work(), window={!r})",
     **{
-        (function, keyword): "lab.load(folder, model=your_function) joins a run with its function"
+        (function, keyword): (
+            "to attach a model function to a saved run, use lab.load(folder, model=your_function)"
+        )
         for function in ("read", "write_report", "aggregate", "Recording.load")
         for keyword in ("model", "function")
     },
@@ -160,22 +160,29 @@ _OTHER_FUNCTIONS: Final = {
         for function in ("run", "report", "record", "gate", "sweep", "Simulation")
         for keyword in ("objectives", "slo", "slos", "at_most", "at_least")
     },
-    ("plot", "client"): "lab.plot(run, {!r}) draws that stream alone",
-    ("plot", "window"): "draw analytics.time_series(run, window={!r})",
-    ("plot", "outcome"): "draw an analysis, such as analytics.percentiles(run, outcome={!r})",
-    **dict.fromkeys(
-        (("plot", "start"), ("plot", "end")), "draw analytics.time_series(run, start=..., end=...)"
+    ("plot", "client"): "to plot a single stream, use lab.plot(run, {!r})",
+    ("plot", "window"): "plot analytics.time_series(run, window={!r}) instead",
+    ("plot", "outcome"): (
+        "plot an analysis instead, such as analytics.percentiles(run, outcome={!r})"
     ),
-    ("trend", "by"): "analytics.trends(run, by={!r}) tests each group",
+    **dict.fromkeys(
+        (("plot", "start"), ("plot", "end")),
+        "plot analytics.time_series(run, start=..., end=...) instead",
+    ),
+    ("trend", "by"): "to test each group, use analytics.trends(run, by={!r})",
 }
 """The keywords that users give to one function, and the function that does what they mean."""
 
 
 _OTHER_SELECTIONS: Final = {
-    **dict.fromkeys(("stream", "queue", "protocol"), "give run.work({!r}) as the rows"),
-    "service": "give run.calls.filter(service={!r}) as the rows, or by='service' for all",
+    **dict.fromkeys(("stream", "queue", "protocol"), "pass run.work({!r}) as the first argument"),
+    "service": (
+        "pass run.calls.filter(service={!r}) as the first argument, or by='service' to group by "
+        "service"
+    ),
     **dict.fromkeys(
-        ("period", "phase", "fault", "during"), "give start and end; run.periods has their times"
+        ("period", "phase", "fault", "during"),
+        "pass start and end instead (see run.periods for the times)",
     ),
 }
 """What works instead of further keywords, in an analysis that selects its rows by `client`."""
@@ -245,7 +252,7 @@ class _Redirection(msgspec.Struct):
         if self.name in _ANSWERS:
             return f"; use {_ANSWERS[self.name].format(subject=self.subject)}"
         if self.owner.startswith("module") and self.name in import_module("foundation_lab").__all__:
-            return f"; write: from foundation_lab import {self.name}"
+            return f"; use: from foundation_lab import {self.name}"
         paths = {
             name: f"{package.rpartition('.')[2]}.{name}"
             for package in self.packages.split()
@@ -258,7 +265,7 @@ class _Redirection(msgspec.Struct):
             paths[name] + "(run.work())" * (name in _OF_ALL_CALLS) for name in near
         )
         drawing = sorted({path.partition(".")[0] for path in meant} & {"charts", "views"})
-        imports = f" First: from foundation_lab.reporting import {', '.join(drawing)}"
+        imports = f" Import it with: from foundation_lab.reporting import {', '.join(drawing)}"
         return f"; did you mean {' or '.join(meant)}?{imports * bool(drawing)}" if near else ""
 
     def __repr__(self) -> str:
@@ -351,14 +358,14 @@ def refuse_unknown(function: str, known: Iterable[str], keywords: dict[str, Any]
         if near:
             remedy = f"did you mean {' or '.join(near)}?"
         if function in _PARAMETERS:  # the keyword may be the model's, however near it is to ours
-            change = f"change a parameter of the model, {_PARAMETERS[function].format(name)}"
+            change = f"change a model parameter, {_PARAMETERS[function].format(name)}"
             remedy = f"{remedy} To {change}" if near else f"to {change}"
         if function in {"feed_events", "reproduce"} and name in _OPTIONS_OF_RUN:
             remedy = f"to replay a run with a change, call lab.run(run, {name}=...)"
         if name in _OTHER_SELECTIONS and {"frame", "client"} <= set(known):
             remedy = _OTHER_SELECTIONS[name].format(keywords[name])
         if name in {"start", "end"} and "recording" in known and function not in _PARAMETERS:
-            remedy = "for a period, give run.between(start, end)"
+            remedy = "to select a period, pass run.between(start, end)"
         if (function, name) in _OTHER_FUNCTIONS:
             remedy = _OTHER_FUNCTIONS[function, name].format(keywords[name])
         message = f"{function}() got an unexpected keyword argument {name!r}; {remedy}"

@@ -71,11 +71,17 @@ def check(
         'holds'
     """
     if callable(model) or reference_in(model):
-        raise ValueError("a function was not learned from traces; give the file that learn wrote")
+        raise ValueError(
+            "Only a learned model can be checked, got a function. Pass the scenario file created "
+            "by `learn`."
+        )
     source = ScenarioSource(model, overrides)
     scenario = source.baseline
     if source.model({}).basis is None:
-        message = f"{scenario.name!r} was not learned from traces; give the file that learn wrote"
+        message = (
+            f"{scenario.name!r} was not learned from traces. Pass the scenario file created by "
+            "`learn`."
+        )
         raise ValueError(message)
     if users is not None:
         scenario = _with_users(scenario, users)
@@ -85,8 +91,8 @@ def check(
     counterparts = _counterparts(scenario, other)
     if not counterparts:
         raise InvalidRecording(
-            f"the traces have requests to {', '.join(other.workloads)}, but the model has the "
-            f"workloads {', '.join(scenario.workloads)}; give traces of the same system"
+            f"The traces contain requests to {', '.join(other.workloads)}, but the model's "
+            f"workloads are {', '.join(scenario.workloads)}. Use traces from the same system."
         )
 
     def run(each: Scenario) -> Results:
@@ -123,8 +129,8 @@ def _count_users(scenario: Scenario) -> int | None:
 def _with_users(scenario: Scenario, users: int) -> Scenario:
     if _count_users(scenario) is None:
         raise ValueError(
-            f"users={users!r}, but {scenario.name!r} was learned without users; learn it again "
-            "with the number of users that its own traces had"
+            f"Cannot apply users={users!r}, because {scenario.name!r} was learned without a user "
+            "count. Learn it again, specifying the number of users in the original traces."
         )
     loop = scenario.workloads[USERS].model_copy(update={"users": many("users", users)})
     return scenario.model_copy(update={"workloads": scenario.workloads | {USERS: loop}})

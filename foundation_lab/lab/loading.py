@@ -62,7 +62,7 @@ def load(folder: str | Path, model: ModelFunction | None = None) -> Any:
     recording = with_function(recording, model)
     if edits := repeatable(recording).edits():
         warn(
-            f"{', '.join(edits)} gives other events than those in {folder}, so it is not the model "
-            "of that run; lab.reproduce shows the first difference"
+            f"{', '.join(edits)} produces different events from those in {folder}, so it does not "
+            "match the model that was recorded. Use lab.reproduce to see the first difference."
         )
     return recording

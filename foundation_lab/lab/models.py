@@ -121,7 +121,9 @@ def script_recording(
 ) -> Recording:
     """Run a script with seeded generators, and return its recording; see `lab.run`."""
     if isinstance(arguments, str):
-        raise TypeError(f"arguments={arguments!r}; give a list, such as {arguments.split()!r}")
+        raise TypeError(
+            f"arguments={arguments!r} is invalid. Pass a list, such as {arguments.split()!r}."
+        )
     seed = model_seed() if seed is None else seed
     with seeded(seed):
         return run_script(path, seed, [str(each) for each in arguments], _checked(warm_up))
@@ -131,5 +133,7 @@ def _checked(warm_up: object) -> float | None:
     if warm_up is None:
         return None
     if isinstance(warm_up, bool) or not isinstance(warm_up, Real) or not math.isfinite(warm_up):
-        raise ValueError(f"warm_up={warm_up!r}; give a number in the model's own unit of time")
+        raise ValueError(
+            f"warm_up={warm_up!r} is invalid. Expected a finite number, in the model's time unit."
+        )
     return float(warm_up)

@@ -80,9 +80,9 @@ class Reproduction(msgspec.Struct, frozen=True):
         return self.difference is None
 
     def _repr_html_(self) -> str:
-        sentence = f"The run is reproduced: all {len(self.recording):,} events are the same."
+        sentence = f"The run was reproduced: all {len(self.recording):,} events are identical."
         if self.difference is not None:
-            sentence = f"The run is not reproduced: {' '.join(str(self.difference).split())}"
+            sentence = f"The run was not reproduced: {' '.join(str(self.difference).split())}"
         return sentence_cell(sentence, self.note or "")
 
 
@@ -161,8 +161,9 @@ def feed_events(
     recording = _loaded(recording)
     if handlers is None and rules == ():
         message = (
-            "the events were fed to nothing, so no alert can fire: give rules= or handlers=. To "
-            "run the model again, call lab.reproduce(recording) or lab.run(recording)"
+            "The events were replayed without any rules or handlers, so no alert can fire. Pass "
+            "rules= or handlers=. To rerun the model, call lab.reproduce(recording) or "
+            "lab.run(recording)."
         )
         warn(message)
     player = Player(recording)
@@ -186,6 +187,6 @@ replay = feed_events
 def _loaded(recording: Recording | str | Path) -> Recording:
     recording = opened(recording)
     if not isinstance(recording, Recording):
-        message = f"give a recording or its folder, not a {type(recording).__name__}"
-        raise TypeError(f"{message}; lab.run returns a recording")
+        message = f"Expected a recording or its folder, got {type(recording).__name__}"
+        raise TypeError(f"{message}. Use lab.run to create a recording.")
     return recording

@@ -136,8 +136,8 @@ def run(
         from foundation_lab.lab.models import script_recording
 
         _refuse_options(
-            "a scenario; a script sets this itself. To run a model function, name it, as in "
-            f"{scenario}:shop",
+            "a scenario or a model function. Set it inside the script, or specify a model "
+            f"function, as in {scenario}:shop",
             variant=variant,
             overrides=overrides or None,
             until=until,
@@ -151,11 +151,13 @@ def run(
         _warn_if_interrupted(of_script.facts, pressed)
         warn_of_lost_waits(of_script.facts.cautions)
         return of_script
-    _refuse_options("a script that ends in .py", arguments=arguments or None, warm_up=warm_up)
+    _refuse_options(
+        "a .py script. Remove this argument.", arguments=arguments or None, warm_up=warm_up
+    )
     if isinstance(scenario, Simulation):
         _refuse_options(
-            "a scenario or a function; give the function that builds the simulation, without "
-            "calling it",
+            "a scenario or a model function. Pass the function that builds the simulation, "
+            "without calling it.",
             variant=variant,
             overrides=overrides or None,
             seed=seed,
@@ -164,7 +166,9 @@ def run(
             recipients=recipients,
         )
         if until is None:
-            raise ValueError("a simulation has no horizon: say when it ends, as in until='5m'")
+            raise ValueError(
+                "Running a Simulation requires an end time. Pass one, as in until='5m'."
+            )
         with notifying(is_allowed=notify is not False):
             return finish(scenario, until, progress=progress, live=live)
     from foundation_lab.experiments.models.source import source_of
@@ -260,8 +264,8 @@ def finish(
     require_events(sim.keep, sim.name)
     if sim.telemetry.sealed:
         raise ValueError(
-            f"simulation {sim.name!r} was run to its end at t={sim.now:g} s, and records no more; "
-            "build a new one for each run, or read sim.recording"
+            f"Simulation {sim.name!r} already finished at t={sim.now:g} s and cannot run again. "
+            "Build a new one for each run, or read its results from sim.recording."
         )
     pressed = len(interrupts)
     sim._ending.watch_calls()
@@ -292,8 +296,8 @@ def _warn_if_interrupted(facts: Facts, pressed_before: int) -> None:
     if len(interrupts) == pressed_before or not is_main or current_call() is not None:
         return
     message = (
-        f"Ctrl-C interrupted {facts.name} at t={facts.until:g}, so its figures describe only the "
-        "run up to then"
+        f"Ctrl-C interrupted {facts.name} at t={facts.until:g}, so the results cover only part of "
+        "the run."
     )
     warn_without_failing(message, RunInterrupted)  # an error would lose the recording
 
@@ -301,7 +305,7 @@ def _warn_if_interrupted(facts: Facts, pressed_before: int) -> None:
 def _refuse_options(owner: str, **options: object) -> None:
     for name, value in options.items():
         if value is not None:
-            raise ValueError(f"{name}={value!r} is an option for {owner}")
+            raise ValueError(f"{name}={value!r} applies only to {owner}")
 
 
 def _live_figure(sim: Simulation, until: float) -> LiveFigure:

@@ -57,7 +57,7 @@ def complete(
             sim.recorder.flush()
     except Exception as error:  # any exception of a model; keep the recording
         sim.failure = f"{type(error).__name__}: {error}"
-        message = f"the simulation failed at t={sim.now:g} s: {sim.failure}"
+        message = f"The simulation failed at t={sim.now:g} s: {sim.failure}"
         if isinstance(error, sim.failures):
             message += f". {advice_on_uncaught(error)}"
         sim._ending.conclude()

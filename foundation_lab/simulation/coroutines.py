@@ -79,7 +79,10 @@ class Coroutines:
 
             loop = self.loop = VirtualLoop(self._sim, **options)
         elif options:
-            message = f"{', '.join(options)}: the simulation has its event loop already; close it"
+            message = (
+                f"Cannot set {', '.join(options)}, because the simulation already has an event "
+                "loop. Close that loop first."
+            )
             raise ValueError(message)
         return loop
 
@@ -119,8 +122,8 @@ class Coroutines:
         if loop.is_running() or self._sim.active_process is not None:
             coroutine.close()
             raise RuntimeError(
-                "the simulation runs already: a process calls a coroutine with "
-                "'yield from sim.call(coroutine)', a coroutine with 'await'"
+                "The simulation is already running. Call the coroutine with 'yield from "
+                "sim.call(coroutine)' in a process, or with 'await' in another coroutine."
             )
         try:
             result = loop.run_until_complete(self._sim.task(coroutine, name=name))
@@ -129,7 +132,9 @@ class Coroutines:
             try:
                 loop.close()
             except BaseException as later:  # noqa: BLE001  (the first error is raised)
-                error.add_note(f"and then, when the rest was cancelled: {later!r}")
+                error.add_note(
+                    f"Another error occurred while cancelling the remaining tasks: {later!r}"
+                )
             for line in loop.explanations():
                 error.add_note(line)
             raise
@@ -198,5 +203,5 @@ async def _end(process: Process, loop: VirtualLoop) -> BaseException | None:
 def _explain_awaited_generator(error: BaseException) -> None:
     """Add the remedy to Python's error for ``await`` before a generator, such as a service call."""
     if isinstance(error, TypeError | TaskFailed) and _AWAITED_GENERATOR.search(str(error)):
-        remedy = "; in a coroutine, call a service as in 'await sim.do(db.request())'"
+        remedy = ". To call a service from a coroutine, use 'await sim.do(db.request())'."
         error.args = (str(error).removesuffix(remedy) + remedy,)

@@ -27,8 +27,7 @@ class DelegatedCall(Generator[Any, Any, Any]):
     ) -> None:
         if not hasattr(work, "throw"):
             raise TypeError(
-                f"{work!r} is not a generator; give what the method of a service returns, "
-                "such as db.request()"
+                f"{work!r} is not a generator. Pass a service call, such as db.request()."
             )
         self._work = work
         self._run = run

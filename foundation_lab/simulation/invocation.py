@@ -29,7 +29,7 @@ def invoke(fn: Callable[[], Any]) -> Generator[Any, Any, Any]:
     try:
         result = fn()
     except TypeError:
-        a_function("fn", fn, "give a function without arguments, such as backend.request")
+        a_function("fn", fn, "Pass a function that takes no arguments, such as backend.request.")
         raise
     return result if result.__class__ is GeneratorType else waiting_for(result)
 
@@ -98,8 +98,8 @@ def advice_on_uncaught(failure: BaseException) -> str:
     place = "Nothing caught" if function is None else f"The process {function}() did not catch"
     caught = "ServiceError" if isinstance(failure, ServiceError) else error_name(failure)
     return (
-        f"{place} this simulated failure. A Workload catches the failures of its requests, but a "
-        f"background process must put its calls in 'try: ... except {caught}:'"
+        f"{place} this simulated failure. A Workload handles failed requests automatically, but a "
+        f"background process must wrap its calls in 'try: ... except {caught}:'"
     )
 
 
@@ -151,13 +151,14 @@ def declared(
     for each in types:
         if not (isinstance(each, type) and issubclass(each, Exception)):
             raise TypeError(
-                f"failures={more!r}; give exception types: (httpx.HTTPError,), or a dict from "
-                'types to outcomes: {httpx.TimeoutException: "timeout"}'
+                f"failures={more!r} is invalid. Pass a tuple of exception types, such as "
+                "(httpx.HTTPError,), or a dict that maps types to outcomes, such as "
+                f"{{httpx.TimeoutException: 'timeout'}}."
             )
         if issubclass(simpy.Interrupt, each):
             raise TypeError(
-                f"failures={more!r} covers interrupts, which are not failures; name the types that "
-                "the code raises: (OSError, RuntimeError)"
+                f"failures={more!r} would also match interrupts, which are not failures. List "
+                "specific exception types, such as (OSError, RuntimeError)."
             )
     said: dict[type, str] = {}
     if isinstance(more, Mapping):
@@ -165,8 +166,8 @@ def declared(
     for each, outcome in said.items():
         if issubclass(each, ServiceError):
             raise TypeError(
-                f"failures={{{each.__name__}: {outcome!r}}}: a ServiceError is always a "
-                "failure and defines its own outcome; set outcome in its class"
+                f"failures={{{each.__name__}: {outcome!r}}} is invalid, because a ServiceError "
+                "defines its own outcome. Set the 'outcome' class attribute instead."
             )
         if outcome not in FAILED:
             raise ValueError(f"failures={{{each.__name__}: {outcome!r}}}: {_why_not(outcome)}")
@@ -176,10 +177,10 @@ def declared(
 def _why_not(outcome: Any) -> str:
     """Return why a failure cannot have an outcome, and the valid ones."""
     if outcome == "ok":
-        why = "'ok' is not a failure"
+        why = "'ok' is not a failure."
     elif outcome == "cancelled":
-        why = "'cancelled' stands for interrupts, which are neither counted nor retried"
+        why = "'cancelled' is reserved for interrupts, which are neither counted nor retried."
     else:
         meant = nearest(str(outcome), FAILED, 1)
-        why = f"did you mean {meant[0]!r}?" if meant else "there is no such outcome"
-    return f"{why}; give {', '.join(map(repr, FAILED))}"
+        why = f"unknown outcome; did you mean {meant[0]!r}?" if meant else "unknown outcome."
+    return f"{why} Valid outcomes: {', '.join(map(repr, FAILED))}."

@@ -51,10 +51,16 @@ class NodeClock:
         self, sim: Simulation, name: str, *, offset: SignedSeconds = 0.0, drift: float = 0.0
     ) -> None:
         if not math.isfinite(offset):
-            message = f"offset={offset!r} of clock {name!r}; give a finite number of seconds"
+            message = (
+                f"offset={offset!r} is invalid for clock {name!r}. Expected a finite number of "
+                "seconds."
+            )
             raise ValueError(message)
         if not (math.isfinite(drift) and drift > -1):
-            raise ValueError(f"drift={drift!r} of clock {name!r}; give seconds a second, above -1")
+            raise ValueError(
+                f"drift={drift!r} is invalid for clock {name!r}. Expected a number > -1, in "
+                "seconds per second."
+            )
         self.sim = sim
         self.name = name
         self._skews: dict[str, tuple[float, float, float]] = {"": (offset, drift, sim.now)}

@@ -52,8 +52,8 @@ class Observation:
             service = self._start(15.0 if every is None else every, keep_for, keep_samples)
         elif every not in {None, service.every} or (keep_for, keep_samples) != (None, None):
             raise ValueError(
-                f"simulation {self._sim.name!r} is observed every {service.every:g} s already; "
-                "give every, keep_for and keep_samples with the first call of observe only"
+                f"Simulation {self._sim.name!r} is already sampled every {service.every:g} s. "
+                "Pass every=, keep_for= and keep_samples= only in the first call to observe()."
             )
         service.observe(*metrics)
         return service

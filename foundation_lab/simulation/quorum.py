@@ -23,12 +23,16 @@ def wait_for_quorum(
 ) -> Generator[Any, Any, list[Any]]:
     """Make calls at the same time, and return the first results; see `Simulation.quorum`."""
     if hasattr(needed, "__iter__") and not hasattr(calls, "__iter__"):
-        raise TypeError("the number comes first: sim.quorum(2, calls)")
+        raise TypeError(
+            "The first argument must be the number of calls to wait for, as in sim.quorum(2, "
+            "calls)."
+        )
     functions = [_as_function(call) for call in calls]
     number = as_whole_number(needed)
     if number is None or not 0 <= number <= len(functions):
         raise ValueError(
-            f"needed={needed!r}; there are {len(functions)} calls, so give 0 to {len(functions)}"
+            f"needed={needed!r} is out of range. Expected an integer between 0 and "
+            f"{len(functions)} (the number of calls)."
         )
     return _Quorum(sim, number, functions).wait(cancel=cancel)
 
@@ -39,7 +43,10 @@ def _as_function(call: Any) -> Callable[[], Any]:
     if isinstance(call, GeneratorType | simpy.Event) or is_awaitable(call):
         return lambda: call
     if not callable(call):
-        raise TypeError(f"{call!r} is not a call; give db.request, db.request() or a process")
+        raise TypeError(
+            f"{call!r} is not a valid call. Pass a function such as db.request, a generator such "
+            "as db.request(), or a process."
+        )
     return call  # type: ignore[no-any-return]
 
 

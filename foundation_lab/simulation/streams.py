@@ -48,7 +48,7 @@ class Streams:
 
     def __init__(self, seed: int) -> None:
         if isinstance(seed, bool) or not isinstance(seed, Integral):
-            raise TypeError(f"seed={seed!r}; a seed is a whole number")
+            raise TypeError(f"seed={seed!r} is invalid. Expected an integer.")
         self.seed: int = int(seed)
         self._streams: dict[str, random.Random] = {}
         self._shared_state: Any = None

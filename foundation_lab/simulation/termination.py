@@ -137,7 +137,10 @@ def _close_one(sim: Simulation, generator: Any) -> BaseException | None:
         except BaseException as error:  # noqa: BLE001  (the caller reports it)
             return error
         return None
-    return RuntimeError(f"{generator.__name__} waits in an endless loop when it is closed")
+    return RuntimeError(
+        f"Cannot close {generator.__name__}(), because it keeps yielding after GeneratorExit. Let "
+        "that exception propagate."
+    )
 
 
 def _cancel(task: Any, left: int) -> None:

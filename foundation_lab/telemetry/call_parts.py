@@ -68,7 +68,9 @@ class CallKind(msgspec.Struct, frozen=True, omit_defaults=True):
 
     def __post_init__(self) -> None:
         if self.role not in get_args(Role):
-            raise ValueError(f"role={self.role!r}; use one of {', '.join(get_args(Role))}")
+            raise ValueError(
+                f"role={self.role!r} is invalid. Expected one of {', '.join(get_args(Role))}."
+            )
 
     def start(self, *, wait: str | None = None, since: int = 0) -> "CallPart":
         """Declare that an event starts a call, in which the process may make other calls.
@@ -142,10 +144,15 @@ class CallPart(msgspec.Struct, frozen=True, omit_defaults=True):
 
     def __post_init__(self) -> None:
         if self.outcome is not None and self.outcome not in OUTCOMES:
-            raise ValueError(f"outcome={self.outcome!r}; use one of {', '.join(OUTCOMES)}")
+            raise ValueError(
+                f"outcome={self.outcome!r} is invalid. Expected one of {', '.join(OUTCOMES)}."
+            )
         for column in self.fields:
             if column not in FROM_FIELDS:
-                raise ValueError(f"fields names {column!r}; use one of {', '.join(FROM_FIELDS)}")
+                raise ValueError(
+                    f"Unknown column {column!r} in fields. Expected one of "
+                    f"{', '.join(FROM_FIELDS)}."
+                )
 
     @property
     def completes(self) -> bool:

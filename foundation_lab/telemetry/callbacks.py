@@ -25,14 +25,14 @@ def start_work(sim: Any, result: object) -> None:
         return
     if isinstance(result, AsyncGeneratorType):
         raise TypeError(
-            f"{result.__name__}() is 'async def' and has a 'yield', so it cannot run as a "
-            "callback; wait with 'await', or remove 'async'"
+            f"{result.__name__}() is an async generator, so it cannot run as a callback. Replace "
+            "'yield' with 'await', or remove 'async'."
         )
     start = getattr(sim, "process" if isinstance(result, GeneratorType) else "task", None)
     if start is None:
         result.close()
         raise TypeError(
-            f"{result.__name__}() waits, which needs a simulation; "
-            "give a function without 'yield' and 'async'"
+            f"{result.__name__}() is a generator or coroutine, so it needs a simulation to run. "
+            "Pass a regular function, without 'yield' or 'async'."
         )
     start(result)

@@ -162,13 +162,16 @@ class Catalogue:
         name = cls.event_name
         if not is_dotted(name):
             raise ValueError(
-                f"{cls.__qualname__}.event_name is {name!r}; an event class needs a dotted name "
-                "of lower-case words such as 'shop.order.placed'"
+                f"{cls.__qualname__}.event_name must be a dotted lower-case name such as "
+                f"'shop.order.placed', got {name!r}."
             )
         known = self._classes.get(name, cls)
         new, old = (f"{each.__module__}.{each.__qualname__}" for each in (cls, known))
         if new != old:
-            raise ValueError(f"the event name {name!r} of {new} is taken by {old}; choose another")
+            raise ValueError(
+                f"{new} cannot use the event name {name!r}, which is already taken by {old}. Use "
+                "a different name."
+            )
         self._classes[name] = cls
 
     def __getitem__(self, name: str) -> type[Event]:
@@ -247,8 +250,8 @@ def call_part_of(cls: type[Event]) -> CallPart | None:
         return None
     if not isinstance(part, CallPart):
         raise TypeError(
-            f"{cls.__qualname__}.call_part is {part!r}; give the result of a method of CallKind, "
-            "such as CallKind('proxy', 'server').end()"
+            f"{cls.__qualname__}.call_part must be created with a CallKind method, such as "
+            f"CallKind('proxy', 'server').end(), got {part!r}."
         )
     if problem := missing_field(part, names):
         raise TypeError(f"{cls.__qualname__} {problem}")
@@ -259,10 +262,10 @@ def missing_field(part: CallPart, names: Collection[str]) -> str | None:
     """Return what an event with these fields lacks for its part in a call, or ``None``."""
     for name in part.needed_fields:
         if name not in names:
-            return f"needs a field {name!r} for its call_part; it has {', '.join(names)}"
+            return f"needs a field {name!r} for its call_part, but has only {', '.join(names)}"
     names_service = "service" in part.fields or any(name in names for name in SUBJECT_FIELDS)
     if part.completes and not names_service:
-        return "ends a call, but does not name the service; add the field `service_id: Label`"
+        return "ends a call, but does not identify the service; add the field `service_id: Label`"
     return None
 
 
@@ -280,7 +283,8 @@ def check_field_name(event_name: str, field: str) -> None:
     """Raise `ValueError` if a field has the name of a column that the bus fills."""
     if field in RESERVED_FIELDS:
         raise ValueError(
-            f"{event_name} has a field {field!r}, which the bus fills itself; rename the field"
+            f"{event_name} has a field {field!r}, which is reserved for the event bus. Rename the "
+            "field."
         )
 
 
@@ -301,9 +305,9 @@ def _field(cls: type[Event], attribute: str, name: str, hint: Any) -> Field:
     marks = [m for m in getattr(hint, "__metadata__", ()) if isinstance(m, Measurement | Metadata)]
     if len(marks) != 1:
         raise TypeError(
-            f"field {attribute!r} of {cls.__qualname__} is not marked; annotate it with one of "
-            "Seconds, Count, Ratio, Label, Flag, Labels, Details or "
-            "Annotated[float, Measurement('EUR')]"
+            f"Field {attribute!r} of {cls.__qualname__} is not marked as a measurement or a "
+            "label. Annotate it with Seconds, Count, Ratio, Label, Flag, Labels, Details or "
+            "Annotated[float, Measurement('EUR')]."
         )
     declared = get_args(hint)[0]
     parts = get_args(declared) if get_origin(declared) is not tuple else ()

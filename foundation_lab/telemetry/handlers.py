@@ -92,8 +92,8 @@ def warn_of_failure(attached: Attached, record: Record, error: Exception) -> Non
     ]
     filename, line = places[-1] if places else (attached.id, 0)
     message = (
-        f"handler {attached.id!r} failed at t={record.time:g} and is detached: "
-        f"{type(error).__name__}: {error}. With on_error='raise', it ends the run instead"
+        f"Handler {attached.id!r} failed at t={record.time:g} and is detached from now on: "
+        f"{type(error).__name__}: {error}. Pass on_error='raise' to stop the run instead."
     )
     try:
         warnings.warn_explicit(message, RuntimeWarning, filename, line)

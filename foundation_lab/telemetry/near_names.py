@@ -26,13 +26,15 @@ def why_misnamed(
         offered: The families of events that the run's components can emit.
     """
     if pattern == "*":
-        return "* stands for one word, and names have at least two; ** stands for any name"
+        return (
+            "* matches a single word, but event names have at least two; use ** to match any name"
+        )
     near = next((name for name in occurred if resembles(pattern, name)), None)
     if near is None:
         return _like_ours(pattern, occurred, offered)
     stem = pattern.rstrip("*.")
     is_below = near.startswith(f"{stem}.")
-    remedy = f"; write '{stem}.**' for all names that begin so" if is_below else ""
+    remedy = f"; use '{stem}.**' to match all names with that prefix" if is_below else ""
     return f"no event {pattern!r} was ever emitted, but {near!r} was{remedy}"
 
 
@@ -72,8 +74,8 @@ def _like_ours(pattern: str, occurred: tuple[str, ...], offered: frozenset[str])
     if not alike:
         return None
     return (
-        f"no event is called {pattern!r}; {choices(pattern, alike)} (If it is an event of your "
-        "own, declare it as a subclass of Event.)"
+        f"no event is called {pattern!r}; {choices(pattern, alike)} (If this is a custom event, "
+        "declare it as a subclass of Event.)"
     )
 
 

@@ -67,7 +67,10 @@ def valid_own_name(name: EventName) -> EventName:
     """Return `as_own_name`, and raise `ValueError` for a string that cannot name an event."""
     own = as_own_name(name)
     if own.__class__ is str and not is_own_name(own):
-        raise ValueError(f"{own!r} is not a name like 'shop.order.paid'; put such text in a field")
+        raise ValueError(
+            f"{own!r} is not a valid event name. Use a dotted name such as 'shop.order.paid', and "
+            "put free text in a field."
+        )
     return own
 
 
@@ -98,10 +101,12 @@ def dotted(name: EventName) -> str:
         if name.event_name:
             return name.event_name
         raise TypeError(
-            f"{name.__qualname__} is not an event of its own; give a class that has an event_name"
+            f"{name.__qualname__} is not a concrete event class. Pass a class that defines "
+            "event_name."
         )
     raise TypeError(
-        f"{name!r} does not name an event; give an event class, a dotted string or a tuple of words"
+        f"{name!r} is not a valid event name. Pass an event class, a dotted string or a tuple of "
+        "strings."
     )
 
 
@@ -214,10 +219,11 @@ def _namesakes(name: str) -> list[str]:
 def _expression(pattern: str) -> str:
     segments = pattern.split(".")
     if not all(segments):
-        raise ValueError(f"{pattern!r} is not an event pattern: it has an empty segment")
+        raise ValueError(f"{pattern!r} is not a valid event pattern: it has an empty segment")
     if not is_own_name(pattern.replace("*", "a")) and pattern != NAMESPACE:
         raise ValueError(
-            f"{pattern!r} is not an event pattern: names have letters, digits and underscores only"
+            f"{pattern!r} is not a valid event pattern: names may contain only letters, digits "
+            "and underscores"
         )
     return _translated(pattern)
 

@@ -148,7 +148,8 @@ def named_event(
     for key in numbers:
         if key in labels:
             raise ValueError(
-                f"field {key!r} of {full} is both a measurement and a label; give it once"
+                f"Field {key!r} of {full} was passed as both a measurement and a label. Pass it "
+                "only once."
             )
     if cls is None:
         _check_own_fields(full, numbers, labels)
@@ -161,7 +162,7 @@ def named_event(
     try:
         return cls(**{attributes[key]: value for key, value in given.items()})
     except TypeError as error:  # a required field is missing
-        raise TypeError(f"{full}: {error}; its fields are {', '.join(attributes)}") from None
+        raise TypeError(f"{full}: {error}. Valid fields: {', '.join(attributes)}.") from None
 
 
 def _check_own_fields(name: str, numbers: dict[str, Any], labels: dict[str, Any]) -> None:
@@ -171,8 +172,8 @@ def _check_own_fields(name: str, numbers: dict[str, Any], labels: dict[str, Any]
     for key, number in numbers.items():
         if number is not None and not hasattr(number, "__float__"):
             raise TypeError(
-                f"measurement {key!r} of {name} is {number!r}; give a number, or a label: "
-                f"metadata={{{key!r}: ...}}"
+                f"Measurement {key!r} of {name} must be a number, got {number!r}. To record it as "
+                f"a label, pass metadata={{{key!r}: ...}}."
             )
 
 

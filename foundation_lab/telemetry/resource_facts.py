@@ -94,7 +94,7 @@ class ResourceFacts(msgspec.Struct, frozen=True, omit_defaults=True):
         widths = (self.spans, len(SPAN_FIELDS)), (self.capacities, 2), (self.busy, 2)
         is_cut = any(len(packed) % (double * width) for packed, width in widths)
         if is_cut or not len(self.counts) == len(self.seconds) == PHASES:
-            raise ValueError(f"the facts of {self.kind} {self.name!r} are incomplete")
+            raise ValueError(f"The metadata for {self.kind} {self.name!r} is incomplete")
 
     def __repr__(self) -> str:
         return f"ResourceFacts({self.kind!r}, {self.name!r}, capacity={self.capacity})"

@@ -90,7 +90,7 @@ def choices(given: object, known: list[str]) -> str:
     if near:
         return f"did you mean {near[0]!r}?"
     listed = ", ".join(map(repr, known[:MOST_LISTED])) or "none"
-    return f"there are: {listed}{', ...' if len(known) > MOST_LISTED else ''}"
+    return f"available: {listed}{', ...' if len(known) > MOST_LISTED else ''}"
 
 
 def _words(text: str) -> list[str]:

@@ -29,7 +29,7 @@ def test_the_analyses_that_hints_name_do_not_warn(kind):
         hint_of(analytics.trend, run, by="service"),
     ]
     if kind not in {"nested", "traces"}:
-        hints = [hint for hint in hints if "need requests that wait for calls" not in hint]
+        hints = [hint for hint in hints if "require synchronous calls" not in hint]
     calls = sorted(set(CALL.findall(" ".join(hints))))
     assert len(calls) > len(_OF_ALL_CALLS)
     with warnings.catch_warnings(record=True) as caught:

@@ -78,7 +78,7 @@ def test_bug_is_not_taken_for_a_missed_limit(folder, command, function):
         (f"validate {SHOP} --set tills=0", 2, "shop_file.py, line"),
         (f"compare {SHOP} --until 6 --workers 0", 0, "Requests of users"),
         (f"compare {SHOP} monday", 2, "give two model functions or two recordings"),
-        (f"check {SHOP} monday", 2, "was not learned from traces"),
+        (f"check {SHOP} monday", 2, "Only a learned model"),
         (f"reproduce monday --model {SHOP}", 0, "identical"),
         (f"reproduce monday --model {SHOP} --set tills=1", 2, "to change one, use run"),
         ("reproduce monday", 2, "--model FILE.py:shop"),

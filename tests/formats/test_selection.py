@@ -98,7 +98,7 @@ def test_a_period_without_traces_is_named(files):
     [
         ({"sample_rate": 10}, "for 1 in 100, give 0.01"),
         ({"sample_rate": 0}, "not a share"),
-        ({"start": "noon"}, "is not a time; give seconds"),
+        ({"start": "noon"}, "is not a valid time; use seconds"),
         ({"start": "2026-03-02", "end": "2026-03-02"}, "is not after"),
         ({"start": 1e30}, "too far from the start"),
     ],
@@ -192,4 +192,4 @@ def test_a_replay_of_a_sample_names_the_scale_of_the_real_load(files, tmp_path):
     formats.read(files["table"], sample_rate=0.5).save(tmp_path / "sample")
     spec = ReplaySpec(kind="replay", recording="sample", call=["db"])
     _, text = traffic_of(spec, tmp_path / "sample", {})
-    assert "a sample of 1 trace in 2, so the real load needs scale: 2" in text
+    assert "a sample of 1 trace in 2, so to reproduce the full load, set scale: 2" in text

@@ -44,5 +44,5 @@ def test_arrivals_are_throttled_if_they_looked_like_those_of_users(
 
 
 def test_open_workload_is_no_closed_loop_whatever_its_name(traces):
-    with pytest.raises(ValueError, match="users=2, but 'small' was learned without users"):
+    with pytest.raises(ValueError, match="users=2, because 'small' was learned without"):
         check(traces, OPEN, users=2)

@@ -77,7 +77,7 @@ def test_interrupted_check_of_a_saved_model_raises(tmp_path):
 def test_interrupted_run_warns_and_is_returned_even_if_warnings_are_errors(model, make):
     with ctrl_c_in_each_run(), warnings.catch_warnings(record=True) as warned:
         assert make(model, until=12).facts.status == "interrupted"
-    assert [" at t=6, so its figures" in str(warning.message) for warning in warned] == [True]
+    assert [" at t=6, so the results" in str(warning.message) for warning in warned] == [True]
 
 
 def test_run_that_its_model_stops_gives_no_warning():

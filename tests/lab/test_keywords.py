@@ -13,7 +13,7 @@ from foundation_lab._interface.suggestions import explains_keywords
     ("call", "remedy"),
     [
         (lambda: lab.run(abs, duration=5), "did you mean until?"),
-        (lambda: lab.run(abs, concurrency=4), "give overrides={'concurrency': value}"),
+        (lambda: lab.run(abs, concurrency=4), "pass overrides={'concurrency': value}"),
         (lambda: lab.aggregate(abs, horizon=5), "did you mean until?"),
         (lambda: lab.finish(Simulation(), duration=5), "did you mean until?"),
         (lambda: lab.replay("runs/a", x=1), "call lab.run(run, overrides={'x': value})"),
@@ -29,7 +29,7 @@ from foundation_lab._interface.suggestions import explains_keywords
         (lambda: lab.read_alertmanager("routes.yaml", notes=print), "did you mean note?"),
         (lambda: lab.report(None, "report.html", section={}), "did you mean sections?"),
         (lambda: lab.plot(None, group_by="service"), "did you mean by?"),
-        (lambda: lab.plot(None, client="web"), "lab.plot(run, 'web') draws that stream alone"),
+        (lambda: lab.plot(None, client="web"), "use lab.plot(run, 'web')"),
         (lambda: lab.plot(None, height=300), "it takes result, series, column, by, time"),
     ],
     ids=count(),
@@ -47,7 +47,7 @@ def test_plot_of_a_sweep_refuses_a_wrong_keyword_with_an_option_of_sweeps():
 
 @pytest.mark.parametrize("name", ["Simulation", "Backend", "poisson"])
 def test_name_of_the_package_is_refused_with_its_import(name):
-    with pytest.raises(AttributeError, match=f"write: from foundation_lab import {name}$"):
+    with pytest.raises(AttributeError, match=f"use: from foundation_lab import {name}$"):
         getattr(lab, name)
 
 
@@ -57,7 +57,7 @@ def test_type_error_of_a_model_is_not_taken_for_a_wrong_keyword():
 
 
 def test_warning_of_a_verb_names_the_line_of_its_caller():
-    with pytest.warns(UserWarning, match="fed to nothing") as warned:
+    with pytest.warns(UserWarning, match="without any rules or handlers") as warned:
         lab.feed_events(lab.run(Simulation(), until=1))
     assert warned[0].filename == __file__
 

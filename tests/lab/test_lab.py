@@ -157,7 +157,7 @@ def test_simulation_runs_once_until_the_given_time() -> None:
     sim.process(Backend(sim, "db", service_time=1).request())
     recording = lab.run(sim, until="1m")
     assert (recording.facts.until, recording.calls["duration"].to_list()) == (60, [1])
-    with pytest.raises(ValueError, match="build a new one for each run"):
+    with pytest.raises(ValueError, match="Build a new one for each run"):
         lab.run(sim, until="2m")
 
 
@@ -388,7 +388,7 @@ def test_invalid_recorded_scenario_raises(recording: Recording, tmp_path: Path) 
 
 def test_reproducing_a_model_in_python_raises() -> None:
     recorded = lab.finish(Simulation(seed=3, name="mine"), 10)
-    with pytest.raises(InvalidRecording, match=r"'mine' holds no scenario .* written in Python"):
+    with pytest.raises(InvalidRecording, match=r"'mine' has no scenario .* written in Python"):
         lab.reproduce(recorded)
 
 
@@ -458,7 +458,7 @@ def test_replay_delivers_only_events_with_handlers(recording: Recording) -> None
     outcome = lab.replay(recording, handlers={"retries": (events.retry.Backoff, seen.append)})
     assert outcome.delivered == len(seen) == recording.counts["foundation.retry.backoff"]
     assert {record.name for record in seen} == {"foundation.retry.backoff"}
-    with pytest.warns(UserWarning, match="fed to nothing.*lab.reproduce"):
+    with pytest.warns(UserWarning, match="without any rules or handlers.*lab.reproduce"):
         assert lab.replay(recording).delivered == 0
 
 

@@ -102,7 +102,7 @@ def test_recorded_values_replace_edited_defaults(folder, tmp_path):
 def test_function_that_gives_other_events_is_named(folder, tmp_path):
     saved, edited = folder / "monday", write_model(tmp_path, seconds=0.2)
     assert not lab.reproduce(saved, edited).identical
-    with pytest.warns(UserWarning, match="shop gives other events"):
+    with pytest.warns(UserWarning, match="shop produces different events"):
         lab.load(saved, edited)
     with pytest.warns(UserWarning, match="the model has changed since .*: shop"):
         lab.run(saved, model=edited, overrides={"rate": 3})

@@ -100,15 +100,15 @@ def test_sleep(virtual_time):
             {"url": "https://git.test/lab", "vcs_info": {"vcs": "git", "commit_id": "ab12"}},
             "foundation-lab @ git+https://git.test/lab@ab12",
         ),
-        ({"url": "file:///gone/light", "dir_info": {}}, "in place of its folder 'light'"),
-        (None, "in place of its folder 'light'"),
+        ({"url": "file:///gone/light", "dir_info": {}}, "instead of its 'light' folder"),
+        (None, "instead of its 'light' folder"),
     ],
 )
 def test_missing_package_is_named_with_the_source_that_has_it(origin, advice, monkeypatch):
     installed = SimpleNamespace(read_text=lambda _name: origin and json.dumps(origin))
     monkeypatch.setattr(metadata, "distribution", lambda _name: installed)
     monkeypatch.setattr(light, "_BEYOND_LIGHT", {"absent_frames"})
-    with pytest.raises(ModuleNotFoundError, match="needs the package 'absent_frames'") as caught:
+    with pytest.raises(ModuleNotFoundError, match="requires the package 'absent_frames'") as caught:
         exec("import absent_frames", {"__name__": "foundation_lab.analytics"})
     assert advice in str(caught.value)
 

@@ -257,8 +257,8 @@ def test_declaration_that_does_not_fit_its_event_is_refused_when_it_is_emitted()
 
     for event, message in (
         (Misnamed("a"), "needs a field 'took'"),
-        (Anonymous(1.0), "does not name the service"),
-        (Undeclared(), "give the result of a method of CallKind"),
+        (Anonymous(1.0), "does not identify the service"),
+        (Undeclared(), "with a CallKind method"),
     ):
         with pytest.raises(TypeError, match=message):
             Simulation().telemetry.emit(event)
@@ -269,5 +269,5 @@ def test_unknown_role_outcome_or_column_is_refused_with_the_valid_ones():
         CallKind("lift", "serves")
     with pytest.raises(ValueError, match="outcome='failed'; use one of ok, error"):
         CallKind("lift", "server").end("failed")
-    with pytest.raises(ValueError, match="fields names 'took'; use one of service"):
+    with pytest.raises(ValueError, match=r"'took' in fields. Expected one of service"):
         CallKind("lift", "server").end(fields={"took": "duration"})

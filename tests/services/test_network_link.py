@@ -179,7 +179,9 @@ def test_invalid_arguments_are_rejected() -> None:
         ValueError, match=r"loss=1\.5 is invalid. Expected a number between 0 and 1"
     ):
         NetworkLink(sim, "a", loss=1.5)
-    with pytest.raises(ValueError, match="latency=-1 is invalid. Expected a finite number >= 0"):
+    with pytest.raises(ValueError, match=r"latency=-1 is invalid. Expected a finite number >= 0"):
         NetworkLink(sim, "b", latency=-1)
-    with pytest.raises(ValueError, match="detect_after=0 is invalid. Expected a finite number > 0"):
+    with pytest.raises(
+        ValueError, match=r"detect_after=0 is invalid. Expected a finite number > 0"
+    ):
         NetworkLink(sim, "c", detect_after=0)

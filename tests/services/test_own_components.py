@@ -52,16 +52,16 @@ def test_budget_needs_only_withdraw_which_may_answer_yes_or_no(policy, answer, a
 
 def test_budget_without_the_other_methods_is_told_its_base_class():
     budget = type("Bare", (), {"withdraw": Answering.withdraw})()
-    with pytest.raises(TypeError, match="derive its class from RetryBudget"):
+    with pytest.raises(TypeError, match="RetryBudget"):
         Retry(Simulation(), "db", budget=budget)
 
 
 @pytest.mark.parametrize(
     ("algorithm", "message"),
     [
-        (type("Own", (Algorithm,), {"pick": lambda *_: 0})(), "Own.pick returned 0; return one of"),
-        (type("Own", (Algorithm,), {})(), r"Own needs a method pick\(self, hosts"),
-        (type("Own", (Algorithm,), {}), r"is a class; give Own\(...\)"),
+        (type("Own", (Algorithm,), {"pick": lambda *_: 0})(), r"Own\.pick returned 0.* return"),
+        (type("Own", (Algorithm,), {})(), r"Own must implement pick\(self, hosts"),
+        (type("Own", (Algorithm,), {}), r"is a class.* Own\(...\)"),
     ],
 )
 def test_mistake_in_an_algorithm_is_named(algorithm, message):
@@ -74,7 +74,7 @@ def test_mistake_in_an_algorithm_is_named(algorithm, message):
 @pytest.mark.parametrize(
     ("members", "message"),
     [
-        ({}, "Own needs a method rank"),
+        ({}, "Own must define a rank"),
         ({"rank": lambda *_: None}, "Own.rank returned None"),
         ({"rank": lambda *_: float("nan")}, "Own.rank returned nan"),
         ({"rank": lambda *_: (1, float("nan"))}, r"Own.rank returned \(1, nan\)"),

@@ -112,7 +112,7 @@ def test_second_release_of_a_token_raises_runtime_error() -> None:
         manager.release(token)
 
     sim.process(clumsy())
-    with pytest.raises(RuntimeError, match="token 'licence-1' was released twice"):
+    with pytest.raises(RuntimeError, match="Token 'licence-1' was released twice"):
         sim.run()
 
 
@@ -206,7 +206,7 @@ def test_with_block_releases_the_token_unless_released_earlier() -> None:
     [
         ({"timeout": -1}, "timeout=-1 is invalid. Expected a finite number >= 0"),
         ({"timeout": float("nan")}, "timeout=nan is invalid. Expected a finite number >= 0"),
-        ({"timeout": 1, "wait": False}, "timeout=1 with wait=False; leave one of them out"),
+        ({"timeout": 1, "wait": False}, r"timeout=1.* wait=False.* one of them"),
     ],
 )
 def test_invalid_wait_arguments_are_rejected(arguments: dict[str, Any], message: str) -> None:
@@ -220,7 +220,7 @@ def test_invalid_wait_arguments_are_rejected(arguments: dict[str, Any], message:
 def test_acquire_requires_a_running_process() -> None:
     sim = Simulation(seed=14)
     manager = ResourceManager(sim, "office", {"licence": 1})
-    with pytest.raises(RuntimeError, match="a token of resource 'licence' needs a running process"):
+    with pytest.raises(RuntimeError, match="token of resource 'licence' needs a running process"):
         next(manager.acquire("licence"))
 
 

@@ -73,7 +73,7 @@ UNFIT: list[tuple[Callable[[Simulation, Any], object], Any, str]] = [
     (
         lambda _sim, it: ControlledDelay(order=it),
         5,
-        "order=5; give a queue discipline, such as Lifo()",
+        "order=5 is invalid. Pass a queue discipline, such as Lifo()",
     ),
     (lambda _sim, it: CoDel(order=it), Fifo, "order=<class"),
     (lambda sim, it: Fallback(sim, "x", function=it), 5, "function=5; give a function of the"),
@@ -91,7 +91,7 @@ UNFIT: list[tuple[Callable[[Simulation, Any], object], Any, str]] = [
     (
         lambda sim, it: Backend(sim, "x", service_time=1, discipline=it),
         "lifo",
-        "discipline='lifo'; give a q",
+        "discipline='lifo' is invalid. Pass a q",
     ),
     (lambda sim, it: Backend(sim, "x", service_time=1, discipline=it), Fifo, "discipline=<class"),
     (lambda sim, it: Supervisor(sim, "x", [it]), 5, "child 5 of supervisor 'x' is not a service"),
@@ -138,7 +138,7 @@ def test_invalid_argument_is_rejected_with_its_name_and_a_remedy(
     [
         (
             lambda sim: Cache(sim, "x", ttl=1, jitter="low"),
-            "jitter='low' is invalid. Expected a number between 0 and 1",
+            "jitter='low' is invalid",
         ),
         (lambda _sim: exponential("one"), "mean='one' is not a valid duration"),
         (lambda _sim: exponential_backoff(1, cap="one"), "cap='one' is not a valid duration"),
@@ -155,7 +155,7 @@ def test_text_in_place_of_a_number_is_rejected_with_the_name_of_the_argument(
 def test_generator_is_rejected_in_place_of_its_function() -> None:
     sim = Simulation(seed=1)
     db = Backend(sim, "db", service_time=1)
-    with pytest.raises(TypeError, match="give the function itself, without calling it"):
+    with pytest.raises(TypeError, match="function itself, without calling"):
         Workload(sim, "web", constant_rate(1), db.request())  # type: ignore[arg-type]
 
 
@@ -169,9 +169,7 @@ def test_window_cannot_be_shared_by_breakers() -> None:
     sim = Simulation(seed=1)
     window = CountWindow(10)
     CircuitBreaker(sim, "first", counting=window)
-    with pytest.raises(
-        ValueError, match="is already used by 'first'; give each breaker its own window"
-    ):
+    with pytest.raises(ValueError, match=r"window.* breaker.* already used by 'first'.* each"):
         CircuitBreaker(sim, "second", counting=window)
 
 

@@ -217,7 +217,7 @@ def test_violated_invariants_are_listed_with_the_time() -> None:
 
 @pytest.mark.parametrize("seed", [1.5, "7", True, None])
 def test_seed_must_be_a_whole_number(seed: Any) -> None:
-    with pytest.raises(TypeError, match="a seed is a whole number"):
+    with pytest.raises(TypeError, match=r"seed=.* integer"):
         Simulation(seed=seed)
 
 

@@ -361,9 +361,9 @@ def test_retry_and_hedge_charge_declared_timeouts_to_the_budget(
     ("wrong", "kind", "message"),
     [
         ({Declined: "ok"}, ValueError, "{Declined: 'ok'}: 'ok' is not a failure; give 'error'"),
-        ({Declined: "cancelled"}, ValueError, "'cancelled' stands for interrupts, which"),
+        ({Declined: "cancelled"}, ValueError, "'cancelled' is reserved for interrupts, which"),
         ({Declined: "time_out"}, ValueError, "did you mean 'timeout'?; give 'error', 'timeout'"),
-        ({Declined: None}, ValueError, "there is no such outcome; give 'error', 'timeout'"),
+        ({Declined: None}, ValueError, "unknown outcome. Valid outcomes: 'error', 'timeout'"),
         ({TimedOut: "error"}, TypeError, "a ServiceError is always a failure and defines"),
         ({Exception: "error"}, TypeError, "covers interrupts"),
         ({"Declined": "error"}, TypeError, "or a dict from types to outcomes"),
@@ -380,15 +380,13 @@ def test_invalid_outcomes_are_refused(wrong: Any, kind: type[Exception], message
 
 @pytest.mark.parametrize("wrong", [Exception, (ValueError, Exception)])
 def test_failure_types_that_cover_interrupts_are_refused(wrong: Any) -> None:
-    with pytest.raises(
-        TypeError, match="covers interrupts, which are not failures; name the types"
-    ):
+    with pytest.raises(TypeError, match="match interrupts, which are not failures"):
         Simulation(failures=wrong)
 
 
 @pytest.mark.parametrize("wrong", [KeyboardInterrupt, Declined(), "Declined", [Declined]])
 def test_failure_types_must_be_exception_types(wrong: Any) -> None:
-    with pytest.raises(TypeError, match="give exception types"):
+    with pytest.raises(TypeError, match="tuple of exception types"):
         Simulation(failures=wrong)
 
 

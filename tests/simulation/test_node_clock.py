@@ -67,9 +67,9 @@ def test_a_node_has_one_clock() -> None:
     sim = Simulation(seed=SEED)
     assert NodeClock.of(sim, "a") is NodeClock.of(sim, "a")
     assert NodeClock.of(sim, "b") is not NodeClock.of(sim, "a")
-    with pytest.raises(ValueError, match="drift=-1 of clock 'c'; give seconds a second, above -1"):
+    with pytest.raises(ValueError, match=r"drift=-1 .* clock 'c'.* > -1"):
         NodeClock(sim, "c", drift=-1)
-    with pytest.raises(ValueError, match="offset=inf of clock 'c'; give a finite number"):
+    with pytest.raises(ValueError, match=r"offset=inf .* clock 'c'.* a finite number"):
         NodeClock(sim, "c", offset=float("inf"))
     with pytest.raises(ValueError, match="clock_skew of 'a': drift=-2; give seconds a second"):
         inject(sim, NodeClock.of(sim, "a"), ClockSkew(drift=-2))

@@ -85,9 +85,9 @@ def test_calls_belong_to_the_request_and_are_cancelled_at_its_deadline():
 @pytest.mark.parametrize(
     ("arguments", "message"),
     [
-        ((2, [print]), "needed=2; there are 1 calls"),
-        (([print], 1), "the number comes first"),
-        ((1, [0.5]), "0.5 is not a call"),
+        ((2, [print]), "needed=2 .* between 0 and 1"),
+        (([print], 1), "first argument must be the number"),
+        ((1, [0.5]), "0.5 is not a valid call"),
     ],
 )
 def test_wrong_arguments_are_refused_at_once(arguments, message):

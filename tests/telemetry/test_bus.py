@@ -74,15 +74,15 @@ def test_invalid_event_raises_immediately() -> None:
         emit("retry.exhausted", {"attemts": 3})
     with pytest.raises(TypeError, match=r"foundation\.retry\.exhausted: .*total_attempts.*fields"):
         emit("retry.exhausted", metadata={"service_id": "payments"})
-    with pytest.raises(ValueError, match="'time', which the bus fills itself"):
+    with pytest.raises(ValueError, match="'time', which is reserved"):
         emit("shop.order.placed", {"time": 3.0})
-    with pytest.raises(TypeError, match=r"is 'nine'; give a number, or a label: metadata={"):
+    with pytest.raises(TypeError, match=r"got 'nine'.* metadata={"):
         emit("shop.order.placed", {"amount": "nine"})  # type: ignore[dict-item]
-    with pytest.raises(ValueError, match=r"'amount' of .* is both a measurement and a label"):
+    with pytest.raises(ValueError, match=r"'amount' of .* both a measurement and a label"):
         emit("shop.order.placed", {"amount": 9.0}, {"amount": "nine"})
-    with pytest.raises(TypeError, match="has its fields already"):
+    with pytest.raises(TypeError, match="Cannot add fields"):
         emit(exhausted(), {"total_attempts": 4})
-    with pytest.raises(TypeError, match="42 does not name an event"):
+    with pytest.raises(TypeError, match="42 is not a valid event name"):
         emit(42)  # type: ignore[arg-type]
 
 
@@ -234,7 +234,7 @@ def test_sealed_recording_cannot_be_reopened() -> None:
     sim.telemetry.emit(exhausted())
     sim.telemetry.seal()
     assert sim.telemetry.emit(exhausted()) == -1
-    with pytest.raises(RuntimeError, match="sealed; nothing can be added"):
+    with pytest.raises(RuntimeError, match="recording is sealed"):
         sim.telemetry.enable()
     assert len(sim.recording) == 1
 

@@ -81,7 +81,7 @@ def test_work_that_cannot_run_is_refused():
 
     sim = Simulation()
     sim.call_in(1, both)
-    with pytest.raises(TypeError, match=r"both\(\) is 'async def' and has a 'yield'"):
+    with pytest.raises(TypeError, match=r"both\(\) is an async generator"):
         sim.run()
     with pytest.raises(TypeError, match="needs a simulation"):
         start_work(object(), sim.sleep(1))
@@ -126,9 +126,9 @@ def test_both_forms_of_emit_take_the_same_arguments(form):
         first = emit("shop.opened", metadata="none")
         emit("shop.visited")
         emit("shop.paid", measurements={"tip": 1.0}, metadata={"table": 7}, cause=first, sum=9.5)
-        with pytest.raises(ValueError, match="another name, such as 'reason'"):
+        with pytest.raises(ValueError, match="different name, such as 'reason'"):
             emit("shop.closed", cause="fire")
-        with pytest.raises(TypeError, match="has its fields already"):
+        with pytest.raises(TypeError, match="Cannot add fields"):
             emit(Service.Stopped("shop", "service", "fire"), floor=2)
 
     sim.call_in(1, pay)

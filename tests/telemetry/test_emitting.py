@@ -144,7 +144,7 @@ def test_bus_without_recorder_calls_handlers() -> None:
 
 def test_cause_must_be_an_earlier_event() -> None:
     sim = Simulation(SEED)
-    with pytest.raises(ValueError, match="cause=0 of event 0; a cause comes before"):
+    with pytest.raises(ValueError, match="cause=0 is invalid for event 0"):
         sim.telemetry.emit(Backoff("a", 1, 0.5, "fixed"), cause=0)
     assert sim.telemetry.emit(Backoff("a", 1, 0.5, "fixed")) == 0
     assert sim.telemetry.emit(Backoff("a", 1, 0.5, "fixed"), cause=0) == 1

@@ -116,7 +116,7 @@ def test_redefined_class_replaces_the_old_one() -> None:
 
 
 def test_second_class_with_the_same_event_name_raises() -> None:
-    with pytest.raises(ValueError, match=r"'testshop\.order\.placed' of .*Thief is taken by"):
+    with pytest.raises(ValueError, match=r"Thief .*'testshop\.order\.placed'.* taken by"):
 
         class Thief(Event, frozen=True):
             """An event with a name that is already in use."""
@@ -126,18 +126,18 @@ def test_second_class_with_the_same_event_name_raises() -> None:
 
 @pytest.mark.parametrize("name", ["", "order", "order.", ".order", "order placed.x", "order.-"])
 def test_event_name_without_dots_raises(name: str) -> None:
-    with pytest.raises(ValueError, match="needs a dotted name"):
+    with pytest.raises(ValueError, match="must be a dotted"):
         make_class("Odd", (Event,), {"event_name": name, "__module__": __name__})
 
 
 def test_unmarked_field_raises_with_remedy() -> None:
-    with pytest.raises(TypeError, match="field 'amount' of Defined is not marked; annotate it"):
+    with pytest.raises(TypeError, match="'amount' of Defined is not marked"):
         fields_of(define(amount=float))
 
 
 @pytest.mark.parametrize("name", ["sequence", "time", "event", "node", "process", "cause"])
 def test_reserved_field_name_raises(name: str) -> None:
-    with pytest.raises(ValueError, match=f"field '{name}', which the bus fills itself"):
+    with pytest.raises(ValueError, match=f"field '{name}', which is reserved"):
         fields_of(define(**{name: Label}))
 
 
@@ -189,9 +189,9 @@ def test_user_event_outside_the_namespace_is_accepted() -> None:
 
 
 def test_invalid_type_of_name_raises_type_error() -> None:
-    with pytest.raises(TypeError, match="give an event class, a dotted string or a tuple"):
+    with pytest.raises(TypeError, match="Pass an event class, a dotted string or a tuple"):
         resolve(7)  # type: ignore[arg-type]
-    with pytest.raises(TypeError, match="does not name an event"):
+    with pytest.raises(TypeError, match="is not a valid event name"):
         matcher(int)  # type: ignore[arg-type]
 
 

@@ -92,7 +92,7 @@ def test_handler_with_several_patterns_is_called_once_per_event() -> None:
     sim.telemetry.emit("bakery.oven.lit")
     sim.telemetry.emit(events.retry.Backoff("a", 1, 0.1, "constant"))
     assert names(heard) == ["shop.order.placed", "foundation.retry.backoff"]
-    with pytest.raises(ValueError, match="given no pattern"):
+    with pytest.raises(ValueError, match="no event patterns"):
         sim.telemetry.attach_many("empty", [], heard.append)
     with pytest.raises(UnknownName):
         sim.telemetry.attach_many("wrong", ["shop", "foundation.rety"], heard.append)
@@ -103,14 +103,14 @@ def test_invalid_attachment_raises_immediately() -> None:
     sim = Simulation(seed=SEED)
     attach = sim.telemetry.attach
     attach("log", "retry", broken)
-    with pytest.raises(ValueError, match="id 'log' is attached already; detach it first"):
+    with pytest.raises(ValueError, match="id 'log' is already attached"):
         attach("log", "shop", broken)
     with pytest.raises(UnknownName, match="circuit_breaker"):
         attach("other", "foundation.circuit_braker.*", broken)
-    with pytest.raises(TypeError, match="handler 'other' is 5; give a function"):
+    with pytest.raises(TypeError, match=r"'other' must be a function.* got 5"):
         attach("other", "retry", 5)  # type: ignore[arg-type]
     for policy in ("ignore", 0, -1, True, 1.5):
-        with pytest.raises(ValueError, match="use 'detach', 'keep', 'raise' or a number from 1"):
+        with pytest.raises(ValueError, match="'detach', 'keep', 'raise' or an integer"):
             attach("other", "retry", broken, on_error=policy)  # type: ignore[arg-type]
     with pytest.raises(UnknownName, match="unknown handler 'lgo'; did you mean 'log'"):
         sim.telemetry.detach("lgo")

@@ -9,7 +9,7 @@ from foundation_lab.telemetry.spelling import is_inflected
 @pytest.mark.parametrize(
     ("pattern", "offered", "hint"),
     [
-        ("*", (), "** stands for any name"),
+        ("*", (), "** to match any name"),
         ("shop", (), "write 'shop.**'"),
         ("shpo.paid", (), "but 'shop.paid' was"),
         ("bakend.served", (), "backend.served"),

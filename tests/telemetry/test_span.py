@@ -163,7 +163,7 @@ def test_entering_a_span_twice_raises() -> None:
     span = Simulation(seed=SEED).telemetry.span("shop.order")
     with span:
         pass
-    with pytest.raises(RuntimeError, match="make a new one"), span:
+    with pytest.raises(RuntimeError, match="create a new one"), span:
         pass
 
 

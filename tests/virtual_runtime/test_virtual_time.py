@@ -182,7 +182,7 @@ def test_start_sets_the_date_at_virtual_0(sim: Simulation) -> None:
 def test_nested_blocks_and_running_simulations_are_refused(
     virtual: Simulation,
 ) -> None:
-    with pytest.raises(RuntimeError, match="time is virtual already"), virtual_time(virtual):
+    with pytest.raises(RuntimeError, match="time is already active"), virtual_time(virtual):
         pass
 
 
@@ -284,7 +284,7 @@ def test_without_virtual_threads_only_the_main_program_can_sleep(sim: Simulation
             problems.append(str(error))
 
     def process() -> Generator[Any, Any, None]:
-        with pytest.raises(RuntimeError, match="'process' cannot block: a process yields"):
+        with pytest.raises(RuntimeError, match=r"'process' cannot block\. Yield"):
             time.sleep(1)
         yield 1.0
 
@@ -297,7 +297,7 @@ def test_without_virtual_threads_only_the_main_program_can_sleep(sim: Simulation
         sim.run(until=sim.process(process()))
     assert sim.now == 3.0
     assert problems == [
-        "a real thread cannot sleep in virtual time; virtual threads need threads=True"
+        "A real thread cannot sleep in virtual time. Virtual threads require threads=True"
     ]
 
 
@@ -481,7 +481,7 @@ def test_coroutine_blocked_on_its_own_loop_raises_deadlock_error(
         asyncio.get_running_loop().call_later(1, line.put, "never")
         line.get()
 
-    with pytest.raises(DeadlockError, match="the task 'Task-1' blocks the loop, and waits for"):
+    with pytest.raises(DeadlockError, match="the task 'Task-1' blocks the loop while waiting for"):
         asyncio.run(main())
 
 
@@ -569,7 +569,9 @@ def test_fixture_makes_time_virtual_for_one_test(pytester: Pytester) -> None:
 
 def test_invalid_start_date_is_refused(pytester: Pytester) -> None:
     result = run(pytester, OLD, "--lab-virtual", "--lab-start=soon")
-    result.stderr.fnmatch_lines(["*--lab-start=soon: give a date as 2025-01-01T00:00:00Z*"])
+    result.stderr.fnmatch_lines(
+        ["*--lab-start=soon is not a valid * such as 2025-01-01T00:00:00Z*"]
+    )
 
 
 def test_sim_fixture_leaves_clocks_real_under_lab_virtual(pytester: Pytester) -> None:

@@ -56,9 +56,9 @@ class ApplicationRecorder(Recorder):
             kind = "objects or collections" if isinstance(value, Frozen) else type(value).__name__
             self.problems.setdefault(
                 (table.name, field),
-                f"field {field!r} of {table.name} holds {table.columns[field].kind} values; "
-                f"those of other types, such as {kind}, were recorded as null. "
-                "Convert all values to one type, with float() or str()",
+                f"Field {field!r} of {table.name} holds {table.columns[field].kind} values, so "
+                f"values of other types, such as {kind}, were recorded as null. Convert all "
+                "values to one type with float() or str().",
             )
 
     def _spill(self) -> None:
@@ -76,4 +76,8 @@ class ApplicationRecorder(Recorder):
         try:
             self.parts[number] = self._written(rows, number)
         except OSError as error:
-            self.problems.setdefault(OSError, f"events stayed in memory despite row_limit: {error}")
+            self.problems.setdefault(
+                OSError,
+                "Events stayed in memory despite row_limit, because they could not be written to "
+                f"disk: {error}",
+            )

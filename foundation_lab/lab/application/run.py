@@ -108,7 +108,7 @@ class ApplicationRun:
         if self.telemetry.rejected:
             reasons = "\n".join(self.telemetry.problems)
             warn(
-                f"invalid events were not recorded ({self.telemetry.rejected}):\n{reasons}",
+                f"Invalid events were not recorded ({self.telemetry.rejected}):\n{reasons}",
                 NotRecorded,
             )
         for problem in self.recorder.problems.values():

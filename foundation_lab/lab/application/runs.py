@@ -110,7 +110,10 @@ class Runs(Recordings):
     @property
     def _open_application(self) -> ApplicationRun:
         if self._application is None:
-            raise RuntimeError("the recording has ended; attach handlers and metrics in the block")
+            raise RuntimeError(
+                "The recording has ended. Attach handlers and metrics inside the lab.record() "
+                "block."
+            )
         return self._application
 
 

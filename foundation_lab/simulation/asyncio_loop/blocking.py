@@ -56,7 +56,7 @@ def block_the_loop(sim: Simulation, event: Any) -> Any:
                 continue
             if sim.peek() == inf:
                 blocker = "the event loop" if active is None else f"the task {active.name!r}"
-                message = f"{blocker} blocks the loop, and waits for {describe_event(event)}"
+                message = f"{blocker} blocks the loop while waiting for {describe_event(event)}"
                 raise sim.deadlock(message)
             try:
                 sim.step()
@@ -140,9 +140,9 @@ def require_loop_of(sim: Any) -> None:
     loop = asyncio._get_running_loop()
     if getattr(loop, "sim", None) is not sim:
         raise RuntimeError(
-            f"this coroutine runs on {loop!r}, which is not an event loop of {sim!r}: run it with "
-            "sim.run_async(...), or let the test take the fixture 'virtual_time' and a loop of its "
-            "own (loop_scope='function')"
+            f"This coroutine is running on {loop!r}, which is not an event loop of {sim!r}. Run "
+            "it with sim.run_async(...) or, in a test, use the 'virtual_time' fixture with "
+            "loop_scope='function'."
         )
 
 
@@ -165,9 +165,9 @@ def refuse_blocking_clients(sim: Simulation, *, in_a_run: bool = False) -> Itera
     def create_connection(address: Any, *args: Any, **options: Any) -> Any:
         if tuple(address) in sim.hosts:
             raise RuntimeError(
-                f"{address[0]!r} is a host of the simulation, and blocking code connects to it in "
-                "virtual time only: let the test take the fixture 'virtual_time', put the code "
-                "into the block 'with virtual_time(sim):', or use an asynchronous client"
+                f"{address[0]!r} is a simulated host, which blocking code can reach only in "
+                "virtual time. Use the 'virtual_time' fixture, wrap the code in 'with "
+                "virtual_time(sim):', or use an asynchronous client."
             )
         return connect(address, *args, **options)
 

@@ -60,7 +60,9 @@ class Inline:
     def __init__(self, cost: float | Callable[[], float] = 0.0) -> None:
         cost = cost if callable(cost) else seconds(cost, "cost")
         if not callable(cost) and not cost >= 0:
-            raise ValueError(f"cost={cost!r}; give virtual seconds, 0 or more")
+            raise ValueError(
+                f"cost={cost!r} is invalid. Expected a number of virtual seconds >= 0."
+            )
         self.cost = cost
 
     def run(

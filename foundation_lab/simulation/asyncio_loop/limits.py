@@ -12,19 +12,21 @@ from typing import Final
 class Limit(Enum):
     """A limit of virtual time; the value is its line in a report."""
 
-    THREADS = "threads switch only where one waits, and not while it waits in C code"
-    ONE_THREAD = "all threads share one thread of the operating system"
+    THREADS = "threads switch only when one waits, and never during a wait in C code"
+    ONE_THREAD = "all threads share one operating system thread"
     COMPUTING = "computing takes no virtual time"
-    POLLING = "code that polls sleeps 10 ms after many polls, so it may overshoot its deadline"
+    POLLING = (
+        "polling code is put to sleep for 10 ms after many polls, so it may overshoot its deadline"
+    )
     TIME_SLICES = (
-        "code that computed for long was interrupted to let other threads run; the place depends "
-        "on the speed of the machine"
+        "a long computation was interrupted to let other threads run, at a point that depends on "
+        "the machine's speed"
     )
     PROCESSES = "other processes run in real time, and the first 2 s of a wait take no virtual time"
     WINDOWS_PROCESSES = "on Windows, asyncio cannot start subprocesses; subprocess.run can"
-    REAL_CLOCKS = "file times, and clocks of C code and of other processes, are real"
+    REAL_CLOCKS = "file timestamps, C code and other processes use the real clock"
     MEMORY_SERVERS = (
-        "servers of asyncio that listen on all addresses or on another host than localhost are in "
+        "asyncio servers that listen on all addresses, or on a host other than localhost, run in "
         "memory: their sockets have no file descriptors, and other processes cannot reach them"
     )
     LOOP_TIME = "loop.time was replaced: timers follow that clock, but other waits do not"

@@ -94,7 +94,7 @@ if TYPE_CHECKING:
 else:
     _Loop = asyncio.SelectorEventLoop
 
-NO_TLS: Final = "hosts of the simulation have no TLS: leave ssl out, or use http:// for https://"
+NO_TLS: Final = "Simulated hosts do not support TLS. Omit ssl, or use http:// instead of https://."
 
 
 _new_task: Final[Any] = asyncio.Task.__new__
@@ -411,7 +411,7 @@ class VirtualLoop(_Loop):
         elif time < inf:
             self._schedule(handle, time)
         elif isnan(when):
-            raise SchedulingError(f"a call cannot come at {when!r}; times are numbers of seconds")
+            raise SchedulingError(f"Cannot schedule a call at {when!r}. Pass a time in seconds.")
         return handle
 
     def call_at_instant(
@@ -573,7 +573,7 @@ class VirtualLoop(_Loop):
             sock.close()  # the connection continues in memory alone
             return await self._start(end, protocol_factory, options)
         if host is None or port is None:
-            raise ValueError(f"host={host!r}, port={port!r}; a connection needs both")
+            raise ValueError(f"Both host and port are required, got host={host!r}, port={port!r}.")
         host, port = str(host), int(port)
         if self._is_elsewhere(host, port):
             return await super().create_connection(protocol_factory, host, port, **options)
@@ -742,8 +742,8 @@ class VirtualLoop(_Loop):
         """Check that this loop is not running; unlike in asyncio, another one may be."""
         if self.is_running():
             raise RuntimeError(
-                "This event loop is already running; a process calls a coroutine with "
-                "'yield from sim.call(coroutine)', a coroutine with 'await'"
+                "This event loop is already running. Call the coroutine with 'yield from "
+                "sim.call(coroutine)' in a process, or with 'await' in another coroutine."
             )
 
     def _run_here(self) -> None:
@@ -766,7 +766,7 @@ class VirtualLoop(_Loop):
 
     def _why_it_waits(self) -> str:
         files = ", ".join(map(describe_file, poller_of(self.sim).unanswered))
-        silent = f", and nothing came from {files}" if files else ""
+        silent = f", and no data arrived from {files}" if files else ""
         return f"the event loop was not stopped{silent}"
 
     def _run_in_a_thread(self, block: Callable[[Event], object]) -> None:
@@ -841,7 +841,7 @@ class VirtualLoop(_Loop):
             if not task.cancelled() and task.exception() is not None:
                 self.call_exception_handler(
                     {
-                        "message": "unhandled exception while a task was cancelled at the end",
+                        "message": "Unhandled exception while cancelling a task at shutdown",
                         "exception": task.exception(),
                         "task": task,
                     }
@@ -980,9 +980,10 @@ class VirtualLoop(_Loop):
         self._callbacks = 0
         who = f"the task {owner.name!r} ({line_of_task(owner)})" if isinstance(owner, Task) else ""
         return LivelockError(
-            f"{self.callbacks_at_once:,} callbacks have run at t={self.sim._now:g}; the next is "
-            f"that of {who or owner!r}. The clock moves only while all tasks wait: a loop around "
-            "asyncio.sleep(0) would never end; await asyncio.sleep(seconds), or what it waits for"
+            f"{self.callbacks_at_once:,} callbacks have run at t={self.sim._now:g} without the "
+            f"clock advancing, and the next belongs to {who or repr(owner)}. Virtual time "
+            "advances only while all tasks are waiting, so a loop around asyncio.sleep(0) never "
+            "ends. Use 'await asyncio.sleep(seconds)', or await the result directly."
         )
 
     # -- private: tasks ------------------------------------------------------------------------

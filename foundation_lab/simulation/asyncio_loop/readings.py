@@ -45,7 +45,7 @@ class Lateness:
     def __init__(self, cost: float) -> None:
         cost = length_of_time(cost, "read_cost")
         if not cost >= 0:
-            raise ValueError(f"read_cost={cost!r}; give seconds, 0 or more")
+            raise ValueError(f"read_cost={cost!r} is invalid. Expected a number of seconds >= 0.")
         self.cost = cost
         self.late = 0.0
 

@@ -27,7 +27,10 @@ async def start_child(loop: Any, *args: Any, **options: Any) -> Any:
     """Start a child process, whose end the poller detects; return its transport."""
     if os.name != "posix":
         MET.add(Limit.WINDOWS_PROCESSES)
-        message = "the virtual loop starts no subprocesses on Windows: use subprocess.run"
+        message = (
+            "The virtual event loop cannot start subprocesses on Windows. Use subprocess.run "
+            "instead."
+        )
         raise NotImplementedError(message)
     MET.add(Limit.PROCESSES)
     started, poller, hold = loop.create_future(), poller_of(loop.sim), Hold()

@@ -278,7 +278,7 @@ def settle(future: asyncio.Future[Any], value: Any, error: BaseException | None)
     elif isinstance(error, asyncio.CancelledError):
         future.cancel(*error.args)
     elif isinstance(error, StopIteration):  # a coroutine cannot raise it
-        future.set_exception(RuntimeError(f"{error!r} ended what a task waited for"))
+        future.set_exception(RuntimeError(f"The awaited event failed with {error!r}"))
     else:
         future.set_exception(error)
 

@@ -187,7 +187,7 @@ def warn_of_defects(defects: Sequence[Defect]) -> None:
     if defects and current_call() is None:
         lines = "".join(f"\n  {defect.text}" for defect in defects)
         warn(
-            f"the model is defective, so the figures of this run may be wrong:{lines}", ModelDefect
+            f"The model is defective, so the results of this run may be wrong:{lines}", ModelDefect
         )
 
 

@@ -4,7 +4,7 @@ This is easy to do in a notebook: one cell creates `sim` and `db`, and a later c
 `sim` but keeps using `db`. Checking every call would slow down all models, so we look for the
 traces that the mistake leaves:
 
-- A backend finds that its own simulation has no running process (`outside_a_process`).
+- A backend finds that its own simulation has no running process (`process.outside_a_process`).
 - A process waits for a resource whose simulation never processes the grant (`check_waits`).
 - A circuit breaker lets calls through, but emits its events to its own simulation (`_activity`).
 - A fault target or a supervised service may leave no trace, so the code that receives one calls
@@ -21,16 +21,13 @@ from typing import TYPE_CHECKING, Any, Final
 from weakref import ref
 
 from foundation_lab.simulation.ending.model_call import current_call
-from foundation_lab.telemetry.application.listeners import SIMULATIONS, receiver
+from foundation_lab.simulation.kernel.process import USE_ONE_SIMULATION
+from foundation_lab.telemetry.application.listeners import SIMULATIONS
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
 
     from foundation_lab.simulation.engine import Simulation
-
-_REMEDY: Final = (
-    "Create the simulation and all of its components together, in one function or notebook cell."
-)
 
 # These limits only bound the cost of a run's checks, and the length of a message.
 _MOST_EARLIER: Final = 16
@@ -40,17 +37,6 @@ _MOST_NAMED: Final = 3
 
 class ForeignComponent(RuntimeWarning):
     """A component was used in a simulation other than its own."""
-
-
-def outside_a_process(sim: object, purpose: str) -> RuntimeError:
-    """Return the error for a call that needs a running process of `sim`, and has none."""
-    subject, bus = purpose[:1].upper() + purpose[1:], receiver()
-    if bus is not None and bus._clock is not sim and bus._clock._active_proc is not None:
-        return RuntimeError(
-            f"{subject} involves a component from a different simulation than the one that is "
-            f"running. {_REMEDY}"
-        )
-    return RuntimeError(f"{subject} needs a running process. Start one with sim.process(...).")
 
 
 def warn_if_foreign(sim: Simulation, *components: object) -> None:
@@ -142,7 +128,7 @@ def _title(component: Any) -> str:
 
 
 def _warn(sim: Simulation, problem: str) -> None:
-    sim._ending.advise(f"{problem} {_REMEDY}", ForeignComponent)
+    sim._ending.advise(f"{problem} {USE_ONE_SIMULATION}", ForeignComponent)
 
 
 class _Thread(threading.local):

@@ -73,7 +73,7 @@ class Event(simpy.Event):
     def ok(self) -> bool:
         """Whether the event succeeded; raises `AttributeError` before it is triggered."""
         if self._value is PENDING:
-            raise AttributeError(f"{self} is not triggered yet")
+            raise AttributeError(f"{self} has not been triggered yet")
         return self._ok
 
     def succeed(self, value: Any = None) -> Self:
@@ -276,7 +276,7 @@ def possible_delay(delay: float, now: float) -> float:
         return delay
     if reached(now, now + delay):
         return 0.0
-    raise SchedulingError(f"Negative delay {delay!r}; delays are numbers of seconds from 0")
+    raise SchedulingError(f"Negative delay {delay!r}. Pass a number of seconds >= 0.")
 
 
 _PLAIN: Final = (float, int)

@@ -13,6 +13,7 @@ from foundation_lab._core import accelerated
 from foundation_lab.errors import SchedulingError
 from foundation_lab.simulation.kernel.events import GONE, Event, Initialize, Timeout
 from foundation_lab.simulation.kernel.waiting import Call, FutureEnd
+from foundation_lab.telemetry.application.listeners import receiver
 from foundation_lab.telemetry.context import UNRECORDED
 
 if TYPE_CHECKING:
@@ -21,6 +22,11 @@ if TYPE_CHECKING:
     from foundation_lab.simulation.engine import Simulation
     from foundation_lab.telemetry.context import Context
 
+
+USE_ONE_SIMULATION: Final = (
+    "Create the simulation and all of its components together, in one function or notebook cell."
+)
+"""The remedy for a component that is used outside its own simulation."""
 
 ABANDONED: Final = False
 """Value of `Process.caller` once the caller has stopped waiting."""
@@ -64,7 +70,7 @@ class Process(Event, simpy.Process):
         if not hasattr(generator, "throw"):
             raise ValueError(f"{generator} is not a generator.")
         if name is not None and not isinstance(name, str):
-            raise TypeError(f"name={name!r}; the name of a process is a string")
+            raise TypeError(f"Process name must be a string, got name={name!r}.")
         starter = env.telemetry.running
         Event.__init__(self, env)
         self._generator = generator
@@ -81,7 +87,10 @@ class Process(Event, simpy.Process):
 
     def __init_subclass__(cls) -> None:
         """Raise `TypeError`: the engine recognises processes by their exact class."""
-        message = f"{cls.__qualname__}: a process is not subclassed; what it does is its generator"
+        message = (
+            f"{cls.__qualname__} cannot subclass Process. Put the behaviour in a generator and "
+            "pass it to sim.process()."
+        )
         raise TypeError(message)
 
     @property
@@ -172,9 +181,13 @@ class Process(Event, simpy.Process):
             RuntimeError: The process has ended, or is the running one.
         """
         if not self.is_alive:
-            raise RuntimeError(f"{self.name} has ended; nothing can be thrown into it")
+            raise RuntimeError(
+                f"Cannot throw an exception into process {self.name!r}, because it has ended."
+            )
         if self is self.env.active_process:
-            raise RuntimeError(f"{self.name} cannot throw into itself; raise the exception instead")
+            raise RuntimeError(
+                f"Process {self.name!r} cannot throw an exception into itself. Use 'raise' instead."
+            )
         if self.env.active_process is None and not self._is_being_resumed:
             self.deliver(error)
         else:
@@ -307,11 +320,22 @@ class Process(Event, simpy.Process):
         else:
             self.env._active_proc = None
             raise RuntimeError(
-                f'Invalid yield value "{target}": process {self.name!r} may yield events of the '
-                "simulation and numbers of seconds only; call services with 'yield from'"
+                f'Invalid yield value "{target}": process {self.name!r} may yield only a '
+                "simulation event or a number of seconds. To call a service, use 'yield from'."
             ).with_traceback(_traceback_of(self._generator))
         self._target = target
         return None
+
+
+def outside_a_process(sim: object, purpose: str) -> RuntimeError:
+    """Return the error for a call that needs a running process of `sim`, and has none."""
+    subject, bus = purpose[:1].upper() + purpose[1:], receiver()
+    if bus is not None and bus._clock is not sim and bus._clock._active_proc is not None:
+        return RuntimeError(
+            f"{subject} involves a component from a different simulation than the one that is "
+            f"running. {USE_ONE_SIMULATION}"
+        )
+    return RuntimeError(f"{subject} needs a running process. Start one with sim.process(...).")
 
 
 def _traceback_of(generator: object) -> TracebackType | None:

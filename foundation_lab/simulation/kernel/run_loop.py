@@ -261,9 +261,9 @@ def _livelock(env: Environment, steps: int) -> LivelockError:
     waiters = (place._waiter for place in (*env._urgent, *env._ready))
     names = dict.fromkeys(each.name for each in waiters if isinstance(each, Process))
     message = (
-        f"time has stood still at t={env._now:g} for {steps:,} steps in "
-        f"{', '.join(islice(names, 10)) or 'no process'}; a loop needs a delay in each "
-        "iteration, such as a think time or a retry delay"
+        f"Virtual time has been stuck at t={env._now:g} for {steps:,} steps in "
+        f"{', '.join(islice(names, 10)) or 'callbacks'}. Add a delay to each loop iteration, such "
+        "as a think time or a retry delay."
     )
     return LivelockError(message)
 

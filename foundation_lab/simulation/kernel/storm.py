@@ -64,10 +64,10 @@ class StormWatch:
         if is_storm(doublings):
             self._next = float("inf")
             warn(
-                f"the number of waiting events has grown from {doublings[0].waiting:,} at "
-                f"t={doublings[0].time:g} to {waiting:,} at t={time:g}, and will soon fill the "
-                "memory if it goes on. If messages or processes multiply, limit that: let an agent "
-                "pass on a message only once, for example",
+                f"The number of waiting events has grown from {doublings[0].waiting:,} at "
+                f"t={doublings[0].time:g} to {waiting:,} at t={time:g}, and memory will soon run "
+                "out at this rate. Check for messages or processes that multiply, such as agents "
+                "that forward the same message more than once.",
                 RuntimeWarning,
             )
 

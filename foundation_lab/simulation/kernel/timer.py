@@ -147,9 +147,8 @@ def wait_at_most(
     process = env.running_process("with_timeout")
     if not isinstance(event, simpy.Event):
         raise TypeError(
-            f"with_timeout waits for an event, not for a {type(event).__name__}; give "
-            "sim.timeout(seconds) or sim.process(generator), or limit a call by "
-            "`with sim.deadline(seconds):`"
+            f"with_timeout expects an event, got {type(event).__name__}. Pass an event such as "
+            "sim.process(generator), or wrap the call in `with sim.deadline(seconds):`."
         )
     delay = possible_delay(seconds(delay, "delay"), env._now)
     overdue = TimedOut(f"nothing within {delay:g} s") if error is None else error

@@ -339,8 +339,9 @@ def _require_private_names() -> None:
     }
     if missing := [name for name, exists in found.items() if not exists]:
         raise RuntimeError(
-            f"virtual time needs {', '.join(missing)} of time-machine for its dates, which the "
-            f"installed version lacks; {how_to_install(f'time-machine=={_TESTED_VERSION}.*')}"
+            f"Virtual dates require {', '.join(missing)}, which the installed version of "
+            "time-machine does not provide. To install a supported version, "
+            f"{how_to_install(f'time-machine=={_TESTED_VERSION}.*')}"
         )
 
 

@@ -212,7 +212,9 @@ class Ranked:
 
     def rank(self, ticket: Ticket) -> float:
         """Return the sort key; the smallest is served next."""
-        message = f"{type(self).__name__} needs a method rank(self, ticket) that returns a number"
+        message = (
+            f"{type(self).__name__} must define a rank(self, ticket) method that returns a number."
+        )
         raise NotImplementedError(message)
 
     def attach(self, slots: Slots) -> None:
@@ -230,7 +232,7 @@ class Ranked:
         self._joined += 1
         rank = self.rank(waiter.ticket)
         if rank is None or _has_nan(rank):
-            message = f"{type(self).__name__}.rank returned {rank}; return a number"
+            message = f"{type(self).__name__}.rank returned {rank}, but must return a number"
             raise TypeError(message) if rank is None else ValueError(f"{message} other than NaN")
         heappush(self._heap, (rank, self._joined, waiter))
 
@@ -302,8 +304,8 @@ def only(queue: Fifo | Ranked, slots: Slots) -> Slots:
     """Return `slots`; raise `ValueError` if the queue already serves some."""
     if queue.slots is not None:
         raise ValueError(
-            f"this {type(queue).__name__} is already the queue of {queue.slots.description}; "
-            "make another"
+            f"This {type(queue).__name__} is already used as the queue for "
+            f"{queue.slots.description}. Create a separate instance for each queue."
         )
     return slots
 
@@ -316,10 +318,14 @@ def ticket_for(priority: int, deadline: float | None, size: float = 1.0) -> Tick
     """
     rank = priority if type(priority) is int else as_whole_number(priority)
     if rank is None:
-        raise ValueError(f"priority={priority!r}; give a whole number, smaller is more urgent")
+        raise ValueError(
+            f"priority={priority!r} is invalid. Expected an integer (lower values are more urgent)."
+        )
     if deadline is None:
         return Ticket(rank, math.inf, size)
     deadline = seconds(deadline, "deadline")
     if math.isnan(deadline):
-        raise ValueError(f"deadline={deadline!r}; give a virtual time in seconds, or None")
+        raise ValueError(
+            f"deadline={deadline!r} is invalid. Expected a virtual time in seconds, or None."
+        )
     return Ticket(rank, deadline, size)

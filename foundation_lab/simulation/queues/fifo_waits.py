@@ -47,7 +47,8 @@ def waits_in_queue(
     gaps, services = _as_list(gaps), _as_list(services)
     if len(gaps) != len(services):
         raise ValueError(
-            f"{len(gaps)} gaps and {len(services)} services; give one of each for every customer"
+            f"gaps and services must have the same length, got {len(gaps)} gaps and "
+            f"{len(services)} services."
         )
     return _waits(gaps, services, min(servers, len(gaps)))
 
@@ -82,5 +83,7 @@ def _seconds(argument: str, values: list[Any]) -> list[float]:
 def _checked(argument: str, value: Any) -> float:
     found = as_seconds(value)
     if found is None or not 0 <= found < math.inf:
-        raise ValueError(f"{argument}={value!r}; give a finite number of seconds from 0")
+        raise ValueError(
+            f"{argument}={value!r} is invalid. Expected a finite number of seconds >= 0."
+        )
     return found

@@ -41,7 +41,7 @@ class Shedding:
         self.order: QueueDiscipline = (
             Fifo()
             if order is None
-            else with_method("order", order, "attach", "give a queue discipline, such as Lifo()")
+            else with_method("order", order, "attach", "Pass a queue discipline, such as Lifo().")
         )
 
     def verdict(self, waiter: Waiter, now: float) -> str | None:
@@ -255,7 +255,9 @@ class DeadlineAware(Shedding):
         order: QueueDiscipline | None = None,
     ) -> None:
         if earliest_first and order is not None:
-            raise ValueError("earliest_first and order both set the order; give one of them")
+            raise ValueError(
+                "earliest_first and order are mutually exclusive. Pass only one of them."
+            )
         super().__init__(EarliestDeadline() if earliest_first else order)
         self.needs = needs
 

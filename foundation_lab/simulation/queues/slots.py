@@ -108,7 +108,9 @@ class Slots:
         line: QueueDiscipline | None = None,  # noqa: ARG002  (passed on as `discipline`)
     ) -> None:
         if isinstance(capacity, bool) or not isinstance(capacity, int | Integral) or capacity < 1:
-            raise ValueError(f"capacity={capacity!r} for {description}; give a whole number from 1")
+            raise ValueError(
+                f"capacity={capacity!r} is invalid for {description}. Expected an integer >= 1."
+            )
         self.capacity = capacity
         self.used = 0
         self.waiting = 0
@@ -123,7 +125,7 @@ class Slots:
                 "discipline",
                 discipline,
                 "attach",
-                "give a queue discipline, such as Lifo() or CoDel()",
+                "Pass a queue discipline, such as Lifo() or CoDel().",
             )
         )
         self.discipline.attach(self)

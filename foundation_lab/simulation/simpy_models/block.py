@@ -64,8 +64,8 @@ class Recordings(Sequence["Recording"]):
             return [self[place] for place in range(len(self))[index]]
         if not len(self):
             raise IndexError(
-                "no SimPy model was recorded, and no application emitted an event; create and run "
-                "the model within the block"
+                "No SimPy model or application event was recorded. Create and run the model "
+                "inside the lab.record() block."
             )
         return self._runs[index].recording() if self._final is None else self._final[index]
 
@@ -124,7 +124,7 @@ def recorded_in(block: Recordings) -> Iterator[Recordings]:
         if block._stray_event is not None:
             warn_without_failing(
                 f"{block._stray_event!r} was not recorded, because no SimPy model was running. "
-                "Call telemetry.emit and telemetry.span from a process of the model.",
+                "Call telemetry.emit and telemetry.span from inside a SimPy process.",
                 NotRecorded,
             )
 
@@ -255,8 +255,8 @@ def _running(run_model: Callable[..., Any]) -> Callable[..., Any]:
             return run_model(env, *arguments, **options)
         if id(env) not in _RUNS and _blocks_of_this_thread() and _has_parts_to_record(env):
             message = (
-                "the resources and processes of this environment are not recorded, because they "
-                "were created before lab.record(); create the model within the block"
+                "The resources and processes of this environment are not recorded, because they "
+                "were created before lab.record(). Create the model inside the block."
             )
             warnings.warn(message, NotRecorded, stacklevel=2)
         recorder = _run_of(env)

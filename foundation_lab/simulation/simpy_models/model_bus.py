@@ -114,7 +114,7 @@ class ModelBus(Telemetry):
             own = name if isinstance(name, Event) else valid_own_name(name)
             return self._recording_bus.emit_as(emitter, own, measurements, metadata, cause)
         except (TypeError, ValueError) as error:
-            self._note(f"an invalid event was not recorded: {error}")
+            self._note(f"An invalid event was not recorded: {error}")
             return DISABLED
 
     def check_types(self) -> None:

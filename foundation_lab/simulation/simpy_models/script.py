@@ -68,8 +68,9 @@ def run_script(
         raise SimulationFailed(f"{file.name} failed: {text}", partial) from error
     if recording is None:
         raise EventsNotKept(
-            f"{path} ran no SimPy environment in this process; call the model at the end of the "
-            f"file, and without worker processes, or name a model function, as in {path}:shop"
+            f"{path} did not run a SimPy environment in this process. Make sure that the script "
+            "runs its model without worker processes, or specify a model function, as in "
+            f"{path}:shop"
         )
     return recording
 

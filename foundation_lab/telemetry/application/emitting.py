@@ -218,7 +218,9 @@ class ApplicationSpan:
         if not (SIMULATIONS or REAL_TIME_BUSES or MODEL_FINDERS):
             return self
         if self._simulated or self._on_other_buses:
-            raise RuntimeError(f"span {self._name!r} is open already; call telemetry.span() again")
+            raise RuntimeError(
+                f"Span {self._name!r} is already open. Call telemetry.span() to create a new one."
+            )
         simulation, name = receiver_of_an_event(), self._name
         if simulation is not None:
             with EMITTING:

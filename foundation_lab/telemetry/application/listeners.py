@@ -213,10 +213,10 @@ def _waiting_listener(listeners: list[Listener]) -> Listener | None:
         naps += 1 if places == before else _NAP_OF_A_BUSY_MODEL
     waiting, _ = times.popitem()
     waiting.doubts[thread] = (
-        f"The run includes events or seeds of thread {name_of(thread)!r}, which the model did not "
-        "start but may have been waiting for. If they belong to the model, hand the work over with "
-        "ThreadPoolExecutor.submit or queue.Queue. If not, move blocking calls out of the model's "
-        "processes."
+        f"The run includes events or seeds from thread {name_of(thread)!r}, which the model did "
+        "not start but may have been waiting for. If they belong to the model, hand the work "
+        "over with ThreadPoolExecutor.submit or queue.Queue. If not, move blocking calls out of "
+        "the model's processes."
     )
     return waiting
 

@@ -78,10 +78,15 @@ class Expression(Operators):
             as_number: Whether a comparison returns 1 or 0 instead of filtering (``bool``).
         """
         if on is not None and ignoring is not None:
-            message = f"on={on!r} and ignoring={ignoring!r} exclude each other; give one of them"
+            message = (
+                f"on={on!r} and ignoring={ignoring!r} are mutually exclusive. Pass only one of "
+                "them."
+            )
             raise ValueError(message)
         if operator not in PRECEDENCE:
-            raise ValueError(f"{operator!r} is not an operator; use one of {' '.join(PRECEDENCE)}")
+            raise ValueError(
+                f"Unknown operator {operator!r}. Expected one of {' '.join(PRECEDENCE)}."
+            )
         many: Literal["", "left", "right"] = ""
         if group_left is not None or group_right is not None:
             many = "right" if group_left is None else "left"
@@ -138,7 +143,8 @@ class Expression(Operators):
 
     def __bool__(self) -> bool:
         raise TypeError(
-            f"{self} has no truth value; join conditions with & and |, each one in parentheses"
+            f"{self} has no truth value. Combine conditions with & and |, and put each one in "
+            "parentheses."
         )
 
     def call(self, function: str, *arguments: float) -> Call:
@@ -171,7 +177,9 @@ class Expression(Operators):
     ) -> Aggregation:
         """Return an aggregate over series; one for each combination of the labels, if given."""
         if by is not None and without is not None:
-            message = f"by={by!r} and without={without!r} exclude each other; give one of them"
+            message = (
+                f"by={by!r} and without={without!r} are mutually exclusive. Pass only one of them."
+            )
             raise ValueError(message)
         labels = without if by is None else by
         return Aggregation(

@@ -101,8 +101,8 @@ class Metric(Operand):
     def __post_init__(self) -> None:
         if not METRIC_NAME.fullmatch(self.name):
             raise ValueError(
-                f"{self.name!r} is not a name of a metric; use letters, digits and underscores, "
-                "such as 'requests_total'"
+                f"{self.name!r} is not a valid metric name. Use letters, digits and underscores, "
+                "as in 'requests_total'."
             )
         by = (self.by,) if isinstance(self.by, str) else tuple(self.by)
         for name, value in (
@@ -116,11 +116,13 @@ class Metric(Operand):
         for label in labels:
             if label in COLUMNS or labels.count(label) > 1:
                 raise ValueError(
-                    f"{self._title}: by={list(by)!r} gives a label {label!r}, the name of another "
-                    "column; leave it out"
+                    f"{self._title}: the label {label!r} in by={list(by)!r} conflicts with "
+                    "another column. Remove it."
                 )
         if self.needs_value and self.value is None:
-            raise ValueError(f"{self._title} needs value=, {_wanted_value(self.event)}")
+            raise ValueError(
+                f"{self._title} requires value=. Set it to {_wanted_value(self.event)}."
+            )
         if (cls := declared_class(self.event)) is not None:
             self._check_fields(cls)
 
@@ -175,8 +177,9 @@ class Metric(Operand):
                 raise UnknownName.among(f"field of {self.event}", name, known)
             if not is_label(known[name]):
                 raise ValueError(
-                    f"{self._title}: field {name!r} of {self.event} is a {known[name].type_name}; "
-                    "labels and conditions are texts, flags or whole numbers"
+                    f"{self._title}: field {name!r} of {self.event} has type "
+                    f"{known[name].type_name}. Only string, boolean and integer fields can be "
+                    "used in labels and conditions."
                 )
         if self.value is not None and self.value not in measurements:
             raise UnknownName.among(f"measurement of {self.event}", self.value, measurements)
@@ -257,7 +260,10 @@ class Histogram(Metric):
         default = SECONDS if units.get(str(self.value), "s") == "s" else AMOUNTS
         bounds = tuple(map(float, self.buckets)) or default
         if list(bounds) != sorted({*bounds} - {float("inf")}):
-            message = f"{self._title}: buckets={list(self.buckets)!r}; give finite bounds in order"
+            message = (
+                f"{self._title}: buckets={list(self.buckets)!r} is invalid. Expected finite "
+                "bounds in increasing order."
+            )
             raise ValueError(message)
         object.__setattr__(self, "buckets", bounds)
 
@@ -290,10 +296,16 @@ class Summary(Metric):
         super().__post_init__()
         object.__setattr__(self, "quantiles", tuple(self.quantiles))
         if not self.quantiles or not all(0 <= q <= 1 for q in self.quantiles):
-            raise ValueError(f"{self._title}: quantiles={self.quantiles!r}; write the 99th as 0.99")
+            raise ValueError(
+                f"{self._title}: quantiles={self.quantiles!r} is invalid. Expected numbers "
+                "between 0 and 1, such as 0.99 for p99."
+            )
         object.__setattr__(self, "window", seconds(self.window, "window"))
         if not self.window > 0:
-            message = f"{self._title}: window={self.window!r}; give a number of seconds above 0"
+            message = (
+                f"{self._title}: window={self.window!r} is invalid. Expected a number of seconds "
+                "> 0."
+            )
             raise ValueError(message)
 
     __hash__ = Metric.__hash__
@@ -345,6 +357,6 @@ def label_name(field: str) -> str:
 def _wanted_value(event: str) -> str:
     cls = catalogue.get(event)
     if cls is None:
-        return f"the name of a measurement of {event}"
+        return f"the name of a numeric field of {event}"
     measurements = ", ".join(each.name for each in fields_of(cls) if each.unit is not None)
-    return f"a measurement of {event}: {measurements or 'it has none'}"
+    return f"a measurement of {event} (available: {measurements or 'none'})"

@@ -64,12 +64,12 @@ class Refusal(NamedTuple):
 
 _NOT_IN_RE2: Final = {
     r"\(\?<?[=!]": ("the lookaround", "use a second matcher, with !~ for a negative one"),
-    r"\\[1-9]|\(\?P=": ("the backreference", "write the alternatives out"),
+    r"\\[1-9]|\(\?P=": ("the backreference", "list the alternatives explicitly"),
     r"\(\?[>#(]": ("the group", "use a plain group, or remove it"),
     r"\(\?[a-zA-Z-]*[auxL].*": ("the flags", "use only i, m, s and U"),
     r"(?:[*+?]|\{[\d,]+\})\+": ("the possessive repetition", "remove the last +"),
     r"\\Z": ("the escape", r"write \z"),
-    r"\\[uUN]|\\[^\x00-\x7f]": ("the escape", "write the character itself"),
+    r"\\[uUN]|\\[^\x00-\x7f]": ("the escape", "use the literal character"),
 }
 """Patterns of tokens, each with the name of the feature and a remedy."""
 
@@ -90,7 +90,7 @@ def pattern(text: str, *, dotall: bool = False) -> re.Pattern[str]:
         return re.compile(_translated(text), re.ASCII | (re.DOTALL if dotall else 0))
     except (re.error, ValueError, OverflowError) as error:
         reason = getattr(error, "msg", error)  # without the position, which is in the translation
-        raise ValueError(f"{text!r} is not a regular expression: {reason}") from None
+        raise ValueError(f"{text!r} is not a valid regular expression: {reason}") from None
 
 
 def refusal(text: str) -> Refusal | None:
@@ -211,7 +211,9 @@ def _characters(text: str) -> str:
     if text.startswith((r"\p", r"\P")) and re.fullmatch("[LMNPSZC][a-z]?|Any", name):
         return _category(name.removeprefix("Any"), wanted=(text[1] == "p") != ("^" in text))
     if text.startswith((r"\p", r"\P", "[:")):
-        raise ValueError(rf"the class {text} is not supported; use one such as [[:alpha:]] or \pL")
+        raise ValueError(
+            f"the character class {text} is not supported; use a class such as [[:alpha:]] or \\pL"
+        )
     return text if text[0] == "\\" else re.escape(text)
 
 

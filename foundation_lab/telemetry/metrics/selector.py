@@ -45,7 +45,10 @@ class Matcher:
     def __post_init__(self) -> None:
         """Validate the operator and the regular expression."""
         if self.operator not in ("=", "!=", "=~", "!~"):
-            message = f"{self.name}: {self.operator!r} is not a comparison; use =, !=, =~ or !~"
+            message = (
+                f"{self.name}: {self.operator!r} is not a valid match operator. Use =, !=, =~ or "
+                "!~."
+            )
             raise ValueError(message)
         if "~" in self.operator:
             pattern(self.value)
@@ -78,7 +81,7 @@ def selector(name: str, labels: Mapping[str, str | tuple[str, str]] | None = Non
 
     Args:
         name: The name of the metric.
-        labels: The label values to select. For another comparison than ``=``, give the operator
+        labels: The label values to select. For a comparison other than ``=``, pass the operator
             and the text: ``{"path": ("=~", "/api/.*")}``.
 
     Raises:
@@ -213,7 +216,7 @@ class Window(Expression):
 
     def __post_init__(self) -> None:
         if self.length <= 0:
-            raise ValueError(f"{self}: a window is longer than 0 s")
+            raise ValueError(f"{self}: the window must be longer than 0 s")
 
     @property
     def parts(self) -> tuple[Expression, ...]:

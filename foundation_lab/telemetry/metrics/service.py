@@ -225,7 +225,10 @@ class TelemetryService:
             UnknownName: The event does not exist.
         """
         if handler_id in self._batches or self._is_attached(handler_id):
-            message = f"a handler with id {handler_id!r} is attached already; detach it first"
+            message = (
+                f"A handler with id {handler_id!r} is already attached. Detach it first, or use a "
+                "different id."
+            )
             raise ValueError(message)
         name = full_name(event)
         self._batches[handler_id] = (name, handler)

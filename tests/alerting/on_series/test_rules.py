@@ -139,7 +139,7 @@ def test_rules_of_one_name_have_the_same_notifiers() -> None:
 
 def test_rule_on_events_has_no_series_to_read() -> None:
     rule = PatternRule(name="Down", event="service.stopped", quiet_period=1)
-    with pytest.raises(TypeError, match="rule 'Down' reads events; use backtest"):
+    with pytest.raises(TypeError, match="'Down' requires events"):
         backtest_series([], [rule], until=0)
 
 
@@ -189,25 +189,25 @@ def test_empty_annotation_leaves_the_description_empty() -> None:
 @pytest.mark.parametrize(
     ("arguments", "message"),
     [
-        ({"expr": "rate(depth)"}, "rule 'A': .* no valid PromQL"),
-        ({"expr": DEPTH.over("5m")}, r"rule 'A': expr=depth\[5m\]; give series"),
-        ({"expr": DEPTH.aggregate("limitk", parameter=3)}, "rule 'A': .* aggregation 'limitk'"),
-        ({"expr": DEPTH.call("clamp")}, r"rule 'A': expr='clamp\(depth\)': no valid PromQL"),
-        ({"expr": DEPTH.over("5m").call("abs")}, "rule 'A': .* no valid PromQL"),
-        ({"expr": DEPTH & 1}, "rule 'A': .* no valid PromQL"),
+        ({"expr": "rate(depth)"}, "Rule 'A': .* Invalid PromQL"),
+        ({"expr": DEPTH.over("5m")}, r"Rule 'A': expr=depth\[5m\] is not an instant vector"),
+        ({"expr": DEPTH.aggregate("limitk", parameter=3)}, "Rule 'A': .* aggregation 'limitk'"),
+        ({"expr": DEPTH.call("clamp")}, r"Rule 'A': expr='clamp\(depth\)': Invalid PromQL"),
+        ({"expr": DEPTH.over("5m").call("abs")}, "Rule 'A': .* Invalid PromQL"),
+        ({"expr": DEPTH & 1}, "Rule 'A': .* Invalid PromQL"),
         (
             {"expr": "label_replace(depth, 'a', '$1', 'b', '(')"},
-            r"'\(' is not a regular expression",
+            r"'\(' is not a valid regular expression",
         ),
-        ({"expr": "label_join(depth, 'a-b', ',', 'c')"}, "'a-b' can't be a label"),
-        ({"expr": "count_values('a-b', depth)"}, "'a-b' can't be a label"),
-        ({"expr": DEPTH, "for_": "5 moons"}, "rule 'A': for_: '5 moons' is not a valid duration"),
-        ({"expr": DEPTH, "for_": -1}, "rule 'A': for_=-1; give a duration of 0 or more"),
-        ({"expr": DEPTH, "labels": {"a-b": "1"}}, "rule 'A': 'a-b' can't be a label"),
-        ({"expr": DEPTH, "annotations": {"s": "{{ $valu }}"}}, "rule 'A': s: .* not supported"),
-        ({"expr": DEPTH, "annotations": {"s": "{{ if $value }}"}}, "rule 'A': s: .* not closed"),
-        ({"expr": DEPTH, "annotations": {"s": "{{ end }}"}}, "rule 'A': s: .* no beginning"),
-        ({"expr": DEPTH, "annotations": {"s": "{{ gt $value 0 }}"}}, "write numbers as 1.0"),
+        ({"expr": "label_join(depth, 'a-b', ',', 'c')"}, "'a-b' is not a valid label"),
+        ({"expr": "count_values('a-b', depth)"}, "'a-b' is not a valid label"),
+        ({"expr": DEPTH, "for_": "5 moons"}, "Rule 'A': for_: '5 moons' is not a valid duration"),
+        ({"expr": DEPTH, "for_": -1}, "Rule 'A': for_=-1 .* non-negative"),
+        ({"expr": DEPTH, "labels": {"a-b": "1"}}, "Rule 'A': 'a-b' is not a valid label"),
+        ({"expr": DEPTH, "annotations": {"s": "{{ $valu }}"}}, "Rule 'A': s: .* not supported"),
+        ({"expr": DEPTH, "annotations": {"s": "{{ if $value }}"}}, "Rule 'A': s: .* not closed"),
+        ({"expr": DEPTH, "annotations": {"s": "{{ end }}"}}, "Rule 'A': s: .* no beginning"),
+        ({"expr": DEPTH, "annotations": {"s": "{{ gt $value 0 }}"}}, "float such as 1.0"),
     ],
 )
 def test_invalid_rule_is_refused_by_name(arguments: dict[str, object], message: str) -> None:

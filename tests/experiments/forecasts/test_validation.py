@@ -138,7 +138,7 @@ def test_a_workload_that_the_other_period_lacks_is_not_played():
 
 
 def test_traces_of_another_system_are_refused(model):
-    with pytest.raises(InvalidRecording, match="give traces of the same system"):
+    with pytest.raises(InvalidRecording, match="traces from the same system"):
         check(model, traces(8, names=("cache",)))
 
 
@@ -155,7 +155,7 @@ def test_the_command_prints_the_table_and_fails_for_a_wrong_forecast(model, tmp_
     by_hand = command_line("check", "first_run", "peak", folder=tmp_path)
     assert "was not learned from traces" in refused(by_hand)
     with_users = command_line(*arguments, "--users", "3", folder=tmp_path)
-    assert "was learned without users" in refused(with_users)
+    assert "was learned without a user count" in refused(with_users)
 
 
 @pytest.mark.parametrize(("lacking", "share"), [(250, ["33 %"]), (5, [])])

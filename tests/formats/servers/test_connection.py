@@ -126,7 +126,7 @@ def test_errors_of_certificates_name_a_remedy_that_works(tmp_path, monkeypatch):
         with pytest.raises(RequestFailed, match="set SSL_CERT_FILE"):
             get(url)
         monkeypatch.setenv("SSL_CERT_FILE", str(certificate))
-        with pytest.raises(RequestFailed, match="as the server's certificate names it"):
+        with pytest.raises(RequestFailed, match="matches the server's certificate"):
             get(url)
         assert get(url.replace("127.0.0.1", "localhost")) == 1
 

@@ -129,7 +129,7 @@ def test_many_invalid_values_are_reported_in_one_error() -> None:
     sizes = sim.telemetry.emitting(Sized)
     for number in range(20_000):
         sizes(1.0 if number < 19_900 else "bad")  # type: ignore[arg-type]
-    with pytest.raises(ColumnTypeError, match=r"\(event 19900, .*\(and \d+ more in its batch\)"):
+    with pytest.raises(ColumnTypeError, match=r"\(and \d+ more in this batch\)\. Event 19900 "):
         _ = sim.recording
     assert sim.recording.frame(Sized)["size"].null_count() == 100
 
@@ -206,7 +206,7 @@ def test_event_name_can_get_a_class_during_the_run() -> None:
 
 def test_keyword_only_class_can_be_emitted_only_as_an_object() -> None:
     sim = Simulation(SEED)
-    with pytest.raises(TypeError, match="Keyed takes its fields by keyword"):
+    with pytest.raises(TypeError, match="Keyed has keyword-only fields"):
         sim.telemetry.emitting(Keyed)
     sim.telemetry.emit(Keyed(who="a"))
     sim.telemetry.attach("h", Keyed, lambda record: None)

@@ -124,20 +124,20 @@ def test_configuration_is_found_inside_other_files(text: str) -> None:
     ("old", "new", "problem"),
     [
         ("receiver: mail", "receiver: mails", ":4:13: .*did you mean 'mail'"),
-        ("receiver: mail", "", "top route needs a receiver"),
+        ("receiver: mail", "", "root route must have a receiver"),
         ("[office]", "[offices]", ":9:.*did you mean 'office'"),
         ("name: on call", "name: mail", "defined twice"),
         ("name: mail, ", "", "'name' is missing"),
         ("  - {name", "  - - {name", "receivers"),
-        ("continue", "contine", "did you mean 'continue'"),
-        ("p.*", "p(", ":9:.*not a regular expression"),
-        ("17:00", "08:00", "for a night"),
-        ("monday:friday", "saturday:sunday", "a week begins with sunday"),
-        ("Europe/Berlin", "Berlin", "name a time zone"),
-        ("S3CRET", "*S3CRET", ":2:30: .*is an alias"),
-        ("S3CRET", "!S3CRET ", ":2:30: .*is a tag"),
-        ("S3CRET", "!S3!CRET ", ":2:30: .*not valid YAML"),
-        ("route:", "spec:", "there is no route"),
+        ("continue", "contine", "Did you mean 'continue'"),
+        ("p.*", "p(", ":9:.*not a valid regular expression"),
+        ("17:00", "08:00", "span midnight"),
+        ("monday:friday", "saturday:sunday", "weeks start on Sunday"),
+        ("Europe/Berlin", "Berlin", "must be a time zone"),
+        ("S3CRET", "*S3CRET", ":2:30: .*YAML alias"),
+        ("S3CRET", "!S3CRET ", ":2:30: .*YAML tag"),
+        ("S3CRET", "!S3!CRET ", ":2:30: .*Invalid YAML"),
+        ("route:", "spec:", "No route is defined"),
     ],
 )
 def test_problem_is_reported_without_secrets(old: str, new: str, problem: str) -> None:
@@ -152,7 +152,7 @@ def test_scenario_evaluates_rules_of_prometheus_and_keeps_them() -> None:
     recording = lab.run(
         load_scenario("shop.yaml", note=notes.append), seed=2, recipients=Recipients([team])
     )
-    assert "the rule is left out" in notes[0]
+    assert "The rule was skipped" in notes[0]
     assert [n.rule for n in team.notifications if n.state == "firing"] == [
         "Busy",
         "fault",
@@ -174,11 +174,11 @@ def test_run_with_recipients_can_be_reproduced() -> None:
     ("entry", "problem"),
     [
         ("{alert: A, expr: a > > 1}", r"alerts\[0\].expr: .*column 5"),
-        ("{alert: A, expr: a, lables: {}}", "did you mean 'labels'"),
-        ("{alert: fault, expr: a}", "two rules are called 'fault'"),
+        ("{alert: A, expr: a, lables: {}}", "Did you mean 'labels'"),
+        ("{alert: fault, expr: a}", "Two rules are named 'fault'"),
         ("{name: a}", "'kind' is missing"),
-        ("rule.yaml", "did you mean 'rules.yaml'"),
-        ("{file: rules.yaml, groups: [{name: a}]}", "either file or groups"),
+        ("rule.yaml", "Did you mean 'rules.yaml'"),
+        ("{file: rules.yaml, groups: [{name: a}]}", "one of 'file' and 'groups'"),
     ],
 )
 def test_wrong_alert_in_a_scenario_is_refused(entry: str, problem: str) -> None:
@@ -208,7 +208,7 @@ def test_command_shows_who_is_notified_and_tries_settings() -> None:
 
     folder = command("alerts run .")
     assert "Failing" in folder.stdout
-    assert "give a configuration of Alertmanager with --alertmanager" in folder.stderr
+    assert "Use --alertmanager to pass an Alertmanager configuration" in folder.stderr
 
     tried = command("alerts run --vary for=0s,1m --vary threshold=0.1,5 --figure f.html --json")
     times = [

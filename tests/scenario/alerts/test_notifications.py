@@ -104,14 +104,14 @@ def test_notifier_that_the_run_lacks_counts_as_undelivered(path: Path) -> None:
     [
         (
             "routes=[{notifiers: [chta]}]",
-            r"routes\[0\].notifiers\[0\]: there is no notifier 'chta'",
+            r"routes\[0\].notifiers\[0\]: Unknown notifier 'chta'",
         ),
-        ("alerts[0].notifiers=[boss]", r"alerts\[0\].notifiers\[0\]: there is no notifier 'boss'"),
-        ("routes=[{matchers: [severity]}]", "'severity' is not a matcher"),
+        ("alerts[0].notifiers=[boss]", r"alerts\[0\].notifiers\[0\]: Unknown notifier 'boss'"),
+        ("routes=[{matchers: [severity]}]", "Invalid matcher 'severity'"),
         ("notifiers.chat.url=https://a/S3CRET", r"notifiers\.chat"),
-        ("notifiers.chat.url={}", "name either the environment variable"),
+        ("notifiers.chat.url={}", "'env' or 'file'"),
         ("silences[0].end=5", "give a time after the start"),
-        ("inhibit[0].source=[a=~*]", "is not a regular expression"),
+        ("inhibit[0].source=[a=~*]", "is not a valid regular expression"),
     ],
 )
 def test_invalid_notifications_are_refused(path: Path, change: str, problem: str) -> None:

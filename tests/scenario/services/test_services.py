@@ -522,26 +522,26 @@ REFUSED = [
     (
         "backend, service_time: 1, discipline: {kind: deadline_aware, earliest_first: true, order: lifo}",  # noqa: E501
         "discipline.earliest_first",
-        "earliest_first and order both set the order",
+        "earliest_first and order are mutually exclusive",
     ),
     ("backend, service_time: 1, line: {kind: codel, ordr: lifo}", "line.ordr", "'order'?"),
     (
         "load_shedder, max_concurrent: 1, line: lifo, discipline: lifo",
         "line",
-        "'line' is the older name of 'discipline' — give only one of the two",
+        "'line' is an older name for 'discipline'. Specify only one of them",
     ),
     ("backend, service_time: 1, warm_up: {seconds: 1, factor: 0}", "warm_up.factor", "than 0"),
     ("event_loop, steps: []", "steps", "1 or more entries"),
-    ("event_loop, steps: [{cpu: 1, io: 2}]", "steps[0]", "either a cpu or an io"),
+    ("event_loop, steps: [{cpu: 1, io: 2}]", "steps[0]", "one of 'cpu' and 'io'"),
     ("event_loop, steps: [{}]", "steps[0]", "write {cpu: 0.01} or {io: 0.1}"),
     ("retry, retry_on: [TimeOut]", "retry_on[0]", "'TimedOut'?"),
     ("hedge, delay: 1, non_fatal: []", "non_fatal", "1 or more entries"),
-    ("connection_manager", "size", "required key 'size' is missing"),
+    ("connection_manager", "size", "Required key 'size' is missing"),
     ("connection_manager, preset: hikaricp, max_overflow: 1", "", "give a larger size"),
     ("connection_manager, size: 3, min_idle: 1, connect_time: 1", "", "opened_by: pool"),
     ("connection_manager, size: 3, min_idle: 1, connect_failure: 1", "", "opened_by: pool"),
     ("circuit_breaker, preset: poly", "preset", "'polly'?"),
-    ("circuit_breaker, max_retry_after: 3", "", "add use_retry_after: true"),
+    ("circuit_breaker, max_retry_after: 3", "", "use_retry_after: true"),
     (
         "circuit_breaker, use_retry_after: true, reset_backoff: {kind: fixed, seconds: 1}",
         "",
@@ -550,18 +550,18 @@ REFUSED = [
     (
         "supervisor, children: [{service: db, significant: true}]",
         "children[0].significant",
-        "a permanent child never ends",
+        "restart: transient",
     ),
     (
         "supervisor, children: [{service: db, restart: transient, significant: true}]",
         "children[0].significant",
-        "significant needs auto_shutdown",
+        "requires auto_shutdown",
     ),
     ("supervisor, children: [{service: dbb}]", "children[0].service", "'db'?"),
     (
         "supervisor, children: [db, {service: db}]",
         "children[1].service",
-        "has a supervisor already",
+        "already supervised",
     ),
     ("supervisor, children: [{service: db, shutdown: brutal}]", "children[0].shutdown", "_kill'?"),
     ("health_monitor, watch: [db, db]", "watch[1]", "'db' is watched twice"),
@@ -573,18 +573,22 @@ REFUSED = [
     (
         "health_monitor, watch: [{service: pool, depends_on: [zebra]}]",
         "watch[0].depends_on[0]",
-        "watch it, too",
+        "Add it to 'watch'",
     ),
-    ("queue, dead_letters: db", "dead_letters", "go to a queue, and 'db' is a backend"),
+    ("queue, dead_letters: db", "dead_letters", "go to a queue, but 'db' is a backend"),
     ("queue, dead_letters: x", "dead_letters", "'x' refers back to 'x'"),
-    ("broker, queues: [db]", "queues[0]", "a broker contains queues only, and 'db' is a backend"),
-    ("consumer, queue: pool, call: [db]", "queue", "from a queue, and 'pool' is a"),
-    ("consumer, queue: q, call: [db]", "queue", "there is no service 'q'"),
+    (
+        "broker, queues: [db]",
+        "queues[0]",
+        "A broker can only contain queues, but 'db' is a backend",
+    ),
+    ("consumer, queue: pool, call: [db]", "queue", "from a queue, but 'pool' is a"),
+    ("consumer, queue: q, call: [db]", "queue", "Unknown service 'q'"),
     ("consumer, queue: pool, call: [dbb]", "call[0]", "did you mean 'db'?"),
     ("resource_manager, limits: {a: 1, b: 2}", "", "add `resource`: a, b"),
     ("resource_manager, limits: {seats: 1}, resource: seat", "", "did you mean 'seats'?"),
     ("resource_manager, limits: {seats: 1}, resource: cups", "", "there are: seats"),
-    ("resource_manager, limits: {seats: 0}", "limits.seats", "1 or a greater"),
+    ("resource_manager, limits: {seats: 0}", "limits.seats", "at least 1"),
     (
         "resource_manager, limits: {a: 1}, wait: false, timeout: 1",
         "",
@@ -593,10 +597,10 @@ REFUSED = [
     (
         "rate_limiter, limit: {kind: token_bucket, rate: 1, capacity: 2}, amount: 3",
         "",
-        "token_bucket grants 2 at once, and amount is 3",
+        "amount is 3, but token_bucket grants at most 2 at once",
     ),
     ("load_shedder, max_concurrent: 1, thresholds: {one: 1}", "thresholds.one", "a whole number"),
-    ("load_shedder, max_concurrent: 1, thresholds: {1: -1}", "thresholds.1", "0 or a greater"),
+    ("load_shedder, max_concurrent: 1, thresholds: {1: -1}", "thresholds.1", "at least 0"),
     ("adaptive_limiter, limit: {kind: aimd, least: 5, most: 4}", "limit.least", "exchange them"),
     (
         "adaptive_limiter, limit: {kind: windowed, inner: {kind: vega}}",
@@ -604,13 +608,17 @@ REFUSED = [
         "'vegas'?",
     ),
     ("client_rate_limiter, beta: 1", "beta", "less than 1"),
-    ("network_link, loss: 2", "loss", "1 or a smaller"),
+    ("network_link, loss: 2", "loss", "at most 1"),
     (
         "load_balancer, hosts: [db], algorithm: {kind: maglev, table_size: 8}",
         "algorithm.table_size",
         "give a prime",
     ),
-    ("replica_set, backend: {kind: queue}", "backend.kind", "known: backend, processor_sharing"),
+    (
+        "replica_set, backend: {kind: queue}",
+        "backend.kind",
+        "Available: backend, processor_sharing",
+    ),
 ]
 
 
@@ -628,8 +636,8 @@ def test_invalid_service_is_reported_with_its_path_and_line(
 def test_invalid_consumer_call_is_reported_with_its_path(tmp_path: Path) -> None:
     jobs = "  jobs: {kind: queue}\n"
     for call, place, says in (
-        ("[pool]", "[0]", "a call ends at backend, "),
-        ("[db, db]", "[0]", "a call goes through circuit_breaker, "),
+        ("[pool]", "[0]", "one of these kinds: backend, "),
+        ("[db, db]", "[0]", "the last service: circuit_breaker, "),
     ):
         x = f"  x: {{kind: consumer, queue: jobs, call: {call}}}\n"
         (found,) = wrong(tmp_path, ("  keeper:\n", f"{jobs}{x}  keeper:\n"))
@@ -642,7 +650,7 @@ def test_autoscaler_rejects_replicas_without_a_concurrency_limit(tmp_path: Path)
     x = "  x: {kind: autoscaler, replicas: many, target: 1}\n"
     (found,) = wrong(tmp_path, ("  keeper:\n", f"{many}{x}  keeper:\n"))
     assert found.path == "services.x.replicas"
-    assert "give them a concurrency" in found.message
+    assert "backend.concurrency" in found.message
 
 
 def test_invalid_workload_priority_and_deadline_are_rejected(tmp_path: Path) -> None:

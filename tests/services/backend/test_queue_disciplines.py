@@ -341,5 +341,5 @@ def test_line_is_an_older_name_of_discipline(make: Any, needed: dict[str, Any]) 
     name = {} if make is Slots else {"name": "one"}
     service = make(sim, **name, **needed, line=newest_first)
     assert service.line is service.discipline is newest_first
-    with pytest.raises(TypeError, match="line is an older name for discipline. Pass only"):
+    with pytest.raises(TypeError, match=r"line is an older name for discipline. Pass only"):
         make(sim, **name, **needed, line=Lifo(), discipline=Lifo())

@@ -344,7 +344,7 @@ def test_invalid_result_of_the_function_raises_and_leaves_the_breaker_closed() -
     sim = Simulation(seed=4)
     breaker = CircuitBreaker(sim, "db", failure_threshold=1, reset_timeout=lambda _opening: -1)
     with pytest.raises(
-        ValueError, match="reset_timeout=-1 is invalid. Expected a finite number >= 0"
+        ValueError, match=r"reset_timeout=-1 is invalid. Expected a finite number >= 0"
     ):
         breaker.trip()
     assert breaker.status == "closed"
@@ -354,7 +354,7 @@ def test_invalid_result_of_the_function_raises_and_leaves_the_breaker_closed() -
 @pytest.mark.parametrize("wrong", ["soon", None])
 def test_invalid_reset_timeout_is_rejected(wrong: Any) -> None:
     sim = Simulation(seed=5)
-    with pytest.raises(TypeError, match="give seconds, a backoff, or a function of the opening"):
+    with pytest.raises(TypeError, match=r"seconds, a backoff, or a function.* Opening"):
         CircuitBreaker(sim, "db", reset_timeout=wrong)
     with pytest.raises(ValueError, match="otherwise=0"):
         retry_after_or(0)

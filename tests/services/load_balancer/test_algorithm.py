@@ -267,7 +267,7 @@ def test_equal_keys_hash_alike_as_text_number_or_bytes() -> None:
     assert picks(algorithm, ten, 1, key=b"42") == picks(algorithm, ten, 1, key=42)
     assert len(set(picks(algorithm, ten, 200))) == 10
     assert len(set(picks(Maglev(251), ten, 200))) == 10
-    with pytest.raises(TypeError, match=r"key=1\.5; give text, a whole number or bytes"):
+    with pytest.raises(TypeError, match=r"key=1\.5.* bytes"):
         place_of(1.5)  # type: ignore[arg-type]
 
 
@@ -299,15 +299,15 @@ def test_unknown_algorithms_and_invalid_arguments_are_rejected() -> None:
     assert set(ALGORITHMS) >= {"random", "round_robin", "weighted", "least_loaded", "maglev"}
     with pytest.raises(ValueError, match="unknown algorithm 'round_robbin'; did you mean"):
         as_algorithm("round_robbin")
-    with pytest.raises(TypeError, match="algorithm=7; give one of random, "):
+    with pytest.raises(TypeError, match=r"algorithm=7.* one of random"):
         as_algorithm(7)  # type: ignore[arg-type]
-    with pytest.raises(ValueError, match="table_size=1000; give a prime"):
+    with pytest.raises(ValueError, match=r"table_size=1000.* prime"):
         Maglev(table_size=1000)
-    with pytest.raises(ValueError, match="bound=1 is invalid. Expected a finite number > 1"):
+    with pytest.raises(ValueError, match=r"bound=1 is invalid. Expected a finite number > 1"):
         ConsistentHash(bound=1)
     with pytest.raises(ValueError, match="decay_time=0"):
         PeakEwma(decay_time=0)
-    with pytest.raises(TypeError, match="host 'a': 5 cannot handle requests"):
+    with pytest.raises(TypeError, match=r"'a' must be a backend.* got 5"):
         Host("a", 5)
 
 

@@ -415,9 +415,9 @@ def test_reservation_can_exceed_the_limit_of_a_cycle(amount: int, granted: float
     too_heavy = acquiring(sim, limiter, 0.25, 7, timeout=1.25)
     sim.run()
     assert (heavy.value, light.value, too_heavy.value) == (granted, granted + 0.25, "RateLimited")
-    with pytest.raises(ValueError, match="up to 1 at once, not amount=3"):
+    with pytest.raises(ValueError, match=r"amount=3.* 1"):
         limiter.allow(amount=3)
-    with pytest.raises(ValueError, match="amount=0 is invalid. Expected a finite number > 0"):
+    with pytest.raises(ValueError, match=r"amount=0 is invalid. Expected a finite number > 0"):
         next(limiter.acquire(amount=0))
     sim.check_invariants()
 

@@ -35,7 +35,7 @@ def test_invalid_number_raises_at_the_yield(seconds: float) -> None:
     sim = Simulation(SEED)
 
     def sleeper() -> Any:
-        with pytest.raises(SchedulingError, match="delays are numbers of seconds from 0"):
+        with pytest.raises(SchedulingError, match="seconds >= 0"):
             yield seconds
         yield 1.0
 

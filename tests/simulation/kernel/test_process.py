@@ -184,13 +184,13 @@ def test_throw_into_the_running_or_an_ended_process_is_refused() -> None:
 
     def worker() -> Any:
         assert isinstance(sim.active_process, Process)
-        with pytest.raises(RuntimeError, match="cannot throw into itself; raise the exception"):
+        with pytest.raises(RuntimeError, match="cannot throw an exception into itself"):
             sim.active_process.throw(KeyError())
         yield sim.timeout(1)
 
     process = sim.process(worker())
     sim.run()
-    with pytest.raises(RuntimeError, match="worker has ended; nothing can be thrown into it"):
+    with pytest.raises(RuntimeError, match="'worker', because it has ended"):
         process.throw(KeyError())
 
 
@@ -250,7 +250,7 @@ def test_yielding_anything_but_an_event_is_refused() -> None:
         yield helper()
 
     sim.process(worker(), name="clerk")
-    with pytest.raises(RuntimeError, match=r"process 'clerk' may yield events .* 'yield from'"):
+    with pytest.raises(RuntimeError, match=r"process 'clerk' may yield only .* 'yield from'"):
         sim.run()
     assert sim.active_process is None
 
@@ -264,7 +264,7 @@ def test_process_has_the_given_name_or_that_of_its_function() -> None:
     assert sim.process(clerk()).name == "clerk"
     assert sim.process(clerk(), name="ann").name == "ann"
     assert sim.process(sim.timeout(1) for _ in range(1)).name == "<genexpr>"
-    with pytest.raises(TypeError, match="name=5; the name of a process is a string"):
+    with pytest.raises(TypeError, match="a string, got name=5"):
         sim.process(clerk(), name=5)  # type: ignore[arg-type]
     with pytest.raises(ValueError, match="is not a generator"):
         sim.process(clerk)  # type: ignore[arg-type]

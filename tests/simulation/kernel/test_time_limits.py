@@ -103,5 +103,5 @@ def test_event_at_the_limit_of_with_timeout_is_in_time(event):
 
 @pytest.mark.parametrize("wait", [Simulation.sleep, lambda sim, seconds: seconds])
 def test_with_timeout_refuses_what_is_no_event(wait):
-    with pytest.raises(TypeError, match=r"waits for an event, not for a .* sim.deadline"):
+    with pytest.raises(TypeError, match=r"expects an event, got .* sim.deadline"):
         ending(wait, LIMITS["with_timeout"], 10)

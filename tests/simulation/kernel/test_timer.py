@@ -69,18 +69,18 @@ def test_yielding_a_cancelled_event_continues_at_once() -> None:
 
 def test_only_scheduled_events_can_be_cancelled() -> None:
     sim = Simulation(seed=SEED)
-    with pytest.raises(ValueError, match="is not scheduled, so it cannot be cancelled"):
+    with pytest.raises(ValueError, match="is not scheduled"):
         sim.cancel(sim.event())
 
 
 @pytest.mark.parametrize("delay", [-1, -1e-9, math.nan])
 def test_a_timer_cannot_fire_in_the_past(delay: float) -> None:
     sim = Simulation(seed=SEED, initial_time=5)
-    with pytest.raises(SchedulingError, match="delays are 0 or more"):
+    with pytest.raises(SchedulingError, match="delay must be >= 0"):
         sim.call_in(delay, sim.stop)
-    with pytest.raises(SchedulingError, match="it is 5 already"):
+    with pytest.raises(SchedulingError, match="time is already 5"):
         sim.call_at(5 + delay, sim.stop)
-    with pytest.raises(SchedulingError, match="it is 5 already"):
+    with pytest.raises(SchedulingError, match="time is already 5"):
         sim.at(5 + delay)
 
 
@@ -261,7 +261,7 @@ def test_deadline_needs_a_process_and_a_valid_limit() -> None:
         pass
 
     def worker() -> Any:
-        with pytest.raises(SchedulingError, match="delays are 0 or more"), sim.deadline(-1):
+        with pytest.raises(SchedulingError, match="delay must be >= 0"), sim.deadline(-1):
             pass
         yield sim.timeout(1)
 

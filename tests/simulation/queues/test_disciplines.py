@@ -273,7 +273,7 @@ def test_queue_serves_only_one_set_of_slots(name: str) -> None:
     sim = Simulation(seed=19)
     discipline = DISCIPLINES[name]()
     Slots(sim, 1, "a till", discipline=discipline)
-    with pytest.raises(ValueError, match="is already the queue of a till; make another"):
+    with pytest.raises(ValueError, match="already used as the queue for a till"):
         Slots(sim, 1, "another", discipline=discipline)
 
 
@@ -305,11 +305,11 @@ def test_requests_that_left_are_removed_from_every_queue(name: str) -> None:
         (lambda: AdaptiveLifo(-1), "threshold=-1"),
         (lambda: CoDel(target=0), "target=0"),
         (lambda: CoDel(keep=-1), "keep=-1"),
-        (lambda: ticket_for(1.5, None), "priority=1.5; give a whole number"),  # type: ignore[arg-type]
-        (lambda: ticket_for(1, math.nan), "deadline=nan; give a virtual time"),
+        (lambda: ticket_for(1.5, None), "priority=1.5 is invalid"),  # type: ignore[arg-type]
+        (lambda: ticket_for(1, math.nan), "deadline=nan is invalid"),
         (lambda: ControlledDelay(interval=math.inf), "interval=inf"),
         (lambda: DeadlineAware(needs=-1), "needs=-1"),
-        (lambda: DeadlineAware(earliest_first=True, order=Fifo()), "give one of them"),
+        (lambda: DeadlineAware(earliest_first=True, order=Fifo()), "mutually exclusive"),
     ],
 )
 def test_invalid_arguments_are_refused(make: Callable[[], object], message: str) -> None:

@@ -84,7 +84,7 @@ def test_number_of_servers_may_exceed_the_memory():
 
 @pytest.mark.parametrize("wrong", [-1.0, math.nan, math.inf, None, "soon", [1.0]])
 def test_invalid_time_is_named_with_its_position(wrong):
-    with pytest.raises(ValueError, match=r"^gaps\[1\]=.*; give a finite number of seconds"):
+    with pytest.raises(ValueError, match=r"^gaps\[1\]=.* a finite number of seconds"):
         waits_in_queue([1.0, wrong], [1.0, 1.0])
     with pytest.raises(ValueError, match=r"^services\[0\]="):
         waits_in_queue([1.0, 1.0], [wrong, 1.0])

@@ -116,5 +116,5 @@ def test_requests_that_left_are_removed_from_the_queue() -> None:
 
 @pytest.mark.parametrize("capacity", [0, -1, 1.5, True])
 def test_invalid_capacity_is_refused(capacity: Any) -> None:
-    with pytest.raises(ValueError, match="for a place; give a whole number from 1"):
+    with pytest.raises(ValueError, match=r"for a place.* integer >= 1"):
         Slots(Simulation(seed=7), capacity, "a place")

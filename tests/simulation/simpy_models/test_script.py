@@ -93,7 +93,7 @@ def test_failure_carries_the_recording(script, argument, text):
 
 
 def test_script_without_a_model_is_refused(script):
-    with pytest.raises(EventsNotKept, match="ran no SimPy environment"):
+    with pytest.raises(EventsNotKept, match="did not run a SimPy environment"):
         lab.run(script.with_name("shop_settings.py"))
 
 

@@ -39,13 +39,13 @@ FINISHED: Any = events.request.Finished
             "gauge 'n' needs value=, the name of a measurement",
         ),
         (lambda: Counter("n", FINISHED, by=["duration"]), "'duration' .* is a float; labels"),
-        (lambda: Counter("n", FINISHED, by=["client", "client"]), "gives a label 'client'"),
-        (lambda: Counter("n", "shop.order.paid", by=["value"]), "a label 'value', the name of"),
-        (lambda: Counter("n-total", FINISHED), "'n-total' is not a name of a metric"),
+        (lambda: Counter("n", FINISHED, by=["client", "client"]), "the label 'client'"),
+        (lambda: Counter("n", "shop.order.paid", by=["value"]), "the label 'value' in by="),
+        (lambda: Counter("n-total", FINISHED), "'n-total' is not a valid metric name"),
         (lambda: Histogram("n", FINISHED, value="duration", buckets=[2, 1]), r"buckets=\[2, 1\]"),
         (
             lambda: Summary("n", FINISHED, value="duration", quantiles=[99]),
-            "write the 99th as 0.99",
+            "0.99 for p99",
         ),
         (lambda: Summary("n", FINISHED, value="duration", window=0), "window=0; give a number"),
         (

@@ -188,7 +188,7 @@ def test_second_interval_is_refused() -> None:
     sim = Simulation(SEED)
     service = sim.observe(every=5)
     assert sim.observe(REQUESTS) is service
-    with pytest.raises(ValueError, match="is observed every 5 s already; give every, keep_for"):
+    with pytest.raises(ValueError, match="already sampled every 5 s"):
         sim.observe(every=1)
     for every in (0, -1, float("nan")):
         with pytest.raises(ValueError, match=r"every=.*; give the seconds between two samples"):

@@ -111,7 +111,7 @@ def test_handlers_are_detached_by_id() -> None:
     service.attach_batch("batch", "request.started", batches.append)
     service.attach("single", "request.started", lambda _: None)
     for attach in (service.attach_batch, service.attach):
-        with pytest.raises(ValueError, match="'single' is attached already"):
+        with pytest.raises(ValueError, match="'single' is already attached"):
             attach("single", "request.started", print)
     sim.run(until=2)
     service.detach("batch")

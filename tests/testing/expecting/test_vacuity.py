@@ -88,7 +88,7 @@ def test_events_before_the_block_count_only_with_a_mark(sim: Simulation) -> None
         pass
     assert heard.event == Ping("early")
     with (
-        pytest.raises(AssertionError, match="happened, although"),
+        pytest.raises(AssertionError, match="occurred unexpectedly"),
         refute_event(sim, Ping, since=here),
     ):
         pass
@@ -109,13 +109,13 @@ def test_refute_event_includes_the_whole_last_instant(sim: Simulation) -> None:
 def test_events_of_another_simulation_do_not_count(sim: Simulation) -> None:
     other = Simulation(seed=15)
     with (
-        pytest.warns(VacuousWait, match="the test used another one"),
+        pytest.warns(VacuousWait, match="the test used a different one"),
         refute_event(sim, Ping, within=3.0),
         assert_event(other, Ping) as heard,
     ):
         other.process(says(other, (1.0, "a")))
     assert (heard.time, other.now, sim.now) == (1.0, 1.0, 0.0)
-    with pytest.raises(AssertionError, match="no event happened in this time"):  # noqa: SIM117
+    with pytest.raises(AssertionError, match="no events occurred during the wait"):  # noqa: SIM117
         with assert_event(sim, Ping):
             other.process(says(other, (1.0, "b")))
 
@@ -172,7 +172,7 @@ def test_a_process_with_an_expectation_does_not_disturb_the_wait_of_another(
     ids=["event", "condition", "capture", "monitor", "attached"],
 )
 def test_an_unused_expectation_warns(sim: Simulation, make: Callable[[Simulation], object]) -> None:
-    said = r"was never (entered|attached|asked.*), so it checked nothing; write 'with "
+    said = r"was never (entered|attached|checked), so it .* 'with "
     with pytest.warns(RuntimeWarning, match=said):  # noqa: PT031  (the block is what raises)
         make(sim)
         gc.collect()
@@ -184,7 +184,7 @@ def test_a_wait_without_yield_from_warns(sim: Simulation) -> None:
         wait_for(sim, lambda: False)
 
     sim.process(tester())
-    with pytest.warns(RuntimeWarning, match=r"write 'yield from wait_for\(\.\.\.\)', in a cor"):  # noqa: PT031  (the block is what raises)
+    with pytest.warns(RuntimeWarning, match=r"Use 'yield from wait_for\(\.\.\.\)' in a proc"):  # noqa: PT031  (the block is what raises)
         sim.run()
         gc.collect()
 
@@ -280,7 +280,7 @@ def test_a_finished_simulation_can_be_freed() -> None:
 
 
 def test_a_condition_that_held_before_the_block_is_a_vacuous_wait(sim: Simulation) -> None:
-    with pytest.warns(VacuousWait, match="the answer to be there: the condition held before"):  # noqa: SIM117
+    with pytest.warns(VacuousWait, match="the answer to be there proves nothing"):  # noqa: SIM117
         with assert_condition(sim, lambda: 42, what="the answer to be there") as there:
             pass
     assert there.value == 42
@@ -315,11 +315,11 @@ def test_an_unchanged_state_since_a_mark_is_a_vacuous_wait(sim: Simulation) -> N
     db = Backend(sim, "db", service_time=1.0)
     Supervisor(sim, "boss", [db], restart_delay=1.0)
     here = mark(sim)
-    with pytest.warns(VacuousWait, match="service 'db' to be ready: the condition held before"):
+    with pytest.warns(VacuousWait, match="service 'db' to be ready proves nothing"):
         wait_for_service_ready(sim, "db", since=here)
-    with pytest.warns(VacuousWait, match="service 'db' to be healthy: the condition held before"):
+    with pytest.warns(VacuousWait, match="service 'db' to be healthy proves nothing"):
         wait_for_service_health(sim, "db", "healthy", since=here)
-    with pytest.warns(VacuousWait, match="the condition held before"):
+    with pytest.warns(VacuousWait, match="already true before"):
         wait_for_service_ready(sim, "db", since=sim.telemetry.sequence)
     db.kill()
     assert wait_for_service_ready(sim, "db", since=here) is db  # restarted since the mark
@@ -362,7 +362,7 @@ def test_only_restarts_after_a_mark_count(sim: Simulation) -> None:
 
 def test_earlier_health_improvement_is_a_vacuous_wait(sim: Simulation) -> None:
     Backend(sim, "db", service_time=1.0)
-    with pytest.warns(VacuousWait, match="to be better than degraded: the condition held before"):
+    with pytest.warns(VacuousWait, match="to be better than degraded proves nothing"):
         wait_for_health_improvement(sim, "db", than="degraded", block=lambda: None)
     with pytest.warns(VacuousWait):
         wait_for_health_improvement(sim, "db", than="degraded", since=mark(sim))
@@ -439,7 +439,7 @@ def test_a_coroutine_block_is_run(sim: Simulation) -> None:
         return (await assert_event(sim, Ping, block=act)).time
 
     assert assert_event(sim, Ping, block=act).time == 1.0
-    with pytest.raises(AssertionError, match="happened, although it must not"):
+    with pytest.raises(AssertionError, match="occurred unexpectedly"):
         refute_event(sim, Ping, block=act)
     assert sim.run(until=sim.process(tester())) == 3.0
     assert sim.run_async(coroutine()) == 4.0
@@ -468,16 +468,16 @@ def test_a_predicate_that_returns_a_coroutine_is_refused(
     ]
     sim.telemetry.emit(Ping("a"))
     for ask in asks:
-        with pytest.raises(TypeError, match="which is always true; give a plain function"):
+        with pytest.raises(TypeError, match="Use a regular function"):
             ask()
 
 
 @pytest.mark.parametrize(
     ("name", "words"),
     [
-        (Event, "Event is not an event of its own; give a class that has an event_name"),
+        (Event, "Event is not a concrete event class"),
         ("kit.pi ng", "'kit.pi ng' is not an event pattern"),
-        ("kit-ping", "names have letters, digits and underscores only"),
+        ("kit-ping", "only letters, digits and underscores"),
     ],
 )
 def test_an_impossible_event_name_is_refused(sim: Simulation, name: Any, words: str) -> None:
@@ -488,7 +488,7 @@ def test_an_impossible_event_name_is_refused(sim: Simulation, name: Any, words: 
 
 def test_counts_must_be_whole_numbers(sim: Simulation) -> None:
     for number in (1.5, True, math.inf, math.nan, "3"):
-        with pytest.raises(ValueError, match="says nothing that could be checked"):
+        with pytest.raises(ValueError, match="missing or invalid bounds"):
             assert_count(sim, Ping, exactly=number)  # type: ignore[arg-type]
 
 
@@ -541,7 +541,7 @@ def test_a_mark_of_another_simulation_is_refused(sim: Simulation) -> None:
         lambda: wait_for_agent_registration(sim, "ann", since=here),
     ]
     for ask in asks:
-        with pytest.raises(ValueError, match="the mark is one of another simulation, 'another'"):
+        with pytest.raises(ValueError, match="belongs to a different simulation, 'another'"):
             ask()
 
 

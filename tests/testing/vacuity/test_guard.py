@@ -101,7 +101,7 @@ IMPOSSIBLE = [
     (CHANGE, {"to": "opened"}, "to is never 'opened'; did you mean 'open'"),
     (CHANGE, {"to": "OPEN"}, "did you mean 'open'"),
     (CHANGE, {"from_": "half-open"}, "did you mean 'half_open'"),
-    (CHANGE, {"to": "tripped"}, "there are: 'closed', 'open'"),
+    (CHANGE, {"to": "tripped"}, "available: 'closed', 'open'"),
     (CHANGE, {"to": ["open", "half_open"]}, "lambda value: value in"),
     (CHANGE, {"to": {"open"}}, "lambda value: value in"),
     (CHANGE, {"to": Position.OPEN}, "of type str"),
@@ -111,46 +111,46 @@ IMPOSSIBLE = [
     (CHANGE, {"to": lambda state: state in {"opened", "shut"}}, "to is never lambda"),
     (CHANGE, {"to": bind("state", "opened")}, "to is never 'opened'"),
     (CHANGE, {"service_id": "braeker"}, "did you mean 'breaker'"),
-    (CHANGE, {"service_id": "payments"}, "nothing in this run is called 'payments'"),
+    (CHANGE, {"service_id": "payments"}, "nothing in this run is named 'payments'"),
     (CHANGE, {"service_id": "db"}, "'db' is a backend"),
     (CHANGE, {"service_id": CircuitBreaker}, "of type str"),
-    (CHANGE, {"service_id": Service(Simulation(), "breaker")}, "give its name, 'breaker'"),
+    (CHANGE, {"service_id": Service(Simulation(), "breaker")}, "name instead: 'breaker'"),
     ("two_phase_commit.ended", {"outcome": "aborted"}, "did you mean 'abort'"),
-    ("election.elected", {"agent_id": "dave"}, "nothing in this run is called 'dave'"),
+    ("election.elected", {"agent_id": "dave"}, "nothing in this run is named 'dave'"),
     (CHANGE, {"cause": 1.5}, "of type int"),
     ("foundation.**", {"to": "open", "outcome": "failure"}, "outcome is never 'failure'"),
-    ("service.stopped", {"kind": "database"}, "no kind of service 'database'"),
+    ("service.stopped", {"kind": "database"}, "no service kind 'database'"),
     ("request.finished", {"client": "db"}, "'db' is a backend"),
-    ("mabeam.coordination.failed", {"session_id": "vote"}, "nothing in this run is called 'vote'"),
+    ("mabeam.coordination.failed", {"session_id": "vote"}, "nothing in this run is named 'vote'"),
     (CHANGE, {"time": "1s"}, "of type float"),
     ("circuit_breaker", {"to": "opened"}, "to is never"),
     ("*.circuit_breaker.state_change", {"too": "open"}, "did you mean 'to'"),
     ("request.finished", {"outcome": "failed"}, "outcome is never 'failed'"),
-    ("request.finished", {"outcome": "success"}, "there are: 'ok', 'error'"),
+    ("request.finished", {"outcome": "success"}, "available: 'ok', 'error'"),
     ("request.finished", {"outcome": 500}, "of type str"),
-    ("request.finished", {"error": TimedOut}, "give its name, 'TimedOut'"),
+    ("request.finished", {"error": TimedOut}, "name instead: 'TimedOut'"),
     ("request.finished", {"error": TimedOut("late")}, "of type str"),
-    ("request.finished", {"error": "CircuitOpened"}, "names an exception class"),
+    ("request.finished", {"error": "CircuitOpened"}, "must be an exception class"),
     ("request.finished", {"error": True}, "of type str"),
-    ("request.finished", {"client": "customers"}, "nothing in this run is called"),
+    ("request.finished", {"client": "customers"}, "nothing in this run is named"),
     ("request.finished", {"duration": "> 1"}, "of type float"),
     ("request.finished", {"duration": timedelta(seconds=1)}, "of type float"),
     ("request.finished", {"duration": float("nan")}, "NaN"),
     ("request.finished", {"duration": re.compile("0.1")}, "of type float"),
     ("request.finished", {"process": "Users"}, "did you mean 'users'"),
-    ("service.stopped", {"service": "database"}, "nothing in this run is called"),
+    ("service.stopped", {"service": "database"}, "nothing in this run is named"),
     ("service.health_check", {"status": "down"}, "status is never 'down'"),
     ("retry.exhausted", {}, "nothing in this run emits retry events"),
     ("mabeam.agent.state_change", {"to": "crashed"}, "to is never 'crashed'"),
     ("mabeam.agent.state_change", {"agent_id": "anne"}, "did you mean 'ann'"),
     ("mabeam.agent.registered", {"capabilities": "vote"}, "of type tuple"),
-    (DROPPED, {"to": "dave"}, "nothing in this run is called 'dave'"),
+    (DROPPED, {"to": "dave"}, "nothing in this run is named 'dave'"),
     (DROPPED, {"reason": "lost"}, "did you mean 'loss'"),
     ("circuit_braeker.*", {}, "no event .*circuit_braeker"),
     ("circuit_breaker.opened", {}, "no event is called"),
     ("breaker.state_change", {}, "did you mean 'circuit_breaker.state_change'"),
     ("circuit_breaker_state_change", {}, "no event"),
-    ("*", {}, "stands for one word"),
+    ("*", {}, "matches a single word"),
     ("db.*", {}, "service_id='db'"),
     ("state_change", {}, "no event"),
     ("request.failed", {}, "no event is called"),
@@ -168,7 +168,7 @@ IMPOSSIBLE = [
     ("shop.order.paid", {"amount": 0.3}, "pytest.approx"),
     ("mabeam.coordination.failed", {"error": "timed_out"}, "did you mean 'timeout'"),
     ("circuit_breakers.*", {}, "no event is called"),
-    (Door, {"position": "closed"}, "there are: 'open', 'shut'"),
+    (Door, {"position": "closed"}, "available: 'open', 'shut'"),
 ]
 
 POSSIBLE = [
@@ -336,16 +336,16 @@ def test_endpoint_must_be_one_of_a_server_and_a_family_is_named_in_the_singular(
 
 
 def test_violation_that_nobody_reads_warns(recording) -> None:
-    with pytest.warns(VacuousWait, match="nothing called its check"):
+    with pytest.warns(VacuousWait, match="the result was never checked"):
         judge(recording, never(CHANGE))
-    with pytest.warns(VacuousWait, match="read its 'holds'"):
+    with pytest.warns(VacuousWait, match="holds attribute"):
         assert all(judge(recording, never(CHANGE)))
 
 
 def test_truth_of_verdicts_or_of_a_property_is_no_check(recording) -> None:
     with pytest.warns(VacuousWait, match=r"call check\(\)"):
         assert judge(recording, never(CHANGE))
-    with pytest.warns(VacuousWait, match="give it to monitor or judge"):
+    with pytest.warns(VacuousWait, match="Pass it to monitor"):
         assert never(CHANGE)
 
 
@@ -409,14 +409,14 @@ def test_check_of_an_unused_simulation_warns_if_another_was_used(check) -> None:
         check = lambda sim, name, _: monitor(sim, never(name)).attach().detach()  # noqa: E731
     with pytest.warns((VacuousWait, RuntimeWarning)) as caught:
         check(watched, "shop.order.paid", {})
-    assert "the test used another one" in str(caught[0].message)
+    assert "the test used a different one" in str(caught[0].message)
 
 
 def test_time_that_passes_on_an_empty_simulation_does_not_hide_the_other_one() -> None:
     watched = Simulation()
     shop().run(until=1)
     watched.run(until=1)
-    with pytest.warns(VacuousWait, match="the test used another one"):
+    with pytest.warns(VacuousWait, match="the test used a different one"):
         monitored(watched, CHANGE, {})
     with pytest.warns(VacuousWait, match="nothing in this run emits circuit_breaker events"):
         judge(watched.recording, never(CHANGE)).check()
@@ -435,10 +435,10 @@ def test_refutation_of_code_that_runs_no_simulation_is_sound() -> None:
     ids=["monitor", "capture"],
 )
 def test_check_that_does_not_run_the_simulation_warns_if_nothing_else_does(watch) -> None:
-    with pytest.warns(VacuousWait, match="took no step"), watch(shop()):
+    with pytest.warns(VacuousWait, match="did not run during"), watch(shop()):
         pass
     sim = Simulation()
-    with pytest.warns(VacuousWait, match="took no step"), watch(sim):
+    with pytest.warns(VacuousWait, match="did not run during"), watch(sim):
         shop(sim)
     sim = shop()
     with watch(sim):
@@ -449,14 +449,14 @@ def test_check_that_does_not_run_the_simulation_warns_if_nothing_else_does(watch
 
 def test_monitor_that_is_shorter_than_its_time_limit_warns() -> None:
     sim, recovers = shop(), leads_to((CHANGE, {"to": "open"}), (CHANGE, {"to": "closed"}), within=9)
-    with pytest.warns(VacuousWait, match="watched for only 2 s"), monitor(sim, recovers):
+    with pytest.warns(VacuousWait, match="monitored for only 2 s"), monitor(sim, recovers):
         sim.run(until=2)
 
 
 def test_monitor_after_the_run_warns() -> None:
     sim = shop()
     sim.run(until=2)
-    with pytest.warns(VacuousWait, match="took no step"), monitor(sim, never(CHANGE)):
+    with pytest.warns(VacuousWait, match="did not run during"), monitor(sim, never(CHANGE)):
         pass
 
 
@@ -509,7 +509,7 @@ def test_wait_for_a_release_warns_before_the_holder_has_started() -> None:
         lambda: wait_for(sim, lambda: db.serving == 0),
     ]
     for wait in waits:
-        with pytest.warns(VacuousWait, match=r"before .*\(\) had taken its first step"):
+        with pytest.warns(VacuousWait, match=r"before .*\(\) started"):
             wait()
     sim.run(until=1)
     for wait in waits:

@@ -42,11 +42,15 @@ def shop():
         (
             "retry.exhausted",
             (
-                "nothing in this run emits retry events; its components are of the kinds backend, "
+                "nothing in this run emits retry events (component kinds: backend, "
                 "circuit_breaker, resource_manager"
             ),
         ),
-        ("db.**", "events are not named after their service; give a field, as in service_id='db'"),
+        (
+            "db.**",
+            "events are not named after their service. Filter by a field "
+            "instead, such as service_id='db'.",
+        ),
         ("shop.piad", "no event 'shop.piad' was ever emitted, but 'shop.paid' was"),
         ("paid", "no event 'paid' was ever emitted, but 'shop.paid' was"),
         ("aid", None),
@@ -65,7 +69,7 @@ def test_reason_against_a_name(shop, name, reason):
 def test_misspelt_name_of_this_package_is_known_without_its_component(shop):
     assert why_no_event(wanted_event("rtery.exhausted.*"), shop) == (
         "no event is called 'rtery.exhausted.*'; did you mean 'retry.exhausted'? (If it is an "
-        "event of your own, declare it as a subclass of Event.)"
+        "custom event, declare it as a subclass of Event.)"
     )
 
 
@@ -97,13 +101,13 @@ def test_simulation_without_components_may_emit_anything_but_its_empty_recording
         (CHANGE, {"cause": None}, None),
         (CHANGE, {"time": int}, None),
         (CHANGE, {"time": 1.5}, None),
-        (CHANGE, {"cause": -1.5}, "cause is of type int | None, so -1.5 never fits"),
-        (CHANGE, {"time": str}, "time is of type float | None, so str never fits"),
+        (CHANGE, {"cause": -1.5}, "cause is of type int | None, so -1.5 can never match"),
+        (CHANGE, {"time": str}, "time is of type float | None, so str can never match"),
         (CHANGE, {"service_id": "breaker-2"}, None),
         (
             CHANGE,
             {"service_id": "breaker2"},
-            "nothing in this run is called 'breaker2'; did you mean 'breaker'?",
+            "nothing in this run is named 'breaker2'; did you mean 'breaker'?",
         ),
         (CHANGE, {"service_id": "db"}, "'db' is a backend, which emits no circuit_breaker events"),
         ("service.stopped", {"service": "db"}, None),
@@ -122,12 +126,12 @@ def test_simulation_without_components_may_emit_anything_but_its_empty_recording
         ("shop.paid", {"amount": None}, None),
         ("shop.paid", {"state": re.compile("x")}, None),
         ("shop.paid", {"state": ["open", "lost"]}, None),
-        ("shop.paid", {"state": 5}, "state is of type str, so 5 never fits"),
+        ("shop.paid", {"state": 5}, "state is of type str, so 5 can never match"),
         ("shop.paid", {"till": "DBS"}, "till was never 'DBS'; did you mean 'dbs'?"),
         (
             "shop.paid",
             {"amount": 0.3},
-            "amount was 0.30000000000000004, not 0.3; use pytest.approx(0.3)",
+            "amount was 0.30000000000000004, not 0.3. Use pytest.approx(0.3).",
         ),
     ],
 )
@@ -172,12 +176,12 @@ def test_earlier_work_counts_as_idle_unless_only_new_work_does_or_an_event_came(
     db = Backend(sim, "db", service_time=1)
     sim.process(db.request())
     period = Period(sim)
-    assert "took no step" in period.why_idle()
+    assert "did not run during" in period.why_idle()
     assert period.why_idle(only_new_work=True) is None
     sim.telemetry.emit("shop.paid")
     assert period.why_idle() is None
     sim.process(db.request())
-    assert "took no step" in period.why_idle(only_new_work=True)
+    assert "did not run during" in period.why_idle(only_new_work=True)
     sim.run(until=0.5)
     sim.process(db.request())
     assert period.why_idle() is None

@@ -63,8 +63,8 @@ def test_forms_of_one_word_are_near_unless_they_are_a_beginning_and_an_end(one, 
 
 def test_hint_is_the_nearest_name_or_a_list_of_eight():
     assert choices("OPENED", ["shut", "open"]) == "did you mean 'open'?"
-    assert choices(5, []) == "there are: none"
-    eight = "there are: 'a', 'b', 'c', 'd', 'e', 'f', 'g', 'h'"
+    assert choices(5, []) == "available: none"
+    eight = "available: 'a', 'b', 'c', 'd', 'e', 'f', 'g', 'h'"
     assert choices("xyz", list("abcdefgh")) == eight
     assert choices("xyz", list("abcdefghi")) == f"{eight}, ..."
 

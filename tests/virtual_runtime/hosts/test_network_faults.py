@@ -210,7 +210,7 @@ def test_latency_that_meets_only_real_sockets_warns():
             sim.event_loop().network.set_link(latency=1)
             socket.create_connection(server.getsockname()).close()
 
-    with pytest.warns(RuntimeWarning, match="all connections were those of real sockets"):
+    with pytest.warns(RuntimeWarning, match="all connections used real sockets"):
         test()
 
 
@@ -221,7 +221,7 @@ def test_partition_of_servers_from_which_nothing_connects_warns():
         asyncio.get_running_loop().network.part("orders.test", "payments.test")
         return await answers("payments.test")
 
-    with pytest.warns(RuntimeWarning, match="no connection came from either host"):
+    with pytest.warns(RuntimeWarning, match="neither host opened a connection"):
         assert Simulation().run_async(main())
 
 
@@ -230,7 +230,7 @@ def test_fault_that_would_miss_a_real_connection_is_refused(virtual, method):
     with (
         socket.create_server(HERE) as server,
         socket.create_connection(server.getsockname()),
-        pytest.raises(ValueError, match="cannot apply: real sockets"),
+        pytest.raises(ValueError, match="real sockets are connected"),
     ):
         getattr(virtual.event_loop().network, method)("lab", "127.0.0.1")
 
@@ -243,7 +243,7 @@ def test_real_connection_in_a_partition_is_refused_even_if_that_is_caught():
                 reached.append(await answers(*server.sockets[0].getsockname()))
 
     reached = []
-    with pytest.raises(ValueError, match="cannot apply: real sockets"), suite():
+    with pytest.raises(ValueError, match="real sockets are connected"), suite():
         asyncio.run(main())
     assert reached == []
 

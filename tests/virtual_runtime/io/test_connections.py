@@ -118,7 +118,7 @@ def test_blocking_client_outside_of_virtual_time_is_refused_with_a_remedy(
     async def main() -> int:
         return ask()
 
-    text = f"'{model.name}' is a host .* 'virtual_time'"
+    text = f"'{model.name}' is a simulated host.* 'virtual_time'"
     with pytest.raises(RuntimeError, match=text):
         sim.run_async(main())
     with refuse_blocking_clients(sim), pytest.raises(RuntimeError, match=text):  # as in a test

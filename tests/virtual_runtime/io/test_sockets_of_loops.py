@@ -168,7 +168,7 @@ def test_sockets_are_served_while_a_real_worker_holds_the_clock(sim):
     assert sim.run_async(main()) == b"X"
 
 
-@not_on_windows("the virtual loop starts no subprocesses")
+@not_on_windows("cannot start subprocesses")
 def test_the_clock_stands_while_a_subprocess_works(sim, run):
     async def main():
         child = await asyncio.create_subprocess_shell("cat; exit 3", stdin=-1, stdout=-1)
@@ -178,7 +178,7 @@ def test_the_clock_stands_while_a_subprocess_works(sim, run):
     assert (run(main()), sim.now) == ((b"tea", 3), 0)
 
 
-@not_on_windows("the virtual loop starts no subprocesses")
+@not_on_windows("cannot start subprocesses")
 def test_a_timeout_ends_the_wait_for_a_subprocess_that_hangs(sim, run, monkeypatch):
     monkeypatch.setattr(system, "Hold", partial(poller.Hold, standstill=0.0))
 

@@ -144,16 +144,16 @@ class Clock(Lateness):
             return
         self.reads = 0
         problem = f"has read the clock {allowed:,} times"
-        reason = "The clock advances only while all code waits, so"
+        reason = "Virtual time advances only while all code is waiting, so"
         if limit is not None:
             raise LivelockError(
-                f"{calling_line()} {problem} at t={now:g}. {reason} a busy wait never ends; "
-                "sleep instead"
+                f"{calling_line()} {problem} at t={now:g}. {reason} a busy wait never ends. Add a "
+                "sleep to the loop."
             )
         self.reads, self.is_spinning = 1, True
         self._warn_once(
-            f"{problem} without waiting. {reason} it now runs ahead of the simulation to end this "
-            "busy wait; sleep instead"
+            f"{problem} without waiting. {reason} the clock will run ahead of the simulation to "
+            "end this busy wait. Add a sleep to the loop."
         )
 
     def functions(self) -> dict[str, Callable[..., Any]]:
@@ -186,8 +186,9 @@ class Clock(Lateness):
             is_based_on_loop_time = follows_loop_time or not self.uptime.was_read_at(self._sim.now)
         if is_based_on_uptime and not is_based_on_loop_time:
             self._warn_once(
-                "has set a deadline of the event loop from time.monotonic(), which starts at "
-                "another value than loop.time(). Use loop.time(), or asyncio.run in virtual_time"
+                "computed an event loop deadline from time.monotonic(), which has a different "
+                "origin from loop.time(). Use loop.time(), or call asyncio.run inside "
+                "virtual_time."
             )
 
     # -- in a block of virtual time --------------------------------------------------------------
@@ -291,8 +292,8 @@ class Clock(Lateness):
         def read(name: str) -> Any:
             if not dispatch.is_read_by_a_logger():
                 self._warn_once(
-                    "reads the clock in a real thread of the executor, where time is real. Use "
-                    "the default executor Inline(), or run the code in virtual_time",
+                    "reads the clock in a real executor thread, which sees real time. Use the "
+                    "default executor, Inline(), or run the code in virtual_time.",
                     f" (in the thread {threading.current_thread().name!r})",
                 )
             return dispatch.real("time_ns" if name == "now" else name)
@@ -342,9 +343,9 @@ class Clock(Lateness):
         HISTORY.date_readings += 1
         if self.is_shown and HISTORY.planned is None and caller_computes_a_window():
             self._warn_once(
-                "depends on the time of day at which the simulation starts, so the same seed can "
-                "give another run. Give a date, as in Simulation(start=datetime(2030, 1, 1, "
-                "tzinfo=UTC))"
+                "depends on the time of day at which the simulation starts, so the same seed may "
+                "produce different results. Pass a fixed start time, as in "
+                "Simulation(start=datetime(2030, 1, 1, tzinfo=UTC))."
             )
 
     @contextmanager
@@ -367,7 +368,7 @@ class Clock(Lateness):
                     dispatch.keeping_dates(dispatch.dispatched_in_thread(functions))
                 )
             except RuntimeError as error:  # the installed time-machine does not fit
-                warn(f"coroutines see real time, because {error}", RuntimeWarning)
+                warn(f"Coroutines see real time instead of virtual time. {error}", RuntimeWarning)
             with replaced([(self, "is_shown", True)]), self.threads.running():
                 yield
 
@@ -398,9 +399,9 @@ class Clock(Lateness):
         else:
             if not report_sleep(length):  # no plausibility check watches this code
                 self._warn_once(
-                    "calls time.sleep outside of the simulation's coroutines, so it waits in real "
-                    "time while the clock stands still. In a process, yield the seconds; run other "
-                    "blocking code in virtual_time"
+                    "calls time.sleep outside the simulation's coroutines, so it waits in real "
+                    "time and virtual time does not advance. In a process, use 'yield "
+                    "sim.timeout(seconds)'. Run other blocking code in virtual_time."
                 )
             CLOCKS["sleep"](length)
             self.late += length  # a loop that sleeps until a deadline must end
@@ -422,8 +423,9 @@ def _note_unless_coarse(uptime: int) -> None:
 def _warn_of_unreachable_clocks() -> None:
     if not dispatch.reaches_every_reference():
         warn(
-            "on this build of Python, a clock that is stored in a default argument or an object "
-            "shows real time in a simulation, as in TTLCache(timer=time.monotonic). Pass "
-            "'timer=lambda: time.monotonic()', or use CPython with the GIL and without the JIT",
+            "On this build of Python, a clock function stored in a default argument or an "
+            "object, as in TTLCache(timer=time.monotonic), returns real time during a "
+            "simulation. Pass 'timer=lambda: time.monotonic()', or use CPython with the GIL and "
+            "without the JIT.",
             RuntimeWarning,
         )

@@ -19,9 +19,9 @@ def advice() -> str | None:
     if not names:
         return None
     return (
-        "A simulation does not wait for a real thread that was started before virtual time began, "
-        f"such as {first_few(names, 3)}. If the answer should come from there, start that thread "
-        "or its pool inside the simulation, or call the function with asyncio.to_thread"
+        "A simulation does not wait for real threads that were started before virtual time "
+        f"began, such as {first_few(names, 3)}. If the model depends on one, start the thread or "
+        "its pool inside the simulation, or call the function with asyncio.to_thread."
     )
 
 

@@ -285,11 +285,12 @@ class KeptTimes:
                     lead.go_back(int(lead.seconds))
                     return int(lead.seconds)
                 warn(
-                    f"{frame.f_code.co_filename}:{frame.f_lineno} reads the virtual clock, but has "
-                    "a time or token from outside of a run, for which the clock is "
-                    f"{lead.seconds:,.0f} s ahead: it continues from an earlier run, because the "
-                    "program has kept a time from that. Create the time in the run, or choose "
-                    "with Simulation(clocks='present') or 'continue' (in pytest, --lab-clocks)",
+                    f"{frame.f_code.co_filename}:{frame.f_lineno} reads the virtual clock, but "
+                    "uses a timestamp or token that was created outside the run. The clock is "
+                    f"{lead.seconds:,.0f} s ahead of real time, because the program stored a "
+                    "timestamp from an earlier run and the clock resumed from there. Create the "
+                    "timestamp inside the run, or use Simulation(clocks='present') or "
+                    "clocks='continue' (--lab-clocks in pytest).",
                     RuntimeWarning,
                 )
                 return 0

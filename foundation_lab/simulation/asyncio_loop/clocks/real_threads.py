@@ -167,9 +167,10 @@ class RealThreads(Hold):
         if not self._has_warned:
             self._has_warned = True
             warn(
-                f"the thread {thread.thread.name!r} {reason}. It continues in real time, so time "
-                "limits may expire before it answers. Run the code in virtual_time, with the extra "
-                "'threads', or start the thread before the run if it does not belong to it",
+                f"The thread {thread.thread.name!r} {reason}. It continues in real time, so "
+                "timeouts may expire before it responds. Run the code in virtual_time (requires "
+                "the 'threads' extra), or start the thread before the run if it is not part of "
+                "the model.",
                 RuntimeWarning,
             )
 
@@ -207,7 +208,9 @@ class RealThreads(Hold):
                 self._blocked_for += step
             else:
                 sleeper = min(self._members(), key=lambda thread: thread.deadline)
-                self.give_up(sleeper, "sleeps while a process or asyncio.to_thread waits for it")
+                self.give_up(
+                    sleeper, "is sleeping while a process or asyncio.to_thread waits for it"
+                )
 
     def time_of_timeouts(self) -> float:
         """Return the clock for timeouts, which counts both the real and the virtual time waited."""
@@ -264,7 +267,9 @@ class RealThreads(Hold):
         while thread := next(filter(_Thread.take_turn, self._longest_waiting_first()), None):
             turns += 1
             if turns > TURNS_AT_ONCE:
-                self.give_up(thread, "exchanges work with other threads without ever sleeping")
+                self.give_up(
+                    thread, "keeps exchanging work with other threads without ever sleeping"
+                )
 
     def _longest_waiting_first(self) -> list[_Thread]:
         return sorted(self._members(), key=lambda thread: thread.place_in_line)
@@ -278,9 +283,11 @@ class RealThreads(Hold):
             if thread.waiting is not None:
                 continue
             if thread.quiet_for() > (STANDSTILL if is_urgent else PATIENCE):
-                self.give_up(thread, "waits for a socket, a process or C code")
+                self.give_up(thread, "is blocked on a socket, a process or C code")
             elif is_urgent and thread.running_for() > LONGEST_COMPUTATION:
-                self.give_up(thread, f"has computed for {LONGEST_COMPUTATION:g} s without waiting")
+                self.give_up(
+                    thread, f"has been computing for {LONGEST_COMPUTATION:g} s without waiting"
+                )
 
 
 class _Wait:
@@ -498,7 +505,7 @@ class _Thread:
                 if is_at_exit or not self.is_on_the_clock:
                     self.leave()
                 elif not self._is_due(wait):
-                    self.owner.give_up(self, "sleeps while the simulation does not advance")
+                    self.owner.give_up(self, "is sleeping while the simulation is not advancing")
                 return
 
     def _must_continue_alone(self, wait: _Wait) -> bool:

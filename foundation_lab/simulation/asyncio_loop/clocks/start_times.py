@@ -99,8 +99,8 @@ class History:
             self.forget()
             start = least
             warn(
-                "earlier simulations have moved the virtual clocks more than a century ahead, so "
-                "they go back to the present. Create caches and rate limiters anew",
+                "Earlier simulations have moved the virtual clocks more than a century ahead, so "
+                "they were reset to the present. Recreate any caches and rate limiters.",
                 RuntimeWarning,
             )
         if self.of_the_round is not None and self.planned is None:

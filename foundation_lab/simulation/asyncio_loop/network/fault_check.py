@@ -11,7 +11,7 @@ from typing import Final, NamedTuple
 from foundation_lab.simulation.asyncio_loop.peers import is_loopback
 from foundation_lab.telemetry.context import DEFAULT_NODE
 
-REMEDY: Final = "Run each program as a foundation_lab.testing.Host, and connect to it by its name"
+REMEDY: Final = "Run each program as a foundation_lab.testing.Host, and connect to it by name."
 
 
 class Fault(NamedTuple):
@@ -33,8 +33,8 @@ class Fault(NamedTuple):
     def misses_real_sockets(self) -> ValueError:
         """Return the error for a connection of real sockets that the fault should affect."""
         return ValueError(
-            f"{self} cannot apply: real sockets are connected on the loopback interface, and "
-            f"faults apply only to connections in memory. {REMEDY}"
+            f"{self} cannot be applied: faults affect only in-memory connections, but real "
+            f"sockets are connected on the loopback interface. {REMEDY}"
         )
 
 
@@ -92,7 +92,7 @@ class FaultCheck:
     def _take_reports(self) -> list[Exception]:
         reports = [self._refusal, *map(self._report_of, self._faults)]
         if self.has_set_all_links and self.has_real_connections and not self.clients:
-            words = "network.set_link() had no effect: all connections were those of real sockets"
+            words = "network.set_link() had no effect: all connections used real sockets"
             reports.append(RuntimeWarning(f"{words}. {REMEDY}"))
         self._faults, self._refusal = {}, None
         self.has_set_all_links = self.has_real_connections = False
@@ -103,11 +103,11 @@ class FaultCheck:
         if unknown := sorted(pair - known):
             kind = ValueError if fault.method == "part" else RuntimeWarning
             return kind(
-                f"{fault} had no effect: the network in memory has no host {unknown[0]!r}, only "
+                f"{fault} had no effect: the in-memory network has no host {unknown[0]!r}, only "
                 f"{', '.join(sorted(known))}. {REMEDY}"
             )
         if pair.isdisjoint({DEFAULT_NODE, *self.clients}):
             return RuntimeWarning(
-                f"{fault} had no effect: no connection came from either host. {REMEDY}"
+                f"{fault} had no effect: neither host opened a connection. {REMEDY}"
             )
         return None

@@ -173,7 +173,9 @@ class MemoryNetwork:
         """
         a, b = self.name_of(a), self.name_of(b)
         if a == b:
-            message = f"part({a!r}, {b!r}): a host always reaches itself; give two different hosts"
+            message = (
+                f"part({a!r}, {b!r}) cannot partition a host from itself. Pass two different hosts."
+            )
             raise ValueError(message)
         self._parted[a, b] = fault = self._accepted(Fault("part", a, b))
         if not one_way:
@@ -560,7 +562,7 @@ class MemoryNetwork:
 
 def _require_both_or_none(a: str | None, b: str | None) -> None:
     if (a is None) != (b is None):
-        raise ValueError(f"a={a!r}, b={b!r}; give two hosts, or none")
+        raise ValueError(f"Expected two hosts or none, got a={a!r}, b={b!r}.")
 
 
 def _loopback_of(host: str) -> str:

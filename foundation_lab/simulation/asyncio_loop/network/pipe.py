@@ -53,19 +53,25 @@ class Link(msgspec.Struct, frozen=True):
         """
         convert_fields(self)
         if not 0 <= self.latency < float("inf"):
-            message = f"latency={self.latency!r}; give seconds, 0 or more"
+            message = f"latency={self.latency!r} is invalid. Expected a number of seconds >= 0."
         elif not 0 <= self.jitter < float("inf"):
-            message = f"jitter={self.jitter!r}; give seconds, 0 or more"
+            message = f"jitter={self.jitter!r} is invalid. Expected a number of seconds >= 0."
         elif self.bandwidth is not None and not self.bandwidth > 0:
-            message = f"bandwidth={self.bandwidth!r}; give bytes a second, or None for no limit"
+            message = (
+                f"bandwidth={self.bandwidth!r} is invalid. Expected a positive number of bytes "
+                "per second, or None for no limit."
+            )
         elif not 0 <= self.loss < 1:
-            message = f"loss={self.loss!r}; give a probability, 0 or more and below 1"
+            message = f"loss={self.loss!r} is invalid. Expected a probability >= 0 and < 1."
         elif self.on_loss not in {"delay", "reset"}:
-            message = f"on_loss={self.on_loss!r}; give 'delay' or 'reset'"
+            message = f"on_loss={self.on_loss!r} is invalid. Expected 'delay' or 'reset'."
         elif not self.retransmit_after > 0:
-            message = f"retransmit_after={self.retransmit_after!r}; give seconds, above 0"
+            message = (
+                f"retransmit_after={self.retransmit_after!r} is invalid. Expected a number of "
+                "seconds > 0."
+            )
         elif self.window < 1:
-            message = f"window={self.window!r}; give bytes, 1 or more"
+            message = f"window={self.window!r} is invalid. Expected a number of bytes >= 1."
         else:
             return
         raise ValueError(message)

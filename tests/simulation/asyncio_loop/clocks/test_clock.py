@@ -203,7 +203,7 @@ def test_blocking_sleep_of_a_process_warns():
         yield from sim.call(asyncio.sleep(1))
         time.sleep(1e-6)
 
-    with pytest.warns(RuntimeWarning, match="yield the seconds"):
+    with pytest.warns(RuntimeWarning, match="yield sim.timeout"):
         sim.run(sim.process(process()))
 
 
@@ -211,7 +211,7 @@ def test_blocking_sleep_of_a_process_warns():
 def test_real_clock_in_a_worker_warns(timer):
     sim = Simulation()
     sim.event_loop(executor=Workers())
-    with pytest.warns(RuntimeWarning, match="real thread of the executor.*virtual_time"):
+    with pytest.warns(RuntimeWarning, match="real executor thread.*virtual_time"):
         sim.run_async(asyncio.to_thread(lambda: timer()))  # noqa: PLW0108  (a line of user code)
 
 

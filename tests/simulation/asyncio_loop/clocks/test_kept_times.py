@@ -185,7 +185,7 @@ continued = leads(clocks="continue")
     names = run_script(source, tmp_path)
     assert names["present"] == names["automatic"] == NEITHER
     assert names["continued"] == (True, True)
-    with pytest.raises(ValueError, match="clocks='now'; give 'auto' or 'present' or 'continue'"):
+    with pytest.raises(ValueError, match=r"clocks='now' .* 'auto' or 'present' or 'continue'"):
         Simulation(clocks="now")
 
 

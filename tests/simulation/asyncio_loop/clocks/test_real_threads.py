@@ -188,7 +188,7 @@ def test_thread_that_spins_until_the_clock_advances_is_given_up(monkeypatch):
         stop.append(True)
         thread.join()
 
-    with pytest.warns(RuntimeWarning, match="'spinner' has computed"):
+    with pytest.warns(RuntimeWarning, match="'spinner' has been computing"):
         Simulation().run_async(main())
 
 
@@ -205,7 +205,7 @@ def test_thread_answers_a_coroutine_that_blocks_on_a_socket(monkeypatch, pause):
         return answer
 
     ours, theirs = socket.socketpair()
-    told = pytest.warns(RuntimeWarning, match="does not advance") if pause else nullcontext()
+    told = pytest.warns(RuntimeWarning, match="is not advancing") if pause else nullcontext()
     with ours, theirs, told:
         assert run(main) == b"a"
 
@@ -307,7 +307,7 @@ def test_sleeper_that_blocks_the_executor_is_named_and_returned_to_real_time(mon
         stop.set()
         idle.join()
 
-    with pytest.warns(RuntimeWarning, match="'sleeper' sleeps while"):
+    with pytest.warns(RuntimeWarning, match="'sleeper' is sleeping while"):
         Simulation().run_async(asyncio.to_thread(work))
 
 

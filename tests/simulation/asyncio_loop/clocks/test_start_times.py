@@ -109,7 +109,7 @@ def test_uptime_continues_after_years_and_timeouts_stay_exact():
 
 def test_clocks_go_back_with_a_warning_after_centuries():
     read_after(10**10)
-    with pytest.warns(RuntimeWarning, match="go back to the present"):
+    with pytest.warns(RuntimeWarning, match="reset to the present"):
         assert first_readings() == (5001, 1000)
 
 
@@ -148,5 +148,5 @@ def test_clocks_may_be_a_century_ahead_but_not_one_and_a_half():
     year = 365 * 86_400
     read_after(100 * year)
     read_after(50 * year)
-    with pytest.warns(RuntimeWarning, match="go back to the present"):
+    with pytest.warns(RuntimeWarning, match="reset to the present"):
         first_readings()

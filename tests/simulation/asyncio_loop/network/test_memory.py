@@ -420,7 +420,7 @@ def test_host_names_and_addresses_map_to_each_other() -> None:
             server.sockets[0].getpeername()
         await close(writer)
         await asyncio.sleep(1)
-        with pytest.raises(ValueError, match="needs both"):
+        with pytest.raises(ValueError, match="Both host and port"):
             await loop.create_connection(asyncio.Protocol, "shop")
 
     run(main)
