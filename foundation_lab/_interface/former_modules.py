@@ -20,6 +20,7 @@ MOVED: Final = {
     "analytics.changes.of_runs": "analytics.changes.single_runs",
     "analytics.changes.private": "analytics.changes.redaction",
     "analytics.changes.sides": "analytics.changes.populations",
+    "analytics.changes.statements": "analytics.changes.stream_table",
     "analytics.detection": "analytics.frames_api.detection",
     "analytics.detection.values": "analytics.frames_api.detection.outliers",
     "analytics.detection.words": "analytics.frames_api.detection.captions",
@@ -32,6 +33,7 @@ MOVED: Final = {
     "analytics.named_series.of_work": "analytics.named_series.stream_series",
     "analytics.relations": "analytics.frames_api.relations",
     "analytics.replays.backlog": "analytics.metrics.backlog",
+    "analytics.replays.ledger": "analytics.metrics.ledger",
     "analytics.replays.rule": "analytics.replays.degradation",
     "analytics.samples": "analytics.frames_api.samples",
     "analytics.series": "analytics.frames_api.series",
@@ -156,7 +158,11 @@ MOVED: Final = {
     "virtual_runtime.threads.older_locks": "virtual_runtime.threads.preexisting_locks",
     "virtual_runtime.threads.older_queues": "virtual_runtime.threads.simple_queue",
 }
-"""The present name of each module by its former one."""
+"""Maps each former module name to the present one.
+
+Add an entry only if a documented import or a released pickle needs it. Never remove one, because
+the changelog guarantees them all.
+"""
 
 
 class FormerModules:
