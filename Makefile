@@ -18,8 +18,8 @@ WINDOWS_PYTEST = .ci/windows -m pytest -q -m 'not special' --timeout 360
 
 # What `make check-service NAME=...` and its siblings run: the new part's own tests and doctests, and
 # the tests that try every part of its kind. Of costly grids, they run only the new part's cases.
-PART = $(or $(NAME),$(error give the name of the new module, as in: make $@ NAME=hedge))
-PART_PYTEST = $(BIN)pytest -q --tb=short -k '$(PART) or not (grid or test_every_input or test_pandas)' \
+PART = $(or $(NAME),$(error pass the name of the new module, as in: make $@ NAME=hedge))
+PART_PYTEST = $(BIN)pytest -q --tb=short -k '$(PART) or not grid' \
               $(wildcard foundation_lab/$(1)/$(PART).py foundation_lab/$(1)/*/$(PART).py) \
               $(wildcard tests/$(1)/test_$(PART).py tests/$(1)/*/test_$(PART).py) \
               tests/test_docs.py tests/test_public_names.py
@@ -62,9 +62,8 @@ check-service: schema manual  ## the tests that concern a new service: make chec
 	    tests/test_project.py::test_every_service_error_is_exported_at_the_top_level
 
 check-analysis: manual  ## the same for an analysis: make check-analysis NAME=percentiles
-	$(call PART_PYTEST,analytics) tests/analytics/test_every_input.py tests/analytics/test_pandas.py \
-	    tests/analytics/test_subjects.py tests/analytics/test_selection.py \
-	    tests/reporting/documents/test_patterns.py
+	$(BIN)pytest -q --tb=short -m 'not special' foundation_lab/analytics/analyses/$(PART) \
+	    tests/analytics/analyses/$(PART) tests/test_docs.py tests/test_public_names.py
 
 check-protocol: schema manual  ## the same for a protocol: make check-protocol NAME=auction
 	$(call PART_PYTEST,agents) $(SIMULATED_PART_TESTS) tests/reporting/agent_sections/test_total_failure.py

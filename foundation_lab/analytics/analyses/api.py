@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Sequence
+from collections.abc import Callable
 from dataclasses import replace
 from functools import partial
 from typing import Any, Literal, TypeAlias
@@ -17,15 +17,11 @@ from foundation_lab.analytics.analyses.correlations import analysis as _correlat
 from foundation_lab.analytics.analyses.percentiles import analysis as _percentiles
 from foundation_lab.analytics.analyses.trends import analysis as _trends
 from foundation_lab.analytics.explore.dispatch import study_of
-from foundation_lab.analytics.explore.query import Query
+from foundation_lab.analytics.explore.query import Data, Names, Query, as_names
 from foundation_lab.analytics.explore.result import Analysis
-from foundation_lab.analytics.frames import Rows
-from foundation_lab.analytics.runs import Runs, Sweep
 from foundation_lab.analytics.stats.quantiles import NumberList, as_quantiles, quantile_names
 from foundation_lab.clock import Moment
 
-Data: TypeAlias = Rows[Any] | Runs[Any] | Sweep
-Names: TypeAlias = str | Sequence[str] | None
 Failed: TypeAlias = str | pl.Expr | ArrayLike | Callable[[Any], Any] | None
 
 
@@ -87,7 +83,9 @@ def percentiles(
     """
     quantiles = tuple(as_quantiles(q))
     quantile_names(quantiles)  # rejects invalid ones before a sweep is rerun
-    query = Query(_names(stream), _names(by), start, end, column, time, quantiles, _names(series))
+    query = Query(
+        as_names(stream), as_names(by), start, end, column, time, quantiles, as_names(series)
+    )
     query = replace(query, kind=kind, failed=failed)
     return _percentiles.conclude(study_of("percentiles", data, query, _percentiles.examine))
 
@@ -151,7 +149,7 @@ def trends(
     See Also:
         `anomalies` finds individual incidents.
     """
-    query = Query(_names(stream), _names(by), start, end, column, time, series=_names(series))
+    query = Query(as_names(stream), as_names(by), start, end, column, time, series=as_names(series))
     query = replace(query, kind=kind, failed=failed)
     is_anomaly = partial(referrals.is_shown_by_anomalies, data, query)
     return _trends.conclude(study_of("trends", data, query, _trends.examine), is_anomaly)
@@ -217,7 +215,9 @@ def correlations(
     See Also:
         `impact` measures the effect of injected faults by rerunning without them.
     """
-    query = Query(_names(stream), _names(by), start, end, column, time, offered=_names(series))
+    query = Query(
+        as_names(stream), as_names(by), start, end, column, time, offered=as_names(series)
+    )
     query = replace(query, kind=kind, failed=failed)
     return _correlations.conclude(study_of("correlations", data, query, _correlations.examine))
 
@@ -289,7 +289,7 @@ def anomalies(
     See Also:
         `investigate` looks for the root cause of an incident.
     """
-    query = Query(_names(stream), _names(by), start, end, column, time, series=_names(series))
+    query = Query(as_names(stream), as_names(by), start, end, column, time, series=as_names(series))
     query = replace(query, kind=kind, failed=failed)
     with_trend = partial(referrals.shown_by_trends, data, query)
     if seeds is None:
@@ -301,7 +301,3 @@ def anomalies(
         study_of("anomalies", data, query, _anomalies.examine), data, seeds
     )
     return _anomalies.conclude(study, with_trend)
-
-
-def _names(names: Names) -> tuple[str, ...]:
-    return (names,) if isinstance(names, str) else tuple(() if names is None else names)

@@ -2,19 +2,23 @@
 
 from __future__ import annotations
 
+from collections.abc import Sequence
 from dataclasses import dataclass, field
 from datetime import datetime
-from typing import Any, Final
+from typing import Any, Final, TypeAlias
 
 from foundation_lab.analytics.explore.subjects import Label
 from foundation_lab.analytics.explore.user_call import UserCall
-from foundation_lab.analytics.metrics.table import (
-    QUANTILES,
-)
+from foundation_lab.analytics.frames import Rows
+from foundation_lab.analytics.metrics.table import QUANTILES
 from foundation_lab.analytics.metrics.unfinished import Unfinished
+from foundation_lab.analytics.runs import Runs, Sweep
 from foundation_lab.clock import Moment
 from foundation_lab.presentation.values import Formatter
 from foundation_lab.recording import dataframes
+
+Data: TypeAlias = Rows[Any] | Runs[Any] | Sweep
+Names: TypeAlias = str | Sequence[str] | None
 
 STREAM: Final = "stream"
 SERIES: Final = "series"
@@ -23,7 +27,7 @@ SERIES: Final = "series"
 
 @dataclass(frozen=True)
 class Query:
-    """The arguments of an analysis, as documented in `api.percentiles`.
+    """The arguments of an analysis, as documented in `lab.percentiles`.
 
     `series` are event fields to analyse, whereas `offered` ones are possible explanations.
     `failed` and `call` apply only to dataframes, so they are not part of a sweep's cache key.
@@ -96,3 +100,8 @@ class Scope:
     def leads(self, label: Label) -> bool:
         """Return whether a subject ranks before others with the same outcome."""
         return bool(self.leading) and label.key[0] in self.leading
+
+
+def as_names(names: Names) -> tuple[str, ...]:
+    """Convert an argument that accepts one name, several or ``None`` to a tuple."""
+    return (names,) if isinstance(names, str) else tuple(() if names is None else names)

@@ -43,7 +43,7 @@ class Curve(NamedTuple):
 
 
 class PlotData(NamedTuple):
-    """What a plot needs besides the frame: its curves, and the name and unit of each row."""
+    """What a plot needs besides the frame: curves, and the names and units of rows and columns."""
 
     analysis: str
     scope: Scope
@@ -52,6 +52,7 @@ class PlotData(NamedTuple):
     names: Sequence[str]
     units: Sequence[str]
     quantity: str
+    columns: Sequence[tuple[str, str]] = ()
 
 
 @dataclass(frozen=True, eq=False, repr=False)

@@ -146,7 +146,7 @@ class Study(Generic[Summary]):
             frame,
             None if outcome is None else outcome.value,
             _card=Card(sentence(headline), table, footer, tuple(dict.fromkeys(cautions))),
-            _plot=self._plot_data(analysis, rows, curves),
+            _plot=self._plot_data(analysis, columns, rows, curves),
         )
 
     def _on_unfinished_work(self) -> tuple[list[str], list[str]]:
@@ -161,7 +161,13 @@ class Study(Generic[Summary]):
             return notes, [*cautions, *late]
         return [*notes, *late], cautions
 
-    def _plot_data(self, analysis: str, rows: Sequence[Row], curves: Sequence[Curve]) -> PlotData:
+    def _plot_data(
+        self,
+        analysis: str,
+        columns: Mapping[str, str],
+        rows: Sequence[Row],
+        curves: Sequence[Curve],
+    ) -> PlotData:
         scope = self.variants[0].scope
         if any(variant.scope.backdrop != scope.backdrop for variant in self.variants):
             scope = replace(scope, backdrop=None)
@@ -173,6 +179,7 @@ class Study(Generic[Summary]):
             names=[", ".join(filter(None, [row.label.name, row.variant.name])) for row in rows],
             units=[row.unit for row in rows],
             quantity=rows[0].label.quantity if rows else "",
+            columns=tuple(columns.items()),
         )
 
     def _cautions_of_variants(self) -> Iterator[str]:

@@ -1,4 +1,4 @@
-"""The plots of the `lab` analyses: metrics over time, or a row of percentiles for each subject."""
+"""The plots of the `lab` analyses: metrics over time, or a row for each subject."""
 
 from __future__ import annotations
 
@@ -9,9 +9,10 @@ import numpy as np
 import polars as pl
 
 from foundation_lab.analytics.display import About, described, statistics_of
+from foundation_lab.analytics.explore.study import ROW_UNIT
 from foundation_lab.formatting import unit_of
 from foundation_lab.presentation.prose import plain
-from foundation_lab.presentation.values import PER_SECOND, SECONDS, SHARE
+from foundation_lab.presentation.values import NUMBER, PER_SECOND, SECONDS, SHARE
 from foundation_lab.reporting.drawing.canvas import empty_chart
 from foundation_lab.reporting.drawing.chart import Axis
 from foundation_lab.reporting.drawing.marks import Line, Marker, period
@@ -21,6 +22,7 @@ from foundation_lab.reporting.result_plots import distribution_plots
 from foundation_lab.reporting.result_plots.breakdown_plot import breakdown_chart
 from foundation_lab.reporting.result_plots.parts import MOST_LINES, PANEL_HEIGHT, over_time
 from foundation_lab.reporting.result_plots.seed_plots import BANDS, add_with_band
+from foundation_lab.reporting.result_plots.usage_plots import figures_of_groups
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
@@ -44,6 +46,8 @@ def analysis_chart(result: Analysis) -> Chart:
         chart = _percentiles(result.frame, data)
     elif data.analysis == "breakdown" and len(result.frame):
         chart = breakdown_chart(result.frame, data)
+    elif result.outcome is None and len(result.frame):
+        chart = _bars(result.frame, data)
     else:
         chart = empty_chart(title, "There are no values to plot.")
     notes = tuple(filter(None, map(plain, [*card.cautions, *card.footer, *chart.notes])))
@@ -68,6 +72,15 @@ def _percentiles(frame: pl.DataFrame, data: PlotData) -> Chart:
             for place, (name, unit) in enumerate(zip(data.names, data.units, strict=True))
         }
     )
+
+
+def _bars(frame: pl.DataFrame, data: PlotData) -> Chart:
+    """Draw a descriptive analysis that has no plot of its own, with a panel for each column."""
+    row_unit = data.units[0] if len(set(data.units)) == 1 else NUMBER
+    units = {name: row_unit if unit == ROW_UNIT else unit for name, unit in data.columns}
+    seconds = [name for name, unit in units.items() if unit == SECONDS]
+    about = About(groups=("name",), seconds=() if data.scope.write.in_model_time else seconds)
+    return figures_of_groups(frame.select(*units, name=pl.Series(data.names)), about, None)
 
 
 def _over_time(data: PlotData) -> Chart:

@@ -6,6 +6,7 @@ from elsewhere, `inference` derives it from the column names.
 
 from __future__ import annotations
 
+import sys
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import asdict, replace
 from typing import Any, Final, TypeVar
@@ -187,7 +188,10 @@ def _of_anything(
         return _of_runs(result, series, column, by, time)
     if isinstance(result, Analysis):
         return analysis_chart(result)
-    if isinstance(result, analytics.Investigation):
+    # Naming the class would load the add-on for every plot.
+    if "foundation_lab.investigation" in sys.modules and isinstance(
+        result, analytics.Investigation
+    ):
         return investigation(result)
     if isinstance(result, Impact):
         return impact_chart(result)

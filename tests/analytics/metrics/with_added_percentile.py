@@ -47,6 +47,7 @@ def outputs(folder):
         return page
 
     run = lab.run("first_run", until=10)
+    lab.plot(run)
     cell, page = run._repr_html_(), report("healthy", run)
     scenario = Path(folder, "outage.yaml")
     scenario.write_text(json.dumps(WITH_OUTAGE), encoding="utf-8")

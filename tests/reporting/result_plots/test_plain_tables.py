@@ -1,7 +1,5 @@
 """A result with one row for each group is drawn as bars, unless it has a plot of its own."""
 
-from pathlib import Path
-
 import polars as pl
 import pytest
 
@@ -65,12 +63,3 @@ def test_result_with_several_rows_for_a_group_is_not_drawn_as_one_bar():
     about = describe("speed", "Speed of {}", CALLS, CALLS, column, groups=["service"])
     with pytest.raises(ValueError, match="'time' is not a column"):
         plot(back(CALLS.select("service", fast=1.0), about))
-
-
-def test_analysis_of_the_recipe_for_contributors_is_computed_and_drawn():
-    page = (Path(__file__).parents[3] / "docs/extending.md").read_text(encoding="utf-8")
-    recipe, names = page.partition("## How to add an analysis")[2], {}
-    exec(recipe.split("```")[1].removeprefix("python"), names)
-    in_time = names["in_time"]
-    assert bars(plot(in_time(CALLS, "35ms", by="service"))) == {"share": {"db": 1.0, "api": 0.0}}
-    assert in_time(CALLS, 0.1).rows() == [(4, 0.75)]

@@ -9,7 +9,7 @@ from typing import Any
 from foundation_lab._interface.suggestions import explains_keywords
 from foundation_lab.analytics.analyses.breakdown import stages
 from foundation_lab.analytics.explore.dispatch import study_of
-from foundation_lab.analytics.explore.query import Query
+from foundation_lab.analytics.explore.query import Query, as_names
 from foundation_lab.analytics.explore.result import Analysis
 from foundation_lab.analytics.runs import Runs, Sweep
 from foundation_lab.clock import Moment
@@ -63,6 +63,5 @@ def breakdown(
     """
     if isinstance(run, Aggregates):
         raise TypeError("a breakdown needs the events of a run; use lab.run, not lab.aggregate")
-    names = (stream,) if isinstance(stream, str) else tuple(stream or ())
-    examine = partial(stages.examine, names=names)
+    examine = partial(stages.examine, names=as_names(stream))
     return stages.conclude(study_of("breakdown", run, Query(start=start, end=end), examine))
