@@ -612,7 +612,7 @@ REFUSED = [
     (
         "load_balancer, hosts: [db], algorithm: {kind: maglev, table_size: 8}",
         "algorithm.table_size",
-        "give a prime",
+        "a prime number",
     ),
     (
         "replica_set, backend: {kind: queue}",
