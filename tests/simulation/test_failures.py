@@ -107,7 +107,7 @@ def test_undeclared_exception_ends_the_run_and_explains_how_to_declare_it() -> N
     with pytest.raises(Declined, match="no") as caught:
         sim.run(until=10.5)
     (note,) = caught.value.__notes__
-    assert "raised in a request of 'shop' at t=2 s" in note
+    assert "Raised in a request from 'shop' at t=2 s" in note
     assert "Simulation(failures=(Declined,))" in note
     assert outcomes(sim) == [("error", "Declined")]
 
