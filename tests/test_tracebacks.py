@@ -59,7 +59,7 @@ async def divide_in_a_group():
 
 SLIPS = {
     "shop(look_up, concurrency=0)": ["concurrency=concurrency", "Expected an integer"],
-    "shop(nested).run(5)": ['{}["tea"]', "process(look_up(db))", "raised in a request of 'web'"],
+    "shop(nested).run(5)": ['{}["tea"]', "process(look_up(db))", "in a request from 'web'"],
     "shop(reworded).run(5)": ["KeyError: 'tea'", "KeyError: 'drinks'"],
     "shop(forget_from).run(5)": ["yield db.request()", "use 'yield from'"],
     "shop(parse).run(5)": ['json.loads("tea")', "decoder.py"],
