@@ -71,11 +71,11 @@ def test_a_node_has_one_clock() -> None:
         NodeClock(sim, "c", drift=-1)
     with pytest.raises(ValueError, match=r"offset=inf .* clock 'c'.* a finite number"):
         NodeClock(sim, "c", offset=float("inf"))
-    with pytest.raises(ValueError, match="clock_skew of 'a': drift=-2; give seconds a second"):
+    with pytest.raises(ValueError, match=r"clock_skew into 'a': drift=-2 .* > -1"):
         inject(sim, NodeClock.of(sim, "a"), ClockSkew(drift=-2))
-    with pytest.raises(ValueError, match="offset=inf; give a finite number of seconds"):
+    with pytest.raises(ValueError, match=r"offset=inf .* a finite number of seconds"):
         inject(sim, NodeClock.of(sim, "a"), ClockSkew(offset=float("inf")))
-    with pytest.raises(ValueError, match=r"offset=0\.0; give an offset or a drift"):
+    with pytest.raises(ValueError, match=r"offset=0\.0 .* offset or drift"):
         inject(sim, NodeClock.of(sim, "a"), ClockSkew())
 
 
