@@ -95,7 +95,7 @@ def test_durations_are_finite_and_not_negative(value: float) -> None:
 def test_invalid_parameters_are_refused() -> None:
     with pytest.raises(ValueError, match=r"mean=0 is invalid. Expected a finite number > 0"):
         exponential(0)
-    with pytest.raises(ValueError, match="low=3 is above high=1"):
+    with pytest.raises(ValueError, match="low=3 is greater than high=1"):
         uniform(3, 1)
     for stages in (0, 2.5, True):
         with pytest.raises(ValueError, match=r"stages=.* is invalid. Expected an integer >= 1"):
