@@ -281,7 +281,7 @@ def test_size_is_limited_only_where_its_objects_are_created() -> None:
     assert services.ConnectionManager(sim, "lazy", size=10**8, min_idle=0).size == 10**8
     with pytest.raises(ValueError, match="give at most"):
         services.ConnectionManager(sim, "pool", size=1).resize(10**8)
-    with pytest.raises(ValueError, match="divide all weights"):
+    with pytest.raises(ValueError, match="Scale all weights"):
         services.LoadBalancer(sim, "lb", algorithm="consistent_hash").add("a", nothing, weight=1e8)
 
 
@@ -290,7 +290,7 @@ def test_scenario_sections_refuse_the_same_sizes() -> None:
     assert ConnectionManagerSpec(**pool, min_idle=0).size == 10**8
     with pytest.raises(ValueError, match="give at most 1000000"):
         ConnectionManagerSpec(**pool)
-    with pytest.raises(ValueError, match="divide all weights"):
+    with pytest.raises(ValueError, match="Scale all weights"):
         LoadBalancerSpec(
             kind="load_balancer", hosts=["a"], algorithm="consistent_hash", weights={"a": 1e8}
         )
