@@ -80,5 +80,5 @@ def test_message_with_a_larger_importance_is_delivered_first(name):
 
 
 def test_importance_and_priority_together_are_refused():
-    with pytest.raises(TypeError, match="priority is the older name of importance"):
+    with pytest.raises(TypeError, match="priority is an older name for importance"):
         Queue(Simulation(), "jobs").offer("job", importance=1, priority=2)
