@@ -28,5 +28,5 @@ def test_unknown_public_name_raises_with_a_suggestion() -> None:
 
 def test_limits_of_the_wrong_type_raise_with_an_example() -> None:
     limits: Any = 5
-    with pytest.raises(TypeError, match=r'limits=5; give how many there are of each: {"licence"'):
+    with pytest.raises(TypeError, match=r'limits=5 .* such as {"licence"'):
         ResourceManager(Simulation(seed=5), "x", limits)
