@@ -30,6 +30,7 @@ from foundation_lab.distributions.distribution import Constant, as_distribution
 from foundation_lab.quantities import PositiveSeconds, Seconds, converts_arguments
 from foundation_lab.services.service import Health
 from foundation_lab.simulation.arguments import a_function
+from foundation_lab.simulation.ending.foreign import warn_if_foreign
 from foundation_lab.simulation.invocation import error_name, waiting_for
 from foundation_lab.simulation.kernel.waiting import trigger
 from foundation_lab.simulation.termination import end_work, terminate
@@ -136,6 +137,8 @@ class Agent(Participant):
         node: str | None = None,
         incarnation: int = 0,
     ) -> None:
+        if getattr(network, "sim", sim) is not sim:
+            warn_if_foreign(sim, network)
         super().__init__(sim, agent_id, network, incarnation)
         self.agent_id = agent_id
         self.node = node
@@ -148,11 +151,13 @@ class Agent(Participant):
         self.on_start = on_start
         self.main = main
         if behaviour is not None:
-            a_function("behaviour", behaviour, "give a function of the agent and a message")
+            a_function(
+                "behaviour", behaviour, "Pass a function that takes the agent and a message."
+            )
         if on_start is not None:
-            a_function("on_start", on_start, "give a function of the agent")
+            a_function("on_start", on_start, "Pass a function that takes the agent.")
         if main is not None:
-            a_function("main", main, "give a function of the agent")
+            a_function("main", main, "Pass a function that takes the agent.")
         self.think_time = as_distribution(think_time, "think_time")
         self.session: Session | None = None
         self.turns: OrderedDict[Turn, None] | None = None
@@ -340,8 +345,8 @@ class Agent(Participant):
         """
         if self.state not in (AgentState.PAUSED, AgentState.SUSPENDED):
             raise ValueError(
-                f"agent {self.agent_id!r} is {self.state.value}; "
-                "only a paused or suspended agent can resume"
+                f"Agent {self.agent_id!r} is {self.state.value}. "
+                "Only a paused or suspended agent can be resumed."
             )
         is_free = self.session is None and not self.works_alone
         self._go(_IDLE if is_free else _BUSY, reason)
@@ -363,7 +368,7 @@ class Agent(Participant):
         """Crash the agent: everything that it does ends, and only `disk` remains.
 
         The running handler ends at once, or at its next wait if the handler itself calls this
-        method. Anything the agent sends afterwards is refused. The agent's messages are dropped,
+        method. Anything the agent sends afterwards is rejected. The agent's messages are dropped,
         its timers are cancelled, and it leaves its session. The method does nothing if the agent is
         not running.
 
@@ -426,7 +431,10 @@ class Agent(Participant):
             ValueError: The agent is in a session, or is neither idle nor busy.
         """
         if self.session is not None or self.state not in AVAILABLE:
-            message = f"agent {self.agent_id!r} is {self.state.value}; only an idle one is free"
+            message = (
+                f"Agent {self.agent_id!r} is {self.state.value}. "
+                "Only an idle agent can join a session."
+            )
             raise ValueError(message)
         self.session = session
         self.memory = {}
@@ -543,9 +551,9 @@ class Agent(Participant):
         """Raise `RuntimeError` if the running code keeps the agent from handling its messages."""
         if self._is_handler_running():
             raise RuntimeError(
-                f"agent {self.agent_id!r} waits for {awaited} in its behaviour or on_start, and so "
-                "cannot handle the answers; wait beside its handlers, in a function that you give "
-                "to agent.after(0, ...) or as main="
+                f"Agent {self.agent_id!r} cannot wait for {awaited} inside behaviour or on_start, "
+                "because that blocks it from handling replies. Move the wait into a function "
+                "passed to agent.after(0, ...) or as main=."
             )
 
     def _is_handler_running(self) -> bool:

@@ -5,11 +5,13 @@ from __future__ import annotations
 from itertools import count
 from typing import TYPE_CHECKING, Any, ClassVar
 
+from foundation_lab._interface.suggestions import explains_keywords
 from foundation_lab.agents.protocols.assignment import Assignment
 from foundation_lab.agents.session import Session
 from foundation_lab.instants import reached
 from foundation_lab.quantities import PositiveSeconds, converts_arguments
 from foundation_lab.simulation.arguments import whole_or_none
+from foundation_lab.simulation.ending.foreign import warn_if_foreign
 
 if TYPE_CHECKING:
     from collections.abc import Generator, Iterable, Sequence
@@ -62,6 +64,7 @@ class Coordinator:
 
     kind: ClassVar[str] = "coordinator"
 
+    @explains_keywords
     def __init__(
         self,
         sim: Simulation,
@@ -71,8 +74,14 @@ class Coordinator:
         node: str | None = None,
         wait_for_agents: bool = False,
     ) -> None:
+        warn_if_foreign(sim, registry)
+        if not hasattr(registry, "network"):
+            raise TypeError(f"registry={registry!r} is invalid. Pass an AgentRegistry.")
         if registry.network is None:
-            raise ValueError(f"registry {registry.name!r} has no network; make it with network=...")
+            raise ValueError(
+                f"Registry {registry.name!r} has no network. "
+                "Create it with AgentRegistry(sim, network=Network(sim))."
+            )
         self.sim = sim
         self.registry = registry
         self.network = registry.network
@@ -214,7 +223,9 @@ class Coordinator:
             ValueError: A session with this id is running.
         """
         if session.session_id in self.sessions:
-            raise ValueError(f"a session {session.session_id!r} runs already; give it another id")
+            raise ValueError(
+                f"Session {session.session_id!r} is already running. Use a different session id."
+            )
         self.sessions[session.session_id] = session
         self._has_opened = True
 
@@ -257,7 +268,7 @@ class Coordinator:
             if not session.running:
                 broken.append(f"session {session.session_id} is open but {session.status.value}")
             broken += [
-                f"{agent.agent_id} does not know of its session {session.session_id}"
+                f"{agent.agent_id} is not linked to its session {session.session_id}"
                 for agent in session.engaged
                 if agent.session is not session
             ]

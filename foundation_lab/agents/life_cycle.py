@@ -60,10 +60,10 @@ def check_transition(agent_id: str, before: AgentState, after: AgentState) -> No
     """Raise `ValueError`, with the allowed next states, if `TRANSITIONS` lacks a change."""
     legal = TRANSITIONS[before]
     if after not in legal:
-        choice = ", ".join(state.value for state in legal) if legal else "nothing any more"
+        choice = ", ".join(state.value for state in legal) if legal else "none"
         raise ValueError(
-            f"agent {agent_id!r} cannot go from {before.value} to {after.value}; "
-            f"from {before.value} it can go to: {choice}"
+            f"Agent {agent_id!r} cannot go from {before.value} to {after.value}. "
+            f"Valid next states: {choice}."
         )
 
 
@@ -86,7 +86,7 @@ def chain_violations(
     ['a went to busy, but its next change is from paused']
     """
     broken = [
-        f"{agent_id} went from {before} to {after}, which is not legal"
+        f"{agent_id} made an illegal transition from {before} to {after}"
         for before, after in changes
         if after not in TRANSITIONS[before]  # type: ignore[index]  # a state equals its text
     ]
@@ -119,7 +119,7 @@ def engagement_violations(
     if state is AgentState.BUSY and not (engaged or working):
         broken.append(f"{agent_id} is busy without a session")
     if engaged and not running:
-        broken.append(f"{agent_id} is engaged in a session that does not run")
+        broken.append(f"{agent_id} is engaged in a session that is not running")
     if engaged and state not in _MAY_BE_ENGAGED:
         broken.append(f"{agent_id} is {state.value} but engaged in a session")
     return broken

@@ -27,7 +27,7 @@ if TYPE_CHECKING:
 class PeerSession(Awaited):
     """One run of a protocol without a coordinator, such as an auction or a probe; it starts now.
 
-    End it with `complete` or `fail`. A session that nothing ends is reported as open. Give it as
+    End it with `complete` or `fail`. A session that nothing ends is reported as open. Pass it as
     ``session=`` to `Agent.send`, `Agent.broadcast` and `Agent.request`, or to those of a `Mailbox`.
     The receiver then finds it in ``message.session``, and a `reply` belongs to it, too.
 
@@ -92,7 +92,7 @@ class PeerSession(Awaited):
     ) -> None:
         self._directory = _directory_of(agent)
         self.sim = agent.sim
-        self.protocol = _word("protocol", protocol, "the name of the protocol, such as 'swim'")
+        self.protocol = _word("protocol", protocol, "a protocol name, such as 'swim'")
         self.leader = agent.name
         self._others = _others(agents, agent.name)
         self.agents = tuple(self._others)
@@ -321,7 +321,7 @@ def _directory_of(agent: Participant) -> _Directory:
     directory: Any = getattr(agent, "_peer_sessions", None)
     if directory is None:
         if not _is_agent(agent):
-            raise TypeError(f"agent={agent!r}; give the agent or the mailbox itself")
+            raise TypeError(f"agent={agent!r} is invalid. Pass an Agent or Mailbox object.")
         key = _Directory.kind, _Directory.name
         if key not in agent.sim.components:
             agent.sim.add(_Directory())
@@ -331,21 +331,21 @@ def _directory_of(agent: Participant) -> _Directory:
 
 def _word(name: str, value: Any, remedy: str) -> str:
     if not isinstance(value, str):
-        raise TypeError(f"{name}={value!r}; give {remedy}")
+        raise TypeError(f"{name}={value!r} is invalid. Pass {remedy}.")
     if not value:
-        raise ValueError(f"{name}=''; give {remedy}")
+        raise ValueError(f"{name} must not be empty. Pass {remedy}.")
     return value
 
 
 def _others(agents: Iterable[Any], leader: str) -> dict[str, None]:
     """Return the distinct ids of agents, which may also be given themselves, without the leader."""
     if isinstance(agents, str):
-        raise TypeError(f"agents={agents!r}; give a list of ids: [{agents!r}]")
+        raise TypeError(f"agents={agents!r} is invalid. Pass a list of ids, such as [{agents!r}].")
     ids: dict[str, None] = {}
     for each in agents:
         if type(each) is str and each:
             ids[each] = None
         else:
-            ids[_word("an id in agents", each.name if _is_agent(each) else each, "text")] = None
+            ids[_word("agent id", each.name if _is_agent(each) else each, "a string")] = None
     ids.pop(leader, None)
     return ids

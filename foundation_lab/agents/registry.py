@@ -5,11 +5,16 @@ from __future__ import annotations
 from collections import Counter
 from typing import TYPE_CHECKING, Any, ClassVar
 
+from foundation_lab._interface.suggestions import explains_keywords
 from foundation_lab.agents.agent import Agent
 from foundation_lab.agents.life_cycle import chain_violations, engagement_violations
 from foundation_lab.agents.network.message import unknown
+from foundation_lab.agents.network.network import Network
 from foundation_lab.agents.network.participant import give
+from foundation_lab.errors import warn_without_failing
 from foundation_lab.quantities import PositiveSeconds, Seconds, converts_arguments
+from foundation_lab.simulation.arguments import with_method
+from foundation_lab.simulation.ending.foreign import warn_if_foreign
 from foundation_lab.telemetry import events
 
 if TYPE_CHECKING:
@@ -17,7 +22,6 @@ if TYPE_CHECKING:
 
     from foundation_lab.agents.life_cycle import AgentState
     from foundation_lab.agents.network.message import Message
-    from foundation_lab.agents.network.network import Network
     from foundation_lab.distributions.distribution import Distribution
     from foundation_lab.services.service import Health
     from foundation_lab.simulation.engine import Simulation
@@ -50,9 +54,16 @@ class AgentRegistry:
 
     kind: ClassVar[str] = "agent_registry"
 
+    @explains_keywords
     def __init__(
         self, sim: Simulation, name: str = "agents", *, network: Network | None = None
     ) -> None:
+        if isinstance(name, Network):
+            warn_without_failing(
+                "AgentRegistry expects a name as its second argument, got a Network. "
+                "Pass it by keyword: AgentRegistry(sim, network=network)."
+            )
+        warn_if_foreign(sim, network)
         self.sim = sim
         self.name = name
         self.network = network
@@ -85,11 +96,22 @@ class AgentRegistry:
             TypeError: If `capabilities` is a single string rather than a list.
         """
         if not agent_id:
-            raise ValueError("an agent needs an id")
+            raise ValueError(f"agent_id must be a non-empty string, got {agent_id!r}.")
+        with_method("agent_id", agent_id, "__hash__", "Pass one string id per call to register().")
+        if self.network is not None:
+            with_method(
+                "network", self.network, "connect", "Pass network=Network(sim) to the registry."
+            )
         if agent_id in self._agents:
-            raise ValueError(f"an agent {agent_id!r} is registered already; unregister it first")
+            raise ValueError(
+                f"Agent {agent_id!r} is already registered. "
+                "Use a different id, or unregister it first."
+            )
         if isinstance(capabilities, str):
-            raise TypeError(f"capabilities={capabilities!r}; give a list of words, not one word")
+            raise TypeError(
+                f"capabilities={capabilities!r} is invalid. "
+                f"Pass a list of strings, such as [{capabilities!r}]."
+            )
         agent = Agent(
             self.sim,
             agent_id,

@@ -105,7 +105,10 @@ class Session(Awaited):
         if isinstance(participants, str) and not all(
             letter in coordinator.registry for letter in participants
         ):
-            message = f"participants={participants!r}; give a list of ids: [{participants!r}]"
+            message = (
+                f"participants={participants!r} is invalid. "
+                f"Pass a list of ids, such as [{participants!r}]."
+            )
             raise TypeError(message)
         self.participants = _distinct(participants)
         for agent_id in self.participants:
@@ -140,7 +143,10 @@ class Session(Awaited):
             ValueError: A session with the same id is running.
         """
         if self.status is not SessionStatus.NEW:
-            message = f"session {self.session_id!r} is {self.status.value}; make a new one"
+            message = (
+                f"Session {self.session_id!r} has already been started (status: "
+                f"{self.status.value}). Create a new session."
+            )
             raise RuntimeError(message)
         self._refuse_wait_of_participant()
         self.coordinator.open(self)
@@ -279,10 +285,10 @@ class Session(Awaited):
             agent = self.coordinator.registry.find(agent_id)
             if agent is not None and agent.state in AVAILABLE and agent._is_handler_running():
                 raise RuntimeError(
-                    f"agent {agent_id!r} waits for session {self.session_id!r} while it handles a "
-                    "message, but that session waits for the agent. Leave it out of the "
-                    "participants, or wait in a function that you pass to agent.after(0, ...) or "
-                    "as main="
+                    f"Agent {agent_id!r} cannot wait for session {self.session_id!r} inside a "
+                    "message handler, because the session is waiting for that agent. Remove the "
+                    "agent from the participants, or move the wait into a function passed to "
+                    "agent.after(0, ...) or as main=."
                 )
 
     def _awaited(self) -> str:
@@ -356,9 +362,9 @@ class Session(Awaited):
         self.sim.telemetry.emit(events.coordination.Failed(self.session_id, self.error, duration))
         if not self.wait_for_agents and self._has_lacked_busy_agents(error):
             self.sim._ending.advise(
-                f"{self.protocol.name} sessions of {self.coordinator.name!r} fail because their "
-                "agents are busy, and a busy agent counts as lost. To wait for them, pass "
-                "wait_for_agents=True to the Coordinator",
+                f"{self.protocol.name} sessions on {self.coordinator.name!r} are failing because "
+                "their agents are busy, and busy agents are treated as lost. To wait for them, "
+                "pass wait_for_agents=True to the Coordinator.",
                 AgentsBusy,
             )
 
@@ -393,10 +399,13 @@ class Session(Awaited):
 def _distinct(participants: Iterable[str]) -> tuple[str, ...]:
     ids = tuple(participants)
     if not ids:
-        raise ValueError("a session needs at least one agent")
+        raise ValueError("participants is empty. A session requires at least one agent.")
     if len(set(ids)) < len(ids):
         twice = sorted(agent_id for agent_id, number in Counter(ids).items() if number > 1)
-        raise ValueError(f"participants={ids!r}; {', '.join(twice)} cannot take part twice")
+        raise ValueError(
+            f"participants={ids!r} contains duplicates: {', '.join(twice)}. "
+            "List each agent only once."
+        )
     return ids
 
 

@@ -119,7 +119,10 @@ class SignalBus:
         agent = subscriber if isinstance(subscriber, Agent) else None
         name = subscriber.agent_id if isinstance(subscriber, Agent) else subscriber
         if name in self._subscriptions:
-            message = f"{name!r} has subscribed to signal bus {self.name!r}; unsubscribe it first"
+            message = (
+                f"{name!r} is already subscribed to signal bus {self.name!r}. "
+                "Unsubscribe it first, or use a different name."
+            )
             raise ValueError(message)
         self._subscriptions[name] = Subscription(name, signal, handler, agent)
 

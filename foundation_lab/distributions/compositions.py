@@ -140,12 +140,18 @@ def mixture(parts: NonEmpty[tuple[NotNegative, Duration]]) -> Mixture:
         >>> round(time.mean, 3), [round(time.sample(stream), 2) for _ in range(4)]
         (0.159, [0.01, 1.77, 0.01, 0.01])
     """
-    weights = [weight for weight, _ in parts]
-    wrong = [weight for weight in weights if not (math.isfinite(weight) and weight >= 0)]
+    try:
+        weights = [weight for weight, _ in parts]
+        wrong = [weight for weight in weights if not (math.isfinite(weight) and weight >= 0)]
+    except TypeError:
+        raise TypeError(
+            f"parts={parts!r} is invalid. Pass a list of (weight, duration) pairs, "
+            "such as [(0.9, exponential(0.02)), (0.1, exponential(1))]."
+        ) from None
     if wrong:
-        raise ValueError(f"parts: weights are finite and 0 or more, not {wrong!r}")
+        raise ValueError(f"parts must have finite, non-negative weights, got {wrong!r}.")
     if not any(weights):
-        raise ValueError("parts: all weights are 0; give at least one above 0")
+        raise ValueError("parts: all weights are 0. At least one must be positive.")
     kept = [(weight, as_distribution(part)) for weight, part in parts if weight]
     total = math.fsum(weights)
     sums = [*accumulate(weight / total for weight, _ in kept)]
@@ -211,7 +217,8 @@ def triangular(low: Seconds, mode: Seconds, high: Seconds) -> Triangular:
     """
     if not 0 <= low <= mode <= high < math.inf:
         raise ValueError(
-            f"low={low!r}, mode={mode!r}, high={high!r}; give seconds in order of size, from 0"
+            f"low={low!r}, mode={mode!r}, high={high!r} must be finite and satisfy 0 <= low <= "
+            "mode <= high."
         )
     return Triangular(float(low), float(mode), float(high))
 
@@ -238,7 +245,7 @@ def empirical(values: Sequence[Seconds], *, interpolate: bool = False) -> Empiri
     """
     least = 2 if interpolate else 1
     if len(values) < least:
-        raise ValueError(f"values holds {len(values)}; give {least} or more")
+        raise ValueError(f"values must contain {least} or more samples, got {len(values)}.")
     return Empirical(
         tuple(sorted(float(positive("value", v, zero=True)) for v in values)), interpolate
     )

@@ -175,7 +175,7 @@ def uniform(low: Seconds, high: Seconds) -> Uniform:
     """
     limits = Uniform(float(low), float(high))
     if low > high:
-        raise ValueError(f"low={low!r} is above high={high!r}; exchange them")
+        raise ValueError(f"low={low!r} is greater than high={high!r}. Swap the two values.")
     return limits
 
 
@@ -229,7 +229,10 @@ def as_distribution(duration: float | Distribution, name: str = "duration") -> D
     if (seconds := as_seconds(duration)) is not None:
         return Constant(float(positive(name, seconds, zero=True)))
     if isinstance(duration, type) or not hasattr(duration, "sample"):
-        message = f"{name}={duration!r}; give seconds, or a distribution such as exponential(0.02)"
+        message = (
+            f"{name}={duration!r} is invalid. "
+            "Pass a number of seconds or a distribution, such as exponential(0.02)."
+        )
         raise TypeError(message)
     return cast("Distribution", duration)
 
@@ -362,14 +365,17 @@ def pareto(
         (0.2, [0.11, 3.4, 0.21, 0.12])
     """
     if not largest > smallest:
-        raise ValueError(f"largest={largest!r}; give seconds, more than smallest={smallest!r}")
+        raise ValueError(f"largest={largest!r} must be greater than smallest={smallest!r}.")
     if math.isinf(largest) and _shape(shape) <= 1:
-        message = f"shape={shape!r} has an infinite mean; give a shape above 1, or `largest`"
+        message = (
+            f"shape={shape!r} results in an infinite mean. "
+            "Use a shape greater than 1, or set largest to cap the values."
+        )
         raise ValueError(message)
     return Pareto(float(smallest), _shape(shape), float(largest))
 
 
 def _shape(shape: float) -> float:
     if not (math.isfinite(shape) and shape > 0):
-        raise ValueError(f"shape={shape!r}; give a finite number, more than 0")
+        raise ValueError(f"shape={shape!r} is invalid. Expected a finite number > 0.")
     return float(shape)

@@ -111,7 +111,7 @@ def quantiles(
     for (before, low), (key, value) in pairwise([("", 0.0), *given.items()]):
         if not low <= value < math.inf:
             raise ValueError(
-                f"{key}={value!r}; give finite seconds, at least {before and f'{before}='}{low:g}"
+                f"{key}={value!r} must be finite and at least {before and f'{before}='}{low:g}."
             )
     limit = given.pop("largest", math.inf)
     if len(given) == 1:

@@ -11,7 +11,7 @@ from typing import Any, ClassVar, Literal
 
 import simpy
 
-from foundation_lab.faults.fault import Fault, Injection, Wrong, seconds_are_wrong
+from foundation_lab.faults.fault import Fault, Injection, Wrong, number_is_wrong, seconds_are_wrong
 from foundation_lab.quantities import (
     NotNegative,
     PositivePerSecond,
@@ -47,11 +47,11 @@ class ClockSkew(Fault, frozen=True, kw_only=True):
     def wrong(self) -> Iterator[Wrong]:
         """Return the invalid parameters."""
         if not math.isfinite(self.offset):
-            yield "offset", self.offset, "give a finite number of seconds"
+            yield "offset", self.offset, "Expected a finite number of seconds."
         if not (math.isfinite(self.drift) and self.drift > -1):
-            yield "drift", self.drift, "give seconds a second, above -1"
+            yield "drift", self.drift, "Expected a finite number > -1 (seconds gained per second)."
         if self.offset == 0 and self.drift == 0:
-            yield "offset", self.offset, "give an offset or a drift"
+            yield "offset", self.offset, "Set a non-zero offset or drift."
 
     def begin(self, injection: Injection) -> None:
         """Apply the offset and drift."""
@@ -88,8 +88,7 @@ class LoadStep(Fault, frozen=True, kw_only=True):
 
     def wrong(self) -> Iterator[Wrong]:
         """Return the invalid parameters."""
-        if not (math.isfinite(self.factor) and self.factor >= 0):
-            yield "factor", self.factor, "give a number from 0"
+        yield from number_is_wrong("factor", self.factor, zero=True)
 
     def begin(self, injection: Injection) -> None:
         """Change the load."""
@@ -167,17 +166,24 @@ class QueueRedrive(Fault, frozen=True, kw_only=True):
 
     def wrong(self) -> Iterator[Wrong]:
         """Return the invalid parameters."""
-        if self.rate is not None and not (math.isfinite(self.rate) and self.rate > 0):
-            yield "rate", self.rate, "give letters a second, above 0, or leave it out"
+        if self.rate is not None:
+            yield from number_is_wrong("rate", self.rate)
 
     def wrong_on(self, target: Any) -> Iterator[Wrong]:
         """Return the parameters that are invalid for this queue."""
         if self.to is None:
             return
         if self.to == target.name:
-            yield "to", self.to, "that is the queue itself; give another, or leave it out"
+            yield (
+                "to",
+                self.to,
+                (
+                    "A queue cannot be redriven to itself. "
+                    "Use a different queue, or omit the argument."
+                ),
+            )
         elif ("queue", self.to) not in target.sim.components:
-            yield "to", self.to, "there is no such queue; give the name of one"
+            yield "to", self.to, "Use the name of an existing queue."
 
     def take_effect(self, injection: Injection) -> None:
         """Start the redrive, unless one is running or the queue is down."""
@@ -241,7 +247,7 @@ class Crash(Fault, frozen=True, kw_only=True):
         """Return the invalid parameters."""
         yield from seconds_are_wrong("down_for", self.down_for, zero=False)
         if self.state not in {"volatile", "durable"}:
-            yield "state", self.state, "give 'volatile' or 'durable'"
+            yield "state", self.state, "Expected 'volatile' or 'durable'."
 
     def length(self, planned: float) -> float:
         """Return how many seconds the service is down; 0 if this fault does not restart it."""
@@ -311,7 +317,7 @@ class RollingDeploy(Fault, frozen=True, kw_only=True):
         yield from seconds_are_wrong("down_for", self.down_for, zero=False)
         least = 0 if self.down_for is None else 1
         if not (isinstance(self.max_unavailable, int) and self.max_unavailable >= least):
-            yield "max_unavailable", self.max_unavailable, f"give a whole number from {least}"
+            yield "max_unavailable", self.max_unavailable, f"Expected an integer >= {least}."
 
     def take_effect(self, injection: Injection) -> None:
         """Start the deploy."""

@@ -8,7 +8,9 @@ from typing import TYPE_CHECKING, Any, ClassVar
 import msgspec
 
 from foundation_lab._interface.suggestions import ExplainsKeywords
+from foundation_lab.distributions.distribution import as_distribution
 from foundation_lab.quantities import HOW_TO_WRITE_SECONDS, Seconds, convert_fields
+from foundation_lab.simulation.arguments import with_method
 from foundation_lab.simulation.kernel.timer import Timer
 from foundation_lab.telemetry import events
 
@@ -23,7 +25,7 @@ if TYPE_CHECKING:
 
 
 Wrong = tuple[str, object, str]
-"""An invalid parameter: its name, its value, and the remedy."""
+"""An invalid parameter: its name, its value, and the remedy as a complete sentence."""
 
 SCHEDULE = ("service", "start", "duration")
 """Fields of every fault that set its target and time, not its effect."""
@@ -48,7 +50,7 @@ class Fault(msgspec.Struct, frozen=True, kw_only=True, metaclass=ExplainsKeyword
     duration: Seconds = math.inf
 
     def __post_init__(self) -> None:
-        """Convert numbers and lengths of time."""
+        """Convert numbers and durations."""
         convert_fields(self)
 
     @property
@@ -111,10 +113,23 @@ class Impairment(Fault, frozen=True, kw_only=True):
         injection.target.fault_changed()
 
 
-def share_is_wrong(name: str, value: float) -> Iterator[Wrong]:
-    """Return an error unless a probability or other share is from 0 to 1."""
-    if not 0 <= value <= 1:
-        yield name, value, "give a share from 0 to 1"
+def share_is_wrong(
+    name: str, value: float, *, zero: bool = True, one: bool = True
+) -> Iterator[Wrong]:
+    """Return an error unless a value is between 0 and 1; `zero` and `one` allow these two ends."""
+    bounds = f"{'>=' if zero else '>'} 0 and {'<=' if one else '<'} 1"
+    remedy = f"Expected a number {'between 0 and 1' if zero and one else bounds}."
+    with_method(name, value, "__float__", remedy)
+    if not (0 < value < 1 or (zero and value == 0) or (one and value == 1)):
+        yield name, value, remedy
+
+
+def number_is_wrong(name: str, value: float, *, zero: bool = False) -> Iterator[Wrong]:
+    """Return an error unless a value is finite and positive, or zero where allowed."""
+    remedy = f"Expected a finite number {'>=' if zero else '>'} 0."
+    with_method(name, value, "__float__", remedy)
+    if not (0 < value < math.inf or (zero and value == 0)):
+        yield name, value, remedy
 
 
 def seconds_are_wrong(
@@ -122,16 +137,17 @@ def seconds_are_wrong(
 ) -> Iterator[Wrong]:
     """Return an error if a number of seconds is invalid; distributions are always valid."""
     if isinstance(value, str):
-        yield name, value, HOW_TO_WRITE_SECONDS
-    if not isinstance(value, int | float):
-        return
-    if not (math.isfinite(value) and (value > 0 or (zero and value == 0))):
-        yield name, value, f"give seconds {'from 0' if zero else '> 0'}"
+        yield name, value, f"{HOW_TO_WRITE_SECONDS.capitalize()}."
+    elif isinstance(value, int | float):
+        yield from number_is_wrong(name, value, zero=zero)
 
 
-def drawn(seconds: float | Distribution, stream: random.Random) -> float:
-    """Return a number of seconds, drawn if a distribution is given."""
-    return float(seconds) if isinstance(seconds, int | float) else seconds.sample(stream)
+def drawn(seconds: float | Distribution, stream: random.Random, name: str = "duration") -> float:
+    """Return the parameter `name` in seconds, sampling it if it is a distribution."""
+    if isinstance(seconds, int | float):
+        return float(seconds)
+    distribution = seconds if hasattr(seconds, "sample") else as_distribution(seconds, name)
+    return distribution.sample(stream)
 
 
 def _plain(value: Any) -> Any:

@@ -9,6 +9,7 @@ from typing import TYPE_CHECKING, Any
 
 import msgspec
 
+from foundation_lab._interface.suggestions import explains_keywords
 from foundation_lab.errors import SchedulingError
 from foundation_lab.faults.environment_faults import Crash, RollingDeploy
 from foundation_lab.faults.fault import Fault, Injection
@@ -16,12 +17,23 @@ from foundation_lab.faults.schedules import Once, When, first_chance
 from foundation_lab.faults.service_faults import CapacityLoss
 from foundation_lab.instants import reached
 from foundation_lab.quantities import Seconds, checks_itself, converts_arguments
+from foundation_lab.simulation.ending.foreign import warn_if_foreign
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
 
     from foundation_lab.faults.fault import Wrong
     from foundation_lab.simulation.engine import Simulation
+
+_TARGETS = {
+    "cache_flush": "a Cache",
+    "clock_skew": "a NodeClock",
+    "crash": "a service or an agent",
+    "load_step": "a workload",
+    "queue_redrive": "a dead-letter Queue",
+    "rolling_deploy": "a ReplicaSet or a list of services",
+}
+"""The targets that an error message suggests for each kind of fault."""
 
 
 class Node(msgspec.Struct, frozen=True):
@@ -50,6 +62,7 @@ class Group(msgspec.Struct, frozen=True):
     kind: str = "group"
 
 
+@explains_keywords
 def inject(
     sim: Simulation,
     target: Any,
@@ -115,7 +128,10 @@ def inject(
         `lab.impact` measures the effect of each injected fault.
     """
     if when is not None and not isinstance(when, When):
-        raise TypeError(f"when={when!r}; give Once(at=...), Window(start=..., duration=...), ...")
+        raise TypeError(
+            f"when={when!r} is invalid. "
+            "Pass a schedule, such as Once(at=60) or Window(start=60, duration=30)."
+        )
     planned = [
         [
             (each, fault, when.in_seconds(sim) if when is not None else _own_schedule(fault, each))
@@ -168,6 +184,7 @@ def has_effect(fault: Fault, target: object) -> bool:
 
 
 def _schedule(sim: Simulation, target: Any, fault: Fault, when: When) -> str:
+    warn_if_foreign(sim, *(target.members if isinstance(target, Group) else [target]))
     fault_id = sim.faults.plan_id(fault.kind, target.name, when.label)
     stream = sim.stream(f"fault.{fault_id}")
     checks = sim._ending.plausibility
@@ -184,16 +201,20 @@ def _schedule(sim: Simulation, target: Any, fault: Fault, when: When) -> str:
 
 
 def _faults(given: Any) -> Iterator[Fault]:
-    for fault in given if isinstance(given, Iterable) else [given]:
+    is_name = isinstance(given, str) and given != ""
+    for fault in given if isinstance(given, Iterable) and not is_name else [given]:
         if not isinstance(fault, Fault):
-            message = f"{fault!r} is not a fault; give one, such as Outage(), or a list of faults"
+            message = (
+                f"{fault!r} is not a fault instance. Pass the target and then a fault or a list of "
+                "faults, as in inject(sim, db, Outage())."
+            )
             raise TypeError(message)
         yield fault
 
 
 def _own_schedule(fault: Fault, target: Any) -> When:
     if not fault.duration > 0:  # without `when=` the duration is the fault's own
-        raise _error(fault, target, ("duration", fault.duration, "give seconds > 0"))
+        raise _error(fault, target, ("duration", fault.duration, "Expected a duration > 0."))
     return Once(at=fault.start, duration=fault.duration)
 
 
@@ -203,14 +224,17 @@ def _targets(sim: Simulation, target: Any, fault: Fault) -> list[Any]:
         found = [each for each in there if _misfit(fault, each) is None]
         if not found:
             raise ValueError(
-                f"{fault.kind} of node {target.name!r}: no service there can have it; make "
-                f"services with sim.telemetry.context(node={target.name!r})"
+                f"No service on node {target.name!r} supports {fault.kind} faults. To place a "
+                "service on this node, create it inside 'with "
+                f"sim.telemetry.context(node={target.name!r}):'."
             )
         return found
     if not isinstance(target, list | tuple):
         return [_named(target)]
     if not target:
-        raise ValueError(f"{fault.kind}: target={target!r}; give at least one service")
+        raise ValueError(
+            f"Cannot inject {fault.kind}: target={target!r} is empty. Pass at least one service."
+        )
     members = [_named(each) for each in target]
     if fault.collective:
         name = fault.service or "+".join(each.name for each in members)
@@ -220,19 +244,22 @@ def _targets(sim: Simulation, target: Any, fault: Fault) -> list[Any]:
 
 def _named(target: Any) -> Any:
     if not hasattr(target, "name"):
-        raise TypeError(f"target={target!r}; give the service itself, a workload, or a clock")
+        raise TypeError(
+            f"target={target!r} is invalid. "
+            "Pass the component itself, such as a service, workload or clock."
+        )
     return target
 
 
 def _check(sim: Simulation, fault: Fault, target: Any, when: When, *, beside: bool) -> None:
     if fault.service and fault.service != target.name:
         raise ValueError(
-            f"{fault.kind} of {fault.service!r} on service {target.name!r}; "
-            f"give service={target.name!r}"
+            f"Cannot inject {fault.kind} into {target.name!r}: the fault has "
+            f"service={fault.service!r}. Omit that argument, or pass service={target.name!r}."
         )
     misfit = _misfit(fault, target)
     if misfit is not None:
-        raise ValueError(f"{fault.kind} of {target.name!r}: {misfit}")
+        raise ValueError(f"Cannot inject {fault.kind} into {target.name!r}: {misfit}")
     for wrong in (
         *_contradictions(fault, target, when, beside=beside),
         *when.wrong(sim.now),
@@ -242,28 +269,46 @@ def _check(sim: Simulation, fault: Fault, target: Any, when: When, *, beside: bo
         raise _error(fault, target, wrong)
     if not reached(sim.now, when.earliest):
         raise SchedulingError(
-            f"{fault.kind} of {target.name!r} would begin at {when.earliest:g} s, but it is "
-            f"{sim.now:g} s already; give a later time"
+            f"Cannot inject {fault.kind} into {target.name!r} at {when.earliest:g} s: the "
+            f"simulation is already at {sim.now:g} s. Use a later start time."
         )
 
 
 def _contradictions(fault: Fault, target: Any, when: When, *, beside: bool) -> Iterator[Wrong]:
     if beside and fault.start != 0:
-        yield "start", fault.start, "leave it out beside when="
+        yield (
+            "start",
+            fault.start,
+            "When passing when=, set the start time on the schedule instead.",
+        )
     if beside and fault.duration != math.inf:
-        yield "duration", fault.duration, "leave it out beside when=, which has a duration"
+        yield (
+            "duration",
+            fault.duration,
+            "When passing when=, set the duration on the schedule instead.",
+        )
     if isinstance(fault, RollingDeploy) and isinstance(target, Group) != (
         fault.down_for is not None
     ):
-        yield "down_for", fault.down_for, "give it for several services, and for these only"
+        yield (
+            "down_for",
+            fault.down_for,
+            "It is required for a list of services, and not allowed for other targets.",
+        )
     if fault.has_own_length and when.duration != math.inf:
-        yield "duration", when.duration, "leave it out; it lasts as long as it takes"
+        yield (
+            "duration",
+            when.duration,
+            (
+                "This fault determines its own duration. "
+                "Use a schedule without one, such as Once(at=...)."
+            ),
+        )
 
 
 def _misfit(fault: Fault, target: Any) -> str | None:
     """Return why a target does not support a fault; ``None`` if it does."""
-    kind = getattr(target, "kind", type(target).__name__)
-    one = f"{'an' if kind[0] in 'aeiou' else 'a'} {kind}"
+    kind = getattr(target, "kind", type(target).__name__).replace("_", " ")
     missing = [name for name in fault.needs if not hasattr(target, name)]
     if isinstance(target, Group):
         missing = [] if all(hasattr(each, "restart") for each in target.members) else ["restart"]
@@ -272,7 +317,9 @@ def _misfit(fault: Fault, target: Any) -> str | None:
     if "impairments" not in fault.needs:
         if not missing:
             return None
-        return f"{one} has no {' and '.join(missing)}; give a target that can have this fault"
+        methods = " and ".join(f"{name}()" for name in missing)
+        suitable = _TARGETS.get(fault.kind, f"a target that implements {methods}")
+        return f"this {kind} does not support this fault. Inject it into {suitable}."
     takes = () if missing else target.impairments.takes
     if isinstance(fault, takes):
         return None
@@ -280,11 +327,13 @@ def _misfit(fault: Fault, target: Any) -> str | None:
     if all(hasattr(target, name) for name in Crash.needs):
         possible.append(Crash.kind)
     if not possible:
-        return f"{one} cannot have faults of this kind; give a service"
+        return f"this {kind} does not support this fault. Inject it into a service instead."
     advice = target._how_to_support(fault) if hasattr(target, "_how_to_support") else ""
-    return f"{one} can have {', '.join(possible)}; give one of these{advice}"
+    return f"this {kind} supports only these faults: {', '.join(possible)}.{advice}"
 
 
 def _error(fault: Fault, target: Any, wrong: Wrong) -> ValueError:
     name, value, remedy = wrong
-    return ValueError(f"{fault.kind} of {target.name!r}: {name}={value!r}; {remedy}")
+    return ValueError(
+        f"Cannot inject {fault.kind} into {target.name!r}: {name}={value!r} is invalid. {remedy}"
+    )

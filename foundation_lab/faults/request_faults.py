@@ -69,7 +69,7 @@ class Latency(RequestFault, frozen=True, kw_only=True):
 
     def draw(self, stream: random.Random) -> float:
         """Return the delay of one request in seconds."""
-        delay = drawn(self.delay, stream)
+        delay = drawn(self.delay, stream, "delay")
         if self.jitter:
             delay = max(0.0, delay + self.jitter * (2 * stream.random() - 1))
         return delay
@@ -164,7 +164,7 @@ class Reset(RequestFault, frozen=True, kw_only=True):
         if self.after is None:
             place = stream.random()
             return service_time * place if math.isfinite(service_time) else math.inf
-        return drawn(self.after, stream)
+        return drawn(self.after, stream, "after")
 
 
 class Loss(RequestFault, frozen=True, kw_only=True):
@@ -185,7 +185,11 @@ class Loss(RequestFault, frozen=True, kw_only=True):
     def wrong_on(self, target: Any) -> Iterator[Wrong]:
         """Return the parameters that are invalid for this target."""
         if self.detect_after is not None and Duplication in target.impairments.takes:
-            yield "detect_after", self.detect_after, "leave it out: no error reports a lost message"
+            yield (
+                "detect_after",
+                self.detect_after,
+                "Agents are not notified of lost messages, so omit this argument.",
+            )
 
 
 class LostRequest(Loss, frozen=True, kw_only=True):

@@ -21,10 +21,9 @@ from msgspec.structs import force_setattr, replace
 from foundation_lab._interface.suggestions import ExplainsKeywords
 from foundation_lab.clock import Clock, clock_time
 from foundation_lab.distributions.distribution import Distribution
-from foundation_lab.faults.fault import drawn, seconds_are_wrong
+from foundation_lab.faults.fault import drawn, number_is_wrong, seconds_are_wrong
 from foundation_lab.instants import reached
 from foundation_lab.quantities import (
-    HOW_TO_WRITE_SECONDS,
     PositivePerSecond,
     PositiveSeconds,
     Seconds,
@@ -99,9 +98,9 @@ class When(msgspec.Struct, frozen=True, kw_only=True, metaclass=ExplainsKeywords
     def wrong(self, now: float) -> Iterator[Wrong]:  # noqa: ARG002  (used by subclasses)
         """Return the parameters that are invalid at this virtual time."""
         if isinstance(self.duration, str):
-            yield "duration", self.duration, HOW_TO_WRITE_SECONDS
+            yield from seconds_are_wrong("duration", self.duration)
         if isinstance(self.duration, int | float) and not self.duration > 0:
-            yield "duration", self.duration, "give seconds > 0"
+            yield "duration", self.duration, "Expected a duration > 0."
 
     def schedule(
         self, sim: Simulation, stream: random.Random, handler_id: str, begin: Begin
@@ -174,7 +173,11 @@ class Window(When, frozen=True, kw_only=True):
         """Return the invalid parameters."""
         yield from When.wrong(self, now)
         if self.duration == math.inf:
-            yield "duration", self.duration, "a window has an end: give seconds, or Once(at=...)"
+            yield (
+                "duration",
+                self.duration,
+                "A Window must have a finite duration. For a permanent fault, use Once(at=...).",
+            )
 
     def schedule(
         self, sim: Simulation, stream: random.Random, handler_id: str, begin: Begin
@@ -201,7 +204,7 @@ class Recurring(When, frozen=True, kw_only=True):
         yield from When.wrong(self, now)
         yield from _times_are_wrong(self.times)
         if reached(self.until, now):
-            yield "until", self.until, f"give a time to come; it is {now:g}"
+            yield "until", self.until, f"It must be later than the current time, {now:g} s."
 
     def instants(self, stream: random.Random, now: float) -> Iterator[float]:
         """Return an infinite iterator of the times at which the fault begins."""
@@ -292,8 +295,7 @@ class Poisson(Recurring, frozen=True, kw_only=True):
     def wrong(self, now: float) -> Iterator[Wrong]:
         """Return the invalid parameters."""
         yield from Recurring.wrong(self, now)
-        if not (math.isfinite(self.rate) and self.rate > 0):
-            yield "rate", self.rate, "give how many a second, > 0"
+        yield from number_is_wrong("rate", self.rate)
         yield from seconds_are_wrong("start", self.start)
 
     def instants(self, stream: random.Random, now: float) -> Iterator[float]:
@@ -367,4 +369,4 @@ def first_chance(when: When) -> float:
 
 def _times_are_wrong(times: int | None) -> Iterator[Wrong]:
     if times is not None and not (isinstance(times, int) and times >= 1):
-        yield "times", times, "give a whole number from 1"
+        yield "times", times, "Expected an integer >= 1."

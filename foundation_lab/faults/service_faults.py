@@ -6,7 +6,13 @@ import math
 from collections.abc import Iterator
 from typing import ClassVar
 
-from foundation_lab.faults.fault import Impairment, Injection, Wrong
+from foundation_lab.faults.fault import (
+    Impairment,
+    Injection,
+    Wrong,
+    number_is_wrong,
+    share_is_wrong,
+)
 from foundation_lab.quantities import Positive, PositiveShare, ShareBelowOne, Whole
 
 
@@ -96,8 +102,7 @@ class SlowDown(Slowing, frozen=True, kw_only=True):
 
     def wrong(self) -> Iterator[Wrong]:
         """Return the invalid parameters."""
-        if not (math.isfinite(self.factor) and self.factor > 0):
-            yield "factor", self.factor, "give a number > 0"
+        yield from number_is_wrong("factor", self.factor)
 
 
 class SlowNode(SlowDown, frozen=True, kw_only=True):
@@ -144,8 +149,7 @@ class CpuStress(Slowing, frozen=True, kw_only=True):
 
     def wrong(self) -> Iterator[Wrong]:
         """Return the invalid parameters."""
-        if not 0 <= self.share < 1:
-            yield "share", self.share, "give a share from 0 up to, but not including, 1"
+        yield from share_is_wrong("share", self.share, one=False)
 
 
 class CapacityLoss(Impairment, frozen=True, kw_only=True):
@@ -181,10 +185,14 @@ class CapacityLoss(Impairment, frozen=True, kw_only=True):
     def wrong(self) -> Iterator[Wrong]:
         """Return the invalid parameters."""
         if self.places is None and self.share is None:
-            yield "places", None, "give either places or share"
+            yield "places", None, "Set either places or share."
         elif self.places is not None and self.share is not None:
-            yield "share", self.share, f"leave it out beside places={self.places!r}"
-        elif self.share is not None and not 0 < self.share <= 1:
-            yield "share", self.share, "give a share above 0, up to 1"
+            yield (
+                "share",
+                self.share,
+                f"It cannot be combined with places={self.places!r}. Set only one of them.",
+            )
+        elif self.share is not None:
+            yield from share_is_wrong("share", self.share, zero=False)
         elif self.places is not None and not (isinstance(self.places, int) and self.places >= 1):
-            yield "places", self.places, "give a whole number from 1"
+            yield "places", self.places, "Expected an integer >= 1."

@@ -147,8 +147,8 @@ class CustomService(Service):
         """
         if not self.__has_main:
             raise TypeError(
-                f"{type(self).__name__} cannot serve a request; give it a method request(self), "
-                "or a loop main(self) that finishes the jobs of self.wait_for_jobs()"
+                f"{type(self).__name__} cannot serve requests. Define a request(self) method, or a "
+                "main(self) loop that processes the jobs from self.wait_for_jobs()."
             )
         if type(size) is not float or not 0.0 <= size < math.inf:
             size = positive("size", size, zero=True)
@@ -203,7 +203,7 @@ class CustomService(Service):
         Args:
             seconds: The length of the work at full speed.
             jobs: The job or jobs that this work serves. Their other time counts as waiting, and
-                the service gets a row in `analytics.resource_usage`. Leave it out for overhead that
+                the service gets a row in `analytics.resource_usage`. Omit it for overhead that
                 serves no job, such as set-up time. Jobs that are no longer open are ignored.
             preemptible: Whether to stop as soon as a job arrives or leaves.
 
@@ -310,9 +310,9 @@ def _refuse_background_calls(cls: type[CustomService]) -> None:
         is_special = name == "main" or (is_public and cls._is_call(name, method))
         if is_special and mentions(cls.__init__, name):
             raise TypeError(
-                f"{cls.__name__}.__init__ starts a process for {name}(). Leave that out, and name "
-                "the method main, which runs while the service is up; or begin its name with an "
-                "underscore, since public generators take calls"
+                f"{cls.__name__}.__init__ starts {name}() as a background process, but public "
+                f"generator methods are treated as request handlers. Rename it to _{name}, or "
+                "rename it to main and let the service start it automatically."
             )
 
 

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Any, ClassVar
 
+from foundation_lab._interface.suggestions import explains_keywords
 from foundation_lab.errors import DeadlinePassed
 from foundation_lab.services.policy import Classifier, classifier
 from foundation_lab.services.service import CountingService
@@ -56,6 +57,7 @@ class Fallback(CountingService):
     Passed = events.fallback.Passed
     Refused = events.fallback.Refused
 
+    @explains_keywords
     def __init__(
         self,
         sim: Simulation,
@@ -70,14 +72,20 @@ class Fallback(CountingService):
         if value is not _NOTHING:
             sources["value"] = lambda _error, _facts: value
         if function is not None:
-            a_function("function", function, "give a function of the error that it stands in for")
+            a_function(
+                "function",
+                function,
+                "Pass a function that takes the error and returns a fallback value.",
+            )
             sources["function"] = lambda error, _facts: function(error)
         if call is not None:
             a_function("call", call)
             sources["call"] = lambda _error, facts: call(**facts)
         if len(sources) != 1:
-            given = " and ".join(sources) or "none of them"
-            message = f"fallback {name!r} was given {given}; give one of value, function and call"
+            given = " and ".join(sources) or "none"
+            message = (
+                f"Fallback {name!r} requires exactly one of value, function or call, got {given}."
+            )
             raise ValueError(message)
         ((self.source, self._answer),) = sources.items()
         self.in_flight = 0

@@ -72,7 +72,9 @@ class HealthCheck(msgspec.Struct, frozen=True, eq=False):
         """Raise `TypeError` unless `check` is callable, `ValueError` for a number out of range."""
         convert_fields(self)
         if not callable(self.check):
-            raise TypeError(f"check={self.check!r}; give a function without arguments")
+            raise TypeError(
+                f"check={self.check!r} is invalid. Pass a function that takes no arguments."
+            )
         positive("interval", self.interval)
         positive("timeout", self.timeout)
         positive("initial_delay", self.initial_delay, zero=True)
@@ -139,7 +141,10 @@ def as_health(result: object) -> Health:
         return Health.HEALTHY if result else Health.UNHEALTHY
     if isinstance(result, str):
         return Health(result)
-    raise TypeError(f"a health check returned {result!r}; return a Health, its name, True or False")
+    raise TypeError(
+        f"A health check returned {result!r}. "
+        "Return a Health value, a string such as 'healthy', or a bool."
+    )
 
 
 def overall(critical: Iterable[Health], others: Iterable[Health] = ()) -> Health:

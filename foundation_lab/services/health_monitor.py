@@ -5,9 +5,11 @@ from __future__ import annotations
 from functools import partial
 from typing import TYPE_CHECKING, Any, ClassVar
 
+from foundation_lab._interface.suggestions import explains_keywords
 from foundation_lab.errors import TimedOut, UnknownName
 from foundation_lab.services.health_check import GOOD, HealthCheck, Standing, as_health, overall
 from foundation_lab.services.service import Health, Service
+from foundation_lab.simulation.ending.foreign import warn_if_foreign
 from foundation_lab.simulation.invocation import error_name, invoke
 from foundation_lab.simulation.kernel.timer import Timer
 from foundation_lab.telemetry import events
@@ -54,6 +56,7 @@ class HealthMonitor(Service):
     DependencyFound = events.health.DependencyFound
     OverallChanged = events.health.OverallChanged
 
+    @explains_keywords
     def __init__(self, sim: Simulation, name: str) -> None:
         self._targets: dict[str, Target] = {}
         self._overall = Health.HEALTHY
@@ -86,14 +89,21 @@ class HealthMonitor(Service):
             ValueError: A target with this name is already watched.
             TypeError: `target` is a name without a `check`, or `depends_on` is a single name.
         """
+        warn_if_foreign(self.sim, target)
         if isinstance(depends_on, str):
-            raise TypeError(f"depends_on={depends_on!r}; give a list of names")
+            raise TypeError(
+                f"depends_on={depends_on!r} is invalid. "
+                f"Pass a list of names, such as [{depends_on!r}]."
+            )
         name = target if isinstance(target, str) else target.name
         if name in self._targets:
-            raise ValueError(f"health monitor {self.name!r} watches {name!r} already")
+            raise ValueError(f"Health monitor {self.name!r} is already watching {name!r}.")
         if check is None:
             if isinstance(target, str):
-                raise TypeError(f"target {name!r} is not a service; give a check")
+                raise TypeError(
+                    f"Target {name!r} has no health check. "
+                    "Pass a check function, or pass the service instead of its name."
+                )
             check = target.check_health
         if not isinstance(check, HealthCheck):
             check = HealthCheck(check)

@@ -74,7 +74,10 @@ def pipeline(*stages: Caller | Callable[..., Any]) -> Pipeline:
 def _wrapper(stage: Caller | Callable[..., Any]) -> Callable[..., Any]:
     wrapper: Any = getattr(stage, "call", stage)
     if not callable(wrapper) or isinstance(stage, type):
-        raise TypeError(f"{stage!r} cannot wrap a call; give a service with `call`, or a function")
+        raise TypeError(
+            f"{stage!r} is not a valid pipeline stage. Pass each stage as a separate argument: "
+            "either a function or a service with a call() method, such as a Retry."
+        )
     return wrapper  # type: ignore[no-any-return]
 
 
@@ -89,8 +92,6 @@ Classifier = type[BaseException] | tuple[type[BaseException], ...] | Callable[[B
 
 Types = type[BaseException] | tuple[type[BaseException], ...]
 """An exception type, or several."""
-
-_REMEDY = "give an exception type, a tuple of them"
 
 
 def classifier(
@@ -124,7 +125,10 @@ def classifier(
     elif callable(wanted):
         covers = wanted  # type: ignore[assignment]  # types are handled above
     else:
-        raise TypeError(f"{argument}={wanted!r}; {_REMEDY}, or a predicate on the exception")
+        raise TypeError(
+            f"{argument}={wanted!r} is invalid. "
+            "Pass an exception type, a tuple of types, or a predicate that takes the exception."
+        )
     return lambda error: (
         isinstance(error, Exception) and not isinstance(error, left_out) and bool(covers(error))
     )
@@ -134,7 +138,9 @@ def error_types(argument: str, wanted: Types) -> tuple[type[BaseException], ...]
     """Return one or several exception types as a tuple; raise `TypeError` for anything else."""
     types = wanted if isinstance(wanted, tuple) else (wanted,)
     if not all(isinstance(each, type) and issubclass(each, BaseException) for each in types):
-        raise TypeError(f"{argument}={wanted!r}; {_REMEDY}")
+        raise TypeError(
+            f"{argument}={wanted!r} is invalid. Pass an exception type or a tuple of types."
+        )
     return types
 
 

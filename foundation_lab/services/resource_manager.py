@@ -82,7 +82,12 @@ class ResourceManager(Service):
 
     @converts_arguments
     def __init__(self, sim: Simulation, name: str, limits: Mapping[str, int]) -> None:
-        with_method("limits", limits, "items", 'give how many there are of each: {"licence": 5}')
+        with_method(
+            "limits",
+            limits,
+            "items",
+            'Pass a dict that maps each resource to its capacity, such as {"licence": 5}.',
+        )
         self._limits = {
             resource: whole(f"resource manager {name!r}: limits[{resource!r}]", limit)
             for resource, limit in limits.items()
@@ -127,7 +132,7 @@ class ResourceManager(Service):
             RuntimeError: The token was already released.
         """
         if token.released:
-            raise RuntimeError(f"token {token.token_id!r} was released twice")
+            raise RuntimeError(f"Token {token.token_id!r} was released twice.")
         token.released = True
         self._out.pop(token, None)
         token.stop_watching()
@@ -219,7 +224,9 @@ class ResourceManager(Service):
         if timeout is not None:
             timeout = length("timeout", timeout, zero=True)
             if not wait:
-                raise ValueError(f"timeout={timeout!r} with wait=False; leave one of them out")
+                raise ValueError(
+                    f"timeout={timeout!r} cannot be used with wait=False. Remove one of them."
+                )
         slots = self._of(resource)
         owner = self.sim.running_process(f"a token of resource {resource!r}")
         arrival = self.sim.now

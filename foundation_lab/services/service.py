@@ -9,7 +9,7 @@ from inspect import isgeneratorfunction
 from itertools import count
 from typing import TYPE_CHECKING, Any, ClassVar
 
-from foundation_lab.errors import ServiceDown
+from foundation_lab.errors import ServiceDown, warn_without_failing
 from foundation_lab.faults.impairments import OF_WHOLE_CALLS, SLOWING
 from foundation_lab.instants import passed
 from foundation_lab.quantities import PositiveSeconds, converts_arguments
@@ -122,7 +122,12 @@ class Service:
         self, sim: Simulation, name: str, *, health_interval: PositiveSeconds | None = None
     ) -> None:
         if not name:
-            raise ValueError(f"a {self.kind} needs a name")
+            raise ValueError(f"The {self.kind} name must be a non-empty string, got {name!r}.")
+        if hasattr(name, "when_it_exits"):  # as in Retry(sim, db), which would wrap nothing
+            warn_without_failing(
+                f"{type(self).__name__} expects a name as its second argument, got name={name!r}. "
+                "Pass a string. To wrap another service, use wrapper.call(service.request)."
+            )
         self.sim = sim
         self.name = name
         self.up = True
@@ -190,7 +195,10 @@ class Service:
             Exception: The start failed: `on_restart` raised a failure. The service stays down.
         """
         if self.up:
-            raise RuntimeError(f"{self.kind} {self.name!r} is up; kill or stop it before a restart")
+            raise RuntimeError(
+                f"Cannot restart {self.kind} {self.name!r} while it is up. "
+                "Call stop() or kill() first."
+            )
         self.restart_count += 1
         self.up = True
         try:
@@ -313,13 +321,16 @@ class Service:
         if is_built_in(type(self)) or (self.possible_faults and not self._has_guarded_calls):
             return ""
         if isinstance(fault, OF_WHOLE_CALLS):
-            return f", or derive {type(self).__name__} from CustomService"
+            return f" To support this fault, derive {type(self).__name__} from CustomService."
         if isinstance(fault, SLOWING):
             return (
-                f". To be slowed down, {type(self).__name__} must derive from CustomService, and "
-                "spend its time in 'yield from self.work(seconds)'"
+                f" To support this fault, derive {type(self).__name__} from CustomService and "
+                "model its service time with 'yield from self.work(seconds)'."
             )
-        return ", or let a Backend do the service's work, and give the fault to that"
+        return (
+            " To use this fault, delegate the service's work to a Backend and inject the fault "
+            "there."
+        )
 
     # -- private -------------------------------------------------------------------------------
 

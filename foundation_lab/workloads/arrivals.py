@@ -22,6 +22,7 @@ from foundation_lab.quantities import (
     PositivePerSecond,
     PositiveSeconds,
     Seconds,
+    as_number,
     checks_itself,
     converts_arguments,
 )
@@ -96,7 +97,8 @@ class VaryingRate(msgspec.Struct, frozen=True):
             rate = self.rate(time)
             if not 0 <= rate <= self.max_rate * (1 + 1e-12):
                 raise ValueError(
-                    f"rate {rate!r} at {time:g} s is not between 0 and max_rate={self.max_rate!r}"
+                    f"The arrival rate must be between 0 and max_rate={self.max_rate!r}, got "
+                    f"{rate!r} at {time:g} s."
                 )
             if stream.random() * self.max_rate < rate:
                 yield start + time
@@ -212,16 +214,25 @@ def piecewise(
         >>> [times.is_between(begin, begin + 20).sum() for begin in (0, 20, 40)]
         [22, 193, 23]
     """
-    times = [time for time, _ in table]
+    try:
+        times = [time for time, _ in table]
+    except TypeError:
+        raise TypeError(
+            f"table={table!r} is invalid. "
+            "Pass a list of (time, rate) pairs, such as [(0, 10), (60, 50)]."
+        ) from None
     rates = [rate for _, rate in table]
     if not table or times != sorted(set(times)):
-        message = "table must have one row or more, in order of time; sort the rows, each time once"
+        message = (
+            "table must have at least one row, and its times must be strictly increasing. "
+            "Sort the rows and remove duplicate times."
+        )
         raise ValueError(message)
     wrong = [rate for rate in rates if not (math.isfinite(rate) and rate >= 0)]
     if wrong:
-        raise ValueError(f"rates are finite, 0 or more, not {wrong!r}")
+        raise ValueError(f"rates must be finite and non-negative, got {wrong!r}.")
     if not any(rates):
-        raise ValueError("rates are all 0; give at least one above 0")
+        raise ValueError("rates are all 0. At least one must be positive.")
 
     def rate_at(time: float) -> float:
         row = bisect_right(times, time) - 1
@@ -252,12 +263,15 @@ def timestamps(seconds: Sequence[Seconds], *, period: PositiveSeconds | None = N
         >>> [next(times) for _ in range(4)]
         [1, 3, 11, 13]
     """
+    if as_number(seconds) is not None:
+        raise TypeError(f"seconds={seconds!r} is a single number. Pass a list of arrival times.")
     wrong = [s for s in seconds if not (math.isfinite(s) and s >= 0)]
     if wrong:
-        raise ValueError(f"arrival times are finite and 0 or more, not {wrong[0]!r}")
+        raise ValueError(f"Arrival times must be finite and non-negative, got {wrong[0]!r}.")
     if period is not None and not max(seconds, default=0) < period < math.inf:
         raise ValueError(
-            f"period={period!r} does not end after the last arrival; give more, or leave it out"
+            f"period={period!r} must be greater than the last arrival time. "
+            "Increase it, or omit it."
         )
     return Timestamps(tuple(sorted(seconds)), period)
 
@@ -291,26 +305,34 @@ def counts_per_interval(
         given, lengths = (interval,), (interval,) * len(counts)
         begins = [k * interval for k in range(len(counts))]
     if not all(math.isfinite(length) and length > 0 for length in given):
-        raise ValueError(f"interval={interval!r}; give seconds, more than 0")
+        raise ValueError(f"interval={interval!r} is invalid. Expected a finite duration > 0.")
     if len(lengths) != len(counts):
-        message = f"{len(lengths)} intervals for {len(counts)} counts; give one each, or one length"
+        message = (
+            f"Got {len(lengths)} intervals for {len(counts)} counts. "
+            "Specify a single interval, or one per count."
+        )
         raise ValueError(message)
     wrong = [c for c in counts if not (math.isfinite(c) and c >= 0)]
     if wrong:
-        raise ValueError(f"counts are finite and 0 or more, not {wrong[0]!r}")
+        raise ValueError(f"counts must be finite and non-negative, got {wrong[0]!r}.")
     begins = begins if starts is None else list(starts)
     if len(begins) != len(counts):
-        raise ValueError(f"{len(begins)} starts for {len(counts)} counts; give one each")
+        raise ValueError(
+            f"Got {len(begins)} starts for {len(counts)} counts. Specify one start time per count."
+        )
     if not all(map(math.isfinite, begins)):
-        raise ValueError(f"starts={begins!r}; give finite seconds")
+        raise ValueError(f"starts={begins!r} is invalid. All start times must be finite.")
     for (before, start), length in zip(pairwise(begins), lengths, strict=False):
         if start - before < length * (1 - ROUNDING):
             raise ValueError(
-                f"the interval that starts at {start:g} overlaps that at {before:g}, which "
-                f"takes {length:g} s; put the starts in order, or set another interval"
+                f"The interval starting at {start:g} s overlaps the {length:g} s interval starting "
+                f"at {before:g} s. Sort the start times, or use a shorter interval."
             )
     if repeats and sum(counts) < 1:
-        message = "repeats needs counts that add up to 1 or more; raise them, or leave repeats out"
+        message = (
+            "repeats requires the counts to sum to at least 1. "
+            "Increase the counts, or omit repeats."
+        )
         raise ValueError(message)
     period = begins[-1] + lengths[-1] - min(begins[0], 0) if repeats else None
     return Counts(tuple(begins), tuple(counts), interval, period)

@@ -28,7 +28,10 @@ def drawing(sim: Simulation, client: str, attributes: Attributes) -> Callable[[]
         ValueError: A weight is not above 0.
     """
     if not isinstance(attributes, Mapping) or not all(isinstance(key, str) for key in attributes):
-        raise TypeError(f"attributes={attributes!r}; give values by name, such as {_EXAMPLE}")
+        raise TypeError(
+            f"attributes={attributes!r} is invalid. "
+            f"Pass a dict with string keys, such as {_EXAMPLE}."
+        )
     draws = {name: _choice(sim, client, name, value) for name, value in attributes.items()}
     return lambda: {name: draw() for name, draw in draws.items()}
 
@@ -41,7 +44,8 @@ def _choice(sim: Simulation, client: str, name: str, value: object) -> Callable[
         return lambda: value
     if not (isinstance(value, Mapping) and value and all(isinstance(key, str) for key in value)):
         raise TypeError(
-            f"attributes[{name!r}]={value!r}; give a text, or weights by text, as in {_EXAMPLE}"
+            f"attributes[{name!r}]={value!r} is invalid. "
+            f"Use a string, or a dict that maps strings to weights, as in {_EXAMPLE}."
         )
     texts: list[str] = list(value)
     sums = list(accumulate(positive(f"attributes[{name!r}][{t!r}]", value[t]) for t in texts))

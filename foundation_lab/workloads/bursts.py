@@ -142,15 +142,17 @@ def switching(rates: NonEmpty[PerSecond], stays: NonEmpty[PositiveDuration]) -> 
         [14, 26, 203]
     """
     if len(rates) != len(stays):
-        raise ValueError(f"{len(stays)} stays for {len(rates)} rates; give one each")
+        raise ValueError(
+            f"Got {len(stays)} stays for {len(rates)} rates. Both lists must have the same length."
+        )
     wrong = [rate for rate in rates if not (math.isfinite(rate) and rate >= 0)]
     if wrong:
-        raise ValueError(f"rates are finite and 0 or more, not {wrong!r}")
+        raise ValueError(f"rates must be finite and non-negative, got {wrong!r}.")
     if not any(rates):
-        raise ValueError("rates are all 0; give at least one above 0")
+        raise ValueError("rates are all 0. At least one must be positive.")
     made = tuple(_stay("stays", stay) for stay in stays)
     if not any(stay.mean > 0 for stay in made):
-        raise ValueError("all durations are 0 s; give at least one above 0")
+        raise ValueError("All durations are 0 s. At least one must be positive.")
     return Switching(tuple(map(float, rates)), made)
 
 
@@ -189,17 +191,19 @@ def bootstrap_arrivals(
         [10.0, 11.0, 12.0, 13.0, 14.0, 15.0]
     """
     if (gaps is None) == (times is None):
-        raise ValueError("give gaps, or times; one of both")
+        raise ValueError("Specify exactly one of gaps or times.")
     if gaps is None:
         gaps = [b - a for a, b in pairwise(times or ())]
         if any(gap < 0 for gap in gaps):
-            raise ValueError("the times decrease; sort them")
+            raise ValueError("The arrival times are not in ascending order. Sort them first.")
     wrong = [gap for gap in gaps if not (math.isfinite(gap) and gap >= 0)]
     if wrong:
-        raise ValueError(f"gaps are finite and 0 or more, not {wrong[:3]!r}")
+        raise ValueError(f"gaps must be finite and non-negative, got {wrong[:3]!r}.")
     if not any(gaps):
-        raise ValueError("the sample has no gap above 0; give a larger sample")
+        raise ValueError("The sample has no positive gaps between arrivals. Use a larger sample.")
     if block > len(gaps):
-        message = f"a block of {block} is longer than the sample of {len(gaps)} gaps"
-        raise ValueError(f"{message}; make it shorter")
+        message = (
+            f"The block size ({block}) exceeds the number of gaps in the sample ({len(gaps)})."
+        )
+        raise ValueError(f"{message} Use a smaller block.")
     return Bootstrap(tuple(map(float, gaps)), block)

@@ -115,8 +115,10 @@ def spikes(
     for begin, length, peak in peaks:
         positive("length", length)
         if begin < table[-1][0]:
-            message = f"a spike at {begin:g} s begins before the last one ends, or before 0"
-            raise ValueError(f"{message}; put them in order, or make it shorter")
+            message = (
+                f"The spike at {begin:g} s starts before time 0 or before the previous spike ends."
+            )
+            raise ValueError(f"{message} Sort the spikes by start time, or shorten them.")
         if begin == table[-1][0]:
             table.pop()
         table += [(begin, peak), (begin + length, rate)]
@@ -158,10 +160,13 @@ def sinusoidal(
         [251, 54]
     """
     if amplitude > mean_rate:
-        message = f"amplitude={amplitude!r}; give 0 to mean_rate={mean_rate!r}: no rate is below 0"
+        message = (
+            f"amplitude={amplitude!r} would make the rate negative. "
+            f"Use a value between 0 and mean_rate={mean_rate!r}."
+        )
         raise ValueError(message)
     if not math.isfinite(phase):
-        raise ValueError(f"phase={phase!r}; give a finite number of seconds")
+        raise ValueError(f"phase={phase!r} is invalid. Expected a finite number of seconds.")
 
     def rate_at(time: float) -> float:
         wave = math.sin(2 * math.pi * (time - phase) / period)
@@ -199,6 +204,6 @@ def diurnal(
         [16, 150]
     """
     if low > high:
-        raise ValueError(f"low={low!r} is above high={high!r}; exchange them")
+        raise ValueError(f"low={low!r} is greater than high={high!r}. Swap the two values.")
     phase = peak - period / 4
     return sinusoidal((low + high) / 2, (high - low) / 2, period, phase=phase)

@@ -25,6 +25,7 @@ from foundation_lab.quantities import (
     positive,
 )
 from foundation_lab.simulation.arguments import a_function
+from foundation_lab.simulation.ending.foreign import warn_if_foreign
 from foundation_lab.telemetry import events
 from foundation_lab.workloads.request import Sender, load_factor
 
@@ -100,12 +101,13 @@ class ClosedLoop(Sender):
         node: str | None = None,
         attributes: Attributes | None = None,
     ) -> None:
+        warn_if_foreign(sim, getattr(call, "__self__", None))
         for target in (users, *(target for _, target in stages)):
             many("users", target, 0)
         for seconds, _ in stages:
             positive("seconds", seconds, zero=True)
         self.think_time = as_distribution(think_time, "think_time")
-        a_function("call", call)
+        a_function("call", call, "Pass a function that takes no arguments, such as db.request.")
         super().__init__(sim, name, node=node, attributes=attributes)
         self.call = call
         self.think_first = think_first
@@ -168,8 +170,8 @@ class ClosedLoop(Sender):
         users = self._wanted * load_factor(factor)
         if users > MOST_OBJECTS:
             raise ValueError(
-                f"{factor:.2g} times the load of {self.name!r} is {users:.2g} users, and it may "
-                f"have {MOST_OBJECTS:,}; give a smaller factor, or fewer load steps"
+                f"Scaling workload {self.name!r} by {factor:.2g} would require {users:.2g} users, "
+                f"but the limit is {MOST_OBJECTS:,}. Use a smaller factor or fewer load steps."
             )
         self._factor = load_factor(factor)
         self._set()

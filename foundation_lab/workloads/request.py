@@ -9,9 +9,10 @@ from __future__ import annotations
 
 import math
 from functools import partial
-from inspect import getgeneratorlocals
+from inspect import getgeneratorlocals, iscoroutinefunction, isgeneratorfunction
 from typing import TYPE_CHECKING, Any, ClassVar
 
+from foundation_lab.instants import reached
 from foundation_lab.simulation.invocation import error_name, invoke
 from foundation_lab.telemetry import events
 from foundation_lab.telemetry.context import NO_CAUSE, Context
@@ -87,7 +88,11 @@ def entered(ledger: Ledger, call: Callable[[], Any]) -> Generator[Any, Any, str]
     ledger.starts(client)
     failure: BaseException | None = None
     try:
-        yield from invoke(call)
+        result = yield from invoke(call)
+        if result is not None:
+            if callable(result) and reached(sim.now, started):
+                _warn_if_uncalled(sim, client, result)
+            del result
     except sim.endings as error:
         failure = error
     except BaseException as error:
@@ -96,9 +101,10 @@ def entered(ledger: Ledger, call: Callable[[], Any]) -> Generator[Any, Any, str]
         finishes(client, sim.outcome_of(error), error_name(error), sim.now - started)
         if isinstance(error, Exception):
             error.add_note(
-                f"raised in a request of {client!r} at t={sim.now:g} s. It ends the run, as a bug "
-                "does; what fails in the simulated world raises a ServiceError, such as "
-                f"BackendError, or what Simulation(failures=({error_name(error)},)) declares"
+                f"Raised in a request from {client!r} at t={sim.now:g} s. Unexpected exceptions "
+                "are treated as bugs and stop the run. To simulate a failure, raise a ServiceError "
+                "such as BackendError, or declare this type with "
+                f"Simulation(failures=({error_name(error)},))."
             )
         raise
     ledger.finished += 1
@@ -109,6 +115,23 @@ def entered(ledger: Ledger, call: Callable[[], Any]) -> Generator[Any, Any, str]
     outcome = sim.outcome_of(failure)
     finishes(client, outcome, error_name(failure), sim.now - started)
     return outcome
+
+
+class UncalledFunction(RuntimeWarning):
+    """A request returned a function instead of calling it, as in ``lambda: db.request``."""
+
+
+def _warn_if_uncalled(sim: Simulation, client: str, result: Any) -> None:
+    """Warn if an instant request returned a function that would have done the simulated work."""
+    name = getattr(result, "__name__", "function")
+    owner = getattr(result, "__self__", None)
+    is_service_call = name in {"request", "call"} and hasattr(owner, "sim")
+    if is_service_call or isgeneratorfunction(result) or iscoroutinefunction(result):
+        sim._ending.advise(
+            f"A request from {client!r} returned the function {name!r} without calling it, "
+            "so it succeeded instantly. Add the parentheses, as in 'lambda: db.request()'.",
+            UncalledFunction,
+        )
 
 
 def is_open(generator: Any, ledger: Ledger) -> bool:
@@ -217,6 +240,9 @@ class Sender:
 def load_factor(factor: float) -> float:
     """Return a load factor if it is a finite number from 0; otherwise raise `ValueError`."""
     if not (math.isfinite(factor) and factor >= 0):
-        message = f"factor={factor!r}; give a finite number, 0 (none) or more; 1 is the load itself"
+        message = (
+            f"factor={factor!r} is invalid. "
+            "Expected a finite number >= 0, where 1 is the normal load."
+        )
         raise ValueError(message)
     return float(factor)

@@ -111,7 +111,7 @@ class Sessions(Workload):
         if self.sessions != self.active + ended:
             broken.append(f"{self.sessions} sessions, but {self.active} active and {ended} ended")
         if not 0 <= self.in_flight <= self.active:
-            broken.append(f"{self.in_flight} requests in flight of {self.active} sessions")
+            broken.append(f"{self.in_flight} requests are in flight for {self.active} sessions")
         return broken
 
     # -- private -------------------------------------------------------------------------------
@@ -259,22 +259,23 @@ class PageGraph:
             for page, call in pages.items()
         }
         if not self._steps:
-            raise ValueError("pages={}; give one page or more")
+            raise ValueError("pages is empty. Define at least one page.")
         self.start = next(iter(self._steps)) if start is None else start
         for page in (self.start, *links, *(to for row in links.values() for to in row)):
             if page not in self._steps:
-                raise ValueError(f"there is no page {page!r}; there are: {', '.join(self._steps)}")
+                raise ValueError(f"Unknown page {page!r}. Available: {', '.join(self._steps)}.")
         self._links = {page: dict(links.get(page, {})) for page in self._steps}
         for page, row in self._links.items():
             if any(not 0 <= chance <= 1 for chance in row.values()) or sum(row.values()) > 1 + 1e-9:
                 raise ValueError(
-                    f"links of {page!r} are {row!r}; chances are from 0 to 1, 1 in all at most"
+                    f"links from {page!r} must have probabilities between 0 and 1 that sum to at "
+                    f"most 1, got {row!r}."
                 )
         stuck = [page for page in self._steps if page not in self._with_a_way_out()]
         if stuck:
             raise ValueError(
-                f"sessions never end after {stuck!r}; "
-                "let the chances of their links sum to less than 1"
+                f"Sessions that reach {stuck!r} can never end. "
+                "Make the link probabilities on one of these pages sum to less than 1."
             )
 
     def steps(self, stream: random.Random) -> Sequence[Step]:
@@ -320,5 +321,5 @@ def as_journey(steps: Steps | Journey) -> Journey:
         return steps  # type: ignore[return-value]
     route = tuple(s if isinstance(s, Step) else Step(*s) for s in steps)  # type: ignore[union-attr]
     if not route:
-        raise ValueError("steps=[]; a session has one step or more")
+        raise ValueError("steps is empty. A session requires at least one step.")
     return Route(route)

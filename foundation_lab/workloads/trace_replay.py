@@ -115,13 +115,17 @@ class TraceReplay(Workload):
         bootstrap: PositiveSeconds | None = None,
         attributes: Attributes | None = None,
     ) -> None:
-        a_function("call", call, "give a function of a row")
+        a_function("call", call, "Pass a function that takes a row.")
         timed = sorted(((_time_of(row, time), row) for row in _rows(rows)), key=itemgetter(0))
         begin = timed[0][0] if timed and origin is None else origin or 0.0
         seconds = [recorded - begin for recorded, _ in timed]
-        if not seconds or seconds[0] < 0:
-            what = f"the first is {-seconds[0]:g} s before origin={origin!r}" if seconds else "none"
-            raise ValueError(f"rows: {what}; give one row or more, from the origin on")
+        if not seconds:
+            raise ValueError("rows is empty. Pass at least one row.")
+        if seconds[0] < 0:
+            raise ValueError(
+                f"The first row is {-seconds[0]:g} s before origin={origin!r}. "
+                "Use an earlier origin, or drop the rows that precede it."
+            )
         length = max(period or 0.0, seconds[-1]) if repeat == 1 else _period(seconds, period)
         trace = Trace(tuple(second / speed for second in seconds), length / speed, repeat)
         self._rows = [row for _, row in timed]
@@ -188,11 +192,16 @@ def _time_of(row: Any, time: str | int | Callable[[Any], float]) -> float:
     except (KeyError, IndexError) as missing:
         if callable(time):
             raise
-        message = f"row {row!r} has no {time!r}; say with time= what holds the time of a row"
+        message = (
+            f"Row {row!r} has no {time!r} field. "
+            "Pass time= to specify which field holds the arrival time."
+        )
         raise ValueError(message) from missing
     seconds = as_seconds(found)
     if isinstance(seconds, bool) or seconds is None or not math.isfinite(seconds):
-        raise ValueError(f"the time of row {row!r} is {found!r}; give seconds, as a finite number")
+        raise ValueError(
+            f"Row {row!r} has an invalid time, {found!r}. Expected a finite number of seconds."
+        )
     return float(seconds)
 
 
@@ -204,6 +213,9 @@ def _period(seconds: list[float], period: float | None) -> float:
     if period is not None and math.isclose(period, span):  # the span is a rounded difference
         period = max(period, span)
     if period is None or not (math.isfinite(period) and period >= span and period > 0):
-        message = f"period={period!r}; the trace takes {span:.12g} s: give at least that, and not 0"
+        message = (
+            f"period={period!r} is invalid. "
+            f"It must be positive and at least as long as the trace ({span:.12g} s)."
+        )
         raise ValueError(message)
     return period

@@ -13,6 +13,7 @@ from typing import TYPE_CHECKING, Any
 from foundation_lab.instants import reached
 from foundation_lab.quantities import Many, checks_itself, converts_arguments
 from foundation_lab.simulation.arguments import a_function, whole_or_none, with_method
+from foundation_lab.simulation.ending.foreign import warn_if_foreign
 from foundation_lab.simulation.queues.slots import Slots
 from foundation_lab.telemetry import events
 from foundation_lab.telemetry.context import NO_CAUSE, Context
@@ -90,8 +91,14 @@ class Workload(Sender):
         max_in_flight: Many | None = None,
         attributes: Attributes | None = None,
     ) -> None:
-        with_method("arrivals", arrivals, "times", "give poisson(rate), constant_rate(rate), ...")
-        a_function("call", call)
+        warn_if_foreign(sim, getattr(call, "__self__", None))
+        with_method(
+            "arrivals",
+            arrivals,
+            "times",
+            "Pass an arrival process, such as poisson(rate) or constant_rate(rate).",
+        )
+        a_function("call", call, "Pass a function that takes no arguments, such as db.request.")
         whole_or_none("max_in_flight", max_in_flight)
         super().__init__(sim, name, node=node, attributes=attributes)
         self.call = call

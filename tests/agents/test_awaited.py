@@ -400,7 +400,9 @@ def test_manager_that_waits_in_its_own_handler_is_told_where_to_wait(is_coroutin
     sim.run()
     assert winners == ["c"]
     registry.register("inside", behaviour=net.handle, on_start=wait)
-    with pytest.raises(RuntimeError, match=r"'inside' waits .* agent\.after\(0, \.\.\.\) or as"):
+    with pytest.raises(
+        RuntimeError, match=r"'inside' cannot wait .* agent\.after\(0, \.\.\.\) or as"
+    ):
         sim.run()
 
 

@@ -112,9 +112,9 @@ def test_timers_end_with_their_agent(end: str) -> None:
 def test_result_in_place_of_a_function_raises() -> None:
     _, registry = make_registry(20)
     result: Any = None
-    with pytest.raises(TypeError, match="call=None; give a function without arguments"):
+    with pytest.raises(TypeError, match=r"call=None.* function.* arguments"):
         registry.register("a").after(1, result)
-    with pytest.raises(TypeError, match="behaviour=3; give a function of the agent and a message"):
+    with pytest.raises(TypeError, match=r"behaviour=3.* function.* agent and a message"):
         registry.register("b", behaviour=3)  # type: ignore[arg-type]
 
 

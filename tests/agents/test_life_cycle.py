@@ -41,15 +41,15 @@ def test_illegal_transition_error_lists_legal_ones(before: AgentState, after: Ag
     if after in TRANSITIONS[before]:
         check_transition("a", before, after)
         return
-    legal = ", ".join(TRANSITIONS[before]) or "nothing any more"
-    message = f"agent 'a' cannot go from {before} to {after}; from {before} it can go to: {legal}"
+    legal = ", ".join(TRANSITIONS[before]) or "none"
+    message = f"Agent 'a' cannot go from {before} to {after}. Valid next states: {legal}"
     with pytest.raises(ValueError, match=re.escape(message)):
         check_transition("a", before, after)
 
 
 def test_illegal_and_inconsistent_state_changes_are_reported() -> None:
     assert chain_violations("a", [("idle", "unregistered")]) == [
-        "a went from idle to unregistered, which is not legal"
+        "a made an illegal transition from idle to unregistered"
     ]
     assert chain_violations("a", [("idle", "busy"), ("busy", "idle")], "busy") == [
         "a is busy, but its last change was to idle"
@@ -63,7 +63,7 @@ def test_illegal_and_inconsistent_state_changes_are_reported() -> None:
         ("paused", "runs", []),
         ("idle", "none", []),
         ("busy", "none", ["a is busy without a session"]),
-        ("busy", "over", ["a is engaged in a session that does not run"]),
+        ("busy", "over", ["a is engaged in a session that is not running"]),
         ("idle", "runs", ["a is idle but engaged in a session"]),
     ],
 )

@@ -47,5 +47,5 @@ def test_a_simulated_failure_in_main_crashes_the_agent():
 
 
 def test_main_that_is_no_function_is_refused():
-    with pytest.raises(TypeError, match=r"main=.*give a function of the agent"):
+    with pytest.raises(TypeError, match=r"function.* agent"):
         team(main=3)

@@ -118,11 +118,11 @@ def test_causes_explains_an_open_session_and_counts_messages_that_were_sent_with
 @pytest.mark.parametrize(
     ("mistake", "remedy"),
     [
-        (lambda ada: PeerSession("ada", "swim"), "give the agent or the mailbox itself"),
-        (lambda ada: PeerSession(ada, 3), "the name of the protocol"),
-        (lambda ada: PeerSession(ada, "swim", agents="bela"), "give a list of ids"),
-        (lambda ada: ada.send("bela", "ping", session="swim-1"), "give a PeerSession"),
-        (lambda ada: ada.send("bela", {"a": 1}), "as body="),
+        (lambda ada: PeerSession("ada", "swim"), "Agent or Mailbox"),
+        (lambda ada: PeerSession(ada, 3), "protocol name"),
+        (lambda ada: PeerSession(ada, "swim", agents="bela"), "list of ids"),
+        (lambda ada: ada.send("bela", "ping", session="swim-1"), "PeerSession"),
+        (lambda ada: ada.send("bela", {"a": 1}), "pass body="),
         (lambda ada: ada.network.mailbox("box").send("ada", "ping", 1), "type='ping', body=1"),
     ],
 )
@@ -182,7 +182,7 @@ def test_a_session_without_agents_is_found_by_all_and_a_leader_prefers_its_own()
     later.complete()
     PeerSession(chen, "paxos", 1, agents=["dora"])
     assert PeerSession.find(ada, "paxos", 1) is own
-    with pytest.raises(ValueError, match="protocol=''"):
+    with pytest.raises(ValueError, match="protocol must not be empty"):
         PeerSession(ada, "")
 
 

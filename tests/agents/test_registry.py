@@ -33,7 +33,7 @@ def test_registry_returns_state_and_health_by_id() -> None:
 def test_duplicate_id_raises() -> None:
     registry = AgentRegistry(Simulation(seed=3))
     registry.register("a")
-    with pytest.raises(ValueError, match="'a' is registered already; unregister it first"):
+    with pytest.raises(ValueError, match=r"'a' is already registered.* unregister it first"):
         registry.register("a")
     assert len(registry) == 1
 
@@ -48,7 +48,7 @@ def test_unknown_id_error_lists_nearest_ids(call: str) -> None:
 
 def test_string_as_capabilities_raises() -> None:
     registry = AgentRegistry(Simulation(seed=5))
-    with pytest.raises(TypeError, match="give a list of words"):
+    with pytest.raises(TypeError, match=r"\['vote'\]"):
         registry.register("a", "vote")
 
 

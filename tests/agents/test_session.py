@@ -352,7 +352,7 @@ def test_one_text_is_no_list_of_participants() -> None:
     for name in ("a", "b", "anna"):
         registry.register(name)
     coordinator = Coordinator(sim, registry)
-    with pytest.raises(TypeError, match=r"participants='anna'; give a list of ids: \['anna'\]"):
+    with pytest.raises(TypeError, match=r"participants='anna'.* list of ids, such as \['anna'\]"):
         coordinator.coordinate_agents("anna", "dig")
     assert coordinator.coordinate_agents("ab", "dig").participants == ("a", "b")
 
@@ -361,7 +361,7 @@ def test_unknown_or_duplicate_participants_raise() -> None:
     _, coordinator = make_coordinator(22)
     with pytest.raises(UnknownName, match="did you mean 'agent_"):
         coordinator.session(["agent_9"], Assignment("dig"), timeout=1.0)
-    with pytest.raises(ValueError, match="agent_1 cannot take part twice"):
+    with pytest.raises(ValueError, match="duplicates: agent_1"):
         coordinator.session(["agent_1", "agent_1"], Assignment("dig"), timeout=1.0)
     with pytest.raises(ValueError, match="at least one agent"):
         coordinator.session([], Assignment("dig"), timeout=1.0)
@@ -372,10 +372,10 @@ def test_running_a_session_twice_or_with_a_used_id_raises() -> None:
     session = coordinator.session(AGENTS[:1], Assignment("dig"), timeout=5.0, session_id="s")
     twin = coordinator.session(AGENTS[1:], Assignment("dig"), timeout=5.0, session_id="s")
     process, other = session.start(), twin.start()
-    with pytest.raises(ValueError, match="a session 's' runs already"):
+    with pytest.raises(ValueError, match="Session 's' is already"):
         sim.run(until=other)
     assert sim.run(until=process) == "success"
-    with pytest.raises(RuntimeError, match="session 's' is completed; make a new one"):
+    with pytest.raises(RuntimeError, match=r"Session 's'.* completed.* new"):
         next(session.run())
 
 
@@ -384,7 +384,7 @@ def test_agent_has_one_session_at_a_time() -> None:
     coordinator.coordinate(AGENTS, Assignment("dig"), timeout=9.0)
     other = coordinator.session(AGENTS, Assignment("fill"), timeout=9.0)
     sim.run(until=0.5)
-    with pytest.raises(ValueError, match="agent 'agent_1' is busy; only an idle one is free"):
+    with pytest.raises(ValueError, match=r"Agent 'agent_1' is busy\. Only an idle"):
         coordinator.registry.get("agent_1").engage(other)
 
 
@@ -408,7 +408,7 @@ def test_simulation_can_be_deleted_during_a_session() -> None:
 
 def test_coordinator_without_network_raises() -> None:
     sim = Simulation(seed=24)
-    with pytest.raises(ValueError, match="registry 'agents' has no network"):
+    with pytest.raises(ValueError, match="Registry 'agents' has no network"):
         Coordinator(sim, AgentRegistry(sim))
 
 

@@ -223,7 +223,7 @@ def test_handler_may_wait_only_for_a_session_of_other_agents(vote):
     sim.run()
     assert sim.recording.sessions["result"].to_list() == ["yes"]
     chair.registry.get("b").send("a", body=["a", "b", "c"])
-    with pytest.raises(RuntimeError, match="'a' waits"):
+    with pytest.raises(RuntimeError, match="'a' cannot wait"):
         sim.run()
 
 

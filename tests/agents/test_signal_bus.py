@@ -124,7 +124,7 @@ def test_subscriptions_are_unique_and_can_be_cancelled() -> None:
     sim = Simulation(seed=7)
     bus = SignalBus(sim)
     bus.subscribe("alice", "ping", nothing)
-    with pytest.raises(ValueError, match="unsubscribe it first"):
+    with pytest.raises(ValueError, match="Unsubscribe it first"):
         bus.subscribe("alice", "pong", nothing)
     with pytest.raises(UnknownName, match="did you mean 'alice'"):
         bus.unsubscribe("alcie")

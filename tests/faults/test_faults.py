@@ -117,7 +117,7 @@ def test_fault_is_active_at_its_start_and_inactive_at_its_end() -> None:
 def test_fault_in_the_past_is_refused_and_none_is_scheduled() -> None:
     sim = Simulation(seed=SEED, initial_time=10)
     db = backend(sim)
-    with pytest.raises(SchedulingError, match="outage of 'db' would begin at 5 s, but it is 10 s"):
+    with pytest.raises(SchedulingError, match=r"outage into 'db' at 5 s.* 10"):
         inject(sim, db, [Outage(service="db", start=11), Outage(service="db", start=5)])
     sim.run(until=12)
     assert db.available
@@ -126,7 +126,7 @@ def test_fault_in_the_past_is_refused_and_none_is_scheduled() -> None:
 def test_fault_of_another_service_is_refused_and_none_is_scheduled() -> None:
     sim = Simulation(seed=SEED)
     db = backend(sim)
-    message = "outage of 'nonsense' on service 'db'; give service='db'"
+    message = r"outage into 'db'.* service='db'"
     with pytest.raises(ValueError, match=message):
         inject(sim, db, [Outage(service="db", start=1), Outage(service="nonsense", start=1)])
     sim.run(until=2)
@@ -134,26 +134,50 @@ def test_fault_of_another_service_is_refused_and_none_is_scheduled() -> None:
 
 
 NO_SENSE: list[tuple[Fault, str]] = [
-    (Outage(service="db", start=1, duration=0), "outage of 'db': duration=0; give seconds > 0"),
-    (SlowDown(start=1, factor=math.inf), "slow_down of 'db': factor=inf; give a number > 0"),
-    (ErrorRate(start=1, rate=1.5), "rate=1.5; give a share from 0 to 1"),
-    (Latency(delay=-1), "latency of 'db': delay=-1; give seconds from 0"),
-    (Latency(delay=1, jitter=math.nan), "jitter=nan; give seconds from 0"),
-    (Hang(probability=2), "hang of 'db': probability=2; give a share from 0 to 1"),
-    (Reset(after=-1), "connection_reset of 'db': after=-1; give seconds from 0"),
-    (LostRequest(detect_after=-1), "lost_request of 'db': detect_after=-1; give seconds from 0"),
-    (CpuStress(share=1), "cpu_stress of 'db': share=1; give a share from 0 up to, but not incl"),
-    (CapacityLoss(), "capacity_loss of 'db': places=None; give either places or share"),
-    (CapacityLoss(places=1, share=0.5), "share=0.5; leave it out beside places=1"),
-    (CapacityLoss(share=0), "share=0; give a share above 0, up to 1"),
-    (CapacityLoss(places=0), "places=0; give a whole number from 1"),
-    (Crash(down_for=0), "crash of 'db': down_for=0; give seconds > 0"),
-    (Crash(state="solid"), "crash of 'db': state='solid'; give 'volatile' or 'durable'"),
-    (CacheFlush(), "cache_flush of 'db': a backend has no flush; give a target"),
-    (LoadStep(factor=2), "load_step of 'db': a backend has no change_load; give a target"),
-    (ClockSkew(offset=1), "clock_skew of 'db': a backend has no skew and correct; give a target"),
-    (QueueRedrive(), "queue_redrive of 'db': a backend has no redrive; give a target"),
-    (RollingDeploy(down_for=1), "rolling_deploy of 'db': a backend has no rolling_deploy"),
+    (
+        Outage(service="db", start=1, duration=0),
+        "outage into 'db': duration=0 is invalid. Expected a duration > 0",
+    ),
+    (
+        SlowDown(start=1, factor=math.inf),
+        "slow_down into 'db': factor=inf is invalid. Expected a finite number > 0",
+    ),
+    (ErrorRate(start=1, rate=1.5), "rate=1.5 is invalid. Expected a number between 0 and 1"),
+    (Latency(delay=-1), "latency into 'db': delay=-1 is invalid. Expected a finite number >= 0"),
+    (Latency(delay=1, jitter=math.nan), "jitter=nan is invalid. Expected a finite number >= 0"),
+    (
+        Hang(probability=2),
+        "hang into 'db': probability=2 is invalid. Expected a number between 0 and 1",
+    ),
+    (
+        Reset(after=-1),
+        "connection_reset into 'db': after=-1 is invalid. Expected a finite number >= 0",
+    ),
+    (
+        LostRequest(detect_after=-1),
+        "lost_request into 'db': detect_after=-1 is invalid. Expected a finite number >= 0",
+    ),
+    (
+        CpuStress(share=1),
+        "cpu_stress into 'db': share=1 is invalid. Expected a number >= 0 and < 1",
+    ),
+    (CapacityLoss(), "capacity_loss into 'db': places=None is invalid. Set either places or share"),
+    (
+        CapacityLoss(places=1, share=0.5),
+        "share=0.5 is invalid. It cannot be combined with places=1",
+    ),
+    (CapacityLoss(share=0), "share=0 is invalid. Expected a number > 0 and <= 1"),
+    (CapacityLoss(places=0), "places=0 is invalid. Expected an integer >= 1"),
+    (Crash(down_for=0), "crash into 'db': down_for=0 is invalid. Expected a finite number > 0"),
+    (
+        Crash(state="solid"),
+        "crash into 'db': state='solid' is invalid. Expected 'volatile' or 'durable'",
+    ),
+    (CacheFlush(), "cache_flush into 'db': this backend does not support"),
+    (LoadStep(factor=2), "load_step into 'db': this backend does not support"),
+    (ClockSkew(offset=1), "clock_skew into 'db': this backend does not support"),
+    (QueueRedrive(), "queue_redrive into 'db': this backend does not support"),
+    (RollingDeploy(down_for=1), "rolling_deploy into 'db': this backend does not support"),
 ]
 
 
@@ -168,18 +192,18 @@ def test_fault_with_invalid_parameters_is_refused(fault: Fault, message: str) ->
 def test_unsupported_fault_raises_an_error_that_lists_the_supported_ones() -> None:
     sim = Simulation(seed=SEED)
     bulkhead = Bulkhead(sim, "api", max_concurrent=1)
-    with pytest.raises(ValueError, match="hang of 'api': a bulkhead can have capacity_loss, crash"):
+    with pytest.raises(ValueError, match=r"hang into 'api': this bulkhead.* capacity_loss, crash"):
         inject(sim, bulkhead, Hang())
-    with pytest.raises(ValueError, match="can have capacity_loss, crash; give one of these"):
+    with pytest.raises(ValueError, match="these faults: capacity_loss, crash"):
         inject(sim, bulkhead, Latency(delay=1))
-    with pytest.raises(ValueError, match="outage of 'plain': a service can have crash; give one"):
+    with pytest.raises(ValueError, match=r"outage into 'plain': this service.* crash"):
         inject(sim, Service(sim, "plain"), Outage())
-    with pytest.raises(ValueError, match="a clock cannot have faults of this kind; give a serv"):
+    with pytest.raises(ValueError, match=r"clock does not support .* a service"):
         inject(sim, NodeClock(sim, "a"), Outage())
     bulkhead.impairments = Impairments()
-    with pytest.raises(ValueError, match="can have error_rate, outage, slow_down, slow_node, cpu"):
+    with pytest.raises(ValueError, match="error_rate, outage, slow_down, slow_node, cpu"):
         inject(sim, bulkhead, Pause())
-    with pytest.raises(ValueError, match="target=\\[\\]; give at least one service"):
+    with pytest.raises(ValueError, match=r"target=\[\].* least one service"):
         inject(sim, [], Hang())
 
 
@@ -340,7 +364,7 @@ def test_slow_node_slows_only_services_on_that_node() -> None:
     callers = [ask(sim, each.request) for each in (*there, elsewhere)]
     sim.run()
     assert endings(callers) == [("ok", 3), ("ok", 3), ("ok", 1)]
-    with pytest.raises(ValueError, match="slow_node of node 'b': no service there can have it"):
+    with pytest.raises(ValueError, match="No service on node 'b' supports slow_node"):
         inject(sim, Node("b"), SlowNode(factor=3))
 
 
@@ -535,13 +559,13 @@ def test_rolling_deploy_calls_the_method_of_its_target() -> None:
     sim = Simulation(seed=SEED)
     fleet = Fleet(sim.timeout(5))
     (fault_id,) = inject(sim, fleet, RollingDeploy(max_unavailable=3), when=Once(at=1))
-    with pytest.raises(ValueError, match="down_for=2; give it for several services, and for these"):
+    with pytest.raises(ValueError, match=r"down_for=2.* services"):
         inject(sim, fleet, RollingDeploy(down_for=2))
-    with pytest.raises(ValueError, match="max_unavailable=-1; give a whole number from 0"):
+    with pytest.raises(ValueError, match=r"max_unavailable=-1.* 0"):
         inject(sim, fleet, RollingDeploy(max_unavailable=-1))
     (wrong,) = RollingDeploy(down_for=2, max_unavailable=0).wrong()
-    assert wrong == ("max_unavailable", 0, "give a whole number from 1")
-    with pytest.raises(ValueError, match="a group has no restart; give a target that can have"):
+    assert wrong == ("max_unavailable", 0, "Expected an integer >= 1.")
+    with pytest.raises(ValueError, match="this group does not support"):
         inject(sim, [fleet], RollingDeploy(down_for=2))
     sim.run()
     assert fleet.asked == [3]
@@ -565,7 +589,7 @@ def test_load_is_the_product_of_all_load_steps() -> None:
     shop = Stub()
     inject(sim, shop, [LoadStep(start=1, factor=2), LoadStep(start=2, factor=3, duration=4)])
     inject(sim, shop, LoadStep(factor=0), when=Window(start=3, duration=1))
-    with pytest.raises(ValueError, match="load_step of 'shop': factor=-1; give a number from 0"):
+    with pytest.raises(ValueError, match=r"load_step into 'shop': factor=-1.* number >= 0"):
         inject(sim, shop, LoadStep(factor=-1))
     sim.run()
     assert shop.factors == [(1, 2), (2, 6), (3, 0), (4, 6), (6, 2)]
@@ -584,7 +608,7 @@ def test_cache_flush_empties_the_cache_at_one_instant() -> None:
     evicted = sim.recording.frame(Cache.Evicted)
     assert evicted.select("time", "key", "reason").rows() == [(3, k, "flushed") for k in "ab"]
     assert spans(sim) == [("cache_flush:cache:3", 3, 3)]
-    with pytest.raises(ValueError, match="duration=1; leave it out; it lasts as long as it takes"):
+    with pytest.raises(ValueError, match=r"duration=1.* its own duration"):
         inject(sim, cache, CacheFlush(), when=Once(at=9, duration=1))
 
 
@@ -609,7 +633,7 @@ def test_queue_redrive_lasts_until_all_messages_are_moved() -> None:
     assert moved(sim) == [(3, "jobs"), (3.5, "jobs"), (4, "jobs")]
     assert spans(sim) == [("queue_redrive:letters:3", 3, 4)]
     assert sim.recording.frame(events.fault.Injected)["parameters"].to_list() == ['{"rate":2}']
-    with pytest.raises(ValueError, match="duration=1; leave it out; it lasts as long as it takes"):
+    with pytest.raises(ValueError, match=r"duration=1.* its own duration"):
         inject(sim, letters, QueueRedrive(), when=Once(at=9, duration=1))
 
 
@@ -654,15 +678,18 @@ def test_redrive_ends_when_the_destination_goes_down() -> None:
 @pytest.mark.parametrize(
     ("fault", "message"),
     [
-        (QueueRedrive(rate=0), "rate=0; give letters a second, above 0"),
-        (QueueRedrive(to="letters"), "to='letters'; that is the queue itself; give another"),
-        (QueueRedrive(to="leters"), "to='leters'; there is no such queue; give the name of one"),
+        (QueueRedrive(rate=0), "rate=0 is invalid. Expected a finite number > 0"),
+        (
+            QueueRedrive(to="letters"),
+            "to='letters' is invalid. A queue cannot be redriven to itself",
+        ),
+        (QueueRedrive(to="leters"), "to='leters' is invalid. Use the name of an existing queue"),
     ],
 )
 def test_redrive_with_invalid_rate_or_destination_is_refused(fault: Fault, message: str) -> None:
     sim = Simulation(seed=SEED)
     letters, _ = dead_letters(sim)
-    with pytest.raises(ValueError, match=f"queue_redrive of 'letters': {message}"):
+    with pytest.raises(ValueError, match=f"queue_redrive into 'letters': {message}"):
         inject(sim, letters, fault, when=Once(at=1))
 
 

@@ -169,17 +169,37 @@ def test_each_of_several_targets_has_its_own_fault() -> None:
 
 
 NO_SENSE: list[tuple[Fault, When, str]] = [
-    (Outage(), Once(at=1, duration=-1), "outage of 'db': duration=-1; give seconds > 0"),
-    (Outage(), Window(start=1), "duration=inf; a window has an end: give seconds, or Once(at=...)"),
-    (Outage(), Periodic(every=0), "outage of 'db': every=0; give seconds > 0"),
-    (Outage(), Periodic(every=1, times=0), "times=0; give a whole number from 1"),
-    (Outage(), Periodic(every=1, until=0), "until=0; give a time to come; it is 0"),
-    (Outage(), Poisson(rate=0), "rate=0; give how many a second, > 0"),
-    (Outage(), Poisson(rate=1, start=-1), "start=-1; give seconds from 0"),
-    (Outage(), OnEvent(event=Service.Stopped, delay=-1), "delay=-1; give seconds from 0"),
-    (Outage(), OnEvent(event=Service.Stopped, times=0), "times=0; give a whole number from 1"),
-    (Outage(start=5), Once(at=1), "outage of 'db': start=5; leave it out beside when="),
-    (Outage(duration=5), Once(at=1), "duration=5; leave it out beside when=, which has a duration"),
+    (
+        Outage(),
+        Once(at=1, duration=-1),
+        "outage into 'db': duration=-1 is invalid. Expected a duration > 0",
+    ),
+    (Outage(), Window(start=1), "duration=inf is invalid. A Window must have a finite duration"),
+    (
+        Outage(),
+        Periodic(every=0),
+        "outage into 'db': every=0 is invalid. Expected a finite number > 0",
+    ),
+    (Outage(), Periodic(every=1, times=0), "times=0 is invalid. Expected an integer >= 1"),
+    (
+        Outage(),
+        Periodic(every=1, until=0),
+        "until=0 is invalid. It must be later than the current time, 0",
+    ),
+    (Outage(), Poisson(rate=0), "rate=0 is invalid. Expected a finite number > 0"),
+    (Outage(), Poisson(rate=1, start=-1), "start=-1 is invalid. Expected a finite number >= 0"),
+    (
+        Outage(),
+        OnEvent(event=Service.Stopped, delay=-1),
+        "delay=-1 is invalid. Expected a finite number >= 0",
+    ),
+    (
+        Outage(),
+        OnEvent(event=Service.Stopped, times=0),
+        "times=0 is invalid. Expected an integer >= 1",
+    ),
+    (Outage(start=5), Once(at=1), "outage into 'db': start=5 is invalid. When passing when="),
+    (Outage(duration=5), Once(at=1), "duration=5 is invalid. When passing when="),
 ]
 
 
@@ -197,9 +217,7 @@ def test_invalid_schedule_is_refused(fault: Fault, when: When, message: str) -> 
 @pytest.mark.parametrize("when", [Once(at=1), Window(start=1, duration=1), Periodic(every=1)])
 def test_schedule_in_the_past_is_refused(when: When) -> None:
     sim = Simulation(seed=SEED, initial_time=9)
-    with pytest.raises(
-        SchedulingError, match="outage of 'db' would begin at 1 s, but it is 9 s already; give a"
-    ):
+    with pytest.raises(SchedulingError, match=r"outage into 'db' at 1 s.* already at 9"):
         inject(sim, Backend(sim, "db", service_time=1), Outage(), when=when)
 
 

@@ -111,8 +111,8 @@ def test_stopped_fallback_rejects_calls() -> None:
 @pytest.mark.parametrize(
     ("arguments", "message"),
     [
-        ({}, "was given none of them; give one of value, function and call"),
-        ({"value": 1, "call": work}, "was given value and call; give one of"),
+        ({}, "one of value, function or call, got none"),
+        ({"value": 1, "call": work}, "got value and call"),
     ],
 )
 def test_fallback_requires_exactly_one_source(arguments: dict[str, Any], message: str) -> None:

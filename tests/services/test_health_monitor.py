@@ -118,7 +118,7 @@ def test_check_results_are_converted_to_health_values() -> None:
         Health.UNKNOWN,
     ]
     assert set(BADNESS) == set(Health)
-    with pytest.raises(TypeError, match="a health check returned None"):
+    with pytest.raises(TypeError, match="health check returned None"):
         as_health(None)
     with pytest.raises(ValueError, match="'fine'"):
         as_health("fine")
@@ -396,10 +396,10 @@ def test_invalid_check_is_rejected(
 def test_target_needs_a_unique_name_and_a_check() -> None:
     sim = Simulation(seed=15)
     monitor = HealthMonitor(sim, "monitor")
-    with pytest.raises(TypeError, match="target 'disk' is not a service"):
+    with pytest.raises(TypeError, match="'disk' has no health check"):
         monitor.watch("disk")
     monitor.watch("disk", lambda: True)
-    with pytest.raises(ValueError, match="watches 'disk' already"):
+    with pytest.raises(ValueError, match="already watching 'disk'"):
         monitor.watch("disk", lambda: True)
     with pytest.raises(UnknownName, match="unknown target 'dusk'; did you mean 'disk'"):
         monitor.status_of("dusk")

@@ -289,5 +289,5 @@ def test_pipelines_can_be_nested_and_contain_functions() -> None:
 
 @pytest.mark.parametrize("stage", [42, Timeout])
 def test_invalid_stage_is_rejected(stage: Any) -> None:
-    with pytest.raises(TypeError, match="cannot wrap a call; give a service"):
+    with pytest.raises(TypeError, match="not a valid pipeline stage"):
         pipeline(stage)

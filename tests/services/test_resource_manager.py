@@ -242,7 +242,7 @@ def test_events_name_the_manager_and_the_resource() -> None:
 @pytest.mark.parametrize("limit", [0, 1.5, True])
 def test_invalid_limit_is_rejected_and_registers_no_component(limit: Any) -> None:
     sim = Simulation(seed=9)
-    message = rf"resource manager 'office': limits\['licence'\]={limit} is invalid. Expected an integer >= 1"
+    message = rf"resource manager 'office': limits\['licence'\]={limit} .* integer >= 1"
     with pytest.raises(ValueError, match=message):
         ResourceManager(sim, "office", {"licence": limit})
     assert not sim.components

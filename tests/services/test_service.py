@@ -34,7 +34,7 @@ def test_stop_and_restart_emit_one_event_each() -> None:
 
 def test_running_service_cannot_be_restarted() -> None:
     service = Service(Simulation(seed=3), "worker")
-    with pytest.raises(RuntimeError, match="service 'worker' is up; kill or stop it"):
+    with pytest.raises(RuntimeError, match=r"service 'worker'.* up.* stop\(\) or kill"):
         service.restart()
 
 
@@ -73,12 +73,12 @@ def test_service_names_are_unique_within_a_kind() -> None:
     sim = Simulation(seed=7)
     Service(sim, "worker")
     ResourceManager(sim, "worker", {"slot": 1})
-    with pytest.raises(ValueError, match="service 'worker' exists already"):
+    with pytest.raises(ValueError, match="service 'worker' already exists"):
         Service(sim, "worker")
 
 
 def test_service_name_must_not_be_empty() -> None:
-    with pytest.raises(ValueError, match="a service needs a name"):
+    with pytest.raises(ValueError, match="service name must be a non-empty"):
         Service(Simulation(seed=8), "")
 
 

@@ -226,7 +226,7 @@ def test_stopped_timeout_rejects_calls() -> None:
     ("seconds", "abandon", "message"),
     [
         (0, "interrupt", "seconds=0"),
-        (1, "forget", "unfinished_work='forget'; give 'interrupt' or 'ghost'"),
+        (1, "forget", r"unfinished_work='forget'.* 'interrupt' or 'ghost'"),
     ],
 )
 def test_invalid_argument_is_rejected(seconds: float, abandon: str, message: str) -> None:

@@ -48,27 +48,43 @@ if TYPE_CHECKING:
     from collections.abc import Callable
 
 UNFIT: list[tuple[Callable[[Simulation, Any], object], Any, str]] = [
-    (lambda _sim, it: on_off(5, it, 2), "long", "on='long'; give seconds, or a distribution"),
-    (lambda sim, it: CircuitBreaker(sim, "x", counting=it), "window", "counting='window'; give a"),
+    (lambda _sim, it: on_off(5, it, 2), "long", "on='long' is invalid. Pass a number of seconds"),
+    (
+        lambda sim, it: CircuitBreaker(sim, "x", counting=it),
+        "window",
+        "counting='window' is invalid. Pass a",
+    ),
     (lambda sim, it: CircuitBreaker(sim, "x", counting=it), TimeWindow, "counting=<class"),
     (
         lambda sim, it: CircuitBreaker(sim, "x", ignore=it),
         ["oops"],
-        "ignore=['oops']; give an exce",
+        "ignore=['oops'] is invalid. Pass an exce",
     ),
-    (lambda sim, it: Retry(sim, "x", never_on=it), 5, "never_on=5; give an exception type"),
+    (
+        lambda sim, it: Retry(sim, "x", never_on=it),
+        5,
+        "never_on=5 is invalid. Pass an exception type",
+    ),
     (
         lambda sim, it: Retry(sim, "x", retry_on=it),
         [OSError],
-        "; give an exception type, a tuple of them, or a predicate on the exception",
+        "Pass an exception type, a tuple of types, or a predicate",
     ),
-    (lambda sim, it: Retry(sim, "x", backoff=it), 0.5, "backoff=0.5; give fixed_backoff(seconds)"),
+    (
+        lambda sim, it: Retry(sim, "x", backoff=it),
+        0.5,
+        "backoff=0.5 is invalid. Pass a backoff, such as fixed_backoff(seconds)",
+    ),
     (lambda sim, it: Retry(sim, "x", backoff=it), exponential_backoff, "backoff=<function"),
     (lambda sim, it: Retry(sim, "x", budget=it), WindowBudget, "budget=<class"),
-    (lambda sim, it: RateLimiter(sim, "x", it), TokenBucket(1, 1), "; give a function that makes"),
-    (lambda sim, it: AdaptiveLimiter(sim, "x", it), AIMDLimit(), "; give a function that makes"),
-    (lambda sim, it: AdaptiveLimiter(sim, "x", it), lambda: 5, "limit()=5; give a function that"),
-    (lambda _sim, it: WindowedLimit(it), 5, "inner=5; give a limit that learns"),
+    (lambda sim, it: RateLimiter(sim, "x", it), TokenBucket(1, 1), "Pass a factory function"),
+    (lambda sim, it: AdaptiveLimiter(sim, "x", it), AIMDLimit(), "Pass a factory function"),
+    (
+        lambda sim, it: AdaptiveLimiter(sim, "x", it),
+        lambda: 5,
+        "limit()=5 is invalid. Pass a factory function",
+    ),
+    (lambda _sim, it: WindowedLimit(it), 5, "inner=5 is invalid. Pass an adaptive limit"),
     (lambda _sim, it: WindowedLimit(it), AIMDLimit, "inner=<class"),
     (
         lambda _sim, it: ControlledDelay(order=it),
@@ -76,17 +92,21 @@ UNFIT: list[tuple[Callable[[Simulation, Any], object], Any, str]] = [
         "order=5 is invalid. Pass a queue discipline, such as Lifo()",
     ),
     (lambda _sim, it: CoDel(order=it), Fifo, "order=<class"),
-    (lambda sim, it: Fallback(sim, "x", function=it), 5, "function=5; give a function of the"),
-    (lambda sim, it: Fallback(sim, "x", call=it), 5, "call=5; give a function"),
+    (
+        lambda sim, it: Fallback(sim, "x", function=it),
+        5,
+        "function=5 is invalid. Pass a function that takes the",
+    ),
+    (lambda sim, it: Fallback(sim, "x", call=it), 5, "call=5 is invalid. Pass a function"),
     (
         lambda sim, it: Backend(sim, "x", service_time=it),
         "fast",
-        "service_time='fast'; give seconds",
+        "service_time='fast' is invalid. Pass a number of seconds",
     ),
     (
         lambda sim, it: Backend(sim, "x", service_time=it),
         lambda: 3,
-        "; give seconds, or a distribution",
+        "Pass a number of seconds",
     ),
     (
         lambda sim, it: Backend(sim, "x", service_time=1, discipline=it),
@@ -94,32 +114,68 @@ UNFIT: list[tuple[Callable[[Simulation, Any], object], Any, str]] = [
         "discipline='lifo' is invalid. Pass a q",
     ),
     (lambda sim, it: Backend(sim, "x", service_time=1, discipline=it), Fifo, "discipline=<class"),
-    (lambda sim, it: Supervisor(sim, "x", [it]), 5, "child 5 of supervisor 'x' is not a service"),
-    (lambda sim, it: Workload(sim, "x", it, int), 5, "arrivals=5; give poisson(rate)"),
+    (lambda sim, it: Supervisor(sim, "x", [it]), 5, "services and agents, got 5"),
+    (
+        lambda sim, it: Workload(sim, "x", it, int),
+        5,
+        "arrivals=5 is invalid. Pass an arrival process",
+    ),
     (lambda sim, it: Workload(sim, "x", it, int), constant_rate, "arrivals=<function"),
-    (lambda sim, it: Workload(sim, "x", constant_rate(1), it), 5, "call=5; give a function"),
-    (lambda sim, it: ClosedLoop(sim, "x", users=1, think_time=1, call=it), 5, "call=5; give a fun"),
-    (lambda sim, it: TraceReplay(sim, "x", [{"time": 1}], it), 5, "call=5; give a function"),
-    (lambda sim, it: Sessions(sim, "x", constant_rate(1), [("home", it)]), 5, "call=5; give a fun"),
-    (lambda sim, it: Consumer(sim, "x", Queue(sim, "q"), it), 5, "handler=5; give a function of a"),
-    (lambda sim, it: Autoscaler(sim, "x", it, target=1), 5, "replicas=5; give a ReplicaSet"),
-    (lambda sim, it: EventLoop(sim, "x", steps=it), 5, "steps=5; give Cpu(seconds) and Io(seconds"),
+    (
+        lambda sim, it: Workload(sim, "x", constant_rate(1), it),
+        5,
+        "call=5 is invalid. Pass a function",
+    ),
+    (
+        lambda sim, it: ClosedLoop(sim, "x", users=1, think_time=1, call=it),
+        5,
+        "call=5 is invalid. Pass a fun",
+    ),
+    (
+        lambda sim, it: TraceReplay(sim, "x", [{"time": 1}], it),
+        5,
+        "call=5 is invalid. Pass a function",
+    ),
+    (
+        lambda sim, it: Sessions(sim, "x", constant_rate(1), [("home", it)]),
+        5,
+        "call=5 is invalid. Pass a fun",
+    ),
+    (
+        lambda sim, it: Consumer(sim, "x", Queue(sim, "q"), it),
+        5,
+        "handler=5 is invalid. Pass a function that takes a",
+    ),
+    (
+        lambda sim, it: Autoscaler(sim, "x", it, target=1),
+        5,
+        "replicas=5 is invalid. Pass a ReplicaSet",
+    ),
+    (lambda sim, it: EventLoop(sim, "x", steps=it), 5, "steps=5 is invalid. Pass a list of Cpu"),
     (
         lambda sim, it: HealthMonitor(sim, "x").watch("shop", lambda: True, depends_on=it),
         "db",
-        "depends_on='db'; give a list of names",
+        "depends_on='db' is invalid. Pass a list of names",
     ),
-    (lambda sim, it: inject(sim, it, Outage()), "db", "target='db'; give the service itself"),
-    (lambda sim, it: inject(sim, [it], Outage()), "db", "target='db'; give the service itself"),
+    (
+        lambda sim, it: inject(sim, it, Outage()),
+        "db",
+        "target='db' is invalid. Pass the component itself",
+    ),
+    (
+        lambda sim, it: inject(sim, [it], Outage()),
+        "db",
+        "target='db' is invalid. Pass the component itself",
+    ),
     (
         lambda sim, it: inject(sim, Backend(sim, "x", service_time=1), Outage(), when=it),
         5,
-        "when=5; give Once",
+        "when=5 is invalid. Pass a schedule",
     ),
     (
         lambda sim, it: inject(sim, Backend(sim, "x", service_time=1), it, when=Once(at=1)),
         Outage,
-        "is not a fault; give",
+        "is not a fault instance",
     ),
 ]
 
@@ -138,7 +194,7 @@ def test_invalid_argument_is_rejected_with_its_name_and_a_remedy(
     [
         (
             lambda sim: Cache(sim, "x", ttl=1, jitter="low"),
-            "jitter='low' is invalid",
+            "jitter='low' is invalid. Expected a number",
         ),
         (lambda _sim: exponential("one"), "mean='one' is not a valid duration"),
         (lambda _sim: exponential_backoff(1, cap="one"), "cap='one' is not a valid duration"),

@@ -97,7 +97,7 @@ def test_nothing_arrives_before_the_first_row_of_a_table() -> None:
 
 
 def test_rate_above_its_maximum_is_an_error() -> None:
-    with pytest.raises(ValueError, match="is not between 0 and max_rate=1"):
+    with pytest.raises(ValueError, match=r"between 0 and max_rate=1\.0"):
         times(VaryingRate(lambda _time: 2.0, 1.0), 10)
 
 
@@ -131,23 +131,23 @@ def test_timestamps_are_kept_unchanged() -> None:
     [
         (lambda: poisson(0), "rate=0 is invalid. Expected a finite number > 0"),
         (lambda: constant_rate(math.inf), "rate=inf"),
-        (lambda: piecewise([]), "one row or more, in order of time"),
-        (lambda: piecewise([(1, 1), (0, 1)]), "in order of time"),
+        (lambda: piecewise([]), "at least one row"),
+        (lambda: piecewise([(1, 1), (0, 1)]), "strictly increasing"),
         (lambda: piecewise([(0, 0)]), "rates are all 0"),
-        (lambda: piecewise([(0, -1)]), "rates are finite, 0 or more"),
-        (lambda: timestamps([-1]), "arrival times are finite and 0 or more, not -1"),
+        (lambda: piecewise([(0, -1)]), "rates must be finite"),
+        (lambda: timestamps([-1]), r"Arrival times must be finite.* -1"),
         (lambda: counts_per_interval([1], 0), "interval=0"),
         (lambda: counts_per_interval([1], [0]), r"interval=\(0,\)"),
-        (lambda: counts_per_interval([1, 2], [1]), "1 intervals for 2 counts; give one each"),
+        (lambda: counts_per_interval([1, 2], [1]), r"1 intervals for 2 counts.* one"),
         (
             lambda: counts_per_interval([1, 2], [10, 1], starts=[0, 5]),
-            "starts at 5 overlaps that at 0, which takes 10 s",
+            r"5 s overlaps the 10.* 0",
         ),
-        (lambda: counts_per_interval([-1], 1), "counts are finite and 0 or more, not -1"),
+        (lambda: counts_per_interval([-1], 1), r"counts must be finite.* -1"),
         (lambda: counts_per_interval([1, 2], 1, starts=[0]), "1 starts for 2 counts"),
         (
             lambda: counts_per_interval([1, 2], 10, starts=[0, 5]),
-            "starts at 5 overlaps that at 0, which takes 10 s",
+            r"5 s overlaps the 10.* 0",
         ),
     ],
     ids=range(14),
@@ -170,5 +170,5 @@ def test_each_arrival_starts_a_request_with_its_own_correlation_id() -> None:
 def test_counts_that_repeat_begin_again_after_the_last_interval() -> None:
     found = times(counts_per_interval([3, 0, 1], 10, repeats=True), 60)
     assert [int(each // 10) for each in found] == [0, 0, 0, 2, 3, 3, 3, 5]
-    with pytest.raises(ValueError, match="leave repeats out"):
+    with pytest.raises(ValueError, match="omit repeats"):
         counts_per_interval([0, 1e-12], 10, repeats=True)

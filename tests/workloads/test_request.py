@@ -346,7 +346,7 @@ def test_service_that_goes_down_ends_calls_in_flight() -> None:
 def test_two_workloads_with_the_same_name_are_refused() -> None:
     sim = Simulation(seed=1)
     Workload(sim, "shop", poisson(1.0), lambda: None)
-    with pytest.raises(ValueError, match="workload 'shop' exists already"):
+    with pytest.raises(ValueError, match="workload 'shop' already exists"):
         Workload(sim, "shop", poisson(1.0), lambda: None)
 
 
@@ -360,5 +360,5 @@ def test_bug_in_a_request_has_a_note_with_client_and_remedy() -> None:
     with pytest.raises(OSError, match="refused") as caught:
         sim.run()
     (note,) = caught.value.__notes__
-    assert "a request of 'shop' at t=0 s" in note
-    assert "raises a ServiceError" in note
+    assert "a request from 'shop' at t=0 s" in note
+    assert "raise a ServiceError" in note

@@ -164,17 +164,17 @@ def test_lost_session_violates_the_invariant() -> None:
 @pytest.mark.parametrize(
     ("make", "message"),
     [
-        (lambda: PageGraph({}, {}), "one page or more"),
-        (lambda: PageGraph({"a": int}, {"b": {"a": 1}}), "there is no page 'b'"),
-        (lambda: PageGraph({"a": int}, {"a": {"b": 1}}), "there is no page 'b'"),
-        (lambda: PageGraph({"a": int}, {}, start="x"), "there is no page 'x'"),
-        (lambda: PageGraph({"a": int}, {"a": {"a": 1.5}}), "chances are from 0 to 1"),
-        (lambda: PageGraph({"a": int}, {"a": {"a": 1}}), "sessions never end after .'a'."),
+        (lambda: PageGraph({}, {}), "at least one page"),
+        (lambda: PageGraph({"a": int}, {"b": {"a": 1}}), "page 'b'"),
+        (lambda: PageGraph({"a": int}, {"a": {"b": 1}}), "page 'b'"),
+        (lambda: PageGraph({"a": int}, {}, start="x"), "page 'x'"),
+        (lambda: PageGraph({"a": int}, {"a": {"a": 1.5}}), "between 0 and 1"),
+        (lambda: PageGraph({"a": int}, {"a": {"a": 1}}), r"\['a'\] can never end"),
         (
             lambda: PageGraph(
                 dict.fromkeys("abc", int), {"a": {"b": 0.1}, "b": {"c": 1}, "c": {"b": 1}}
             ),
-            "sessions never end after .'b', 'c'.",
+            r"\['b', 'c'\] can never end",
         ),
     ],
     ids=range(7),
@@ -187,7 +187,7 @@ def test_invalid_page_graphs_are_refused(make: Any, message: str) -> None:
 @pytest.mark.parametrize(
     ("arguments", "message"),
     [
-        ({"steps": []}, "one step or more"),
+        ({"steps": []}, "at least one step"),
         ({"steps": [("a", int)], "max_failures": 0}, "max_failures=0"),
     ],
 )
@@ -227,4 +227,4 @@ def test_request_without_a_session_violates_the_invariant() -> None:
     shop = Sessions(sim, "shop", timestamps([0]), [("a", lambda: 1)])
     sim.run()
     shop._ledger.sent += 1
-    assert shop.violations()[1] == "1 requests in flight of 0 sessions"
+    assert shop.violations()[1] == "1 requests are in flight for 0 sessions"

@@ -104,16 +104,16 @@ def test_recording_of_an_earlier_run_can_be_replayed() -> None:
 @pytest.mark.parametrize(
     ("options", "message"),
     [
-        ({"rows": []}, "rows: none"),
-        ({"origin": 101}, "the first is 1 s before origin=101"),
+        ({"rows": []}, "rows is empty"),
+        ({"origin": 101}, "first row is 1 s before origin=101"),
         ({"speed": 0}, "speed=0"),
         ({"repeat": 0}, "repeat=0"),
-        ({"repeat": 2, "period": 2}, "period=2; the trace takes 3 s: give at least that"),
+        ({"repeat": 2, "period": 2}, r"period=2.* least.* trace \(3 s"),
         ({"rows": ROWS[:1], "repeat": 2}, "period=None"),
-        ({"rows": [{"time": "noon"}]}, "is 'noon'; give seconds"),
-        ({"rows": [{"at": 1}]}, "row {'at': 1} has no 'time'; say with time= what holds the time"),
-        ({"rows": [(1, "tea")], "time": 2}, "has no 2; say with time="),
-        ({"rows": [{"time": float("nan")}]}, "is nan; give seconds"),
+        ({"rows": [{"time": "noon"}]}, r"'noon'.* seconds"),
+        ({"rows": [{"at": 1}]}, r"Row {'at': 1} has no 'time'.* time=.* holds.* time"),
+        ({"rows": [(1, "tea")], "time": 2}, r"no 2.* time="),
+        ({"rows": [{"time": float("nan")}]}, r"nan.* seconds"),
     ],
     ids=range(10),
 )

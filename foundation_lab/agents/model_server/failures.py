@@ -36,8 +36,8 @@ class Failures:
     ) -> None:
         if not (isinstance(errors, Mapping) and all(key in range(400, 600) for key in errors)):
             raise ValueError(
-                f"errors={errors!r}; give probabilities by HTTP status from 400 to 599, "
-                "such as {429: 0.1}"
+                f"errors={errors!r} is invalid. Pass a dict that maps HTTP status codes (400 to "
+                "599) to probabilities, such as {429: 0.1}."
             )
         self._retry_after = positive_or_none("retry_after", retry_after, zero=True)
         self._sim = sim
@@ -67,7 +67,9 @@ class Failures:
     def _shares(self, errors: Mapping[int, Rate]) -> dict[int, float]:
         shares = {status: self._now(f"errors[{status}]", rate) for status, rate in errors.items()}
         if round(math.fsum(shares.values()), 9) > 1:
-            raise ValueError(f"errors={shares!r}; give probabilities whose sum is at most 1")
+            raise ValueError(
+                f"errors={shares!r} is invalid. The probabilities must sum to at most 1."
+            )
         return shares
 
     def _now(self, name: str, rate: Rate) -> float:

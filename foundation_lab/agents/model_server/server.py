@@ -148,7 +148,9 @@ class ModelServer:
         self.quotas = Quotas(requests_per_minute, tokens_per_minute)
         self._script = answers if callable(answers) else _transcript(answers)
         if isinstance(models, str):
-            raise TypeError(f"models={models!r}; give a list of names: [{models!r}]")
+            raise TypeError(
+                f"models={models!r} is invalid. Pass a list of names, such as [{models!r}]."
+            )
         self.models = tuple(models)
         self.slow_first_token = as_distribution(slow_first_token, "slow_first_token")
         self.failures = Failures(
@@ -204,7 +206,7 @@ class ModelServer:
         try:
             module = import_module(package)
         except ModuleNotFoundError as error:
-            message = f"this needs {missing(package, 'agent-frameworks', alone=True)}"
+            message = f"This client requires {missing(package, 'agent-frameworks', alone=True)}"
             raise ModuleNotFoundError(message, name=error.name) from None
         import ssl  # noqa: PLC0415  (heavy)
 
@@ -299,7 +301,10 @@ class ModelServer:
 def _transcript(answers: Iterable[Answer]) -> Callable[[list[dict[str, Any]]], Answer]:
     """Return a function that gives the answers in their order."""
     if isinstance(answers, str) or not isinstance(answers, Iterable):
-        message = f"answers={answers!r}; give a function of the messages, or a list of answers"
+        message = (
+            f"answers={answers!r} is invalid. "
+            "Pass a list of answers, or a function that takes the messages and returns an answer."
+        )
         raise TypeError(message)
     known = list(answers)
     left = iter(known)

@@ -246,7 +246,7 @@ class Disturbances:
 def probability(name: str, value: float) -> float:
     """Return `value` if it is from 0 to 1; otherwise raise `ValueError` with its name."""
     if not (isinstance(value, int | float) and 0 <= value <= 1):
-        raise ValueError(f"{name}={value!r}; give a probability from 0 to 1")
+        raise ValueError(f"{name}={value!r} is invalid. Expected a probability between 0 and 1.")
     return value
 
 
@@ -257,9 +257,12 @@ def _group_of(groups: tuple[tuple[str, ...], ...], addresses: Collection[str]) -
             if address not in addresses:
                 raise unknown("address", address, addresses)
             if address in found:
-                raise ValueError(f"the address {address!r} is in two groups of a partition")
+                raise ValueError(
+                    f"Address {address!r} appears in two partition groups. "
+                    "List each address only once."
+                )
             found[address] = number
     if len(groups) < 2:
-        message = f"a partition into {len(groups)} groups cuts nothing; give two or more groups"
+        message = f"A partition requires at least two groups, got {len(groups)}."
         raise ValueError(message)
     return found

@@ -171,7 +171,7 @@ class Mailbox(Participant):
         """Crash the agent: its tasks end, and only `disk` remains.
 
         A task that calls this method itself ends at its next ``await``. Anything the agent sends
-        afterwards is refused. `Network.mailbox` reopens the mailbox for the restarted agent. The
+        afterwards is rejected. `Network.mailbox` reopens the mailbox for the restarted agent. The
         method does nothing if the agent has already crashed.
 
         Args:
@@ -323,8 +323,8 @@ def _refuse_type_before_body(first: object, others: tuple[object, ...]) -> None:
     """Raise `TypeError` if a mailbox is given its arguments in the order of an `Agent`."""
     if others:
         raise TypeError(
-            "unlike an Agent, a Mailbox takes the type of a message only by name; "
-            f"give type={first!r}, body={others[0]!r}"
+            "Unlike an Agent, a Mailbox accepts the message type only as a keyword argument. "
+            f"Pass type={first!r}, body={others[0]!r}."
         )
 
 

@@ -73,7 +73,10 @@ def unknown(kind: str, name: object, known: Iterable[str]) -> Exception:
     if isinstance(name, str):
         return UnknownName.among(kind, name, known)
     own = getattr(name, "name", None)
-    return TypeError(f"the {kind} {name!r} is not a name; give {repr(own) if own else 'a name'}")
+    return TypeError(
+        f"Expected the {kind} as a string, got {name!r}. "
+        f"Pass {repr(own) if own else 'its name'} instead."
+    )
 
 
 # -- Bodies ----------------------------------------------------------------------------------------

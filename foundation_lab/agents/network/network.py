@@ -185,9 +185,14 @@ class Network:
             ValueError: Another endpoint has this address.
         """
         if not address:
-            raise ValueError(f"an endpoint of network {self.name!r} needs an address")
+            raise ValueError(
+                f"An address on network {self.name!r} must be a non-empty string, got {address!r}."
+            )
         if self._endpoints.get(address) is not None:
-            message = f"the address {address!r} of network {self.name!r} is taken; disconnect it"
+            message = (
+                f"Address {address!r} is already in use on network {self.name!r}. "
+                "Use a different address, or disconnect the existing endpoint first."
+            )
             raise ValueError(message)
         self._endpoints[address] = endpoint
         if isinstance(endpoint, Participant):
@@ -549,7 +554,10 @@ class Network:
         elif callable(falsify):
             self._lies[address] = falsify
         else:
-            raise TypeError(f"falsify={falsify!r}; give a function: lambda message: {falsify!r}")
+            raise TypeError(
+                f"falsify={falsify!r} is invalid. "
+                f"Pass a function, such as lambda message: {falsify!r}."
+            )
 
     def link(self, sender: str, to: str) -> Direction:
         """Return one direction between two addresses, as a target for `foundation_lab.inject`.
@@ -665,16 +673,20 @@ def _seed_of_link(seed: int, network: str, purpose: str, sender: str, to: str) -
 
 def _check_type_and_session(kind: object, session: object) -> None:
     if not isinstance(kind, str):
-        message = f"type={kind!r} is not text; give the content of the message as body={kind!r}"
+        message = (
+            f"type={kind!r} is not a string. To send it as the message content, pass body={kind!r}."
+        )
         raise TypeError(message)
     if session is not None and not hasattr(session, "_note_sent"):
         raise TypeError(
-            f"session={session!r}; give a PeerSession, such as message.session. In the session of "
-            "a coordinator, send with session.reply"
+            f"session={session!r} is invalid. Pass a PeerSession, such as message.session. "
+            "To reply in a coordinator's session, use session.reply()."
         )
 
 
 def _addresses(group: Iterable[str], known: Iterable[str]) -> list[str]:
     if isinstance(group, str) and len(group) > 1 and group in known:
-        raise TypeError(f"the group {group!r} of a partition is not a list; give [{group!r}]")
+        raise TypeError(
+            f"Each partition group must be a list, got {group!r}. Pass [{group!r}] instead."
+        )
     return list(group)

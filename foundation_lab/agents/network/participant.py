@@ -139,7 +139,10 @@ class Participant(ABC):
         """
         self._refuse_if_down("sends nothing")
         if self.network is None:
-            raise ValueError(f"agent {self.name!r} has no network; give its registry one")
+            raise ValueError(
+                f"Agent {self.name!r} has no network. "
+                "Create its registry with AgentRegistry(sim, network=Network(sim))."
+            )
 
     @accelerated()
     def _refuse_if_down(self, consequence: str) -> None:

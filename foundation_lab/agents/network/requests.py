@@ -54,7 +54,10 @@ class Request:
         self.timeout = None if timeout is None else length("timeout", timeout)
         self.tries = whole("tries", tries)
         if timeout is None and tries > 1:
-            message = f"tries={tries!r} without a timeout; give the seconds to wait for each answer"
+            message = (
+                f"tries={tries!r} requires a timeout. "
+                "Pass timeout= to set how long to wait for each reply."
+            )
             raise ValueError(message)
         self.network = network
         self.sender = sender

@@ -29,13 +29,18 @@ class Topology:
         if not isinstance(adjacent, Mapping) or any(
             isinstance(each, str) or not isinstance(each, Iterable) for each in adjacent.values()
         ):
-            message = f"graph={graph!r}; give a graph of networkx, or {{'a': ['b'], 'b': ['a']}}"
+            message = (
+                f"graph={graph!r} is invalid. "
+                "Pass a NetworkX graph or an adjacency dict, such as {'a': ['b'], 'b': ['a']}."
+            )
             raise TypeError(message)
         self.neighbours: dict[str, dict[str, None]] = {}
         for node, others in adjacent.items():
             address = str(node)
             if address in self.neighbours:
-                raise ValueError(f"two nodes of the graph have the address {address!r}; rename one")
+                raise ValueError(
+                    f"Two graph nodes have the same address, {address!r}. Rename one of them."
+                )
             self.neighbours[address] = dict.fromkeys(sorted(set(map(str, others)) - {address}))
         for address in [other for others in self.neighbours.values() for other in others]:
             self.neighbours.setdefault(address, {})

@@ -79,7 +79,7 @@ class ContractNet:
     def announce(self, manager: Agent, task: str) -> PeerSession:
         """Request a price from all bidders, and return the session, for which one can `wait`.
 
-        A task is awarded once, so give each its own name. The session of a task that is awarded
+        A task is awarded once, so use a unique task name. The session of a task that is awarded
         already is the one that awarded it.
         """
         manager.ram[task] = {}

@@ -1,7 +1,7 @@
 """A lease with fencing tokens: only the holder of the newest lease can write.
 
 A lease expires while its holder is paused, and the holder does not notice. Each lease therefore has
-a number, its token, and the store refuses writes with an older token than it has seen.
+a number, its token, and the store rejects writes with an older token than it has seen.
 
 Sources: Gray and Cheriton, "Leases: An Efficient Fault-Tolerant Mechanism for Distributed File
 Cache Consistency", SOSP 1989; Burrows, "The Chubby Lock Service for Loosely-Coupled Distributed
@@ -47,7 +47,7 @@ class FencedLease:
     """The behaviours of the agent that grants leases (`grant`) and of the store (`store`).
 
     Each call of `acquire` is a session, whose result is the token. It fails with ``timeout`` if the
-    grantor does not answer, and stays open while the lease is refused.
+    grantor does not answer, and stays open while the lease is denied.
 
     Args:
         duration: Seconds for which a lease is valid.

@@ -83,7 +83,9 @@ def decide(
     check_quorum(quorum, electorate)
     remaining = electorate - len(votes) - absent
     if remaining < 0:
-        raise ValueError(f"{len(votes)} votes and {absent} absent of an electorate of {electorate}")
+        raise ValueError(
+            f"{len(votes)} votes and {absent} absent voters exceed the electorate of {electorate}."
+        )
     ranking = Counter(votes.values()).most_common(1)
     leader, most = ranking[0] if ranking else (None, 0)
     return _outcome(leader, most, remaining, electorate, quorum)
@@ -114,8 +116,8 @@ def check_quorum(quorum: int, electorate: int) -> None:
     """Raise `ValueError` unless the quorum is more than half of the electorate, and at most all."""
     if not majority(electorate) <= quorum <= electorate:
         raise ValueError(
-            f"quorum={quorum!r} of an electorate of {electorate}; "
-            f"give a number from {majority(electorate)} to {electorate}"
+            f"quorum={quorum!r} is out of range for {electorate} voters. "
+            f"Expected a number between {majority(electorate)} and {electorate}."
         )
 
 
@@ -229,21 +231,29 @@ class MajorityVote:
         vote: str | None = ballot if type(ballot) is str else (yield from waiting_for(ballot))
         if vote is not None and vote not in self.choices:
             raise ValueError(
-                f"the ballot of {agent.agent_id!r} is {vote!r}; "
-                f"give one of {', '.join(self.choices)}, or None"
+                f"Agent {agent.agent_id!r} cast an invalid vote, {vote!r}. "
+                f"The ballot function must return None or one of {', '.join(self.choices)}."
             )
         return vote
 
 
 def _distinct(choices: Sequence[str]) -> tuple[str, ...]:
     if isinstance(choices, str) or len(set(choices)) != len(choices) or len(choices) < 1:
-        raise ValueError(f"choices={choices!r}; give a list of different words")
+        raise ValueError(
+            f"choices={choices!r} is invalid. Expected a non-empty list of unique strings."
+        )
     if NO_MAJORITY in choices:
-        raise ValueError(f"choices={choices!r}; {NO_MAJORITY!r} stands for a vote without a winner")
+        raise ValueError(
+            f"choices={choices!r} contains {NO_MAJORITY!r}, which is reserved for votes with no "
+            "winner. Rename that choice."
+        )
     return tuple(choices)
 
 
 def _weights(weights: Sequence[float], expected: int) -> tuple[float, ...]:
     if len(weights) != expected or min(weights) < 0 or not 0 < sum(weights) < float("inf"):
-        raise ValueError(f"weights={weights!r}; give {expected} numbers from 0 that are not all 0")
+        raise ValueError(
+            f"weights={weights!r} is invalid. "
+            f"Expected {expected} non-negative numbers, at least one of them positive."
+        )
     return tuple(weights)

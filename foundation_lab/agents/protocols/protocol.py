@@ -135,8 +135,10 @@ def as_members(name: str, members: Iterable[str]) -> tuple[str, ...]:
         ValueError: There is no id, or one is listed twice.
     """
     if isinstance(members, str):
-        raise TypeError(f"{name}={members!r}; give a list of ids: [{members!r}]")
+        raise TypeError(
+            f"{name}={members!r} is invalid. Pass a list of ids, such as [{members!r}]."
+        )
     ids = tuple(members)
     if not ids or len(set(ids)) < len(ids):
-        raise ValueError(f"{name}={ids!r}; give one or more different ids")
+        raise ValueError(f"{name}={ids!r} is invalid. Expected a non-empty list of unique ids.")
     return ids

@@ -201,10 +201,11 @@ class EventLoop(Responder):
         broken = self._slots.violations()
         computing = self._computing + len(self._abandoned_bursts)
         if not computing <= self._slots.used:
-            broken.append(f"{computing} bursts on {self._slots.used} workers")
+            broken.append(f"{computing} CPU bursts are running on {self._slots.used} workers")
         if self._computing + self.ready > self.in_flight:
             broken.append(
-                f"{self._computing} compute and {self.ready} are ready of {self.in_flight} requests"
+                f"{self._computing} requests are running and {self.ready} are ready, but only "
+                f"{self.in_flight} are in flight"
             )
         return broken
 
@@ -368,13 +369,15 @@ def steps_of(steps: Iterable[Step]) -> tuple[Step, ...]:
         TypeError: `steps` is not iterable, or a step is neither `Cpu` nor `Io`.
     """
     if not isinstance(steps, Iterable):
-        raise TypeError(f"steps={steps!r}; give Cpu(seconds) and Io(seconds) in a list")
+        raise TypeError(
+            f"steps={steps!r} is invalid. Pass a list of Cpu(seconds) and Io(seconds) steps."
+        )
     parts = tuple(steps)
     if not parts:
-        raise ValueError("a request to an event loop needs at least one step, Cpu or Io")
+        raise ValueError("An event loop request must have at least one step. Add a Cpu or Io step.")
     for part in parts:
         if not isinstance(part, Cpu | Io):
-            message = f"{part!r} is not a step of a request; give Cpu(seconds) or Io(seconds)"
+            message = f"{part!r} is not a valid step. Use Cpu(seconds) or Io(seconds)."
             raise TypeError(message)
         as_distribution(part.time, "time")
     return parts

@@ -69,12 +69,12 @@ def counting_for(breaker: str, counting: Counting) -> Counting:
         TypeError: `counting` has no method `record`.
         ValueError: The window is already used by another breaker.
     """
-    with_method("counting", counting, "record", "give a CountWindow(...) or a TimeWindow(...)")
+    with_method("counting", counting, "record", "Pass a CountWindow(...) or a TimeWindow(...).")
     if isinstance(counting, RateWindow):
         if counting.breaker is not None:
             raise ValueError(
-                f"the window of circuit breaker {breaker!r} is already used by "
-                f"{counting.breaker!r}; give each breaker its own window"
+                f"The window passed to circuit breaker {breaker!r} is already used by "
+                f"{counting.breaker!r}. Create a separate window for each breaker."
             )
         counting.breaker = breaker
     return counting
@@ -344,5 +344,8 @@ def _base(wanted: ResetTimeout, stream: Callable[[], random.Random]) -> BreakDur
         return lambda opening: backoff.delay(opening.number, opening.previous, stream())
     if callable(wanted):
         return lambda opening: length("reset_timeout", wanted(opening), zero=True)
-    message = f"reset_timeout={wanted!r}; give seconds, a backoff, or a function of the opening"
+    message = (
+        f"reset_timeout={wanted!r} is invalid. Pass a number of seconds, a backoff, or a function "
+        "that takes an Opening and returns seconds."
+    )
     raise TypeError(message)

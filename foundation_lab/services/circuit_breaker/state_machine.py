@@ -155,13 +155,13 @@ class StateMachine:
                 f"{probes.in_flight} of {probes.taken} probes in flight, {probes.permitted} allowed"
             )
         if probes.in_flight > in_flight:
-            broken.append(f"{probes.in_flight} probes in flight among {in_flight} calls")
+            broken.append(f"{probes.in_flight} probes are in flight, but only {in_flight} calls")
         waiting = self.state is State.HALF_OPEN and self._max_wait is not None
         if (self._due is not None) != (waiting or self.state is State.OPEN):
-            broken.append(f"{self.state}, and its time is over at {self._due}")
+            broken.append(f"state {self.state} is inconsistent with expiry time {self._due}")
         timed = waiting or (self.state is State.OPEN and self._automatic)
         if (self._timer is not None) != timed:
-            broken.append(f"{self.state} {'without a' if timed else 'with a needless'} timer")
+            broken.append(f"state {self.state} has {'no' if timed else 'an unexpected'} timer")
         return broken
 
     # -- private -------------------------------------------------------------------------------
@@ -306,13 +306,15 @@ def half_open(rule: str, permitted: int, counting: Counting) -> HalfOpen:
         ValueError: The rule is unknown, or the rule is ``rate`` and `counting` is not a window.
     """
     if rule not in get_args(HalfOpenRule):
-        raise ValueError(f"half_open_rule={rule!r}; use one of {', '.join(get_args(HalfOpenRule))}")
+        raise ValueError(
+            f"half_open_rule={rule!r} is invalid. Use one of {', '.join(get_args(HalfOpenRule))}."
+        )
     if rule == "every":
         return HalfOpen(permitted)
     if not isinstance(counting, RateWindow):
         raise ValueError(  # noqa: TRY004 - each argument is valid, but not their combination
-            "half_open_rule='rate' judges probes by the rates of a window; "
-            "give counting=CountWindow(...) or TimeWindow(...)"
+            "half_open_rule='rate' requires a sliding window. "
+            "Pass counting=CountWindow(...) or counting=TimeWindow(...)."
         )
     window = CountWindow(
         permitted,

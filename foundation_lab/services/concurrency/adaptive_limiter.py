@@ -91,7 +91,7 @@ class AdaptiveLimiter(CallLimiter):
         self._is_drop = classifier(
             "drop_on", drop_on, default=lambda error: sim.outcome_of(error) in _DROPS
         )
-        remedy = "give a function that makes one: lambda: VegasLimit(5)"
+        remedy = "Pass a factory function, such as lambda: VegasLimit(5)."
         self._make = a_function("limit", limit, remedy)
         self._limit = with_method("limit()", limit(), "sample", remedy)
         self._slots = Slots(sim, max(1, self._limit.limit), f"a slot of adaptive limiter {name!r}")

@@ -89,7 +89,7 @@ class AIMDLimit:
         timeout: PositiveSeconds = 5.0,
     ) -> None:
         if not 0.5 <= backoff < 1:
-            message = f"backoff={backoff!r}; give a number from 0.5 up to, but not including, 1"
+            message = f"backoff={backoff!r} is invalid. Expected a number >= 0.5 and < 1."
             raise ValueError(message)
         self.least, self.most = _bounds(least, most)
         self.backoff = backoff
@@ -325,5 +325,5 @@ def _log10(limit: int) -> int:
 
 def _bounds(least: int, most: int) -> tuple[int, int]:
     if whole("least", least) > whole("most", most):
-        raise ValueError(f"least={least!r} is above most={most!r}; exchange them")
+        raise ValueError(f"least={least!r} is greater than most={most!r}. Swap the two values.")
     return least, most

@@ -63,7 +63,7 @@ class WindowedLimit:
         percentile: Between0And1 | None = None,
     ) -> None:
         self.inner = with_method(
-            "inner", inner, "sample", "give a limit that learns: VegasLimit(5)"
+            "inner", inner, "sample", "Pass an adaptive limit, such as VegasLimit(5)."
         )
         self.least = least
         self.most = most

@@ -310,7 +310,7 @@ class ConnectionManager(Service):
             connection.released = True
             return
         if connection.released:
-            raise RuntimeError(f"connection {connection.connection_id!r} was released twice")
+            raise RuntimeError(f"Connection {connection.connection_id!r} was released twice.")
         connection.released = True
         if connection.watching:
             connection.stop_watching()
@@ -421,7 +421,7 @@ class ConnectionManager(Service):
         """
         link = self._connections.links.get(connection_id)
         if link is None:
-            raise ValueError(f"pool {self.name!r} has no open connection {connection_id!r}")
+            raise ValueError(f"Pool {self.name!r} has no open connection {connection_id!r}.")
         if link.dead:
             return
         link.dead, link.silent = True, silent
@@ -437,7 +437,7 @@ class ConnectionManager(Service):
         """Break all idle connections, as when the server goes away, without emitting an event.
 
         Args:
-            silent: Whether the dead connections give no response, so that checks of them time out.
+            silent: Whether the dead connections stop responding, so that their checks time out.
 
         Returns:
             The number of idle connections.

@@ -53,13 +53,13 @@ class PoolOptions(msgspec.Struct, frozen=True, kw_only=True):
         positive("housekeeping_period", self.housekeeping_period)
         if self.background and self.max_overflow:
             raise ValueError(
-                f"max_overflow={self.max_overflow!r} with opened_by='pool'; "
-                "give a larger size and min_idle instead"
+                f"max_overflow={self.max_overflow!r} cannot be used with opened_by='pool'. "
+                "Increase size and set min_idle instead."
             )
         if not self.background and self.min_idle and not self.connecting.free:
             raise ValueError(
-                f"min_idle={self.min_idle!r} has no effect with opened_by='caller', which opens a "
-                "connection only when one is needed; give opened_by='pool', or leave out min_idle"
+                f"min_idle={self.min_idle!r} has no effect with opened_by='caller', which opens "
+                "connections on demand. Set opened_by='pool', or remove min_idle."
             )
 
     @property

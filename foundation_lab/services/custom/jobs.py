@@ -51,7 +51,7 @@ class Job:
         self._answer = Wait(jobs.sim, jobs.awaited_answer)
 
     def finish(self, result: object = None) -> None:
-        """Give the caller a result, unless it has one or has given up."""
+        """Return a result to the caller, unless it already has one or has given up."""
         jobs = self._jobs
         log = jobs.log
         if self not in jobs.open:
@@ -129,12 +129,12 @@ class Jobs:
         """Return an element of the ``jobs=`` argument of `CustomService.work`, if it is valid."""
         if not isinstance(job, Job):
             raise TypeError(
-                f"jobs= takes a job or a list of jobs from wait_for_jobs(), but got {job!r}"
+                f"jobs must be a job or a list of jobs from wait_for_jobs(), got {job!r}."
             )
         if job._jobs is not self:
             raise ValueError(
-                f"{self._subject} cannot work on a job of {job._jobs._subject}. "
-                "Pass only jobs from its own wait_for_jobs()."
+                f"The job belongs to {job._jobs._subject}, not to {self._subject}. "
+                "Pass only jobs returned by this service's wait_for_jobs()."
             )
         return job
 

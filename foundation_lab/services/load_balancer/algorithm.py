@@ -66,8 +66,8 @@ class Algorithm:
             stream: The random number generator.
         """
         raise NotImplementedError(
-            f"{type(self).__name__} needs a method pick(self, hosts, now, key, stream) "
-            "that returns one of the hosts"
+            f"{type(self).__name__} must implement pick(self, hosts, now, key, stream) and return "
+            "one of the hosts."
         )
 
     def ended(self, host: Host, duration: float, now: float) -> None:
@@ -87,8 +87,8 @@ class Algorithm:
         """
         if weight != 1 and not self.weighs:
             raise ValueError(
-                f"weight={weight!r} of {host!r}: {self.name} does not support weights; "
-                "use algorithm='weighted'"
+                f"Host {host!r} has weight={weight!r}, but {self.name} does not support weights. "
+                "Use algorithm='weighted'."
             )
         return positive("weight", weight)
 
@@ -100,7 +100,8 @@ class Algorithm:
         """
         if seconds is not None and not self.warms:
             raise ValueError(
-                f"slow_start={seconds!r}: {self.name} does not support slow start; leave it out"
+                f"slow_start={seconds!r} is not supported by {self.name}. "
+                "Remove it, or use a different algorithm."
             )
 
 

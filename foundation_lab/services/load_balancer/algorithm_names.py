@@ -42,10 +42,16 @@ def as_algorithm(algorithm: str | Algorithm) -> Algorithm:
     if isinstance(algorithm, Algorithm):
         return algorithm
     if isinstance(algorithm, type) and issubclass(algorithm, Algorithm):
-        message = f"algorithm={algorithm.__name__} is a class; give {algorithm.__name__}(...)"
+        message = (
+            f"algorithm={algorithm.__name__} is a class. "
+            f"Pass an instance: {algorithm.__name__}(...)."
+        )
         raise TypeError(message)
     if not isinstance(algorithm, str):
-        message = f"algorithm={algorithm!r}; give one of {', '.join(ALGORITHMS)}, or an Algorithm"
+        message = (
+            f"algorithm={algorithm!r} is invalid. "
+            f"Pass an Algorithm instance or one of {', '.join(ALGORITHMS)}."
+        )
         raise TypeError(message)
     if algorithm not in ALGORITHMS:
         raise UnknownName.among("algorithm", algorithm, ALGORITHMS)

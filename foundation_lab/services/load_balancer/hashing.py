@@ -43,7 +43,7 @@ def digest_of(key: Key) -> bytes:
         TypeError: The key is not a string, an integer or bytes.
     """
     if not isinstance(key, str | bytes) and as_whole_number(key) is None:
-        message = f"key={key!r}; give text, a whole number or bytes, which hash alike everywhere"
+        message = f"key={key!r} cannot be hashed reproducibly. Use a string, an integer or bytes."
         raise TypeError(message)
     data = key if isinstance(key, bytes) else str(key).encode()
     return md5(data, usedforsecurity=False).digest()
@@ -151,8 +151,8 @@ class ConsistentHash(Algorithm):
         weight = super().checked_weight(host, weight)
         if self.hashes * weight > MOST_OBJECTS:
             raise ValueError(
-                f"weight={weight!r} of {host!r} needs more than {MOST_OBJECTS} hashes; "
-                "divide all weights by the same number"
+                f"weight={weight!r} for host {host!r} would require more than {MOST_OBJECTS} "
+                "hashes. Scale all weights down by the same factor."
             )
         return weight
 
@@ -271,7 +271,10 @@ class Maglev(Algorithm):
     def __init__(self, table_size: int = 65537) -> None:
         self.table_size = many("table_size", table_size, 2, LARGEST_TABLE)
         if any(table_size % n == 0 for n in range(2, int(table_size**0.5) + 1)):
-            raise ValueError(f"table_size={table_size!r}; give a prime, such as 251, 5003 or 65537")
+            raise ValueError(
+                f"table_size={table_size!r} is invalid. "
+                "Expected a prime number, such as 251, 5003 or 65537."
+            )
         self._seen: tuple[Host, ...] = ()
         self._table: list[Host] = []
 

@@ -113,11 +113,16 @@ def by_name(hosts: Mapping[str, Any] | Iterable[Any]) -> Iterable[tuple[str, Any
     """
     if isinstance(hosts, Mapping):
         return hosts.items()
+    if hasattr(hosts, "request") and not hasattr(hosts, "__iter__"):
+        raise TypeError(f"hosts={hosts!r} is a single host. Wrap it in a list.")
     named = []
     for host in hosts:
         name = getattr(host, "name", None)
         if not isinstance(name, str):
-            raise TypeError(f"host {host!r} has no name; give hosts by name: {{'a': ...}}")
+            raise TypeError(
+                f"Host {host!r} has no name attribute. "
+                "Pass a list of backends, or a dict that maps names to hosts."
+            )
         named.append((name, host))
     return named
 
@@ -125,7 +130,7 @@ def by_name(hosts: Mapping[str, Any] | Iterable[Any]) -> Iterable[tuple[str, Any
 def _call_of(name: str, target: Any) -> Callable[[], Any]:
     call = getattr(target, "request", target)
     if not callable(call) or isinstance(target, type):
-        message = f"host {name!r}: {target!r} cannot handle requests; give a backend or a function"
+        message = f"Host {name!r} must be a backend or a function, got {target!r}."
         raise TypeError(message)
     return call  # type: ignore[no-any-return]
 
@@ -263,7 +268,10 @@ class Rotation:
             ValueError: There is a host of this name.
         """
         if host.name in self.hosts:
-            raise ValueError(f"there is a host {host.name!r} already; give each a name of its own")
+            raise ValueError(
+                f"A host named {host.name!r} already exists in this load balancer. "
+                "Use a different name."
+            )
         self.hosts[host.name] = host
 
     def leave(self, host: Host, on_empty: Callable[[], object]) -> None:
@@ -311,11 +319,13 @@ class Rotation:
         """Return a message for each invariant that does not hold, given the balancer's count."""
         everywhere = (*self.hosts.values(), *self.leaving)
         broken = [
-            f"{host.active} requests in {host.name!r}" for host in everywhere if host.active < 0
+            f"host {host.name!r} has {host.active} active requests"
+            for host in everywhere
+            if host.active < 0
         ]
         total = sum(host.active for host in everywhere)
         if total != in_flight:
-            broken.append(f"{total} requests in the hosts, {in_flight} in flight")
+            broken.append(f"the hosts have {total} active requests, but {in_flight} are in flight")
         broken += [
             f"{host.name!r} has no requests and was not removed"
             for host in self.leaving

@@ -177,8 +177,8 @@ class LoadBalancer(Service):
         """
         if not isinstance(name, str):
             raise TypeError(
-                f"name={name!r}; give the name of an endpoint of the hosts. To add an endpoint, "
-                "use @server.endpoint on each host"
+                f"name={name!r} is invalid. Pass the name of an existing endpoint. "
+                "To add an endpoint, use @server.endpoint on each host."
             )
         targets = [host.target for host in self._rotation.hosts.values()]
         offered = [getattr(target, "endpoints", None) for target in targets]
@@ -216,8 +216,8 @@ class LoadBalancer(Service):
             host.active += 1
         except AttributeError:
             raise TypeError(
-                f"{type(algorithm).__name__}.pick returned {host!r}; "
-                "return one of the objects in its argument 'hosts'"
+                f"{type(algorithm).__name__}.pick returned {host!r}. "
+                "It must return an element of its 'hosts' argument."
             ) from None
         self.in_flight += 1
         try:

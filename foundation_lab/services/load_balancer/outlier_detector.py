@@ -125,15 +125,15 @@ class OutlierDetector(Service):
     ) -> None:
         names = tuple(hosts)
         if len(set(names)) < len(names):
-            raise ValueError(f"hosts={names!r}; give each of the names once")
+            raise ValueError(f"hosts={names!r} contains duplicates. List each host only once.")
         self.consecutive_failures = consecutive_failures
         self.interval = interval
         self.base_ejection_time = base_ejection_time
         self.max_ejection_time = max_ejection_time
         if max_ejection_time < base_ejection_time:
             raise ValueError(
-                f"max_ejection_time={max_ejection_time!r} is less than "
-                f"base_ejection_time={base_ejection_time!r}; give at least as much"
+                f"max_ejection_time={max_ejection_time!r} must be at least "
+                f"base_ejection_time={base_ejection_time!r}."
             )
         self.max_ejected = max_ejected
         self._stdev_factor = stdev_factor
@@ -185,7 +185,7 @@ class OutlierDetector(Service):
             ValueError: The detector has a host of this name.
         """
         if host in self._records:
-            raise ValueError(f"host={host!r} is already watched; give each of the names once")
+            raise ValueError(f"Host {host!r} is already being monitored. Add each host only once.")
         self._records[host] = HostRecord()
 
     def remove(self, host: str) -> None:
@@ -269,7 +269,7 @@ class OutlierDetector(Service):
         """Return a message for each invariant that does not hold."""
         out = len(self.ejected())
         allowed = max(self.most_ejected, self._allowed)  # hosts may have been removed since
-        return [f"{out} hosts ejected, {allowed} may be"] * (out > allowed)
+        return [f"{out} hosts are ejected, but the limit is {allowed}"] * (out > allowed)
 
     def on_restart(self) -> None:
         """Reset all counts and return all hosts to rotation."""

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Any, ClassVar
 
+from foundation_lab._interface.suggestions import explains_keywords
 from foundation_lab.errors import UnknownName
 from foundation_lab.services.queue.queue import Queue
 from foundation_lab.services.service import Health, Service
@@ -35,6 +36,7 @@ class Broker(Service):
 
     kind: ClassVar[str] = "broker"
 
+    @explains_keywords
     def __init__(self, sim: Simulation, name: str) -> None:
         self.queues: dict[str, Queue] = {}
         self._changes = Changes(sim)

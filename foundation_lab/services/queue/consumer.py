@@ -14,7 +14,8 @@ from foundation_lab.quantities import Many, converts_arguments
 from foundation_lab.services.policy import Classifier, classifier
 from foundation_lab.services.queue.message import begin_on_behalf, end_on_behalf
 from foundation_lab.services.service import Health, Service
-from foundation_lab.simulation.arguments import a_function
+from foundation_lab.simulation.arguments import a_function, with_method
+from foundation_lab.simulation.ending.foreign import warn_if_foreign
 from foundation_lab.simulation.invocation import error_name, waiting_for
 from foundation_lab.simulation.kernel.waiting import Changes
 from foundation_lab.simulation.queues.slots import Slots
@@ -101,14 +102,12 @@ class Consumer(Service):
         reject_on: Classifier = (),
         connection_bound: bool = True,
     ) -> None:
+        warn_if_foreign(sim, queue)
         self.prefetch = concurrency if prefetch is None else prefetch
         if self.prefetch < concurrency:
-            raise ValueError(
-                f"prefetch={prefetch!r} is less than concurrency={concurrency!r}; "
-                "give at least as much"
-            )
-        self.queue = queue
-        self.handler = a_function("handler", handler, "give a function of a message")
+            raise ValueError(f"prefetch={prefetch!r} must be at least concurrency={concurrency!r}.")
+        self.queue = with_method("queue", queue, "offer", "Pass the Queue object to consume from.")
+        self.handler = a_function("handler", handler, "Pass a function that takes a message.")
         self.connection_bound = connection_bound
         self._is_final = classifier("reject_on", reject_on)
         self._handler_slots = Slots(sim, concurrency, f"a handler slot of consumer {name!r}")
@@ -151,7 +150,10 @@ class Consumer(Service):
         """Return a message for each invariant that does not hold."""
         broken = self._handler_slots.violations()
         if not self.handling <= self.holding <= self.prefetch:
-            broken.append(f"{self.handling} handled of {self.holding} held, {self.prefetch} may be")
+            broken.append(
+                f"handling {self.handling} of {self.holding} held messages, with a prefetch limit "
+                f"of {self.prefetch}"
+            )
         return broken
 
     def wind_down(self) -> Generator[Any, Any, object] | None:

@@ -204,8 +204,11 @@ class Redrive:
     ) -> None:
         self.rate = positive_or_none("rate", rate)
         if to is queue:
-            raise ValueError(f"to={to.name!r} is the queue itself; give another, or leave it out")
-        remedy = "give the Queue that takes the letters"
+            raise ValueError(
+                f"Cannot redrive queue {to.name!r} to itself. "
+                "Pass a different queue as to=, or omit the argument."
+            )
+        remedy = "Pass the destination Queue."
         self.to = None if to is None else with_method("to", to, "take_letter", remedy)
         self.status = "running"
         self.reason: str | None = None

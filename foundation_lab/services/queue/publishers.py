@@ -49,7 +49,9 @@ class PublisherSide:
 
     def __post_init__(self) -> None:
         if self.overflow not in OVERFLOWS:
-            raise ValueError(f"overflow={self.overflow!r}; use one of {', '.join(OVERFLOWS)}")
+            raise ValueError(
+                f"overflow={self.overflow!r} is invalid. Use one of {', '.join(OVERFLOWS)}."
+            )
         self._sim = self.queue.sim
         self._room = self.store.room
         self._publishes = self._sim.telemetry.emitting(events.queue.Published)

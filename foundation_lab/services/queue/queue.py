@@ -141,7 +141,7 @@ class Queue(Service):
         self.retry_delay = retry_delay
         self.ttl = ttl
         if dead_letters is not None:
-            remedy = "give the Queue that takes them, or None"
+            remedy = "Pass a Queue to use as the dead-letter queue, or None."
             with_method("dead_letters", dead_letters, "take_letter", remedy)
         self.dead_letters = dead_letters
         self.durable = durable
@@ -260,7 +260,10 @@ class Queue(Service):
         broken = self._store.violations()
         ended = self.acknowledged + self.dead_lettered + self.dropped + self.redriven
         if self.published != ended + self.depth:
-            broken.append(f"{self.published} published, {ended} ended, {self.depth} kept")
+            broken.append(
+                f"{self.published} messages were published, but {ended} have ended and "
+                f"{self.depth} remain"
+            )
         return broken + self.deliveries.violations()
 
     # -- publishers ----------------------------------------------------------------------------
@@ -412,7 +415,10 @@ class Queue(Service):
         """
         self.require_up()
         if self.redriving:
-            message = f"a redrive of queue {self.name!r} is running; cancel it, or wait until done"
+            message = (
+                f"Queue {self.name!r} already has a redrive in progress. "
+                "Cancel it, or wait for it to finish."
+            )
             raise ValueError(message)
         redrive = Redrive(
             self, self._store, self._events, self._dispatch_and_emit, rate=rate, to=to
@@ -490,7 +496,7 @@ class Queue(Service):
 def _importance(importance: int, priority: int | None) -> int:
     """Return the importance of a message, under whichever name it was given."""
     if priority is not None and importance != 0:
-        raise TypeError("priority is the older name of importance; give only importance")
+        raise TypeError("priority is an older name for importance. Pass only importance.")
     return plain(importance if priority is None else priority)
 
 

@@ -7,6 +7,7 @@ from typing import TYPE_CHECKING, Any, ClassVar, Final
 
 import simpy
 
+from foundation_lab._interface.suggestions import explains_keywords
 from foundation_lab.errors import CircuitOpen, DeadlinePassed, ServiceDown, Throttled
 from foundation_lab.services.policy import Classifier, classifier
 from foundation_lab.services.rate_limiter.client_rate import ClientRate
@@ -76,6 +77,7 @@ class ClientRateLimiter(Service):
     Throttled = events.client_rate.Throttled
     Refused = events.client_rate.Refused
 
+    @explains_keywords
     def __init__(
         self,
         sim: Simulation,
@@ -157,9 +159,9 @@ class ClientRateLimiter(Service):
         broken = []
         bucket = self._rate.bucket
         if not 0 <= bucket.tokens <= bucket.capacity:
-            broken.append(f"{bucket.tokens:g} tokens in a bucket for {bucket.capacity:g}")
+            broken.append(f"{bucket.tokens:g} tokens in a bucket with capacity {bucket.capacity:g}")
         if self._queue and self._timer is None:
-            broken.append(f"{self.waiting} calls wait for a token, but no timer is set")
+            broken.append(f"{self.waiting} calls are waiting for a token, but no timer is set")
         return broken
 
     def on_exit(self, reason: str) -> None:

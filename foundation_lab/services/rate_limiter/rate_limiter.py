@@ -10,6 +10,7 @@ from dataclasses import dataclass
 from itertools import chain
 from typing import TYPE_CHECKING, Any, ClassVar
 
+from foundation_lab._interface.suggestions import explains_keywords
 from foundation_lab.errors import RateLimited, ServiceDown
 from foundation_lab.instants import exceeds
 from foundation_lab.quantities import Seconds, plain, positive
@@ -84,6 +85,7 @@ class RateLimiter(Service):
     Denied = events.rate_limiter.Denied
     Drained = events.rate_limiter.Drained
 
+    @explains_keywords
     def __init__(
         self,
         sim: Simulation,
@@ -95,7 +97,7 @@ class RateLimiter(Service):
         self._make = a_function(
             "limit",
             limit,
-            "give a function that makes one: lambda: TokenBucket(rate=1, capacity=1)",
+            "Pass a factory function, such as lambda: TokenBucket(rate=1, capacity=1).",
         )
         self._clock: Clock = sim if clock is None else clock
         self._lasting = float if clock is None else clock.lasting
@@ -220,7 +222,7 @@ class RateLimiter(Service):
     def violations(self) -> list[str]:
         """Return a message for each invariant that does not hold."""
         return [
-            f"key {key!r} has {left:g} permits left of {limit.largest:g}"
+            f"key {key!r} has {left:g} of {limit.largest:g} permits left"
             for key, limit in self._limits.items()
             if not -1e-6 <= (left := limit.remaining(self._clock.now)) <= limit.largest + 1e-6
         ]
@@ -325,8 +327,8 @@ class RateLimiter(Service):
             positive("amount", amount)
         elif not 0 < amount <= limit.largest:
             raise ValueError(
-                f"rate limiter {self.name!r} can grant up to {limit.largest:g} at once, "
-                f"not amount={amount!r}"
+                f"amount={amount!r} is out of range for rate limiter {self.name!r}. "
+                f"Expected a number > 0 and <= {limit.largest:g}."
             )
         return limit
 

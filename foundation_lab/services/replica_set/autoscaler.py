@@ -30,6 +30,7 @@ from foundation_lab.services.replica_set.scaling_rules import (
     Verdict,
 )
 from foundation_lab.services.service import Service
+from foundation_lab.simulation.ending.foreign import warn_if_foreign
 from foundation_lab.telemetry import events
 
 if TYPE_CHECKING:
@@ -122,8 +123,9 @@ class Autoscaler(Service):
         scale_up: ScalingRules = SCALE_UP,
         scale_down: ScalingRules = SCALE_DOWN,
     ) -> None:
+        warn_if_foreign(sim, replicas)
         if not isinstance(replicas, ReplicaSet):
-            raise TypeError(f"replicas={replicas!r}; give a ReplicaSet")
+            raise TypeError(f"replicas={replicas!r} is invalid. Pass a ReplicaSet.")
         self.replicas = replicas
         self.target = target
         self.minimum = minimum
@@ -201,7 +203,10 @@ class Autoscaler(Service):
         value = self._measure(self.replicas)
         number = math.nan if value is None else as_number(value)
         if number is None:
-            message = f"the metric of autoscaler {self.name!r} returned {value!r}; return a number"
+            message = (
+                f"The metric function for autoscaler {self.name!r} must return a number, got "
+                f"{value!r}."
+            )
             raise TypeError(message)
         return number
 
@@ -235,7 +240,9 @@ def _measure(
     if callable(metric):
         return metric
     if metric not in METRICS:
-        raise ValueError(f"metric={metric!r}; give one of {', '.join(METRICS)}, or a function")
+        raise ValueError(
+            f"metric={metric!r} is invalid. Pass a function or one of {', '.join(METRICS)}."
+        )
     return METRICS[metric]
 
 

@@ -30,6 +30,7 @@ from foundation_lab.services.replica_set.replicas import (
 )
 from foundation_lab.services.service import Health, Service
 from foundation_lab.services.supervisor.restart_policy import SHUTDOWN
+from foundation_lab.simulation.arguments import a_function
 from foundation_lab.telemetry import events
 
 if TYPE_CHECKING:
@@ -106,6 +107,8 @@ class ReplicaSet(Service):
         grace_period: Seconds = 30.0,
         restart: bool = True,
     ) -> None:
+        if replicas:
+            a_function("make", make, "Pass a function that takes a name and returns a new backend.")
         self.desired = replicas
         self.start_time = as_distribution(start_time, "start_time")
         self.grace_period = grace_period
@@ -116,7 +119,9 @@ class ReplicaSet(Service):
         self._surge, self._unavailable = 0, 0
         self._begun = False
         if balancer is not None and balancer.hosts:
-            raise ValueError(f"balancer={balancer!r} has hosts already; give one without")
+            raise ValueError(
+                f"balancer={balancer!r} already has hosts. Pass an empty load balancer."
+            )
         super().__init__(sim, name)
         self.balancer = LoadBalancer(sim, name) if balancer is None else balancer
         self._fleet = Fleet(
@@ -204,7 +209,9 @@ class ReplicaSet(Service):
         surge = share_of("max_surge", max_surge, self.desired, up=True)
         unavailable = share_of("max_unavailable", max_unavailable, self.desired, up=False)
         if not max_surge and not max_unavailable:
-            message = "max_unavailable and max_surge are both 0; give one of them at least 1"
+            message = (
+                "max_unavailable and max_surge cannot both be 0. Set one of them to 1 or more."
+            )
             raise ValueError(message)
         self.require_up()
         self._finish_deploy("superseded")
@@ -285,12 +292,14 @@ class ReplicaSet(Service):
         broken, present = [], self.ready + self.pending
         most = self.desired + (self._surge if self.deploying else 0)
         if present > most:
-            broken.append(f"{present} replicas, {most} may be")
+            broken.append(f"{present} replicas exceed the maximum of {most}")
         if self.up and not self.deploying and present < self.desired:
-            broken.append(f"{present} replicas, {self.desired} should be")
+            broken.append(f"found {present} replicas, expected {self.desired}")
         ready, hosts = {r.name for r in self._replicas.in_state(READY)}, set(self.balancer.hosts)
         if ready != hosts:
-            broken.append(f"ready are {sorted(ready)}, the balancer has {sorted(hosts)}")
+            broken.append(
+                f"the ready replicas are {sorted(ready)}, but the balancer has {sorted(hosts)}"
+            )
         return broken
 
     def on_exit(self, reason: str) -> None:  # noqa: ARG002  (replicas stop with `SHUTDOWN`)

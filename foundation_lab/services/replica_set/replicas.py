@@ -190,7 +190,9 @@ def share_of(name: str, value: float, replicas: int, *, up: bool) -> int:
     if isinstance(value, int) and not isinstance(value, bool) and value >= 0:
         return value
     if not isinstance(value, float) or not 0 <= value <= 1:
-        raise ValueError(f"{name}={value!r}; give a whole number from 0, or a share such as 0.25")
+        raise ValueError(
+            f"{name}={value!r} is invalid. Expected an integer >= 0 or a fraction such as 0.25."
+        )
     exact = value * replicas
     return math.ceil(exact - 1e-9) if up else math.floor(exact + 1e-9)
 
@@ -326,7 +328,10 @@ class Fleet:
     def _make_backend(self, name: str) -> Responder:
         backend = self.make(name)
         if backend.name != name:
-            raise ValueError(f"make({name!r}) returned {backend!r}; give the backend this name")
+            raise ValueError(
+                f"make({name!r}) returned {backend!r}, which has a different name. "
+                "Create the backend with the name passed to make()."
+            )
         return backend
 
     def _exited(self, replica: Replica, reason: str) -> None:

@@ -46,7 +46,7 @@ class ScalingPolicy(msgspec.Struct, frozen=True):
         convert_fields(self)
         one_of("unit", self.unit, ("replicas", "percent"))
         if not self.value > 0 or not self.period > 0:
-            raise ValueError(f"{self}; give a value and a period above 0")
+            raise ValueError(f"value and period must both be positive, got {self}.")
 
     def limit(self, before: int, *, up: bool) -> int:
         """Return the highest number of replicas allowed, or the lowest when scaling down.

@@ -327,6 +327,9 @@ def custom_backoff(function: Callable[[int], float]) -> Custom:
         [1, 4, 9]
     """
     if not callable(function):
-        message = f"function={function!r}; give a function of the attempt that returns seconds"
+        message = (
+            f"function={function!r} is invalid. "
+            "Pass a function that takes the attempt number and returns a delay in seconds."
+        )
         raise TypeError(message)
     return Custom(function)

@@ -66,7 +66,7 @@ class RetryBudget(Protocol):
 
     @abstractmethod
     def withdraw(self, now: float, stream: random.Random, *, timed_out: bool) -> float | None:
-        """Pay for a retry and return its cost, or ``True``; refuse it with ``None`` or ``False``.
+        """Pay for a retry and return its cost, or ``True``; deny it with ``None`` or ``False``.
 
         `timed_out` is whether the previous attempt failed with a timeout.
         """
@@ -293,11 +293,11 @@ class RetryQuota:
 
 def as_budget(budget: RetryBudget | None) -> RetryBudget | None:
     """Return `budget` if it is a retry budget or ``None``; otherwise raise `TypeError`."""
-    remedy = "give a WindowBudget(), a RetryQuota(), or another retry budget"
+    remedy = "Pass a retry budget, such as WindowBudget() or RetryQuota()."
     if budget is None:
         return None
     with_method("budget", budget, "withdraw", remedy)
-    return with_method("budget", budget, "admit", "derive its class from RetryBudget")
+    return with_method("budget", budget, "admit", "A custom budget must subclass RetryBudget.")
 
 
 def label_of(budget: RetryBudget) -> str:
@@ -314,7 +314,7 @@ def pay(budget: RetryBudget, now: float, stream: random.Random, *, timed_out: bo
 
 def _thousandth(name: str, value: float) -> float:
     if positive(name, value) < 0.001:
-        raise ValueError(f"{name}={value!r}; give 0.001 or more")
+        raise ValueError(f"{name}={value!r} is invalid. Expected a number >= 0.001.")
     return value
 
 

@@ -124,10 +124,13 @@ def as_jitter(jitter: str | Jitter, argument: str = "jitter") -> Jitter:
         if jitter in _BY_NAME:
             return _BY_NAME[jitter]
         raise ValueError(
-            f"{argument}={jitter!r}; use one of {', '.join(_BY_NAME)}, or factor_jitter(share), or "
-            "additive_jitter(extra)"
+            f"{argument}={jitter!r} is invalid. "
+            f"Use one of {', '.join(_BY_NAME)}, factor_jitter(share) or additive_jitter(extra)."
         )
     if not callable(getattr(jitter, "spread", None)):
-        message = f"{argument}={jitter!r}; give a name, or something with spread(delay, stream)"
+        message = (
+            f"{argument}={jitter!r} is invalid. "
+            "Pass a jitter name such as 'full', or an object with a spread(delay, stream) method."
+        )
         raise TypeError(message)
     return jitter

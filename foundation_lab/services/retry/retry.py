@@ -27,7 +27,7 @@ if TYPE_CHECKING:
     from foundation_lab.services.retry.jitter import Jitter
     from foundation_lab.simulation.engine import Simulation
 
-BACKOFFS: Final = "give fixed_backoff(seconds), exponential_backoff(base) or another backoff"
+BACKOFFS: Final = "Pass a backoff, such as fixed_backoff(seconds) or exponential_backoff(base)."
 """Advice in the message about an invalid backoff."""
 
 UNWANTED_RESULT: Final = "UnwantedResult"
@@ -299,5 +299,7 @@ def _is_answer(error: BaseException | None) -> bool:
 
 def _predicate(name: str, function: Callable[[Any], bool] | None) -> Callable[[Any], bool] | None:
     if function is not None and not callable(function):
-        raise TypeError(f"{name}={function!r}; give a predicate on the value returned")
+        raise TypeError(
+            f"{name}={function!r} is invalid. Pass a predicate that takes the call's return value."
+        )
     return function

@@ -64,7 +64,7 @@ class ServerCall(msgspec.Struct, eq=False):
         """Do own work (``yield from``), which faults and the warm-up of the server slow down.
 
         Args:
-            seconds: A length of time, or a distribution. On a server with `cores` or `serial`, it
+            seconds: A duration or a distribution. On a server with `cores` or `serial`, it
                 is the time that the work takes alone.
         """
         server = self.server
@@ -109,7 +109,10 @@ class ServerCall(msgspec.Struct, eq=False):
             TypeError: One of `calls` is not a function.
         """
         if not all(map(callable, calls)):
-            message = f"calls={calls!r}; give functions: parallel(quote), not parallel(quote())"
+            message = (
+                f"calls={calls!r} is invalid. "
+                "Pass functions without calling them: parallel(quote), not parallel(quote())."
+            )
             raise TypeError(message)
         if not calls:
             return []

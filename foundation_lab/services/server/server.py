@@ -173,10 +173,16 @@ class Server(QueueingResponder):
 
         name = getattr(handler, "__name__", None) if name is None else name
         if not callable(handler) or not isinstance(name, str):
-            message = f"handler={handler!r}; give a function and a name: endpoint(handler, 'get')"
+            message = (
+                f"endpoint() requires a function and a name, got handler={handler!r} and "
+                f"name={name!r}. For example, use endpoint(handler, 'get')."
+            )
             raise TypeError(message)
         if name in self._endpoints:
-            message = f"server {self.name!r} has an endpoint {name!r} already; give another name"
+            message = (
+                f"Server {self.name!r} already has an endpoint named {name!r}. "
+                "Use a different name."
+            )
             raise ValueError(message)
         request = self._endpoints[name] = self._serving(name, handler)
         if self.abandoned == "served":
@@ -221,12 +227,16 @@ class Server(QueueingResponder):
         if endpoint is None and len(self._endpoints) == 1:
             (endpoint,) = self._endpoints
         if endpoint not in self._endpoints:
-            known = ", ".join(self._endpoints) or "none; add one with @server.endpoint"
-            message = f"endpoint={endpoint!r}; the endpoints of server {self.name!r} are: {known}"
+            known = ", ".join(self._endpoints) or "none (add one with @server.endpoint)"
+            message = (
+                f"endpoint={endpoint!r} does not match an endpoint on server {self.name!r}. "
+                f"Available: {known}."
+            )
             if endpoint is None and isinstance(key, str) and key in self._endpoints:
                 message += (
-                    f". The first argument of a balancer's request is a key; write "
-                    f"request(endpoint={key!r}), or give a workload balancer.endpoint({key!r})"
+                    " The first argument to a load balancer's request() is the routing key. Call "
+                    f"request(endpoint={key!r}), or pass balancer.endpoint({key!r}) to the "
+                    "workload."
                 )
             raise ValueError(message)
         work = self._endpoints[endpoint](key, priority, deadline, baggage)

@@ -60,6 +60,8 @@ class Children:
         self.name = name
         self.strategy = strategy
         self.auto_shutdown = auto_shutdown
+        if hasattr(children, "when_it_exits") and not hasattr(children, "__iter__"):
+            raise TypeError(f"children={children!r} is a single child. Wrap it in a list.")
         self.specs = [self.spec(child) for child in children]
         self.children: list[SupervisedChild] = []
 
@@ -73,16 +75,15 @@ class Children:
         service = child.service if isinstance(child, Child) else child
         if not hasattr(service, "when_it_exits"):
             raise TypeError(
-                f"child {service!r} of supervisor {self.name!r} is not a service; give a service "
-                "or an agent"
+                f"Supervisor {self.name!r} can only supervise services and agents, got {service!r}."
             )
         if not isinstance(child, Child):
             child = Child(child, "permanent" if child.kind == "supervisor" else "transient")
         child.check(self.auto_shutdown)
         if service.supervisor not in {None, self.name}:
             raise ValueError(
-                f"child {service.name!r} of supervisor {self.name!r} is already supervised by "
-                f"{service.supervisor!r}; remove it there first"
+                f"Cannot add {service.name!r} to supervisor {self.name!r}: it is already "
+                f"supervised by {service.supervisor!r}. Remove it from that supervisor first."
             )
         return child
 
@@ -119,7 +120,10 @@ class Children:
         child = self.named(name)
         if child.alive:
             state = child.info().state
-            message = f"child {name!r} of supervisor {self.name!r} is {state}; terminate it first"
+            message = (
+                f"Child {name!r} of supervisor {self.name!r} is {state}. "
+                "Call terminate_child() first."
+            )
             raise RuntimeError(message)
         return child
 
@@ -130,7 +134,10 @@ class Children:
             ValueError: Another child has the same name.
         """
         if any(other.name == child.name for other in self.children):
-            raise ValueError(f"supervisor {self.name!r} has a child called {child.name!r} already")
+            raise ValueError(
+                f"Supervisor {self.name!r} already has a child named {child.name!r}. "
+                "Use a different name."
+            )
         self.children.append(child)
         child.service.supervisor = self.name
 
@@ -235,20 +242,25 @@ class Child(msgspec.Struct, frozen=True, eq=False):
             ValueError: `restart` or `shutdown` is invalid, or `significant` is set although the
                 child is permanent or the supervisor's `auto_shutdown` is ``never``.
         """
-        where = f"child {self.name!r}"
+        where = f"Child {self.name!r}"
         if self.restart not in RESTARTS:
-            raise ValueError(f"{where}: restart={self.restart!r}; use one of {', '.join(RESTARTS)}")
+            raise ValueError(
+                f"{where}: restart={self.restart!r} is invalid. Use one of {', '.join(RESTARTS)}."
+            )
         if isinstance(self.shutdown, str):
             good = self.shutdown == BRUTAL_KILL
         else:
             good = self.shutdown is None or self.shutdown >= 0
         if not good:
-            message = f"{where}: shutdown={self.shutdown!r}; give seconds, or {BRUTAL_KILL!r}"
+            message = (
+                f"{where}: shutdown={self.shutdown!r} is invalid. "
+                f"Use a number of seconds or {BRUTAL_KILL!r}."
+            )
             raise ValueError(message)
         if self.significant and (self.restart == "permanent" or auto_shutdown == "never"):
             raise ValueError(
-                f"{where} is significant; then it is transient or temporary, and its supervisor's "
-                "auto_shutdown is any_significant or all_significant"
+                f"{where} is significant, so restart must be 'transient' or 'temporary', and the "
+                "supervisor's auto_shutdown must be 'any_significant' or 'all_significant'."
             )
 
 

@@ -27,6 +27,7 @@ from foundation_lab.services.supervisor.restart_policy import (
     restarts_after,
 )
 from foundation_lab.services.supervisor.restarter import CallQueue, Restarter, Termination
+from foundation_lab.simulation.ending.foreign import warn_if_foreign
 from foundation_lab.telemetry import events
 
 if TYPE_CHECKING:
@@ -297,7 +298,7 @@ class Supervisor(Service):
         """Return a message for each invariant that does not hold."""
         restarts = len(self._log)
         if self.up and not self.stopping and restarts > self.intensity:
-            return [f"{restarts} restarts, {self.intensity} allowed, and it is up"]
+            return [f"still up after {restarts} restarts, although the limit is {self.intensity}"]
         return []
 
     # -- decisions -----------------------------------------------------------------------------
@@ -357,6 +358,7 @@ class Supervisor(Service):
     # -- private -------------------------------------------------------------------------------
 
     def _adopt(self, spec: Child) -> None:
+        warn_if_foreign(self.sim, spec.service)
         child = SupervisedChild(spec, self.sim.now)
         self._children.add(child)
         if spec.service not in self._watched:
@@ -379,4 +381,4 @@ class Supervisor(Service):
 
 def _one_of(name: str, value: str, known: tuple[str, ...]) -> None:
     if value not in known:
-        raise ValueError(f"{name}={value!r}; use one of {', '.join(known)}")
+        raise ValueError(f"{name}={value!r} is invalid. Use one of {', '.join(known)}.")

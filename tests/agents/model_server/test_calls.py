@@ -106,12 +106,12 @@ def test_synchronous_client_ignores_proxies_and_certificates(virtual_time, monke
 @pytest.mark.parametrize(
     ("options", "text"),
     [
-        ({"errors": 0.1}, "by HTTP status"),
-        ({"errors": {200: 0.1}}, "from 400 to 599"),
+        ({"errors": 0.1}, "HTTP status"),
+        ({"errors": {200: 0.1}}, "400 to 599"),
         ({"errors": {429: 10}}, r"errors\[429\]=10"),
-        ({"errors": {429: 0.6, 500: 0.6}}, "sum is at most 1"),
+        ({"errors": {429: 0.6, 500: 0.6}}, "sum to at most 1"),
         ({"retry_after": -1}, "retry_after=-1"),
-        ({"models": "small"}, "give a list"),
+        ({"models": "small"}, r"\['small'\]"),
     ],
 )
 def test_wrong_argument_is_refused(sim, options, text):
@@ -140,7 +140,7 @@ async def test_connection_with_latency_is_used_again(sim):
 
 def test_client_of_an_unknown_or_missing_package_is_refused(sim, monkeypatch):
     model = ModelServer(sim, [])
-    with pytest.raises(ValueError, match="give 'openai' or 'anthropic'"):
+    with pytest.raises(ValueError, match="'openai' or 'anthropic'"):
         model.client("other")
     monkeypatch.setitem(sys.modules, "anthropic", None)
     with pytest.raises(ModuleNotFoundError, match=r"pip install .*'?anthropic[^ ]*$"):

@@ -301,7 +301,7 @@ def test_crash_of_the_first_caller_leaves_the_model_running() -> None:
 @pytest.mark.parametrize(
     ("options", "error", "text"),
     [
-        ({"answers": "hello"}, TypeError, "answers='hello'; give a function"),
+        ({"answers": "hello"}, TypeError, r"answers='hello'.* function"),
         ({"error_rate": 2}, ValueError, "error_rate=2"),
         ({"requests_per_minute": 0}, ValueError, "requests_per_minute=0"),
         ({"token_time": -1}, ValueError, "token_time=-1"),

@@ -236,11 +236,13 @@ def test_asyncio_agents_crash_and_start_again() -> None:
 def test_errors_name_what_is_possible() -> None:
     team = Team()
     link = team.network.link("a", "b")
-    with pytest.raises(ValueError, match="a link can have latency, lost_request, duplication, par"):
+    with pytest.raises(
+        ValueError, match=r"link supports .* latency, lost_request, duplication, par"
+    ):
         inject(team.sim, link, Pause())
-    with pytest.raises(ValueError, match=r"an agent can have .*pause.*crash; give one of these"):
+    with pytest.raises(ValueError, match=r"agent supports .*pause.*crash"):
         inject(team.sim, team.a, ErrorRate(rate=0.5))
-    with pytest.raises(ValueError, match="detect_after=1; leave it out"):
+    with pytest.raises(ValueError, match=r"detect_after=1.* omit"):
         inject(team.sim, link, LostRequest(detect_after=1))
     with pytest.raises(UnknownName, match="did you mean"):
         team.network.link("a", "bb")

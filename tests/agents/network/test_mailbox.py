@@ -313,5 +313,5 @@ def test_waits_that_ended_leave_nothing_in_the_mailbox() -> None:
 def test_address_of_an_agent_has_no_mailbox() -> None:
     sim, network = make_network(9)
     AgentRegistry(sim, network=network).register("a")
-    with pytest.raises(ValueError, match="'a' of network 'net' is taken"):
+    with pytest.raises(ValueError, match="'a' is already in use on network 'net'"):
         network.mailbox("a")

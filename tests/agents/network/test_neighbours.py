@@ -62,9 +62,9 @@ def test_liar_can_tell_each_receiver_something_else(sim):
 @pytest.mark.parametrize(
     ("mistake", "error", "text"),
     [
-        (lambda network: network.rewire([("a", "b")]), TypeError, "of networkx"),
-        (lambda network: network.rewire({"a": "bela"}), TypeError, "give a graph"),
-        (lambda network: network.rewire({1: [], "1": []}), ValueError, "rename one"),
+        (lambda network: network.rewire([("a", "b")]), TypeError, "NetworkX"),
+        (lambda network: network.rewire({"a": "bela"}), TypeError, "adjacency dict"),
+        (lambda network: network.rewire({1: [], "1": []}), ValueError, "Rename one"),
         (lambda network: network.neighbours("z"), UnknownName, "z"),
         (lambda network: network.lie("zoe", str), UnknownName, "zoe"),
         (lambda network: network.lie("a", "no"), TypeError, "lambda message: 'no'"),

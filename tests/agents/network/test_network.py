@@ -168,23 +168,21 @@ def test_partition_is_effective_before_its_event_is_handled() -> None:
 
 def test_invalid_partition_raises() -> None:
     _, network = make_network(7)
-    with pytest.raises(ValueError, match="two or more groups"):
+    with pytest.raises(ValueError, match="at least two groups"):
         network.partition([["a", "b"]])
-    with pytest.raises(ValueError, match="'a' is in two groups"):
+    with pytest.raises(ValueError, match=r"'a'.* two.* groups"):
         network.partition([["a"], ["a", "b"]])
     with pytest.raises(UnknownName, match="unknown address 'z'"):
         network.partition([["a"], ["z"]])
     network.mailbox("planner")
-    with pytest.raises(
-        TypeError, match=r"'planner' of a partition is not a list; give \['planner'\]"
-    ):
+    with pytest.raises(TypeError, match=r"partition.* list, got 'planner'.* \['planner'\]"):
         network.partition(["planner", "a"])
     assert network.status == "connected"
 
 
 @pytest.mark.parametrize("loss", [-0.1, 1.1, float("nan"), "10%"])
 def test_loss_outside_0_to_1_raises(loss: Any) -> None:
-    with pytest.raises(ValueError, match="give a probability from 0 to 1"):
+    with pytest.raises(ValueError, match="probability between 0 and 1"):
         Network(Simulation(seed=8), loss=loss)
 
 
@@ -192,16 +190,14 @@ def test_unknown_or_used_address_raises() -> None:
     _, network = make_network(9)
     with pytest.raises(UnknownName, match="unknown address 'c'"):
         network.send("a", "c", "hello")
-    with pytest.raises(ValueError, match="'a' of network 'net' is taken"):
+    with pytest.raises(ValueError, match="'a' is already in use on network 'net'"):
         AgentRegistry(Simulation(seed=9), network=network).register("a")
 
 
 def test_mailbox_in_place_of_its_name_raises() -> None:
     _, network = make_network(14)
     mailbox: Any = network.mailbox("ada")
-    with pytest.raises(
-        TypeError, match=r"the address <Mailbox 'ada' .*> is not a name; give 'ada'"
-    ):
+    with pytest.raises(TypeError, match=r"<Mailbox 'ada' .*>.* Pass 'ada'"):
         network.send("a", mailbox, "hello")
 
 

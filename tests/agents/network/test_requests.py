@@ -129,7 +129,7 @@ def test_request_that_was_handled_without_an_answer_is_reported() -> None:
 
 @pytest.mark.parametrize(
     ("options", "error"),
-    [({"tries": 2}, "without a timeout"), ({"timeout": 0}, "timeout="), ({"tries": 0}, "tries=")],
+    [({"tries": 2}, "requires a timeout"), ({"timeout": 0}, "timeout="), ({"tries": 0}, "tries=")],
 )
 def test_impossible_request_raises(options: dict[str, Any], error: str) -> None:
     _, _, registry = make_server(8)

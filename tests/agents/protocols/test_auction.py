@@ -43,5 +43,5 @@ def test_seller_that_forgets_a_sale_breaks_the_invariant(sim):
 
 
 def test_unknown_price_rule_is_refused():
-    with pytest.raises(ValueError, match="give 'first' or 'second'"):
+    with pytest.raises(ValueError, match="'first' or 'second'"):
         Auction(max, price="third")

@@ -63,7 +63,7 @@ def test_the_best_of_the_bids_in_time_wins() -> None:
 
 
 def test_one_text_is_no_list_of_bidders() -> None:
-    with pytest.raises(TypeError, match=r"bidders='abc'; give a list of ids: \['abc'\]"):
+    with pytest.raises(TypeError, match=r"bidders='abc'.* list of ids, such as \['abc'\]"):
         ContractNet("abc", lambda _agent, _task: 1.0)
-    with pytest.raises(ValueError, match="give one or more different ids"):
+    with pytest.raises(ValueError, match="unique ids"):
         ContractNet(["a", "a"], lambda _agent, _task: 1.0)

@@ -73,24 +73,24 @@ def test_later_votes_do_not_change_a_decision(
 
 @pytest.mark.parametrize("quorum", [0, 2, 5])
 def test_quorum_must_be_an_absolute_majority(quorum: int) -> None:
-    with pytest.raises(ValueError, match=f"quorum={quorum} of an electorate of 4; .* from 3 to 4"):
+    with pytest.raises(ValueError, match=f"quorum={quorum} .* 4 voters.* between 3 and 4"):
         decide({}, 4, quorum)
 
 
 def test_more_votes_than_voters_raise() -> None:
-    with pytest.raises(ValueError, match="2 votes and 1 absent of an electorate of 2"):
+    with pytest.raises(ValueError, match=r"2 votes and 1 absent.* electorate"):
         decide({"a": "red", "b": "red"}, 2, 2, absent=1)
 
 
 @pytest.mark.parametrize(
     ("arguments", "message"),
     [
-        ({"choices": []}, "different words"),
-        ({"choices": "yes"}, "different words"),
-        ({"choices": ["yes", "yes"]}, "different words"),
-        ({"choices": ["yes", "no_majority"]}, "stands for a vote without a winner"),
-        ({"choices": ["yes"], "weights": [1, 2]}, "give 1 numbers"),
-        ({"choices": ["yes"], "weights": [0]}, "not all 0"),
+        ({"choices": []}, "unique strings"),
+        ({"choices": "yes"}, "unique strings"),
+        ({"choices": ["yes", "yes"]}, "unique strings"),
+        ({"choices": ["yes", "no_majority"]}, "'no_majority', which is reserved"),
+        ({"choices": ["yes"], "weights": [1, 2]}, "Expected 1 non-negative"),
+        ({"choices": ["yes"], "weights": [0]}, "at least one of them positive"),
         ({"choices": ["yes"], "resend_interval": 0}, "resend_interval=0"),
     ],
     ids=str,
@@ -297,13 +297,13 @@ def test_vote_counts_after_its_agent_was_killed() -> None:
 def test_invalid_quorum_propagates() -> None:
     sim, _, session = hold(14, dict.fromkeys("abc", "red"), quorum=1)
     assert session.process is not None
-    with pytest.raises(ValueError, match="quorum=1 of an electorate of 3"):
+    with pytest.raises(ValueError, match=r"quorum=1.* 3"):
         sim.run(until=session.process)
 
 
 def test_invalid_ballot_propagates() -> None:
     sim, _, _ = hold(15, {"a": "purple"})
-    with pytest.raises(ValueError, match="the ballot of 'a' is 'purple'; give one of red, green"):
+    with pytest.raises(ValueError, match=r"'a'.* 'purple'\. The ballot.* one of red, green"):
         sim.run()
 
 

@@ -244,13 +244,13 @@ def test_fault_without_a_duration_never_ends() -> None:
 @pytest.mark.parametrize(
     ("fault", "message"),
     [
-        (Outage(service="db", start=1, duration=0), "outage of 'db': duration=0; give seconds"),
+        (Outage(service="db", start=1, duration=0), "outage into 'db': duration=0"),
         (
             Outage(service="db", start=-1),
-            "outage of 'db' would begin at -1 s, but it is 0 s already",
+            r"outage into 'db' at -1 s.* already at 0",
         ),
-        (SlowDown(service="db", start=1, factor=0), "slow_down of 'db': factor=0"),
-        (ErrorRate(service="db", start=1, rate=1.5), "error_rate of 'db': rate=1.5"),
+        (SlowDown(service="db", start=1, factor=0), "slow_down into 'db': factor=0"),
+        (ErrorRate(service="db", start=1, rate=1.5), r"error_rate into 'db': rate=1\.5"),
     ],
 )
 def test_invalid_fault_is_rejected(fault: Fault, message: str) -> None:
@@ -515,5 +515,5 @@ def test_error_of_an_abandoned_request_is_ignored_and_a_crash_drops_it() -> None
 
 
 def test_unknown_value_of_abandoned_is_rejected() -> None:
-    with pytest.raises(ValueError, match="abandoned='kept'; give 'dropped' or 'served'"):
+    with pytest.raises(ValueError, match=r"abandoned='kept'.* 'dropped' or 'served'"):
         Backend(Simulation(), "db", service_time=1, abandoned="kept")  # type: ignore[arg-type]

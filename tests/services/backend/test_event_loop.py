@@ -217,8 +217,8 @@ def test_steps_can_be_drawn_for_each_request() -> None:
 @pytest.mark.parametrize(
     ("arguments", "error", "message"),
     [
-        ({"steps": []}, ValueError, "needs at least one step"),
-        ({"steps": [1]}, TypeError, "1 is not a step of a request"),
+        ({"steps": []}, ValueError, "least one step"),
+        ({"steps": [1]}, TypeError, "1 is not a valid step"),
         ({"steps": [Cpu(-1)]}, ValueError, "time=-1"),
         ({"steps": [Cpu(1)], "workers": 0}, ValueError, "workers=0"),
         ({"steps": [Cpu(1)], "max_in_flight": 0}, ValueError, "max_in_flight=0"),
@@ -287,8 +287,8 @@ def test_invariants_detect_a_computation_without_a_worker() -> None:
     loop = EventLoop(sim, "node", steps=[Cpu(1)])
     loop._computing = 1
     assert loop.violations() == [
-        "1 bursts on 0 workers",
-        "1 compute and 0 are ready of 0 requests",
+        "1 CPU bursts are running on 0 workers",
+        "1 requests are running and 0 are ready, but only 0 are in flight",
     ]
 
 

@@ -417,7 +417,7 @@ def test_invalid_argument_is_rejected_and_registers_no_component(
 
 def test_failure_on_must_be_exception_types_or_a_predicate() -> None:
     wrong: Any = "ServiceError"
-    with pytest.raises(TypeError, match="failure_on='ServiceError'; give an exception type"):
+    with pytest.raises(TypeError, match=r"failure_on='ServiceError'.* exception type"):
         CircuitBreaker(Simulation(seed=29), "payments", failure_on=wrong)
 
 

@@ -286,8 +286,8 @@ def test_call_exactly_at_the_reset_timeout_is_a_probe_without_automatic_half_ope
 @pytest.mark.parametrize(
     ("arguments", "message"),
     [
-        ({"half_open_rule": "some"}, "half_open_rule='some'; use one of every, rate"),
-        ({"half_open_rule": "rate"}, "half_open_rule='rate' judges probes by the rates of a win"),
+        ({"half_open_rule": "some"}, r"half_open_rule='some'.* Use one of every, rate"),
+        ({"half_open_rule": "rate"}, "half_open_rule='rate'"),
         (
             {"half_open_max_wait": 0},
             "half_open_max_wait=0 is invalid. Expected a finite number > 0",
@@ -296,7 +296,7 @@ def test_call_exactly_at_the_reset_timeout_is_a_probe_without_automatic_half_ope
             {"slow_call_duration": -1},
             "slow_call_duration=-1 is invalid. Expected a finite number > 0",
         ),
-        ({"reset_jitter": "much"}, "reset_jitter='much'; use one of none, full, equal"),
+        ({"reset_jitter": "much"}, r"reset_jitter='much'.* Use one of none, full, equal"),
     ],
 )
 def test_invalid_option_is_rejected_and_registers_no_component(

@@ -296,7 +296,7 @@ def test_every_limit_is_an_integer_within_its_bounds(
     [
         (lambda: AIMDLimit(backoff=1), "backoff=1"),
         (lambda: AIMDLimit(backoff=0.4), "backoff=0.4"),
-        (lambda: AIMDLimit(least=5, most=4), "least=5 is above most=4"),
+        (lambda: AIMDLimit(least=5, most=4), r"least=5.* most=4"),
         (lambda: AIMDLimit(0), "initial=0"),
         (lambda: AIMDLimit(timeout=0), "timeout=0"),
         (lambda: VegasLimit(smoothing=0), "smoothing=0"),

@@ -165,7 +165,7 @@ def test_call_raises_connection_lost_even_if_its_function_suppressed_it() -> Non
 
 def test_killing_an_unknown_connection_is_rejected() -> None:
     pool = ConnectionManager(Simulation(seed=7), "db", size=1)
-    with pytest.raises(ValueError, match="pool 'db' has no open connection 'db-7'"):
+    with pytest.raises(ValueError, match="Pool 'db' has no open connection 'db-7'"):
         pool.kill_connection("db-7")
     assert pool.connection_ids == ["db-1"]
 

@@ -268,7 +268,7 @@ def test_second_release_of_a_connection_raises_runtime_error() -> None:
         connection.release()
 
     sim.process(clumsy())
-    with pytest.raises(RuntimeError, match="connection 'db-1' was released twice"):
+    with pytest.raises(RuntimeError, match="Connection 'db-1' was released twice"):
         sim.run()
     checks(sim, pool)
 
@@ -590,7 +590,7 @@ def test_invalid_argument_is_rejected(arguments: dict[str, Any], message: str) -
 def test_checkout_requires_a_running_process() -> None:
     sim = Simulation(seed=27)
     pool = ConnectionManager(sim, "db", size=1)
-    with pytest.raises(RuntimeError, match="a checkout from pool 'db' needs a running process"):
+    with pytest.raises(RuntimeError, match="checkout from pool 'db' needs a running process"):
         next(pool.checkout())
 
 

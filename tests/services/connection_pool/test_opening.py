@@ -282,9 +282,9 @@ def test_seed_determines_the_times_at_which_connections_open() -> None:
 @pytest.mark.parametrize(
     ("arguments", "message"),
     [
-        ({"order": "random"}, "order='random'; give 'fifo' or 'lifo'"),
+        ({"order": "random"}, r"order='random'.* 'fifo' or 'lifo'"),
         ({"opened_by": "nobody"}, "opened_by='nobody'"),
-        ({"opened_by": "pool", "max_overflow": 1}, "max_overflow=1 with opened_by='pool'"),
+        ({"opened_by": "pool", "max_overflow": 1}, r"max_overflow=1.* opened_by='pool'"),
         ({"min_idle": 1, "connect_time": 1}, "min_idle=1 has no effect with opened_by='caller'"),
         ({"min_idle": -1}, "min_idle=-1"),
         (

@@ -123,7 +123,7 @@ def test_each_public_generator_is_an_operation_unless_the_service_calls_it_itsel
     shelf, db = Shelf(sim, "shelf"), Backend(sim, "db", service_time=1)
     sim.run(sim.process(shelf.get(db)) & sim.process(shelf.swap(db)))
     assert list(sim.recording.calls.filter(service="shelf")["operation"]) == ["get", "swap"]
-    with pytest.raises(TypeError, match="Shelf cannot serve a request"):
+    with pytest.raises(TypeError, match=r"Shelf cannot serve.* request"):
         sim.run(sim.process(shelf.request()))
 
 
@@ -138,7 +138,7 @@ def test_investigation_tells_the_service_from_what_it_calls(culprit):
 
 
 def test_loop_that_the_constructor_starts_is_refused():
-    with pytest.raises(TypeError, match=r"for run\(\).* name the method main"):
+    with pytest.raises(TypeError, match=r"run\(\).* rename it to main"):
 
         class Machine(CustomService):
             def __init__(self, sim, name):

@@ -360,7 +360,7 @@ def test_jobs_of_another_service_are_refused():
         yield from other.work(1, jobs=(yield from self.wait_for_jobs()))
 
     other = service_with(one_by_one)(sim := built(main, [0]), "other")
-    with pytest.raises(ValueError, match=r"'other'.*'it'"):
+    with pytest.raises(ValueError, match=r"'it'.*'other'"):
         sim.run()
 
 

@@ -150,8 +150,8 @@ def test_slow_down_acts_on_work():
     ("style", "fault", "advice"),
     [
         (WithMethod, SlowDown(factor=2), r"self\.work\(seconds\)"),
-        (WithEvents, SlowDown(factor=2), "WithEvents must derive from CustomService"),
-        (WithLoop, Pause(), "a with_loop can have .* let a Backend do"),
+        (WithEvents, SlowDown(factor=2), "derive WithEvents from CustomService"),
+        (WithLoop, Pause(), r"with loop supports only .* to a Backend"),
     ],
 )
 def test_unsupported_fault_is_refused_with_the_way_to_support_it(style, fault, advice):

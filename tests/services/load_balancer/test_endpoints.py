@@ -69,5 +69,5 @@ def test_use_as_a_decorator_names_the_remedy():
 
 def test_endpoint_in_the_place_of_the_key_names_the_remedy():
     sim = Simulation(seed=1)
-    with pytest.raises(ValueError, match=r"is a key; write request\(endpoint='order'\), or give"):
+    with pytest.raises(ValueError, match=r"routing key.* request\(endpoint='order'\)"):
         results(sim, balancer(sim).request("order"))

@@ -478,16 +478,16 @@ def test_random_actions_violate_no_invariant_and_lose_no_request(
 @pytest.mark.parametrize(
     ("arguments", "error", "message"),
     [
-        ({"hosts": [lambda: 1]}, TypeError, "has no name; give hosts by name"),
-        ({"hosts": {"a": 5}}, TypeError, "host 'a': 5 cannot handle requests"),
+        ({"hosts": [lambda: 1]}, TypeError, r"no name.* hosts"),
+        ({"hosts": {"a": 5}}, TypeError, r"'a' must be a backend.* got 5"),
         ({"weights": {"b": 2}, "algorithm": "weighted"}, ValueError, "unknown host 'b'"),
         (
             {"weights": {"a": 2}},
             ValueError,
-            "weight=2 of 'a': round_robin does not support weights",
+            "'a' has weight=2, but round_robin does not support weights",
         ),
         ({"weights": {"a": 0}, "algorithm": "random"}, ValueError, "weight=0"),
-        ({"slow_start": 5, "algorithm": "maglev"}, ValueError, "slow_start=5: maglev"),
+        ({"slow_start": 5, "algorithm": "maglev"}, ValueError, r"slow_start=5.* maglev"),
         (
             {"panic_threshold": 50},
             ValueError,
@@ -510,7 +510,7 @@ def test_invalid_argument_is_rejected(
 def test_duplicate_host_name_is_rejected() -> None:
     sim = Simulation(seed=21)
     balancer = LoadBalancer(sim, "web", {"a": lambda: 1})
-    with pytest.raises(ValueError, match="there is a host 'a' already"):
+    with pytest.raises(ValueError, match="host named 'a' already"):
         balancer.add("a", lambda: 1)
 
 

@@ -257,9 +257,9 @@ def test_unknown_host_is_rejected_with_the_nearest_name() -> None:
 @pytest.mark.parametrize(
     ("arguments", "message"),
     [
-        ({"hosts": ["a", "a"]}, "give each of the names once"),
+        ({"hosts": ["a", "a"]}, "each host only once"),
         ({"max_ejected": 1.5}, "max_ejected=1.5 is invalid. Expected a number between 0 and 1"),
-        ({"max_ejection_time": 20}, "max_ejection_time=20 is less than base_ejection_time=30"),
+        ({"max_ejection_time": 20}, r"max_ejection_time=20.* base_ejection_time=30\.0"),
         ({"interval": 0}, "interval=0"),
         ({"consecutive_failures": 0}, "consecutive_failures=0"),
     ],

@@ -326,7 +326,7 @@ def test_consumer_waits_for_a_stopped_queue() -> None:
 def test_prefetch_below_the_concurrency_is_rejected() -> None:
     sim = Simulation(seed=18)
     queue = Queue(sim, "jobs")
-    with pytest.raises(ValueError, match="prefetch=1 is less than concurrency=2"):
+    with pytest.raises(ValueError, match=r"prefetch=1.* concurrency=2"):
         Consumer(sim, "worker", queue, work(1), concurrency=2, prefetch=1)
 
 
@@ -376,10 +376,10 @@ def test_invariants_detect_wrong_message_counts() -> None:
     consumer = Consumer(sim, "worker", queue, work(9))
     sim.run()
     queue.deliveries.acknowledged += 1
-    assert queue.violations() == ["0 published, 1 ended, 0 kept"]
+    assert queue.violations() == ["0 messages were published, but 1 have ended and 0 remain"]
     assert queue.metrics() == {"waiting": 0, "delayed": 0, "in_flight": 0}
     consumer.prefetch = -1
-    assert consumer.violations() == ["0 handled of 0 held, -1 may be"]
+    assert consumer.violations() == ["handling 0 of 0 held messages, with a prefetch limit of -1"]
 
 
 # -- random actions ----------------------------------------------------------------------------

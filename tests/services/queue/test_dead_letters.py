@@ -341,7 +341,7 @@ def test_second_simultaneous_redrive_of_a_queue_is_rejected(sim: Simulation) -> 
     letters = Queue(sim, "letters")
     buried(sim, "jobs", letters, "a", "b")
     letters.redrive(rate=1)
-    with pytest.raises(ValueError, match=r"a redrive of queue 'letters' is running; cancel it"):
+    with pytest.raises(ValueError, match=r"Queue 'letters'.* redrive.* Cancel"):
         letters.redrive()
     sim.run()
     assert letters.redrive().status == "completed"
@@ -351,7 +351,7 @@ def test_invalid_arguments_are_rejected_and_start_no_redrive(sim: Simulation) ->
     letters = Queue(sim, "letters")
     with pytest.raises(ValueError, match="rate=0"):
         letters.redrive(rate=0)
-    with pytest.raises(ValueError, match="to='letters' is the queue itself"):
+    with pytest.raises(ValueError, match=r"queue.* itself"):
         letters.redrive(to=letters)
     with pytest.raises(TypeError, match="to='jobs'"):
         letters.redrive(to="jobs")  # type: ignore[arg-type]
@@ -360,7 +360,7 @@ def test_invalid_arguments_are_rejected_and_start_no_redrive(sim: Simulation) ->
 
 
 def test_dead_letters_must_be_a_queue(sim: Simulation) -> None:
-    with pytest.raises(TypeError, match="dead_letters='letters'; give the Queue that takes them"):
+    with pytest.raises(TypeError, match=r"dead_letters='letters'.* Queue"):
         Queue(sim, "jobs", dead_letters="letters")  # type: ignore[arg-type]
     assert sim.components == {}
 

@@ -201,9 +201,9 @@ def test_restarted_limiter_has_all_permits_and_no_waiters() -> None:
 def test_amount_that_can_never_be_granted_is_rejected(amount: float) -> None:
     sim = Simulation(seed=13)
     limiter = RateLimiter(sim, "api", lambda: TokenBucket(rate=10, capacity=5))
-    with pytest.raises(ValueError, match="can grant up to 5 at once, not amount="):
+    with pytest.raises(ValueError, match=r"amount=.* <= 5"):
         limiter.allow(amount=amount)
-    with pytest.raises(ValueError, match="can grant up to 5 at once, not amount="):
+    with pytest.raises(ValueError, match=r"amount=.* <= 5"):
         next(limiter.acquire(amount=amount))
 
 

@@ -222,7 +222,7 @@ def test_queue_length_can_be_the_metric() -> None:
     ("arguments", "message"),
     [
         ({"target": 0}, "target=0"),
-        ({"metric": "cpu"}, "metric='cpu'; give one of utilisation, queue_length"),
+        ({"metric": "cpu"}, r"metric='cpu'.* one of utilisation, queue_length"),
         ({"minimum": 0}, "minimum=0"),
         ({"minimum": 5, "maximum": 4}, "maximum=4 is invalid. Expected an integer >= 5"),
         ({"sync_period": 0}, "sync_period=0"),
@@ -239,9 +239,9 @@ def test_invalid_argument_is_rejected(arguments: dict[str, Any], message: str) -
 
 
 def test_invalid_policy_is_rejected() -> None:
-    with pytest.raises(ValueError, match="unit='pods'; give 'replicas' or 'percent'"):
+    with pytest.raises(ValueError, match=r"unit='pods'.* 'replicas' or 'percent'"):
         ScalingPolicy(1, "pods")  # type: ignore[arg-type]
-    with pytest.raises(ValueError, match="give a value and a period above 0"):
+    with pytest.raises(ValueError, match="value and period must both be positive"):
         ScalingPolicy(0, "replicas")
 
 
@@ -285,5 +285,5 @@ def test_measurements_without_a_value_are_left_out(missing: float | None) -> Non
 
 
 def test_metric_that_is_no_number_names_the_autoscaler() -> None:
-    with pytest.raises(TypeError, match="the metric of autoscaler 'hpa' returned 'high'"):
+    with pytest.raises(TypeError, match=r"metric.* autoscaler 'hpa'.* 'high'"):
         autoscaled(2, lambda _: "high").sim.run(until=20)

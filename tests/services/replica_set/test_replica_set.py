@@ -337,7 +337,7 @@ def test_deploy_steps_respect_the_limits_and_complete_the_deploy(
 def test_share_is_rounded_as_requested_and_invalid_shares_are_rejected() -> None:
     assert [share_of("x", 0.3, 10, up=up) for up in (True, False)] == [3, 3]
     for wrong in (-1, 1.5, True, "1"):
-        with pytest.raises(ValueError, match="give a whole number from 0, or a share"):
+        with pytest.raises(ValueError, match="integer >= 0 or a fraction"):
             share_of("x", wrong, 10, up=True)  # type: ignore[arg-type]
 
 
@@ -345,12 +345,12 @@ def test_invalid_argument_is_rejected() -> None:
     sim = Simulation(seed=14)
     with pytest.raises(ValueError, match="replicas=-1"):
         replica_set(sim, replicas=-1)
-    with pytest.raises(ValueError, match="has hosts already"):
+    with pytest.raises(ValueError, match="already has hosts"):
         replica_set(sim, balancer=LoadBalancer(sim, "full", {"a": lambda: 1}))
     with pytest.raises(ValueError, match=r"make\('odd-1'\) returned <Backend 'b' up>"):
         ReplicaSet(sim, "odd", lambda name: Backend(sim, "b", service_time=1))
     replicas = replica_set(sim)
-    with pytest.raises(ValueError, match="both 0; give one of them at least 1"):
+    with pytest.raises(ValueError, match=r"both be 0.* one of them to 1"):
         replicas.rolling_deploy(max_surge=0, max_unavailable=0)
     with pytest.raises(ValueError, match=r"replicas=2\.5"):
         replicas.scale(2.5)  # type: ignore[arg-type]

@@ -177,8 +177,8 @@ def test_cap_applies_before_the_jitter_and_max_delay_after_it() -> None:
     [
         (lambda: factor_jitter(1.5), ValueError, "share=1.5"),
         (lambda: additive_jitter(-1), ValueError, "extra=-1"),
-        (lambda: as_jitter("factor"), ValueError, r"jitter='factor'; .* factor_jitter\(share\)"),
-        (lambda: as_jitter(0.5), TypeError, r"jitter=0.5; .* spread\(delay, stream\)"),  # type: ignore[arg-type]
+        (lambda: as_jitter("factor"), ValueError, r"jitter='factor'.* factor_jitter\(share\)"),
+        (lambda: as_jitter(0.5), TypeError, r"jitter=0.5.* spread\(delay, stream\)"),  # type: ignore[arg-type]
         (lambda: fibonacci_backoff(0), ValueError, "base=0"),
         (lambda: decorrelated_v2_backoff(1, cap=0), ValueError, "cap=0"),
         (lambda: custom_backoff(3), TypeError, "function=3"),  # type: ignore[arg-type]

@@ -286,7 +286,7 @@ def test_budget_does_not_change_the_random_jitter() -> None:
         (lambda: WindowBudget(ttl=0), "ttl=0"),
         (lambda: ThrottleTokens(0), "max_tokens=0"),
         (lambda: ThrottleTokens(token_ratio=0), "token_ratio=0"),
-        (lambda: ThrottleTokens(token_ratio=1e-4), "token_ratio=0.0001; give 0.001 or more"),
+        (lambda: ThrottleTokens(token_ratio=1e-4), r"token_ratio=0\.0001.* 0\.001"),
         (lambda: RetryQuota(0), "capacity=0"),
         (lambda: RetryQuota(cost=-1), "cost=-1"),
         (lambda: AdaptiveThrottle(0.5), "k=0.5 is invalid. Expected a finite number >= 1"),

@@ -248,7 +248,10 @@ def test_stopped_retry_makes_no_call() -> None:
     ("make", "message"),
     [
         (lambda sim: Retry(sim, "r", max_attempts=0), "max_attempts=0"),
-        (lambda sim: Retry(sim, "r", jitter="some"), "jitter='some'; use one of none, full, equal"),
+        (
+            lambda sim: Retry(sim, "r", jitter="some"),
+            r"jitter='some'.* Use one of none, full, equal",
+        ),
         (lambda sim: Retry(sim, "r", attempt_timeout=0), "attempt_timeout=0"),
         (lambda _sim: fixed_backoff(-1), "seconds=-1"),
         (lambda _sim: linear_backoff(0), "base=0"),

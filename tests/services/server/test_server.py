@@ -158,11 +158,11 @@ def test_breaker_that_a_call_makes_half_open_keeps_the_parent_of_the_call(sim):
 def test_mistakes_are_refused_with_a_remedy():
     sim = fl.Simulation()
     api = working(sim, "api")
-    with pytest.raises(ValueError, match="endpoints of server 'api' are: get"):
+    with pytest.raises(ValueError, match=r"server 'api'.* Available: get"):
         api.request("put")
     with pytest.raises(ValueError, match="already"):
         api.endpoint(print, "get")
-    with pytest.raises(TypeError, match="give a function and a name"):
+    with pytest.raises(TypeError, match="function and a name"):
         api.endpoint("put")
     with pytest.raises(TypeError, match=r"not parallel\(quote\(\)\)"):
         send(sim, api.endpoint(lambda call: call.parallel(call.work(1)), "put"))

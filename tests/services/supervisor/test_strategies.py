@@ -489,7 +489,7 @@ def test_children_can_be_added_terminated_restarted_and_deleted() -> None:
     a, b = services(sim, "ab")
     root = Supervisor(sim, "root", [a])
     root.add_child(Child(b, "permanent"))
-    with pytest.raises(ValueError, match="has a child called 'b' already"):
+    with pytest.raises(ValueError, match="already has a child named 'b'"):
         root.add_child(b)
     at(sim, 1, b.kill)
     sim.run()
@@ -505,7 +505,7 @@ def test_children_can_be_added_terminated_restarted_and_deleted() -> None:
     root.restart_child("b")
     assert b.up
     for refused in (root.restart_child, root.delete_child):
-        with pytest.raises(RuntimeError, match="child 'b' of supervisor 'root' is running"):
+        with pytest.raises(RuntimeError, match="Child 'b' of supervisor 'root' is running"):
             refused("b")
     root.terminate_child("b")
     root.delete_child("b")
@@ -593,8 +593,8 @@ def test_stopped_child_is_started_when_added_or_rejected_if_that_fails() -> None
         (lambda s: {"children": [s], "strategy": "one_for_none"}, "strategy='one_for_none'"),
         (lambda s: {"children": [s], "auto_shutdown": "always"}, "auto_shutdown='always'"),
         (lambda s: {"children": [s], "stable_time": 0}, "stable_time=0"),
-        (lambda s: {"children": [Child(s, "always")]}, "child 'a': restart='always'"),
-        (lambda s: {"children": [Child(s, shutdown=-1)]}, "child 'a': shutdown=-1"),
+        (lambda s: {"children": [Child(s, "always")]}, "Child 'a': restart='always'"),
+        (lambda s: {"children": [Child(s, shutdown=-1)]}, "Child 'a': shutdown=-1"),
         (lambda s: {"children": [Child(s, shutdown="kill")]}, "shutdown='kill'"),  # type: ignore[arg-type]
         (lambda s: {"children": [Child(s, "transient", significant=True)]}, "is significant"),
     ],

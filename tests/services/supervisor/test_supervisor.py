@@ -152,7 +152,9 @@ def test_service_with_a_supervisor_is_rejected_by_another_one() -> None:
     sim = Simulation(seed=9)
     child = Service(sim, "worker")
     Supervisor(sim, "root", [child])
-    with pytest.raises(ValueError, match="'worker' of supervisor 'other' is already supervised by"):
+    with pytest.raises(
+        ValueError, match="'worker' to supervisor 'other': it is already supervised by"
+    ):
         Supervisor(sim, "other", [child])
 
 
