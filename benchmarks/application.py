@@ -90,9 +90,7 @@ def measure(rounds: int, size: int) -> list[Row]:
         )
 
     return [
-        row(
-            "record an event of an application", "event", "log", "logging.info to a file", SPEED_BAR
-        ),
+        row("record an application event", "event", "log", "logging.info to a file", SPEED_BAR),
         row("record an event of a span", "span", "log", "logging.info to a file"),
         row("emit without a listener", "no listener", "no log", "logging.info, disabled"),
     ]

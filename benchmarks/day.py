@@ -37,7 +37,7 @@ CURVE = (12, 8, 6, 5, 5, 8, 16, 34, 52, 60, 64, 68, 72, 70, 66, 64, 66, 74, 88, 
 """How busy each hour is, in relation to the others."""
 
 TIME_BAR = 1.5
-"""How many times as long as thinning by hand the drawing of an arrival may take."""
+"""How many times as long as hand-written thinning the drawing of an arrival may take."""
 
 
 def table(arrivals: int) -> Table:
@@ -184,7 +184,7 @@ def _row(
         ours=each["ours"],
         theirs=each["by hand"],
         spread=seconds.spread("ours", "by hand"),
-        beside="thinning by hand",
+        beside="hand-written thinning",
         at_least=bar and 1 / bar,
         note=f"{numbers['ours']:,} arrivals, {len(CURVE)} rows",
     )

@@ -181,17 +181,17 @@ def _memory(events: int) -> list[Row]:
     with_ids, _ = in_a_fresh_process(growth, "emit_with_ids", events)
     return [
         Row(
-            what="memory of an event",
+            what="memory per event",
             unit="bytes",
             ours=grown / events,
             theirs=as_objects / events,
             beside="objects in a list",
             at_least=BYTES_BAR,
-            note=f"growth of a process by {events:,} events",
+            note=f"process growth over {events:,} events",
         ),
         Row(what="recorder.bytes of an event", unit="bytes", ours=buffers / events),
         Row(
-            what="memory of an event, an id for every six",
+            what="memory per event, an id for every six",
             unit="bytes",
             ours=with_ids / events,
             note="correlation ids of 32 characters",

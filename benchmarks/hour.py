@@ -130,7 +130,7 @@ def measure(rounds: int, size: int) -> list[Row]:
             ours=seconds["ours"],
             theirs=seconds["by hand"],
             spread=seconds.spread("ours", "by hand"),
-            beside="SimPy by hand",
+            beside="hand-written SimPy",
             at_least=BAR,
             reason=REASON,
             note=f"{counts['requests']:,} requests, {counts['events']:,} events",

@@ -26,11 +26,10 @@ BAR = 0.5
 """The share of the import's own time that may be added."""
 
 REASON = (
-    "The import makes a few passes over the calls, and the report makes several times as many. In "
-    "a profile of the log, the search for incidents takes a third of the whole time, the lists of "
-    "single requests a fifth, and the summary a twelfth. No step within them takes more than a "
-    "tenth, so the target could be met only by reporting on a sample, which would miss short "
-    "incidents. `--no-report` saves this time."
+    "A report makes several times as many passes over the calls as the import. For the log, "
+    "incident detection takes a third of the total time, the request lists a fifth, and the "
+    "summary a twelfth. No single step takes more than a tenth, so only sampling could meet the "
+    "target, and that would miss short incidents. Pass `--no-report` to skip the report."
 )
 
 HOUR, DAY = 3_600, 86_400
@@ -97,7 +96,7 @@ def measure(rounds: int, size: int) -> list[Row]:
             ours=cpu["--report"],
             theirs=cpu["--no-report"],
             spread=cpu.spread("--report", "--no-report"),
-            beside="without",
+            beside="no report",
             at_least=1 / (1 + BAR),
             reason=REASON,
         )

@@ -32,7 +32,7 @@ LEARN_BAR = 2.0
 """How many times the CPU time and the memory of the import `learn` may take."""
 
 RUN_BAR = 1.3
-"""A guard against regression: the time of a learned model over that of the written one."""
+"""A guard against regression: the time of a learned model over that of the hand-written one."""
 
 RUNS = 5
 """The runs of each model in a round; they are short."""
@@ -102,8 +102,8 @@ def measure(rounds: int, size: int) -> list[Row]:
     note = f"{traces * len(SERVICES):,} spans"
     rows = (
         ("foundation-lab learn", "s", time, import_time, "import", LEARN_BAR, note),
-        ("its memory", "MB", memory, import_memory, "import", LEARN_BAR, note),
-        ("run a learned model", "s", run, written_run, "the written one", RUN_BAR, "exact form"),
+        ("peak memory", "MB", memory, import_memory, "import", LEARN_BAR, note),
+        ("run a learned model", "s", run, written_run, "hand-written model", RUN_BAR, "exact form"),
     )
     return [
         Row(

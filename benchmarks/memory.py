@@ -45,11 +45,11 @@ def measure(rounds: int, size: int) -> list[Row]:
         rows += _rows(what, grown, size)
         rows.append(
             Row(
-                what=f"{what}, the process after {size:,} events",
+                what=f"{what}, process size after {size:,} events",
                 unit="MB",
                 ours=before + grown[-2],
                 theirs=before + grown[0],
-                beside="after an eighth",
+                beside="one eighth of the run",
                 at_least=1 / GROWTH_BAR,
                 note=f"row limit {limit:,}" if "row_limit" in options else "",
             )

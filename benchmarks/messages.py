@@ -120,7 +120,7 @@ def _memory(size: int) -> Row:
     other, other_count = in_a_fresh_process(peak_per_message, theirs.probes, size)
     _about_as_many(count, other_count)
     return Row(
-        what="peak memory for a message, lossy network",
+        what="peak memory per message, lossy network",
         unit="bytes",
         ours=own,
         theirs=other,

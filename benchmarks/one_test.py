@@ -37,7 +37,7 @@ async def test_sleep(number{fixture}):
 """
 
 WAYS = {
-    "the fixture virtual_time": (", virtual_time", ["-p", "foundation_lab"]),
+    "the virtual_time fixture": (", virtual_time", ["-p", "foundation_lab"]),
     "--lab-virtual": ("", ["-p", "foundation_lab", "--lab-virtual"]),
     "looptime": ("", ["-p", "looptime_plugin", "--looptime"]),
 }

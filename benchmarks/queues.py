@@ -1,6 +1,6 @@
 """Queues: M/M/1 and M/M/4 at a load of 0.8, against plain SimPy.
 
-The engine alone, no event is emitted. `SimPy's spelling` is the very same model on both sides,
+The engine alone, no event is emitted. `SimPy syntax` is the very same model on both sides,
 with `env.timeout`, `env.process` and `with server.request() as request`, on SimPy's environment
 and resource, and on a `Simulation` with the resource that comes with it. `Native waits` is the
 model as one writes it for this engine, with plain numbers and slots, against the same SimPy model.
@@ -47,7 +47,7 @@ def draws(customers: int, servers: int) -> Iterator[tuple[float, float]]:
     return ((arrivals.expovariate(rate), services.expovariate(1.0)) for _ in range(customers))
 
 
-# -- the model in SimPy's spelling -------------------------------------------------------------
+# -- the model in SimPy syntax -------------------------------------------------------------
 
 
 def spelled_as_in_simpy(
@@ -178,7 +178,7 @@ def _rows(
 ) -> list[Row]:
     models = {
         "SimPy": plain_simpy,
-        "SimPy's spelling": ours_as_in_simpy,
+        "SimPy syntax": ours_as_in_simpy,
         "native waits": ours_natively,
     }
     candidates = {
@@ -197,7 +197,7 @@ def _rows(
             note=f"{size:,} customers",
             reason=REASON,
         )
-        for name, bar in (("SimPy's spelling", SPELLING_BAR), ("native waits", NATIVE_BAR))
+        for name, bar in (("SimPy syntax", SPELLING_BAR), ("native waits", NATIVE_BAR))
     ]
 
 

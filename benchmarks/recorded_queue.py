@@ -87,7 +87,7 @@ def _native_customer(
     voice.departed("bank", "ok", number, sim.now - arrived)
 
 
-# -- here, in SimPy's spelling -----------------------------------------------------------------
+# -- here, in SimPy syntax -----------------------------------------------------------------
 
 
 def as_in_simpy(drawn: Draws) -> Simulation:
@@ -183,7 +183,7 @@ def measure(rounds: int, size: int) -> list[Row]:
         "bare SimPy": Candidate(_bare_job, lambda ended: {"ended": ended}),
         "SimPy, dicts, pandas": Candidate(_pandas_job, _pandas_facts),
         "SimPy, tuples, polars": Candidate(_polars_job, _polars_facts),
-        "SimPy's spelling": Candidate(_spelled_job, _recording_facts),
+        "SimPy syntax": Candidate(_spelled_job, _recording_facts),
         "native waits": Candidate(_native_job, _recording_facts),
         "no frames": Candidate(_without_frames, lambda sim: _recording_facts(_recorded(sim))),
     }
@@ -191,7 +191,7 @@ def measure(rounds: int, size: int) -> list[Row]:
     bars = {"bare SimPy": BARE_BAR, "SimPy, dicts, pandas": PANDAS_BAR}
     rows = [
         Row(
-            what="M/M/1 recorded, native waits, without the frames",
+            what="M/M/1 recorded, native waits, without dataframes",
             unit="s",
             ours=seconds["no frames"],
             theirs=seconds["bare SimPy"],
@@ -212,7 +212,7 @@ def measure(rounds: int, size: int) -> list[Row]:
             at_least=bars.get(other) if spelling == "native waits" else None,
             note=f"{EVENTS * size:,} events",
         )
-        for spelling in ("native waits", "SimPy's spelling")
+        for spelling in ("native waits", "SimPy syntax")
         for other in ("bare SimPy", "SimPy, dicts, pandas", "SimPy, tuples, polars")
     ]
 

@@ -43,14 +43,13 @@ PROGRAMS = (
 )
 
 HEAD = """\
-`make bench` writes this page. It lists the measurements that have a target (the column `bar`).
-`python benchmarks/NAME.py` prints all measurements of one benchmark, whose docstring states its
-method.
+`make bench` generates this page, which lists the measurements that have a target. Run
+`python benchmarks/NAME.py` for all measurements of one benchmark; its docstring has the method.
 
-Each benchmark runs this package (`ours`) and a baseline (`theirs`) alternately. Both must compute
-the same results. Times are median CPU times over several rounds. `ratio` is theirs / ours, so a
-ratio above 1 means that this package does better. `spread` is the range in which the rounds place
-that ratio, and a target counts as missed only outside it. What is measured once has no spread.
+Each benchmark alternates between this package and a baseline that computes the same results. Times
+are median CPU times over several rounds. `ratio` is baseline / ours, so **higher is better.**
+`spread` is the uncertainty of that ratio across rounds, and is empty for a single measurement. A
+target is missed only if the whole spread falls short of it.
 """
 
 

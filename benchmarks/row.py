@@ -86,7 +86,7 @@ class Row:
         )
 
 
-HEADINGS = ("what", "ours", "theirs", "ratio", "spread", "bar", "met", "note")
+HEADINGS = ("measurement", "ours", "baseline", "ratio", "spread", "target", "result", "note")
 VERDICTS = ("met", "within the spread", "not met", "not measured")
 
 

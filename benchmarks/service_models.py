@@ -154,7 +154,7 @@ def one_job_at_a_time(seed: int = SEED, *, declares: bool) -> Simulation:
 
 
 def resource(seed: int = SEED) -> Simulation:
-    """Return a plain resource beside a workload."""
+    """Return a plain SimPy resource in a workload."""
     sim = Simulation(seed=seed)
     desk, times = sim.Resource(3), sim.stream("times")
 

@@ -31,19 +31,19 @@ MODELS = {
     "three tiers": (ours.tiers, theirs.Tiers, 1.5),
     "queue and cache": (ours.queue_and_cache, theirs.QueueAndCache, 0.7),
     "queue with redelivery": (ours.redelivery, theirs.Redelivery, 0.7),
-    "own service": (ours.own_service, theirs.OwnService, 1.0),
-    "own service with a main loop": (ours.main_loop, theirs.MainLoop, 0.9),
-    "resource beside a workload": (ours.resource, theirs.Resource, 1.0),
+    "custom service": (ours.own_service, theirs.OwnService, 1.0),
+    "custom service with a main loop": (ours.main_loop, theirs.MainLoop, 0.9),
+    "SimPy resource in a workload": (ours.resource, theirs.Resource, 1.0),
 }
 """Our model, its twin, and the bar."""
 
 REASONS = {
-    "own service with a main loop": (
+    "custom service with a main loop": (
         "The SimPy model needs only one event and one tuple for a request. In a profile of ours, "
         "tracking each request and its call takes about half of the time, the main loop a fifth, "
         "the workload 15 % and packing the recorded events 7 %."
     ),
-    "own service with jobs=": (
+    "custom service with jobs=": (
         "This loop serves one job at a time and does nothing else, which is the worst case. Noting "
         "each turn and storing each job's wait and hold are then a large part of its work."
     ),
@@ -61,7 +61,7 @@ def measure(rounds: int, size: int) -> list[Row]:
     compare, rows = partial(_compare, rounds=rounds, size=size), []
     for what, (model, twin, bar) in MODELS.items():
         run = Candidate(partial(_run, model), _successes)
-        rows.append(compare(what, run, partial(_run_by_hand, twin), "SimPy by hand", bar))
+        rows.append(compare(what, run, partial(_run_by_hand, twin), "hand-written SimPy", bar))
     for what, (plain, bar) in RECORDED.items():
         rows.append(compare(what, Candidate(partial(recorded, plain)), plain, "unrecorded", bar))
     declared, undeclared = (
@@ -70,7 +70,7 @@ def measure(rounds: int, size: int) -> list[Row]:
     with_jobs, without = (
         Candidate(partial(_run, each), _successes) for each in (declared, undeclared)
     )
-    rows.append(compare("own service with jobs=", with_jobs, without, "without jobs=", 1 / 1.2))
+    rows.append(compare("custom service with jobs=", with_jobs, without, "without jobs=", 1 / 1.2))
     in_virtual_time = Candidate(in_a_simulation)
     return [*rows, compare("coroutines", in_virtual_time, _on_a_bare_loop, "a bare loop", 0.9)]
 

@@ -1,4 +1,4 @@
-"""An awaited sleep: what it costs on the virtual clock, beside a real timer of asyncio.
+"""An awaited sleep: what it costs on the virtual clock, beside a real asyncio timer.
 
 So many sleeps are awaited one after the other by one task, a hundred and four thousand; and each
 by a task of its own, all until one instant or each until another one. Then a task costs more than
@@ -72,7 +72,7 @@ def measure(rounds: int, size: int) -> list[Row]:
         f"{tasks:,} task{'s' if tasks > 1 else ''}": sleepers(tasks)
         for tasks in sorted({1, min(100, size), min(4000, size), size})
     }
-    ways[f"{size:,} tasks, each until another instant"] = sleep_random_times
+    ways[f"{size:,} tasks, distinct deadlines"] = sleep_random_times
     rows = []
     for what, sleeping in ways.items():
         seconds = compare_times(
@@ -91,7 +91,7 @@ def measure(rounds: int, size: int) -> list[Row]:
                 ours=seconds["ours"] / size * 1e6,
                 theirs=seconds["theirs"] / size * 1e6,
                 spread=seconds.spread("ours", "theirs"),
-                beside="timer of asyncio",
+                beside="asyncio timer",
                 at_least=BAR,
                 note=f"{size:,} sleeps",
             )

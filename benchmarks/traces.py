@@ -27,10 +27,10 @@ if TYPE_CHECKING:
     from collections.abc import Iterator
 
 REASON = (
-    "In a profile of Zipkin's spans, checking and decoding the file takes about 37 % of the time. "
-    "Storing the attributes and searching them for secrets takes 27 %, and assembling the "
-    "recording 10 %; the decode of the baseline does neither. Zipkin repeats the attributes of a "
-    "resource in each span, and a trace must be held until all its spans were read."
+    "Validating and decoding the file takes about 37 % of the time. Storing attributes and "
+    "scanning them for secrets takes 27 %, and building the recording 10 %; the baseline does "
+    "neither. Zipkin repeats resource attributes in every span, and each trace must be buffered "
+    "until all its spans have been read."
 )
 
 SERVICES = ("gateway", "auth", "cart", "stock", "payments")
@@ -157,7 +157,7 @@ def measure(rounds: int, size: int) -> list[Row]:
     rows = (
         ("read spans", "all", "decode", READ_BAR),
         ("read 1 % of the traces", "sample", "decode", SAMPLE_BAR),
-        ("read spans of Zipkin", "Zipkin", "decode Zipkin", READ_BAR),
+        ("read Zipkin spans", "Zipkin", "decode Zipkin", READ_BAR),
         ("learn from the spans", "learn", "all", None),
     )
     return [
@@ -167,7 +167,7 @@ def measure(rounds: int, size: int) -> list[Row]:
             ours=seconds[ours],
             theirs=seconds[theirs],
             spread=seconds.spread(ours, theirs),
-            beside="msgspec decodes all" if "decode" in theirs else "reading them",
+            beside="msgspec decoding" if "decode" in theirs else "reading them",
             at_least=bar and 1 / bar,
             reason=REASON if ours == "Zipkin" else "",
             note=f"{traces * len(SERVICES):,} spans",
