@@ -1,12 +1,8 @@
 """The table of stream metrics, from which analyses and reports take their columns.
 
-To add a percentile, add one line to `_ROWS`::
-
-    Metric("p99_9", SECONDS, "p99.9", quantile=0.999, min_samples=400),
-
-`definitions.measure` then computes it, and the `lab` analyses, reports, notebook cells and terminal
-summaries show it. Result frames and ``summary.json`` gain the field too, so once it is released,
-a row cannot be removed or renamed.
+A new percentile needs only a line in `_ROWS`; see "How to add a metric" in ``docs/extending.md``.
+Result frames and ``summary.json`` gain the field too, so a released row cannot be removed or
+renamed.
 """
 
 from __future__ import annotations

@@ -1,9 +1,9 @@
 """The analysis in "How to add an analysis" gets everything that the page promises."""
 
-import pandas as pd
 import polars as pl
 import pytest
 import simpy
+from python_calamine import CalamineWorkbook
 
 from foundation_lab import lab
 from tests.manual.blocks import blocks_of
@@ -65,5 +65,7 @@ def test_result_without_rows_has_an_empty_plot(jitter):
 def test_result_becomes_a_sheet_of_a_workbook(jitter, tmp_path):
     path = tmp_path / "report.xlsx"
     lab.report(lab.run("first_run", until=2), path, sections=[jitter(LOG)])
-    sheets = pd.read_excel(path, sheet_name=None, header=None, engine="openpyxl").values()
-    assert any(pytest.approx(0.15) in sheet.to_numpy().ravel().tolist() for sheet in sheets)
+    with path.open("rb") as file:
+        book = CalamineWorkbook.from_filelike(file)
+    rows = [row for name in book.sheet_names for row in book.get_sheet_by_name(name).to_python()]
+    assert pytest.approx([2, 0.15]) in [row[1:3] for row in rows]
