@@ -65,7 +65,7 @@ def test_a_wrapper_says_that_it_needs_a_function(order, remedy):
 @pytest.mark.parametrize("check", [assert_event, refute_event])
 def test_an_assertion_says_that_it_needs_a_simulation(check):
     run = lab.run(shop(guarded), until=2)
-    with pytest.raises(TypeError, match=r"give a Simulation.*recording\.frame"):
+    with pytest.raises(TypeError, match=r"must be a Simulation.*recording\.frame"):
         check(run, "backend.served")
 
 
@@ -76,7 +76,7 @@ def test_a_name_is_suggested_once():
 
 def test_a_correct_name_of_an_event_is_not_taken_for_a_typo():
     with (
-        pytest.raises(AssertionError, match="no event of this name") as failure,
+        pytest.raises(AssertionError, match="no event with this name") as failure,
         assert_event(shop(guarded), "circuit_breaker.state_change", within=3),
     ):
         pass

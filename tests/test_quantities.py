@@ -131,7 +131,7 @@ def test_infinity_is_allowed_where_it_is_the_default_and_exempt_arguments_are_no
     checked = quantities.converts_arguments(quantities.checks_itself("own")(function))
     assert checked(1, math.inf, end=math.inf, own="-1m") == (1, math.inf, math.inf, -60)
     for arguments in ([math.inf], [1, 0]):
-        with pytest.raises(ValueError, match="above 0"):
+        with pytest.raises(ValueError, match="> 0"):
             checked(*arguments)
 
 

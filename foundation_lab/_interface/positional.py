@@ -13,7 +13,8 @@ CALL_ERRORS: Final = (TypeError, AttributeError, ValueError)
 """What a call may raise when its arguments are shifted by one position."""
 
 _POSITIONAL: Final = (Parameter.POSITIONAL_ONLY, Parameter.POSITIONAL_OR_KEYWORD)
-_SIMULATION_TYPES: Final = ("Simulation", "Watchable")
+_MARKERS: Final = {"Simulation": "telemetry", "Watchable": "telemetry", "Environment": "now"}
+"""The attribute that identifies each type of simulation, as this layer cannot import the types."""
 
 
 def explain_positional(
@@ -26,9 +27,9 @@ def explain_positional(
             name = _constructor_name(function, type(arguments[0]))
         parameters, arguments = parameters[1:], arguments[1:]
     positional = [each.name for each in parameters if each.kind in _POSITIONAL]
-    if positional and parameters[0].annotation in _SIMULATION_TYPES:
+    if positional and (marker := _MARKERS.get(str(parameters[0].annotation))):
         first = arguments[0] if arguments else keywords.get(positional[0], parameters[0].default)
-        if not _is_simulation(first):
+        if not _is_simulation(first, marker):
             raise missing_simulation(name, first, positional[1:]) from None
     if not any(each.kind is Parameter.VAR_POSITIONAL for each in parameters):
         hidden = getattr(function, "older_names", ())
@@ -74,6 +75,5 @@ def _constructor_name(function: Callable[..., object], cls: type) -> str:
     return cls.__name__ if is_own else function.__qualname__.removesuffix(".__init__")
 
 
-def _is_simulation(value: object) -> bool:
-    """Recognise a simulation by its event bus, as this layer cannot import the class."""
-    return hasattr(value, "telemetry") and not isinstance(value, type)
+def _is_simulation(value: object, marker: str = "telemetry") -> bool:
+    return hasattr(value, marker) and not isinstance(value, type)

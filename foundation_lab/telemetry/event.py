@@ -283,8 +283,7 @@ def check_field_name(event_name: str, field: str) -> None:
     """Raise `ValueError` if a field has the name of a column that the bus fills."""
     if field in RESERVED_FIELDS:
         raise ValueError(
-            f"{event_name} has a field {field!r}, which is reserved for the event bus. Rename the "
-            "field."
+            f"The field {field!r} of {event_name} is reserved for the event bus. Rename the field."
         )
 
 

@@ -84,7 +84,7 @@ def test_end_must_be_after_start(end: float) -> None:
 
 
 def test_end_must_be_a_time() -> None:
-    with pytest.raises(ValueError, match="end=nan is not a time"):
+    with pytest.raises(ValueError, match="end=nan is not a valid time"):
         tumbling(CALLS, 1.0, end=math.nan)
 
 

@@ -181,7 +181,7 @@ def test_file_in_place_of_a_parent_folder_is_reported_before_the_run(
     (tmp_path / "letter").write_text("dear")
     long = ("run", path, "--until", 1e9)  # would never finish
     message = refused(command_line(*long, "--out", "letter/run", folder=tmp_path))
-    assert f"letter is a file, so letter{os.sep}run cannot be created" in message
+    assert f"letter{os.sep}run, because letter is a file" in message
     message = refused(command_line(*long, "--out", "letter", "--force", folder=tmp_path))
     assert message.startswith("letter is not a recording")
     assert (tmp_path / "letter").read_text() == "dear"
@@ -194,7 +194,7 @@ def test_read_only_folder_is_reported_before_the_run(
         os, "access", lambda folder, mode: mode != os.W_OK
     )  # root may write anywhere
     done = command_line("run", path, "--until", 1e9, "--out", "shut/run", folder=tmp_path)
-    assert f"{tmp_path} cannot be written to; give --out another path" in refused(done)
+    assert f"{tmp_path} is not writable. give --out another path" in refused(done)
 
 
 @not_on_windows("a name that is too long is refused only when the run is saved")
@@ -217,7 +217,10 @@ def test_run_is_saved_elsewhere_if_its_folder_was_created_meanwhile(
     with mock.patch.object(lab, "run", slow):
         done = command_line("run", path, "--until", 1, "-q", "--out", "r", folder=tmp_path)
     assert done.returncode == 0
-    assert done.stderr == "note: r was created by another program meanwhile; the run is in r-2\n"
+    assert (
+        done.stderr
+        == "note: Another program created r during the run, so the run was saved to r-2\n"
+    )
     assert (tmp_path / "r-2" / "report.html").is_file()
     assert Recording.load(tmp_path / "r-2").facts.until == 1
 
@@ -242,9 +245,9 @@ def test_full_disk_is_reported_and_the_summary_printed(
     assert done.returncode == 2
     assert "throughput" in done.stdout
     message = done.stderr.splitlines()[-1]
-    assert re.match(r"error: the disk of .+ is full: r is not written; the run is ", message)
+    assert re.match(r"error: Cannot write r: the disk containing .+ is full; the run is ", message)
     if full == "all":
-        assert message.endswith("the run is not saved")
+        assert message.endswith("The run was not saved.")
         assert names(tmp_path / "temporary") == []
     else:
         assert f"recording  temporary{os.sep}r\n" in done.stdout
@@ -259,7 +262,9 @@ def test_full_disk_during_a_run_ends_it_and_keeps_its_rows(path: Path, tmp_path:
     ):
         done = command_line(*options, folder=tmp_path)
     assert done.returncode == 2
-    assert re.match(r"error: the simulation failed at .*: the disk of .+ is full", done.stderr)
+    assert re.match(
+        r"error: The simulation failed at .*: the disk containing .+ is full", done.stderr
+    )
     assert len(Recording.load(tmp_path / "r")) >= 500
 
 
@@ -270,7 +275,7 @@ def test_full_disk_during_a_run_ends_it_and_keeps_its_rows(path: Path, tmp_path:
         (
             "write_folder",
             ["r"],
-            "interrupted: r is being saved; another Ctrl-C gives it up\ninterrupted: r was saved\n",
+            "interrupted: saving r. Press Ctrl-C again to abort.\ninterrupted: r was saved\n",
         ),
         ("write_report", ["r"], "interrupted: r was saved\n"),
     ],
@@ -353,7 +358,7 @@ def test_failing_model_exits_with_3_and_keeps_the_recording(path: Path, tmp_path
         done = command_line("run", path, "--out", "r", "--json", folder=tmp_path)
     assert done.returncode == 3
     assert "Traceback" not in done.stderr
-    assert re.match(r"error: the simulation failed at t=0\.\d+ s: ZeroDivisionError", done.stderr)
+    assert re.match(r"error: The simulation failed at t=0\.\d+ s: ZeroDivisionError", done.stderr)
     assert json.loads(done.stdout)["run"]["status"] == "failed"
     assert Recording.load(tmp_path / "r").facts.error == "ZeroDivisionError: division by zero"
     assert (tmp_path / "r" / "report.html").is_file()
@@ -379,7 +384,7 @@ def test_ctrl_c_exits_with_130_and_keeps_the_recording(path: Path, tmp_path: Pat
     with after_a_second(press_ctrl_c):
         done = command_line("run", path, "--until", 1e7, "--out", "r", folder=tmp_path)
     assert done.returncode == 130
-    assert done.stderr == "interrupted: the recording holds the events so far\n"
+    assert done.stderr == "interrupted: the recording contains the events so far\n"
     recorded = Recording.load(tmp_path / "r")
     assert recorded.facts.status == "interrupted"
     assert 1 < recorded.facts.until < 2
@@ -428,7 +433,7 @@ def test_options_that_need_events_are_rejected_before_the_run(
     long = ("run", path, "--until", 1e9, "--keep", "aggregates", option)  # would never finish
     message = refused(command_line(*long, folder=tmp_path))
     assert option.partition("=")[0] in message
-    assert "this run keeps aggregates only; leave it out, or let the run keep events" in message
+    assert "keeps only aggregates. Remove it, or pass --keep events" in message
 
 
 @pytest.mark.parametrize(
@@ -441,7 +446,7 @@ def test_aggregates_in_place_of_a_recording_are_reported_with_remedy(
 ) -> None:
     lab.aggregate(path, until=1).save(tmp_path / "a.json")
     message = refused(command_line(command[0], "a.json", *command[1:], folder=tmp_path))
-    assert message.startswith("a.json holds the aggregates of a run, and this needs its events")
+    assert message.startswith("This command requires events, but a.json")
     assert "run the scenario with --keep events" in message
 
 
@@ -459,11 +464,13 @@ def test_force_replaces_only_aggregates_by_aggregates(path: Path, tmp_path: Path
     (tmp_path / "letter").write_text("dear")
     (tmp_path / "mine").mkdir()
     long = ("run", path, "--until", 1e9, "--keep", "aggregates", "--force", "--out")
-    assert "letter holds no aggregates" in refused(command_line(*long, "letter", folder=tmp_path))
+    assert "letter is not an aggregates file" in refused(
+        command_line(*long, "letter", folder=tmp_path)
+    )
     message = refused(command_line(*long, "mine", folder=tmp_path))
     assert message == "mine is a folder; give --out another file\n"
     message = refused(command_line(*long, "letter/run", folder=tmp_path))
-    assert f"letter is a file, so letter{os.sep}run cannot be created" in message
+    assert f"letter{os.sep}run, because letter is a file" in message
     assert (tmp_path / "letter").read_text() == "dear"
 
 
@@ -485,7 +492,7 @@ def test_failed_or_interrupted_run_saves_its_aggregates(path: Path, tmp_path: Pa
     with after_a_second(press_ctrl_c):
         done = command_line(*options, "i.json", folder=tmp_path)
     assert done.returncode == 130
-    assert done.stderr == "interrupted: the aggregates hold the events so far\n"
+    assert done.stderr == "interrupted: the aggregates cover the events so far\n"
     assert Aggregates.load(tmp_path / "i.json").facts.status == "interrupted"
 
 
@@ -523,7 +530,7 @@ def test_compare_needs_events_only_for_its_figure(varied: Path, tmp_path: Path) 
     ]
     assert numbers[0] == numbers[1]
     message = refused(command_line(*command, "--out", "figure.html", folder=tmp_path))
-    assert "'baseline (no variant)' keeps aggregates only; leave --out out, or" in message
+    assert "'baseline (no variant)' keeps only aggregates. Remove --out, or" in message
     assert not (tmp_path / "figure.html").exists()
 
 
@@ -552,7 +559,10 @@ def test_compare_reports_an_unwritable_figure_before_it_runs(varied: Path, tmp_p
     assert message == "pages is a folder; give --out another file\n"
     (tmp_path / "letter").write_text("dear")
     message = refused(command_line(*long, "letter/page.html", folder=tmp_path))
-    assert f"a file, so letter{os.sep}page.html cannot be created; give --out another" in message
+    assert (
+        f"letter{os.sep}page.html, because letter is a file. Choose a different path with --out"
+        in message
+    )
 
 
 def test_help_lists_the_core_commands_before_the_add_ons(tmp_path: Path) -> None:
@@ -570,7 +580,7 @@ def test_help_lists_the_core_commands_before_the_add_ons(tmp_path: Path) -> None
 def test_run_accepts_a_variant(varied: Path, tmp_path: Path) -> None:
     wrong = command_line("run", varied, "--variant", "mor", folder=tmp_path)
     assert wrong.returncode == 2
-    assert "did you mean 'more'?" in wrong.stderr
+    assert "Did you mean 'more'?" in wrong.stderr
     done = command_line(
         "run", varied, "--variant", "more", "--until", 1, "--no-report", folder=tmp_path
     )
@@ -586,7 +596,7 @@ def test_scenario_can_be_given_by_name(tmp_path: Path) -> None:
     done = command_line("run", "shop", "--until", 1, "-q", "--no-report", folder=tmp_path)
     assert done.returncode == 0
     message = refused(command_line("run", "shup", "--until", 1, folder=tmp_path))
-    assert message.startswith("shup: there is no such file")
+    assert message.startswith("shup: No such file")
 
 
 # Invalid files
@@ -596,9 +606,9 @@ def test_scenario_can_be_given_by_name(tmp_path: Path) -> None:
     ("old", "new", "says"),
     [
         ("seed: 7", "seed: [7", "shop.yaml:"),
-        ("concurrency: 4", "concurency: 4", "did you mean 'concurrency'?"),
-        ("rate: 40", "rate: -40", "expected a number greater than 0, not -40"),
-        ("again, pool, db]", "again, pol, db]", "there is no service 'pol'; did you mean 'pool'?"),
+        ("concurrency: 4", "concurency: 4", "Did you mean 'concurrency'?"),
+        ("rate: 40", "rate: -40", "Expected a number greater than 0, got -40"),
+        ("again, pool, db]", "again, pol, db]", "Unknown service 'pol'. Did you mean 'pool'?"),
     ],
     ids=["not YAML", "unknown key", "negative rate", "unknown service"],
 )
@@ -616,7 +626,7 @@ def test_invalid_override_is_reported_in_one_message(path: Path, tmp_path: Path)
     done = command_line("run", path, "--set", "services.db.concurency=3", folder=tmp_path)
     message = refused(done)
     assert message.startswith("--set services.db.concurency=3: services.db.concurency: unknown key")
-    assert "did you mean 'concurrency'?" in message
+    assert "Did you mean 'concurrency'?" in message
 
 
 @pytest.mark.parametrize("command", ["report", "reproduce", "replay", "alerts", "export"])
@@ -698,7 +708,10 @@ def test_events_accepts_patterns_and_reports_those_without_match(tmp_path: Path)
     message = refused(command_line("events", "circut_breaker", folder=tmp_path))
     assert "did you mean 'foundation.circuit_breaker." in message
     message = refused(command_line("events", "zzz", folder=tmp_path))
-    assert message == "no event matches 'zzz'; foundation-lab events lists them all\n"
+    assert (
+        message
+        == "No event matches 'zzz'. Run 'foundation-lab events' to list the built-in events.\n"
+    )
     assert "empty segment" in refused(command_line("events", "a..b", folder=tmp_path))
 
 
@@ -760,8 +773,8 @@ def test_fault_after_the_horizon_is_valid_with_a_note(tmp_path: Path) -> None:
     late = ("start: 40", "when: {kind: periodic, every: 60}"), ("at: 50", "at: 59.9")
     shop(tmp_path, ("rate: 40}", "rate: 1}"), *late)
     note = (
-        "note: faults.2: the error_rate never happens: it would begin at 60 s, and horizon=60 ends "
-        "the run\n"
+        "note: faults.2: The error_rate fault never occurs, because it starts at 60 s and the run "
+        "ends at horizon=60. Start it earlier, or extend the run.\n"
     )
     done = command_line("validate", "shop.yaml", folder=tmp_path)
     assert (done.returncode, done.stderr) == (0, f"shop.yaml: {note}")
@@ -833,7 +846,7 @@ def test_replay_prints_events_in_order(saved: Path, recording: Recording, tmp_pa
     assert {"sequence", "time", "event", "service_id"} <= lines[0].keys()
     done = command_line("replay", saved, "--limit", 2, folder=tmp_path)
     assert len(done.stdout.splitlines()) == 2
-    assert "no event matches 'zzz'" in refused(
+    assert "No event matches 'zzz'" in refused(
         command_line("replay", saved, "zzz", folder=tmp_path)
     )
     quiet = command_line("replay", saved, "signal", folder=tmp_path)
@@ -859,7 +872,7 @@ def test_alerts_evaluates_rules_on_a_recording(saved: Path, tmp_path: Path) -> N
 def test_alerts_requires_a_rule_file_if_the_recording_has_none(path: Path, tmp_path: Path) -> None:
     lab.run(path, until=1, overrides=["alerts=[]"]).save(tmp_path / "r")
     message = refused(command_line("alerts", "r", folder=tmp_path))
-    assert message == "r: the recorded scenario has no alert rules; give a file of rules\n"
+    assert message == "r: The recorded scenario has no alert rules. Pass a rule file.\n"
 
 
 @pytest.mark.parametrize(
@@ -908,4 +921,4 @@ def test_import_saves_a_recording_for_the_other_commands(tmp_path: Path) -> None
 def test_import_refuses_unknown_keys(tmp_path: Path) -> None:
     (tmp_path / "access.csv").write_text("time\n1\n", encoding="utf-8")
     message = refused(command_line("import", "access.csv", "--set", "tme=at", folder=tmp_path))
-    assert "unknown key 'tme'; did you mean 'time'" in message
+    assert "Unknown key 'tme'. Did you mean 'time'" in message

@@ -37,7 +37,7 @@ def test_module_of_other_sources_is_not_used(folder, changed, capfd):
     (folder / changed).write_text("int c;")
     module, description = _core._load()
     assert module is None
-    assert "out of date; install the package again" in description
+    assert "out of date; reinstall the package" in description
     assert capfd.readouterr().err == ""
 
 

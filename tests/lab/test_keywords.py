@@ -30,7 +30,7 @@ from foundation_lab._interface.suggestions import explains_keywords
         (lambda: lab.report(None, "report.html", section={}), "did you mean sections?"),
         (lambda: lab.plot(None, group_by="service"), "did you mean by?"),
         (lambda: lab.plot(None, client="web"), "use lab.plot(run, 'web')"),
-        (lambda: lab.plot(None, height=300), "it takes result, series, column, by, time"),
+        (lambda: lab.plot(None, height=300), "valid arguments: result, series, column, by, time"),
     ],
     ids=count(),
 )
@@ -67,9 +67,9 @@ def test_warning_of_a_verb_names_the_line_of_its_caller():
     [
         (lambda: lab.replay("runs/a", overrides={}), "call lab.run(run, overrides=...)"),
         (lambda: lab.reproduce("runs/a", seed=2), "call lab.run(run, seed=...)"),
-        (lambda: lab.sweep(abs, concurrency=[1]), "'concurrency'; to change a parameter"),
+        (lambda: lab.sweep(abs, concurrency=[1]), "'concurrency'; to change a model parameter"),
         (lambda: lab.sweep(abs, replications=5), "did you mean seeds?"),
-        (lambda: lab.run(abs, speed=5), "did you mean seed? To change a parameter of the model"),
+        (lambda: lab.run(abs, speed=5), "did you mean seed? To change a model parameter"),
         (lambda: lab.find(abs, "x", [1], duration=5), "did you mean until?"),
         (lambda: lab.find(abs, "x", [1], seeds=5), "did you mean max_runs?"),
         (lambda: lab.sensitivity(abs, {"x": (1, 2)}, rate=5), "overrides={'rate': value}"),

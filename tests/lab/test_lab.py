@@ -168,7 +168,7 @@ def test_simulation_runs_once_until_the_given_time() -> None:
         (lambda: lab.run(Simulation(), until=1, seed=2), "function that builds the simulation"),
         (lambda: lab.run(Simulation), "has not run"),
         (lambda: lab.run(simpy.Environment(), until=1), "lab.record"),
-        (lambda: lab.run(lab.run(Simulation(seed=4), until=1)), "again with the seed 4"),
+        (lambda: lab.run(lab.run(Simulation(seed=4), until=1)), "with seed 4"),
         (lambda: lab.aggregate(Simulation(), until=1), "sim.aggregates"),
         (lambda: lab.reproduce(Simulation()), "a recording or its folder"),
     ],
@@ -382,7 +382,7 @@ def test_invalid_recorded_scenario_raises(recording: Recording, tmp_path: Path) 
     content = json.loads(manifest.read_text())
     content["facts"]["scenario"]["workloads"]["web"]["arrivals"]["rate"] = -1
     manifest.write_text(json.dumps(content))
-    with pytest.raises(InvalidRecording, match=r"(?s)cannot be used.*rate"):
+    with pytest.raises(InvalidRecording, match=r"(?s)invalid scenario.*rate"):
         lab.reproduce(Recording.load(tmp_path / "run"))
 
 
@@ -511,7 +511,7 @@ def test_interrupted_model_leaves_a_sealed_recording() -> None:
 def test_finish_raises_without_running_if_no_events_are_kept() -> None:
     sim = Simulation(1, keep="aggregates")
     sim.timeout(5)
-    with pytest.raises(EventsNotKept, match=r"read sim\.aggregates"):
+    with pytest.raises(EventsNotKept, match=r"sim\.aggregates"):
         lab.finish(sim, 10)
     assert sim.now == 0
 
@@ -556,7 +556,7 @@ def test_invalid_event_value_fails_the_run_and_keeps_its_recording() -> None:
         yield 1.0
 
     sim.process(careless())
-    with pytest.raises(SimulationFailed, match="holds float values, not 'soon'") as caught:
+    with pytest.raises(SimulationFailed, match="expects float values, got 'soon'") as caught:
         lab.finish(sim, 10)
     assert len(caught.value.recording) == 1
 

@@ -265,9 +265,9 @@ def test_declaration_that_does_not_fit_its_event_is_refused_when_it_is_emitted()
 
 
 def test_unknown_role_outcome_or_column_is_refused_with_the_valid_ones():
-    with pytest.raises(ValueError, match="role='serves'; use one of client, server"):
+    with pytest.raises(ValueError, match=r"role='serves' .* one of client, server"):
         CallKind("lift", "serves")
-    with pytest.raises(ValueError, match="outcome='failed'; use one of ok, error"):
+    with pytest.raises(ValueError, match=r"outcome='failed' .* one of ok, error"):
         CallKind("lift", "server").end("failed")
     with pytest.raises(ValueError, match=r"'took' in fields. Expected one of service"):
         CallKind("lift", "server").end(fields={"took": "duration"})

@@ -211,7 +211,7 @@ def test_violated_invariants_are_listed_with_the_time() -> None:
     backend._slots.used = -1
     with pytest.raises(InvariantError, match=r"at t=0: backend 'db': .*-1 slots in use"):
         sim.check_invariants()
-    with pytest.raises(ValueError, match="backend 'db' exists already"):
+    with pytest.raises(ValueError, match="backend 'db' already exists"):
         Backend(sim, "db", service_time=1)
 
 

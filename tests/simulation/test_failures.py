@@ -360,13 +360,21 @@ def test_retry_and_hedge_charge_declared_timeouts_to_the_budget(
 @pytest.mark.parametrize(
     ("wrong", "kind", "message"),
     [
-        ({Declined: "ok"}, ValueError, "{Declined: 'ok'}: 'ok' is not a failure; give 'error'"),
+        (
+            {Declined: "ok"},
+            ValueError,
+            "{Declined: 'ok'}: 'ok' is not a failure. Valid outcomes: 'error'",
+        ),
         ({Declined: "cancelled"}, ValueError, "'cancelled' is reserved for interrupts, which"),
-        ({Declined: "time_out"}, ValueError, "did you mean 'timeout'?; give 'error', 'timeout'"),
+        (
+            {Declined: "time_out"},
+            ValueError,
+            "did you mean 'timeout'? Valid outcomes: 'error', 'timeout'",
+        ),
         ({Declined: None}, ValueError, "unknown outcome. Valid outcomes: 'error', 'timeout'"),
-        ({TimedOut: "error"}, TypeError, "a ServiceError is always a failure and defines"),
-        ({Exception: "error"}, TypeError, "covers interrupts"),
-        ({"Declined": "error"}, TypeError, "or a dict from types to outcomes"),
+        ({TimedOut: "error"}, TypeError, "a ServiceError defines"),
+        ({Exception: "error"}, TypeError, "match interrupts"),
+        ({"Declined": "error"}, TypeError, "or a dict that maps types to outcomes"),
     ],
     ids=str,
 )

@@ -74,7 +74,7 @@ def test_invalid_event_raises_immediately() -> None:
         emit("retry.exhausted", {"attemts": 3})
     with pytest.raises(TypeError, match=r"foundation\.retry\.exhausted: .*total_attempts.*fields"):
         emit("retry.exhausted", metadata={"service_id": "payments"})
-    with pytest.raises(ValueError, match="'time', which is reserved"):
+    with pytest.raises(ValueError, match=r"'time' of .* is reserved"):
         emit("shop.order.placed", {"time": 3.0})
     with pytest.raises(TypeError, match=r"got 'nine'.* metadata={"):
         emit("shop.order.placed", {"amount": "nine"})  # type: ignore[dict-item]

@@ -113,7 +113,7 @@ def test_handler_that_is_detached_for_a_bug_warns_at_its_line_and_never_raises(a
         warnings.simplefilter(action)
         bus.emit("shop.order", amount=1)
     (warning,) = caught
-    assert "handler 'total' failed at t=0 and is detached: UnknownName" in str(warning.message)
+    assert "'total' failed at t=0 and is detached from now on: UnknownName" in str(warning.message)
     assert warning.filename == __file__
 
 

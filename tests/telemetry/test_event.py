@@ -137,7 +137,7 @@ def test_unmarked_field_raises_with_remedy() -> None:
 
 @pytest.mark.parametrize("name", ["sequence", "time", "event", "node", "process", "cause"])
 def test_reserved_field_name_raises(name: str) -> None:
-    with pytest.raises(ValueError, match=f"field '{name}', which is reserved"):
+    with pytest.raises(ValueError, match=f"field '{name}' of .* is reserved"):
         fields_of(define(**{name: Label}))
 
 
@@ -145,8 +145,8 @@ def test_reserved_field_name_raises(name: str) -> None:
     ("annotation", "message"),
     [
         (float, "is not marked"),
-        (Annotated[list[int], Metadata()], "no column holds values of type"),
-        (Annotated[tuple[int, ...], Metadata()], r"no column holds values of type tuple"),
+        (Annotated[list[int], Metadata()], "Fields of type"),
+        (Annotated[tuple[int, ...], Metadata()], r"Fields of type tuple"),
     ],
 )
 def test_unsupported_field_type_raises_on_first_emit(annotation: object, message: str) -> None:

@@ -172,7 +172,7 @@ def test_entering_a_span_twice_raises() -> None:
 )
 def test_reserved_span_field_raises(field: str) -> None:
     telemetry = Simulation(seed=SEED).telemetry
-    with pytest.raises(ValueError, match=f"field '{field}'.*rename"):
+    with pytest.raises(ValueError, match=f"field '{field}'.*reserved"):
         telemetry.span("shop.order", **{field: "x"})
     with telemetry.span("shop.order") as span, pytest.raises(ValueError, match=field):
         span.set(**{field: 3})

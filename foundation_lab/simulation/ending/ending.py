@@ -70,6 +70,11 @@ class Ending:
         return may_notify()
 
     @property
+    def is_managed(self) -> bool:
+        """Whether the simulation belongs to `lab`, a model function or the `sim` fixture."""
+        return self._calls is not None
+
+    @property
     def has_unawaited_tasks(self) -> bool:
         """Whether any defect is due solely to failed tasks, which the model may still await."""
         return any(map(_is_any_unawaited, self._dead.values()))

@@ -58,15 +58,10 @@ class ForeignUse:
     def __init__(self, sim: Simulation) -> None:
         self._sim = sim
         self._runs = 0
-        # Simulations that are built together before either runs may be coupled on purpose. A model
-        # function, however, has to build everything that it uses.
-        is_in_model = current_call() is not None
         self._earlier = [
-            (link, other._runs)
-            for link in _THREAD.simulations
-            if (other := link()) is not None and (other._runs or is_in_model)
+            (link, other._runs) for link in _THREAD.simulations if (other := link()) is not None
         ]
-        if not is_in_model:
+        if current_call() is None:  # those of a model function end with its run
             _THREAD.simulations.append(ref(sim))
 
     @contextmanager
@@ -99,8 +94,11 @@ class ForeignUse:
     def _idle(self) -> Iterator[Simulation]:
         """Yield the earlier simulations that have not run since this one was created."""
         listening = [each.bus for each in SIMULATIONS.copy()]
+        # Simulations that are built together and then stepped by hand may be coupled on purpose.
+        # That is impossible under `lab.run`, which runs one from start to end.
+        is_managed = self._sim._ending.is_managed
         for link, runs in self._earlier:
-            other = link()
+            other = link() if runs or is_managed else None
             if other is not None and other._runs == runs and other.telemetry not in listening:
                 yield other
 

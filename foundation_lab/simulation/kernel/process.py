@@ -329,7 +329,8 @@ class Process(Event, simpy.Process):
 
 def outside_a_process(sim: object, purpose: str) -> RuntimeError:
     """Return the error for a call that needs a running process of `sim`, and has none."""
-    subject, bus = purpose[:1].upper() + purpose[1:], receiver()
+    subject = f"A{purpose[1:]}" if purpose.startswith("a ") else purpose
+    bus = receiver()
     if bus is not None and bus._clock is not sim and bus._clock._active_proc is not None:
         return RuntimeError(
             f"{subject} involves a component from a different simulation than the one that is "

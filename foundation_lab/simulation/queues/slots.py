@@ -16,6 +16,7 @@ from typing import TYPE_CHECKING, Any
 from simpy.events import PENDING
 
 from foundation_lab._core import accelerated
+from foundation_lab._interface.suggestions import explains_keywords
 from foundation_lab.errors import LoadShed, TimedOut
 from foundation_lab.quantities import Seconds
 from foundation_lab.simulation.arguments import renamed, with_method
@@ -97,6 +98,7 @@ class Slots:
 
     __slots__ = ("__dict__", "__weakref__", "_sim", "capacity", "discipline", "used", "waiting")
 
+    @explains_keywords
     def __init__(
         self,
         sim: Environment,

@@ -206,7 +206,7 @@ class Gauge(Metric):
     Examples:
         >>> Gauge("active_connections", "connection.pool_health", by=["pool_id"])
         Traceback (most recent call last):
-        ValueError: gauge 'active_connections' needs value=, a measurement of foundation.connection.pool_health: active, idle, waiting
+        ValueError: gauge 'active_connections' requires value=. Set it to a measurement of foundation.connection.pool_health (available: active, idle, waiting).
     """  # noqa: E501  (the error is one line)
 
 

@@ -152,7 +152,7 @@ def test_wide_result_shows_the_columns_that_were_added():
         (lambda: analytics.BestLag(-2.0, 0.9, 30), "second series leads by 2 s: 0.90"),
         (lambda: analytics.littles_law(calls([4, 6], [4, 2])), "each stayed for 3 s"),
         (lambda: summarise(kinds.nested()), "Requests by client"),
-        (lambda: lab.reproduce(lab.run("first_run", until=0.2)), "The run is reproduced"),
+        (lambda: lab.reproduce(lab.run("first_run", until=0.2)), "The run was reproduced"),
     ],
 )
 def test_other_results_are_shown_in_words(result, words):

@@ -257,7 +257,7 @@ def test_deadline_and_interrupt_of_one_instant_are_raised_in_order(
 
 def test_deadline_needs_a_process_and_a_valid_limit() -> None:
     sim = Simulation(seed=SEED)
-    with pytest.raises(RuntimeError, match="a deadline needs a running process"), sim.deadline(1):
+    with pytest.raises(RuntimeError, match="A deadline needs a running process"), sim.deadline(1):
         pass
 
     def worker() -> Any:

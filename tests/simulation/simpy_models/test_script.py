@@ -98,7 +98,7 @@ def test_script_without_a_model_is_refused(script):
 
 
 def test_options_of_the_other_kind_of_model_are_refused(script):
-    with pytest.raises(ValueError, match="until=5 is an option for a scenario"):
+    with pytest.raises(ValueError, match="until=5 applies only to a scenario"):
         lab.run(script, until=5)
-    with pytest.raises(ValueError, match="warm_up=5 is an option for a script"):
+    with pytest.raises(ValueError, match=r"warm_up=5 applies only to a .py script"):
         lab.run("first_run", warm_up=5)

@@ -33,12 +33,15 @@ FINISHED: Any = events.request.Finished
             lambda: Counter("n", FINISHED, value="client"),
             "unknown measurement .* 'client'; use one",
         ),
-        (lambda: Gauge("n", FINISHED), "gauge 'n' needs value=, a measurement .*: duration"),
+        (
+            lambda: Gauge("n", FINISHED),
+            "gauge 'n' requires value=. Set it to a measurement .*: duration",
+        ),
         (
             lambda: Gauge("n", "shop.order.paid"),
-            "gauge 'n' needs value=, the name of a measurement",
+            "gauge 'n' requires value=. Set it to the name of a numeric field",
         ),
-        (lambda: Counter("n", FINISHED, by=["duration"]), "'duration' .* is a float; labels"),
+        (lambda: Counter("n", FINISHED, by=["duration"]), "'duration' .* has type float"),
         (lambda: Counter("n", FINISHED, by=["client", "client"]), "the label 'client'"),
         (lambda: Counter("n", "shop.order.paid", by=["value"]), "the label 'value' in by="),
         (lambda: Counter("n-total", FINISHED), "'n-total' is not a valid metric name"),
@@ -47,7 +50,7 @@ FINISHED: Any = events.request.Finished
             lambda: Summary("n", FINISHED, value="duration", quantiles=[99]),
             "0.99 for p99",
         ),
-        (lambda: Summary("n", FINISHED, value="duration", window=0), "window=0; give a number"),
+        (lambda: Summary("n", FINISHED, value="duration", window=0), "window=0 is invalid"),
         (
             lambda: Counter("n", FINISHED, by=["client"])(outcome="ok"),
             "unknown label of n 'outcome'",

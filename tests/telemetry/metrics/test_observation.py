@@ -191,7 +191,7 @@ def test_second_interval_is_refused() -> None:
     with pytest.raises(ValueError, match="already sampled every 5 s"):
         sim.observe(every=1)
     for every in (0, -1, float("nan")):
-        with pytest.raises(ValueError, match=r"every=.*; give the seconds between two samples"):
+        with pytest.raises(ValueError, match=r"every must be a positive"):
             Simulation(SEED).observe(every=every)
-    with pytest.raises(ValueError, match=r"1 samples .* keep 2 or more"):
+    with pytest.raises(ValueError, match=r"2 samples .* got 1"):
         Simulation(SEED).observe(keep_samples=1)

@@ -71,7 +71,7 @@ def test_distribution_covers_selected_series_and_times(recording: Any) -> None:
     found = samples.distribution(LATENCY(client="app"), start=4, end=12)
     assert found.count == len(chosen)
     assert found.quantile(0.5) == pytest.approx(chosen["duration"].median(), rel=0.011)
-    with pytest.raises(TypeError, match="'requests_total' is a Counter; declare a Histogram"):
+    with pytest.raises(TypeError, match=r"'requests_total' is a Counter.* a Histogram"):
         samples.distribution(REQUESTS)
 
 
@@ -186,7 +186,7 @@ def test_counter_that_would_fall_is_refused() -> None:
     sim = Simulation(1)
     sim.telemetry.emit("shop.paid", {"amount": -3})
     sim.run(until=1)
-    with pytest.raises(ValueError, match=r"'paid' was given -3 .* before 0 s.*; declare a Gauge"):
+    with pytest.raises(ValueError, match=r"'paid' received -3 .* before 0 s.* a Gauge"):
         sim.recording.series(Counter("paid", "shop.paid", value="amount"))
 
 

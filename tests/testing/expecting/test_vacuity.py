@@ -81,9 +81,13 @@ def test_the_second_event_of_a_name_can_match(sim: Simulation) -> None:
 def test_events_before_the_block_count_only_with_a_mark(sim: Simulation) -> None:
     here = mark(sim)
     sim.telemetry.emit(Ping("early"))
-    with pytest.raises(AssertionError, match="it happened before the block, once, last: #0 t=0"):  # noqa: SIM117
-        with assert_event(sim, Ping):
-            pass
+    with (
+        pytest.raises(
+            AssertionError, match="it occurred once before the block, most recently: #0 t=0"
+        ),
+        assert_event(sim, Ping),
+    ):
+        pass
     with assert_event(sim, Ping, since=here) as heard:
         pass
     assert heard.event == Ping("early")
@@ -476,7 +480,7 @@ def test_a_predicate_that_returns_a_coroutine_is_refused(
     ("name", "words"),
     [
         (Event, "Event is not a concrete event class"),
-        ("kit.pi ng", "'kit.pi ng' is not an event pattern"),
+        ("kit.pi ng", "'kit.pi ng' is not a valid event pattern"),
         ("kit-ping", "only letters, digits and underscores"),
     ],
 )
@@ -563,7 +567,7 @@ def test_refutations_fail_after_a_telemetry_gap(sim: Simulation) -> None:
         assert_count(sim, Ping, exactly=0),
         capture_events(sim, Ping, consume=True),
     ):
-        with pytest.raises(AssertionError, match=r"may have missed events.*telemetry was disabled"):  # noqa: SIM117
+        with pytest.raises(AssertionError, match=r"may have missed events.*telemetry .*disabled"):  # noqa: SIM117
             with expectation:
                 blink()
     with assert_event(sim, Ping):  # a gap does not matter if the event is received

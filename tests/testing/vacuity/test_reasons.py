@@ -163,7 +163,7 @@ def test_name_of_a_component_is_no_misspelling_of_a_recorded_value():
 
 @pytest.mark.parametrize(
     ("name", "idle", "reason"),
-    [("*", "idle", "idle"), ("*", None, r"\* stands for"), ("shop.paid", None, "short")],
+    [("*", "idle", "idle"), ("*", None, r"\* matches"), ("shop.paid", None, "short")],
 )
 def test_check_gets_one_warning_with_the_best_reason(shop, name, idle, reason):
     with pytest.warns(VacuousWait, match=f"^it could not have failed: {reason}") as caught:

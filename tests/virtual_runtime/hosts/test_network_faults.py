@@ -261,5 +261,5 @@ def test_partition_needs_two_hosts():
     network = Simulation().event_loop().network
     with pytest.raises(ValueError, match="two different hosts"):
         network.part("localhost", "127.0.0.1")
-    with pytest.raises(ValueError, match="two hosts, or none"):
+    with pytest.raises(ValueError, match="two hosts or none"):
         network.heal("lab")

@@ -168,7 +168,11 @@ def test_threads_that_wait_for_a_socket_get_one_warning(monkeypatch):
         return threads
 
     ours, theirs = socket.socketpair()
-    with ours, theirs, pytest.warns(RuntimeWarning, match="'reader' waits.*virtual_time") as said:
+    with (
+        ours,
+        theirs,
+        pytest.warns(RuntimeWarning, match="'reader' is blocked.*virtual_time") as said,
+    ):
         list(map(threading.Thread.join, Simulation().run_async(main())))
     assert len(said) == 1
 

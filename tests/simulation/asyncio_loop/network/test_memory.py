@@ -510,7 +510,7 @@ def test_invalid_link_values_are_refused(wrong: dict[str, Any]) -> None:
 
 
 def test_link_needs_two_hosts() -> None:
-    with pytest.raises(ValueError, match="two hosts, or none"):
+    with pytest.raises(ValueError, match="two hosts or none"):
         MemoryNetwork(Simulation(SEED)).set_link("a", latency=1)
 
 
