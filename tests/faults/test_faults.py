@@ -723,3 +723,7 @@ def test_faults_have_the_same_effect_with_telemetry_disabled() -> None:
         return endings(callers)
 
     assert run(told=True) == run(told=False)
+
+
+def test_probability_may_be_zero_or_one() -> None:
+    assert [*ErrorRate(rate=0).wrong(), *ErrorRate(rate=1).wrong()] == []
