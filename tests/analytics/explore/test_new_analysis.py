@@ -3,10 +3,10 @@
 import polars as pl
 import pytest
 import simpy
-from python_calamine import CalamineWorkbook
 
 from foundation_lab import lab
 from tests.manual.blocks import blocks_of
+from tests.reporting.pages import sheets
 
 LOG = pl.DataFrame({"time": [1, 2, 3], "duration": [0.1, 0.3, 0.2], "outcome": "ok"})
 
@@ -65,7 +65,5 @@ def test_result_without_rows_has_an_empty_plot(jitter):
 def test_result_becomes_a_sheet_of_a_workbook(jitter, tmp_path):
     path = tmp_path / "report.xlsx"
     lab.report(lab.run("first_run", until=2), path, sections=[jitter(LOG)])
-    with path.open("rb") as file:
-        book = CalamineWorkbook.from_filelike(file)
-    rows = [row for name in book.sheet_names for row in book.get_sheet_by_name(name).to_python()]
+    rows = [row for sheet in sheets(path).values() for row in sheet]
     assert pytest.approx([2, 0.15]) in [row[1:3] for row in rows]
