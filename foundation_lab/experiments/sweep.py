@@ -29,6 +29,7 @@ from foundation_lab.experiments.settings import (
 from foundation_lab.quantities import whole
 from foundation_lab.recording.aggregates.intervals import Interval
 from foundation_lab.recording.retention import Keep
+from foundation_lab.simulation.overrides import warn_of_ignored_overrides
 
 GROWTH: Final = 1.5
 """The factor by which `precision` adds seeds. Each look at the intervals may end the sweep too
@@ -182,6 +183,8 @@ def sweep(
             precision = block.precision if precision is None else precision
         metrics = metrics or block.metrics
     seeds = _checked(SEEDS if seeds is None else seeds, precision)
+    if isinstance(seeds, list):
+        warn_of_ignored_overrides(overrides, seed=seeds)
     max_seeds = whole("max_seeds", max_seeds)
     experiment.set_limits(at_most, at_least)
     experiment.metrics = [metrics] if isinstance(metrics, str) else list(metrics)

@@ -40,6 +40,7 @@ from foundation_lab.simulation.ending.drain import drained
 from foundation_lab.simulation.ending.ending import as_defects
 from foundation_lab.simulation.ending.model_call import ModelCall, Purpose, calling, notifying
 from foundation_lab.simulation.engine import Simulation
+from foundation_lab.simulation.overrides import warn_of_ignored_overrides
 from foundation_lab.simulation.simpy_models.block import Recordings, recorded
 
 if TYPE_CHECKING:
@@ -121,13 +122,16 @@ class FunctionSource:
         """Return the model with further changes, which replace earlier ones of the same name."""
         if keep is not None:
             raise ValueError("keep changes a scenario; set it inside the function")
-        arguments = {**self.arguments, **_copied(parameters.arguments_in(overrides))}
+        changes, end = parameters.arguments_in(overrides), self.until if until is None else until
+        is_shadowed = "until" in changes and self._takes_until
+        warn_of_ignored_overrides(changes, seed=seed, until=end if is_shadowed else None)
+        arguments = {**self.arguments, **_copied(changes)}
         overridden_seed = arguments.pop("seed", self.seed)
         return replace(
             self,
             arguments=arguments,
             seed=overridden_seed if seed is None else scalar(seed),
-            until=self.until if until is None else until,
+            until=end,
             definition=None,
             earlier_edits=(),
         )
@@ -149,6 +153,8 @@ class FunctionSource:
         Raises:
             TypeError: It does not accept them.
         """
+        if self._takes_until:
+            warn_of_ignored_overrides(setting, until=self.until)
         is_bare = self.until is None and self.seed is None and not self.arguments
         checked = replace(self, arguments={**self.arguments, **setting}).checked(guesses=is_bare)
         return FunctionModel(checked, first_seed=0 if self.seed is None else self.seed)

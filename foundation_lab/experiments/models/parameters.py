@@ -103,6 +103,14 @@ def require_fit(function: Callable[..., Any], arguments: Setting, passing: Passi
             raise UnknownParameter(f"{owner} does not accept this argument: {error}")
         if near := get_close_matches(name, unused, 1, _SIMILARITY_OF_TYPOS):
             warn(f"{owner} gets {name!r} among its further keywords; did you mean {near[0]!r}?")
+    for name in ("sim", "env"):
+        is_missing = name in unused and signature.parameters[name].default is Parameter.empty
+        if is_missing and passing != "position":
+            raise TypeError(
+                f"{owner}() has a required parameter {name!r}, but model functions do not receive "
+                f"a simulation. Define it as {owner}(seed), create Simulation(seed=seed) inside "
+                "it, and return that."
+            )
     try:
         call(signature.bind, 0, passing, arguments)
     except TypeError as error:

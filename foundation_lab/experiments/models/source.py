@@ -29,6 +29,7 @@ from foundation_lab.recording.objectives.stored import applied_to
 from foundation_lab.recording.origin import model_of
 from foundation_lab.recording.recording import Recording, opened
 from foundation_lab.simulation.engine import Simulation
+from foundation_lab.simulation.overrides import warn_of_ignored_overrides
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Sequence
@@ -112,6 +113,8 @@ def source_of(
     if isinstance(recorded, FunctionSource):
         warn_of_edits(recorded)
         return replace(recorded.changed(overrides, end, seed, keep), objectives=objectives)
+
+    warn_of_ignored_overrides(overrides, seed=seed, horizon=end)
 
     from foundation_lab.experiments.models.scenario import ScenarioSource
     from foundation_lab.scenario.model import Scenario
