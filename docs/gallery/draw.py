@@ -17,14 +17,8 @@ from foundation_lab.scenario.load import load_scenario
 HERE = Path(__file__).parent
 SCENARIOS = HERE.parents[1] / "scenarios"
 
-ANALYSES = {
-    "investigation": analytics.investigate,
-    "rate_errors_durations": lambda recording: analytics.red_metrics(
-        recording.calls, window="10s", by="service", q=[0.5, 0.99]
-    ),
-    "service_map": lambda recording: analytics.service_map(recording.calls),
-}
-"""The results whose figures docs/analytics.md and docs/analyses/investigate.md show."""
+ANALYSES = {"investigation": analytics.investigate}
+"""The results whose figures docs/analyses/investigate.md shows."""
 
 CURVES = {
     "slow_payments": (

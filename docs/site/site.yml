@@ -12,6 +12,7 @@ nav:
       - glossary.md
   - Questions:
       - start/explore.md
+      - start/declare.md
       - start/one_change.md
       - start/test_without_sleep.md
       - start/own_application.md
@@ -31,7 +32,6 @@ nav:
       - analyses/anomalies.md
       - analyses/seeds.md
       - analyses/failed_request.md
-      - analyses/investigate.md
       - analyses/rows.md
       - analyses/frames.md
       - analyses/clock_times.md
@@ -78,6 +78,7 @@ nav:
       - start/replicas.md
       - start/alert_rule.md
       - start/running_application.md
+      - analyses/investigate.md
       - telemetry_files.md
       - large_files.md
       - servers.md
@@ -86,6 +87,7 @@ nav:
       - agent_frameworks.md
   - API reference:
       - Overview: api.md
+      - older_analyses.md
   - CLI and formats:
       - reference/commands.md
       - tables.md
