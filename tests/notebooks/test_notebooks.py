@@ -64,10 +64,10 @@ def cells(bundle: dict[str, object]) -> list[list[str]]:
     return [re.findall("<td[^>]*>(.*?)</td>", row) for row in rows[1:]]
 
 
-def table_lengths(bundles: list[dict[str, object]]) -> list[int]:
-    """Return the number of data rows in each table, including those in collapsed sections."""
+def table_lengths(bundles: list[dict[str, object]], selector: str = "table") -> list[int]:
+    """Return the number of data rows in each table that matches a CSS selector."""
     pages = [BeautifulSoup(str(each.get("text/html", "")), "html.parser") for each in bundles]
-    return [len(table.select("tbody > tr")) for page in pages for table in page.select("table")]
+    return [len(table.select("tbody > tr")) for page in pages for table in page.select(selector)]
 
 
 def test_table_lengths_include_collapsed_and_truncated_tables() -> None:
@@ -86,9 +86,9 @@ def check_real_telemetry(notebook: nbformat.NotebookNode) -> None:
 
 
 def check_tour(notebook: nbformat.NotebookNode) -> None:
-    """Readers queue for the database, votes lose messages, and no table exceeds ten rows."""
-    lengths = table_lengths(displayed(notebook))
-    assert len(lengths) == 7
+    """Readers queue for the database, votes lose messages, and no open table exceeds ten rows."""
+    lengths = table_lengths(displayed(notebook), "table:not(details table)")
+    assert len(lengths) == 12
     assert max(lengths) <= 10
     assert sum(FIGURE in bundle for bundle in displayed(notebook)) == 5
     shown = str(displayed(notebook))
@@ -103,6 +103,9 @@ def check_tour(notebook: nbformat.NotebookNode) -> None:
     assert "vote: no (loss)" in shown
     assert {"text/plain": "True"} in displayed(notebook)
     assert "from 169 ms to 49.8 ms" in shown
+    assert "library(concurrency=1)" in shown
+    assert "1 of 2 objectives missed" in shown
+    assert "333 ms" in shown
     assert "at least 2" in Path("library.html").read_text(encoding="utf-8")
 
 
