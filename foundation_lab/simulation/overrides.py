@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Mapping
+from collections.abc import Collection, Iterable, Mapping
 from typing import Final
 
 from foundation_lab.errors import warn_without_failing
@@ -45,6 +45,8 @@ def warn_of_ignored_overrides(
 def _by_name(overrides: Mapping[str, object] | Iterable[str]) -> Mapping[str, object]:
     if isinstance(overrides, Mapping):
         return overrides
+    if not isinstance(overrides, Collection):  # reading a generator would leave the run nothing
+        return {}
     changes = [overrides] if isinstance(overrides, str) else overrides
     parts = (str(change).partition("=") for change in changes)
     return {name.strip(): value.strip(" '\"") for name, _, value in parts}

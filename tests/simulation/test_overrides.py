@@ -62,3 +62,8 @@ def test_the_command_line_warns(tmp_path):
 def test_values_that_agree_do_not_warn(overrides, options, recwarn):
     warn_of_ignored_overrides(overrides, **options)
     assert not recwarn
+
+
+def test_a_generator_of_overrides_is_not_consumed():
+    warn_of_ignored_overrides(overrides := iter(["name=x"]), seed=1)
+    assert list(overrides) == ["name=x"]

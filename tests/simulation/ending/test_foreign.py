@@ -20,7 +20,7 @@ from foundation_lab import (
     inject,
     lab,
 )
-from foundation_lab.agents import Agent, Network
+from foundation_lab.agents import Agent, AgentRegistry, Network
 from foundation_lab.simulation.ending.foreign import ForeignComponent
 
 
@@ -122,10 +122,11 @@ def test_a_component_that_is_added_after_the_end_warns():
 
 
 def test_simulations_may_be_coupled_on_purpose(recwarn):
+    run_plainly(_unrelated := Simulation())
     one, other = Simulation(), Simulation()
     calling(other.Store().get, one)
     calling(lambda: bool(one.call_in(1, list)), other)
-    for sim in [one, other] * 3:
+    for sim in [other, one] * 3:
         run_plainly(sim)
     assert not recwarn
 
@@ -140,8 +141,14 @@ def test_a_run_may_continue_an_earlier_simulation_or_report_to_an_outer_one(recw
 
 
 def test_a_message_from_an_earlier_agent_warns():
-    ann = Agent(old := Simulation(), "ann", network=Network(old))
-    ann.start()
+    old = Simulation()
+    ann = AgentRegistry(old, network=Network(old)).register("ann")
     finish(old)
-    with pytest.warns(ForeignComponent, match="'ann'"):
-        finish(calling(lambda: ann.send("ann")))
+    with pytest.warns(ForeignComponent, match="earlier simulation"):
+        finish(calling(lambda: ann.send(ann.agent_id)))
+
+
+def test_a_simulation_without_components_may_collect_events(recwarn):
+    collector = Simulation()
+    finish(calling(lambda: collector.telemetry.emit("shop.visit")))
+    assert not recwarn

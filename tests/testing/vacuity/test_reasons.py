@@ -68,7 +68,7 @@ def test_reason_against_a_name(shop, name, reason):
 
 def test_misspelt_name_of_this_package_is_known_without_its_component(shop):
     assert why_no_event(wanted_event("rtery.exhausted.*"), shop) == (
-        "no event is called 'rtery.exhausted.*'; did you mean 'retry.exhausted'? (If it is an "
+        "no event is called 'rtery.exhausted.*'; did you mean 'retry.exhausted'? (If this is a "
         "custom event, declare it as a subclass of Event.)"
     )
 
@@ -119,7 +119,7 @@ def test_simulation_without_components_may_emit_anything_but_its_empty_recording
         (
             "resource.acquired",
             {"resource": "saw"},
-            "this run has no resource 'saw'; there are: 'lathe'",
+            "this run has no resource 'saw'; available: 'lathe'",
         ),
         ("shop.paid", {"number": 1e15 + 1}, None),
         ("shop.paid", {"amount": 0.3 + 1e-11}, None),
