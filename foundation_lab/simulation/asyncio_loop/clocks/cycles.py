@@ -8,9 +8,12 @@ applying the collector's own method to the few objects that an ended simulation 
 from __future__ import annotations
 
 import gc
+import inspect
 import sys
 from collections import Counter
 from itertools import islice
+from math import inf
+from traceback import walk_stack
 from types import ModuleType
 from typing import TYPE_CHECKING, Any, Final
 
@@ -23,6 +26,12 @@ if TYPE_CHECKING:
 MOST_OBJECTS: Final = 20_000
 """Examining more objects than these takes about as long as a collection."""
 
+MOST_REFERENCES: Final = 100_000
+"""The limit of a search near the running modules, which then costs about one collection."""
+
+COLLECTIONS_PER_SEARCH: Final = 10
+"""Searching the whole heap in Python takes roughly as long as this many collections."""
+
 
 class LivePath:
     """A chain of references from the imported modules to one of the values of a registry.
@@ -34,6 +43,7 @@ class LivePath:
     def __init__(self, registry: object) -> None:
         self._registry = registry
         self._ids: list[int] = []
+        self._misses = 0
         self._is_hidden = False
 
     def leads_near(self, targets: set[int]) -> bool:
@@ -41,21 +51,50 @@ class LivePath:
         links: list[object] = [sys.modules]
         for key in self._ids:
             links += islice((part for part in gc.get_referents(links[-1]) if id(part) == key), 1)
-        return any(self._search(link, targets, readers.MOST_OBJECTS) for link in reversed(links))
+        return any(self._is_near(link, targets) for link in reversed(links))
 
     def lead_to(self, targets: set[int]) -> None:
-        """Search the heap for the shortest chain to an object with one of these ids."""
-        if not self._is_hidden:
-            self._ids = self._search(sys.modules, targets, limit=None)
+        """Try to find a chain to an object with one of these ids, which survived a collection.
+
+        A chain only saves later collections, so finding it should not cost more than they would.
+        Most kept times are a few references away from a running module, such as
+        ``__main__.limiter.next_call``. Searching the whole heap can take seconds, so it waits
+        until the collections have cost about as much.
+        """
+        if self._is_hidden:
+            return
+        if ids := self._search(_running_modules(), targets, most_references=MOST_REFERENCES):
+            self._ids = ids
+            return
+        self._misses += 1
+        if self._misses % COLLECTIONS_PER_SEARCH == 0:
+            self._ids = self._search(sys.modules, targets)
             self._is_hidden = not self._ids  # only local variables or compiled code have them
 
-    def _search(self, start: object, targets: set[int], limit: int | None) -> list[int]:
+    def _is_near(self, link: object, targets: set[int]) -> bool:
+        return bool(self._search(link, targets, sample=readers.MOST_OBJECTS))
+
+    def _search(
+        self,
+        start: object,
+        targets: set[int],
+        *,
+        sample: int | None = None,
+        most_references: float = inf,
+    ) -> list[int]:
+        """Return the ids along the shortest chain to a target, excluding `start`; empty if none.
+
+        With `sample`, only that many objects are examined, and only the ends of large containers.
+        """
         queue, parents = [start], {id(start): 0, id(self._registry): 0}
-        for holder in islice(queue, limit):
-            is_whole = limit is None or holder is start
-            for part in reversed(
-                gc.get_referents(holder) if is_whole else readers.parts_of(holder)
-            ):
+        references = 0
+        for holder in islice(queue, sample):
+            is_whole = sample is None or holder is start
+            parts = gc.get_referents(holder) if is_whole else readers.parts_of(holder)
+            references += len(parts)
+            if references > most_references:
+                break
+            for part in reversed(parts):
                 if id(part) in targets:
                     path = [id(part), id(holder)]
                     while parent := parents[path[-1]]:
@@ -65,6 +104,13 @@ class LivePath:
                     parents[id(part)] = id(holder)
                     queue.append(part)
         return []
+
+
+def _running_modules() -> list[object]:
+    """Return the program's modules that have a frame on the current stack."""
+    stack = walk_stack(inspect.currentframe())
+    names = (str(frame.f_globals.get("__name__")) for frame, _ in stack)
+    return [sys.modules.get(name) for name in names if not readers.is_machinery(name)]
 
 
 def references_from_garbage(owners: Iterable[weakref.ref[Any]]) -> Counter[int]:
