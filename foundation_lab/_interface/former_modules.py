@@ -55,7 +55,7 @@ MOVED: Final = {
     "experiments.cautions.unsettled": "experiments.cautions.run_length",
     "experiments.comparison.choice": "experiments.comparison.chart_selection",
     "experiments.comparison.courses": "experiments.comparison.time_series",
-    "experiments.comparison.paths": "experiments.comparison.svg_paths",
+    "experiments.comparison.paths": "reporting.svg.paths",
     "experiments.fingerprint": "experiments.reuse.fingerprint",
     "experiments.forecasts.checked": "experiments.forecasts.validation",
     "experiments.forecasts.trust": "experiments.forecasts.reliability",

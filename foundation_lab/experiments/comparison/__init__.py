@@ -7,5 +7,5 @@ Start with `verdicts`, which decides whether a setting is better or worse than t
 - `chart_selection`: chooses between curves (`plot`) and a forest plot (`forest`).
 - `page`: builds the view.
 - `grid`, `sliders`: add sliders to the view when the settings form a grid.
-- `time_series`, `svg_paths`: draw the charts that the sliders control.
+- `time_series`: draws the charts that the sliders control.
 """

@@ -29,9 +29,11 @@ from foundation_lab.experiments.outcome import FINAL_WINDOWS, WINDOWS
 from foundation_lab.experiments.settings import VARIANT
 from foundation_lab.formatting import count_text, duration_text
 from foundation_lab.reporting.documents.cards import text_without_table
+from foundation_lab.reporting.svg.elements import safe, stretched
 from foundation_lab.reporting.svg.page import picture
+from foundation_lab.reporting.svg.panels import area, legend
+from foundation_lab.reporting.svg.time_axis import Windows
 from foundation_lab.reporting.tables import table_of
-from foundation_lab.reporting.views.drawing import Windows, area, legend, safe, stretched
 from foundation_lab.reporting.views.view import Opening, View
 
 if TYPE_CHECKING:

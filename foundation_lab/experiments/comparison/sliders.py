@@ -10,14 +10,15 @@ import html
 import math
 from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
-from foundation_lab.experiments.comparison.svg_paths import Paths
 from foundation_lab.experiments.comparison.tables import difference_text, estimate_text
 from foundation_lab.experiments.comparison.time_series import WIDTH, charts_of
 from foundation_lab.experiments.comparison.verdicts import NEEDS_SEEDS, excludes_zero
 from foundation_lab.formatting import count_text
 from foundation_lab.reporting.drawing.scales import Tick
 from foundation_lab.reporting.drawing.texts import shortened
-from foundation_lab.reporting.views.drawing import legend, safe, stretched, x_axis
+from foundation_lab.reporting.svg.elements import safe, stretched
+from foundation_lab.reporting.svg.panels import legend, x_axis
+from foundation_lab.reporting.svg.paths import Paths
 from foundation_lab.reporting.views.view import asset
 
 if TYPE_CHECKING:

@@ -7,20 +7,21 @@ from typing import TYPE_CHECKING, Final, NamedTuple
 import numpy as np
 
 from foundation_lab.clock import Clock
-from foundation_lab.experiments.comparison.svg_paths import Paths
 from foundation_lab.experiments.comparison.verdicts import TimeSeries
 from foundation_lab.experiments.metrics import Metric
 from foundation_lab.experiments.outcome import LATENCY, WINDOWS
 from foundation_lab.formatting import number_text, share_text
 from foundation_lab.reporting.drawing.scales import Tick
-from foundation_lab.reporting.views.drawing import Windows, x_axis
+from foundation_lab.reporting.svg.panels import x_axis
+from foundation_lab.reporting.svg.paths import Paths
+from foundation_lab.reporting.svg.time_axis import Windows
 
 if TYPE_CHECKING:
     from collections.abc import Callable
 
-    from foundation_lab.experiments.comparison.svg_paths import Kind, Point
     from foundation_lab.experiments.results import Results, Runs
     from foundation_lab.recording.aggregates.sketch import Floats
+    from foundation_lab.reporting.svg.paths import Kind, Point
 
 WIDTH: Final = 2 * WINDOWS
 """The width of a chart in its own units, in which the middle of a window is a whole number."""

@@ -20,9 +20,9 @@ from foundation_lab.reporting.drawing.marks import (
     Steps,
     Values,
 )
+from foundation_lab.reporting.drawing.scales import Numbers
 
 Indices: TypeAlias = np.ndarray[Any, Any]
-Numbers: TypeAlias = np.ndarray[Any, Any]
 LineOrPoints = TypeVar("LineOrPoints", Line, Points)
 
 _MOST_GAPS: Final = 0.1

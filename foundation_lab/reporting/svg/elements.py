@@ -2,12 +2,12 @@
 
 from __future__ import annotations
 
+import html
 import re
 from typing import TYPE_CHECKING, Final
 
 from foundation_lab.reporting.drawing.texts import SHARE_BEFORE, text_width
 from foundation_lab.reporting.palette import BLACK, IN_DARK_THEME, WHITE
-from foundation_lab.reporting.views.drawing import safe
 
 if TYPE_CHECKING:
     from collections.abc import Iterable
@@ -36,6 +36,17 @@ _SYMBOLS: Final = {
 _NAMED_COLOURS: Final = {"black": BLACK, "white": WHITE}
 _HEX: Final = re.compile(r"#[0-9a-fA-F]{6}")
 _RGB: Final = re.compile(r"rgba?\(([\d.]+), *([\d.]+), *([\d.]+)(?:, *([\d.]+))?\)")
+
+_CONTROL: Final = re.compile("[\x00-\x1f\x7f\ud800-\udfff\ufffe\uffff]")
+"""Characters that XML does not allow, or that break a line."""
+
+
+def safe(text: object, longest: int = 400) -> str:
+    """Return a text for HTML and XML, cut to `longest` characters."""
+    shown = _CONTROL.sub("\ufffd", str(text))
+    if len(shown) > longest:
+        shown = shown[: longest - 1] + "…"
+    return html.escape(shown)
 
 
 def theme_rules() -> str:
@@ -116,6 +127,12 @@ def markers(colour: str, content: str) -> str:
     """Return a group of markers in a colour."""
     paints = f"{painted('fill', colour)} {painted('stroke', colour)}"
     return f'<g {paints} stroke-width="0">{content}</g>'
+
+
+def stretched(shapes: str, width: float, height: float = 100, *, clips: bool = True) -> str:
+    """Return shapes of a nominal size, stretched to fill their container."""
+    box, overflow = f"0 0 {width:g} {height:g}", "" if clips else ' overflow="visible"'
+    return f'<svg viewBox="{box}" preserveAspectRatio="none"{overflow}>{shapes}</svg>'
 
 
 def pinned(x: str, y: str, content: str) -> str:

@@ -26,7 +26,7 @@ from foundation_lab.reporting.drawing.marks import (
 )
 from foundation_lab.reporting.drawing.texts import text_width
 from foundation_lab.reporting.svg import colour_scale, elements
-from foundation_lab.reporting.views.drawing import safe
+from foundation_lab.reporting.svg.elements import safe
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
@@ -280,10 +280,7 @@ class Frame:
         return elements.pinned(*self._percent(x, y), content)
 
     def _stretched(self, shapes: str) -> str:
-        if not shapes:
-            return ""
-        size = f"0 0 {self._width:.1f} {self._height:.1f}"
-        return f'<svg viewBox="{size}" preserveAspectRatio="none" overflow="visible">{shapes}</svg>'
+        return shapes and elements.stretched(shapes, self._width, self._height, clips=False)
 
 
 def _share_of(value: Value | Share, scale: Scale) -> float:

@@ -22,15 +22,11 @@ from foundation_lab.reporting.palette import (
 )
 from foundation_lab.reporting.svg import elements
 from foundation_lab.reporting.svg.coordinates import plots_of
+from foundation_lab.reporting.svg.elements import safe
 from foundation_lab.reporting.svg.frame import Frame
 from foundation_lab.reporting.svg.legend import KEY_WIDTH, Key, keys_of, swatch
-from foundation_lab.reporting.views.drawing import (
-    Windows,
-    safe,
-    stripe,
-    x_axis,
-    y_axis,
-)
+from foundation_lab.reporting.svg.panels import stripe, x_axis, y_axis
+from foundation_lab.reporting.svg.time_axis import Windows
 from foundation_lab.reporting.views.view import View
 
 if TYPE_CHECKING:

@@ -9,7 +9,8 @@ the same fragments. Start with `view`.
 - `live`: a running simulation.
 - `incidents`: the incident timeline.
 - `resources`: the queues of a SimPy model.
-- `drawing`: axes, areas and legends for all views.
+
+Axes, areas and legends come from `reporting.svg`.
 """
 
 from foundation_lab.reporting.views.latencies import explore

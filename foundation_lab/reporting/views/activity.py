@@ -12,14 +12,14 @@ import polars as pl
 from foundation_lab.analytics.calls.groups import AGENTS, BALANCER, Group, balancers
 from foundation_lab.analytics.usage.reading import Usage, is_too_large, overview
 from foundation_lab.recording.call_roles import kinds_with_role
-from foundation_lab.reporting.views.drawing import words
 from foundation_lab.summary.spans import breaker_spans, capacities
 from foundation_lab.telemetry.pattern import StoredName, resolve
 from foundation_lab.telemetry.resource_facts import CUSTOM_SERVICE
 
 if TYPE_CHECKING:
     from foundation_lab.recording.recording import Recording
-    from foundation_lab.reporting.views.drawing import Numbers, Row, Windows
+    from foundation_lab.reporting.drawing.scales import Numbers
+    from foundation_lab.reporting.svg.time_axis import Row, Windows
 
 
 _MOST_COUNTED: Final = 500
@@ -186,7 +186,7 @@ def add_states(
             if style == "fault" or service.kind == "circuit_breaker":
                 first, last = windows.of([span["start"], max(span["start"], span["end"] - 1e-9)])
                 member = "" if span["service"] == service.name else f"{span['service']}: "
-                state = member + words(text), style
+                state = member + text.replace("_", " "), style
                 on = active.setdefault(state, np.zeros(windows.count, dtype=bool))
                 on[first : last + 1] = True
         for state, on in active.items():

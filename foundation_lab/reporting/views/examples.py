@@ -20,12 +20,13 @@ from foundation_lab.recording.traces.attributes import attribute_texts, shown_ca
 from foundation_lab.recording.traces.call_table import served_calls
 from foundation_lab.recording.traces.routes import OTHER
 from foundation_lab.recording.traces.trees import find_parents, or_null
-from foundation_lab.reporting.views.drawing import Windows
+from foundation_lab.reporting.svg.time_axis import Windows
 from foundation_lab.telemetry.pattern import StoredName, resolve
 
 if TYPE_CHECKING:
     from foundation_lab.recording.recording import Recording
-    from foundation_lab.reporting.views.drawing import Numbers, Row
+    from foundation_lab.reporting.drawing.scales import Numbers
+    from foundation_lab.reporting.svg.time_axis import Row
 
     _Children = dict[int | None, list[Row]]
     """The calls by the `sequence` of their parent."""

@@ -11,12 +11,14 @@ from typing import TYPE_CHECKING, Final
 
 from foundation_lab.formatting import window_text
 from foundation_lab.reporting.drawing.texts import some_names
-from foundation_lab.reporting.views.drawing import Windows, legend, safe
+from foundation_lab.reporting.svg.elements import safe
+from foundation_lab.reporting.svg.panels import legend
+from foundation_lab.reporting.svg.time_axis import Windows
 from foundation_lab.reporting.views.view import View
 
 if TYPE_CHECKING:
     from foundation_lab.clock import Clock
-    from foundation_lab.reporting.views.drawing import Row
+    from foundation_lab.reporting.svg.time_axis import Row
     from foundation_lab.reporting.views.evidence import Evidence
 
 _MOST_ROWS: Final = 40

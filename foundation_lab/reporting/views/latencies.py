@@ -16,19 +16,10 @@ from foundation_lab.formatting import duration_text, share_text
 from foundation_lab.recording.dataframes import is_frame
 from foundation_lab.recording.overview import sample_text
 from foundation_lab.recording.recording import Recording, opened
-from foundation_lab.reporting.drawing.scales import Scale, Tick
-from foundation_lab.reporting.views.drawing import (
-    Numbers,
-    Windows,
-    area,
-    cells,
-    fault_legend,
-    legend,
-    safe,
-    settled,
-    stretched,
-    y_axis,
-)
+from foundation_lab.reporting.drawing.scales import Numbers, Scale, Tick
+from foundation_lab.reporting.svg.elements import safe, stretched
+from foundation_lab.reporting.svg.panels import area, cells, legend, settled, y_axis
+from foundation_lab.reporting.svg.time_axis import Windows, fault_legend
 from foundation_lab.reporting.views.evidence import Evidence
 from foundation_lab.reporting.views.examples import (
     EXAMPLES,

@@ -5,7 +5,8 @@ from __future__ import annotations
 from typing import Any, Final, NamedTuple
 
 from foundation_lab.formatting import duration_text, event_text
-from foundation_lab.reporting.views.drawing import Row, Windows, safe
+from foundation_lab.reporting.svg.elements import safe
+from foundation_lab.reporting.svg.time_axis import Row, Windows
 from foundation_lab.reporting.views.examples import MOST_ROWS, SHOWN, Example
 from foundation_lab.reporting.views.view import output_bytes
 from foundation_lab.reporting.views.waterfalls import Waterfall, Waterfalls, by_importance

@@ -13,7 +13,9 @@ from foundation_lab.clock import Clock
 from foundation_lab.formatting import duration_text, number_text, share_text
 from foundation_lab.recording.metrics.new_rows import NewRows, source_of
 from foundation_lab.recording.metrics.rows import Wanted
-from foundation_lab.reporting.views.drawing import Windows, area, stretched
+from foundation_lab.reporting.svg.elements import stretched
+from foundation_lab.reporting.svg.panels import area
+from foundation_lab.reporting.svg.time_axis import Windows
 from foundation_lab.reporting.views.view import View
 from foundation_lab.telemetry import events
 from foundation_lab.telemetry.pattern import StoredName
@@ -22,7 +24,7 @@ if TYPE_CHECKING:
     from collections.abc import Callable
 
     from foundation_lab.recording.recording import Recording
-    from foundation_lab.reporting.views.drawing import Numbers
+    from foundation_lab.reporting.drawing.scales import Numbers
     from foundation_lab.simulation.engine import Simulation
 
 _STARTED: Final = events.request.Started.event_name

@@ -10,7 +10,8 @@ import numpy as np
 from foundation_lab.analytics.usage.reading import Usage
 from foundation_lab.formatting import count_text, number_text, share_text
 from foundation_lab.reporting.drawing.scales import Scale
-from foundation_lab.reporting.views.drawing import area, safe, stretched, stripe, x_axis
+from foundation_lab.reporting.svg.elements import safe, stretched
+from foundation_lab.reporting.svg.panels import area, stripe, x_axis
 from foundation_lab.reporting.views.view import View
 from foundation_lab.summary.simpy_models import OWN_UNIT
 from foundation_lab.telemetry.store_facts import QUEUE
@@ -18,7 +19,7 @@ from foundation_lab.telemetry.store_facts import QUEUE
 if TYPE_CHECKING:
     from foundation_lab.analytics.usage.simpy_models.store_workers import Staff
     from foundation_lab.recording.recording import Recording
-    from foundation_lab.reporting.views.drawing import Numbers
+    from foundation_lab.reporting.drawing.scales import Numbers
     from foundation_lab.summary.simpy_models import ModelResource
     from foundation_lab.summary.summary import Summary
 

@@ -19,18 +19,10 @@ from foundation_lab.formatting import duration_text
 from foundation_lab.recording.overview import sample_text
 from foundation_lab.recording.recording import opened
 from foundation_lab.reporting.drawing.layout import Layout, Room, layers
+from foundation_lab.reporting.svg.elements import safe, stretched
+from foundation_lab.reporting.svg.panels import area, cells, legend, settled
+from foundation_lab.reporting.svg.time_axis import Windows, fault_legend
 from foundation_lab.reporting.views.activity import activity, add_states, with_groups
-from foundation_lab.reporting.views.drawing import (
-    Windows,
-    area,
-    cells,
-    fault_legend,
-    legend,
-    safe,
-    settled,
-    stretched,
-    words,
-)
 from foundation_lab.reporting.views.view import (
     MESSAGE_HEIGHT,
     PICTURE_WIDTH,
@@ -41,8 +33,9 @@ from foundation_lab.reporting.views.view import (
 if TYPE_CHECKING:
     from foundation_lab.clock import Moment
     from foundation_lab.recording.recording import Recording
+    from foundation_lab.reporting.drawing.scales import Numbers
+    from foundation_lab.reporting.svg.time_axis import Row
     from foundation_lab.reporting.views.activity import Activity, Service, Traffic
-    from foundation_lab.reporting.views.drawing import Numbers, Row
 
 Pair = tuple[int, int]
 
@@ -536,7 +529,7 @@ def _box(number: int, service: Service, numbers: Row, corner: Pair, now: int) ->
     font = min(_LARGEST_FONT, int(_FONT_BUDGET / max(characters, 1)))
     if size:
         name += f'<tspan font-size="{_SMALL}em" opacity=".7">{size}</tspan>'
-    tooltip = f"{safe(service.name, _LONGEST_TOOLTIP)} {words(service.kind)}"
+    tooltip = f"{safe(service.name, _LONGEST_TOOLTIP)} {service.kind.replace('_', ' ')}"
     width, height = BOX
     return (
         f'<g class="{" ".join(styles)}" data-box="{number}" transform="translate{corner}">'

@@ -16,7 +16,7 @@ from foundation_lab.output.ownership import VIEW
 from foundation_lab.output.pages import write_page
 from foundation_lab.output.reservation import expanded, reserved
 from foundation_lab.presentation.markup import inline
-from foundation_lab.reporting.views.drawing import safe
+from foundation_lab.reporting.svg.elements import safe
 from foundation_lab.reporting.workbook import workbook
 
 if TYPE_CHECKING:

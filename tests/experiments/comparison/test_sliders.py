@@ -8,10 +8,10 @@ import numpy as np
 import pytest
 
 from foundation_lab.experiments.comparison.grid import grid_of
-from foundation_lab.experiments.comparison.svg_paths import Paths
 from foundation_lab.experiments.outcome import Outcome
 from foundation_lab.experiments.results import Results, Runs
 from foundation_lab.recording.aggregates.sketch import Sample
+from foundation_lab.reporting.svg.paths import Paths
 from foundation_lab.summary.measures import Latency
 from foundation_lab.summary.requests import client_of
 from tests.cli.running import command_line

@@ -13,7 +13,7 @@ from foundation_lab.formatting import duration_text
 from foundation_lab.reporting import charts
 from foundation_lab.reporting.palette import BLACK, BLUE, PALE, SKY
 from foundation_lab.reporting.result_plots.plots import plot
-from foundation_lab.reporting.views.drawing import Windows
+from foundation_lab.reporting.svg.time_axis import Windows
 from tests.food_delivery import END, food_delivery
 from tests.reporting.drawn import Picture, assert_near
 

@@ -9,7 +9,7 @@ import pytest
 from foundation_lab import Backend, Simulation, analytics, request, services
 from foundation_lab.clock import Clock
 from foundation_lab.recording.call_roles import kinds_with_role
-from foundation_lab.reporting.views.drawing import Windows
+from foundation_lab.reporting.svg.time_axis import Windows
 from foundation_lab.reporting.views.examples import (
     Example,
     _events,

@@ -5,7 +5,7 @@ import re
 import pytest
 
 from foundation_lab.clock import Clock
-from foundation_lab.reporting.views.drawing import Windows
+from foundation_lab.reporting.svg.time_axis import Windows
 from foundation_lab.reporting.views.examples import Example
 from foundation_lab.reporting.views.listing import listing
 from foundation_lab.reporting.views.view import output_bytes

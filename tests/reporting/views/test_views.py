@@ -12,8 +12,8 @@ from foundation_lab import Backend, Simulation, analytics, formats, lab, request
 from foundation_lab.clock import Clock
 from foundation_lab.reporting import views
 from foundation_lab.reporting.report import render
+from foundation_lab.reporting.svg.time_axis import Windows
 from foundation_lab.reporting.views.activity import activity
-from foundation_lab.reporting.views.drawing import Windows
 from foundation_lab.reporting.views.examples import chosen, examples, windows_of
 from foundation_lab.reporting.views.services import BOX, arrange
 from tests.reporting.pages import ATTACK, Page

@@ -11,8 +11,8 @@ from foundation_lab.analytics.usage.totals import rows_of_totals
 from foundation_lab.recording.recording import Recording
 from foundation_lab.recording.work.custom_services import doubtful_utilisations, undeclared_services
 from foundation_lab.reporting import summarise
+from foundation_lab.reporting.svg.time_axis import Windows
 from foundation_lab.reporting.views.activity import activity
-from foundation_lab.reporting.views.drawing import Windows
 from foundation_lab.summary.bottleneck import among_services
 
 

@@ -5,8 +5,9 @@ import pytest
 
 from foundation_lab.clock import Clock
 from foundation_lab.reporting.drawing.scales import Tick, round_step, tick_format
-from foundation_lab.reporting.views import drawing
-from foundation_lab.reporting.views.drawing import Windows, area, cells, fault_legend, safe
+from foundation_lab.reporting.svg.elements import safe, stretched
+from foundation_lab.reporting.svg.panels import area, cells, legend, settled, y_axis
+from foundation_lab.reporting.svg.time_axis import Windows, fault_legend
 from tests.reporting.views.reading import heights, labels, parsed, percents, text_of
 from tests.reporting.views.recordings import with_faults
 
@@ -123,7 +124,7 @@ def test_legend_names_the_first_three_faults(names, text):
 
 
 def test_legend_has_colours_and_short_safe_texts():
-    ((first, second),) = parsed(drawing.legend([("red", "<a>"), ("blue", "x" * 200)]))
+    ((first, second),) = parsed(legend([("red", "<a>"), ("blue", "x" * 200)]))
     assert (first[0].get("style"), text_of(first)) == ("background:red", "<a>")
     assert len(text_of(second)) == 120
 
@@ -141,7 +142,7 @@ def test_area_rounds_shares_up_so_that_none_is_lost():
 
 
 def test_only_float_errors_are_rounded_away():
-    assert drawing.settled(np.array([1e-6, 1e-7])).tolist() == [1e-6, 0]
+    assert settled(np.array([1e-6, 1e-7])).tolist() == [1e-6, 0]
 
 
 def test_neighbouring_cells_share_a_rectangle():
@@ -149,6 +150,6 @@ def test_neighbouring_cells_share_a_rectangle():
 
 
 def test_pictures_stretch_and_scales_count_from_the_bottom():
-    svg, scale = parsed(drawing.stretched("", 7) + drawing.y_axis([Tick(0.1234, "<a>")]))
+    svg, scale = parsed(stretched("", 7) + y_axis([Tick(0.1234, "<a>")]))
     assert svg.attrib == {"viewBox": "0 0 7 100", "preserveAspectRatio": "none"}
     assert labels(scale, "bottom") == {"<a>": 12.3}

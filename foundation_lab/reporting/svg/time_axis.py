@@ -1,13 +1,7 @@
-"""Parts of all views and of the charts in a report: axes, areas, bands and legends.
-
-Shapes are SVG that stretches to any width. Text is HTML at positions in percent, so that it keeps
-its size. The positions come from `drawing.scales`.
-"""
+"""The time axis of an HTML chart or view: its windows, tick labels and fault bands."""
 
 from __future__ import annotations
 
-import html
-import re
 from typing import TYPE_CHECKING, Any, Final, TypeAlias
 
 import numpy as np
@@ -15,34 +9,25 @@ import numpy as np
 from foundation_lab.formatting import nice_width
 from foundation_lab.presentation.prose import plain
 from foundation_lab.reporting.drawing.chart import Axis
-from foundation_lab.reporting.drawing.scales import Scale, Tick, round_step
-from foundation_lab.reporting.drawing.texts import some_names, text_width
+from foundation_lab.reporting.drawing.scales import Numbers, Scale, round_step
+from foundation_lab.reporting.drawing.texts import some_names
+from foundation_lab.reporting.svg.panels import stripe, x_axis
 from foundation_lab.summary.fault_names import name_faults
 from foundation_lab.summary.spans import fault_spans, merge_spans
 
 if TYPE_CHECKING:
-    from collections.abc import Collection, Iterable
+    from collections.abc import Iterable
 
     from foundation_lab.clock import Clock
     from foundation_lab.recording.recording import Recording
 
-Numbers: TypeAlias = np.ndarray[Any, Any]
 Row: TypeAlias = dict[str, Any]
 
 MOST_FAULTS: Final = 60
 """The most bands on a time axis. More would cover it, and make the page large."""
 
-_LONGEST_KEY: Final = 120
-"""The characters that fit into one line of a legend."""
-
 _HOUR: Final = 3600
 _NANOSECOND_DIGITS: Final = 9
-
-_DIGITS: Final = 6
-"""Values are rounded to this many decimals before a comparison, which float errors must not tip."""
-
-_CONTROL: Final = re.compile("[\x00-\x1f\x7f\ud800-\udfff\ufffe\uffff]")
-"""Characters that XML does not allow, or that break a line."""
 
 
 class Windows:
@@ -120,86 +105,7 @@ class Windows:
         return "".join(bands)
 
 
-def safe(text: object, longest: int = 400) -> str:
-    """Return a text for HTML and XML, cut to `longest` characters."""
-    shown = _CONTROL.sub("\ufffd", str(text))
-    if len(shown) > longest:
-        shown = shown[: longest - 1] + "…"
-    return html.escape(shown)
-
-
-def words(name: str) -> str:
-    """Return a kind or state with spaces."""
-    return name.replace("_", " ")
-
-
-def settled(values: Numbers) -> Numbers:
-    """Return values without float errors, so that equal ones are equal on every machine."""
-    return values.round(_DIGITS)
-
-
-def stretched(shapes: str, width: float, height: float = 100) -> str:
-    """Return SVG shapes that fill their container."""
-    return f'<svg viewBox="0 0 {width:g} {height:g}" preserveAspectRatio="none">{shapes}</svg>'
-
-
-def area(shares: Numbers, style: str, steps: int = 25) -> str:
-    """Return a stepped area with one unit of width for each share; any share above 0 is visible.
-
-    The area stands on y = 100, and a share of 1 reaches y = 0. Heights are rounded up to one of
-    `steps` levels, so that neighbours often share a line and the path is short.
-    """
-    known = np.nan_to_num(shares).clip(0, 1)
-    levels = np.ceil(steps * settled(known))
-    tops = 100 - levels * (100 / steps)
-    changes = np.flatnonzero(np.diff(tops, prepend=100))
-    if not len(changes):
-        return ""
-    outline = "".join(f"H{x}V{tops[x]:g}" for x in changes)
-    return f'<path class="{style}" d="M0 100{outline}H{len(tops)}V100z"/>'
-
-
-def cells(chosen: Numbers, top: int, height: int) -> str:
-    """Return the path of a row of cells, in which neighbours share a rectangle."""
-    changes = np.flatnonzero(np.diff(chosen, prepend=False, append=False))
-    runs = changes.reshape(-1, 2).tolist()
-    return "".join(f"M{left} {top}H{right}v{height}H{left}z" for left, right in runs)
-
-
-def stripe(start: float, end: float, tip: str, style: str = "band") -> str:
-    """Return a band between two shares of a panel's width; it keeps a width of 2 pixels."""
-    left, right = (100 * min(max(share, 0), 1) for share in (start, end))
-    place = f"left:{left:.4g}%;width:{right - left:.4g}%"
-    return f'<i class="{style}" title="{safe(tip, _LONGEST_KEY)}" style="{place}"></i>'
-
-
-def x_axis(ticks: Iterable[Tick]) -> str:
-    """Return the labels of a horizontal axis."""
-    return f'<div class="axis">{_labels(ticks, "left")}</div>'
-
-
-def y_axis(ticks: Collection[Tick]) -> str:
-    """Return the labels of a vertical axis, in a column that is wide enough for them."""
-    widest = max((text_width(tick.text) for tick in ticks), default=0)
-    return f'<div class="scale" style="width:{widest:.0f}px">{_labels(ticks, "bottom")}</div>'
-
-
-def legend(entries: Iterable[tuple[str, str]]) -> str:
-    """Return a legend of CSS backgrounds and their meanings."""
-    keys = ""
-    for colour, text in entries:
-        sample = f'<i style="background:{colour}"></i>'
-        keys += f"<span>{sample}{safe(text, _LONGEST_KEY)}</span>"
-    return f'<div class="legend">{keys}</div>'
-
-
 def fault_legend(faults: list[Row]) -> list[tuple[str, str]]:
     """Return the entry of a legend that names the first faults, if there are any."""
     names = some_names(each["text"] for each in faults)
     return [("var(--band)", f"fault on: {names}")] if faults else []
-
-
-def _labels(ticks: Iterable[Tick], side: str) -> str:
-    return "".join(
-        f'<span style="{side}:{100 * share:z.1f}%">{safe(text)}</span>' for share, text in ticks
-    )

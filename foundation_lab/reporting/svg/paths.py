@@ -1,4 +1,4 @@
-"""Converts values to SVG paths, using the same vertical scale for all settings."""
+"""Compact SVG paths on a shared vertical scale, for pages that embed every setting of a sweep."""
 
 from __future__ import annotations
 
@@ -11,7 +11,7 @@ import numpy as np
 
 from foundation_lab.formatting import nice_width
 from foundation_lab.reporting.drawing.scales import Scale, Tick, multiples
-from foundation_lab.reporting.views.drawing import y_axis
+from foundation_lab.reporting.svg.panels import y_axis
 
 Point: TypeAlias = tuple[float, float | None]
 """A horizontal position, and a value or ``None`` for a gap."""
