@@ -8,9 +8,9 @@ from typing import Any, Final
 
 import polars as pl
 
-from foundation_lab.analytics.display import Redirecting
 from foundation_lab.analytics.replays.episodes import Occurrence
 from foundation_lab.analytics.replays.fault_table import FaultRow, fault_rows
+from foundation_lab.analytics.tabular import Tabular
 from foundation_lab.presentation.card import Card
 from foundation_lab.presentation.prose import sentence
 from foundation_lab.recording.recording import Recording
@@ -41,7 +41,7 @@ _COLUMNS: Final = {
 
 
 @dataclass(frozen=True, eq=False)
-class Impact(Redirecting):
+class Impact(Tabular):
     """The result of `lab.impact`, with the measured effect of each fault.
 
     It displays as a headline and a table of faults, and `lab.plot` draws it. Use `table` for the
@@ -53,6 +53,8 @@ class Impact(Redirecting):
         episodes: The combined effects of the faults.
         caution: A caveat if the measurements may be unreliable, otherwise an empty string.
     """
+
+    _FRAMES = ("table", "frame")
 
     recording: Recording
     effects: tuple[Effect, ...]
