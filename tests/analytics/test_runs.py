@@ -100,9 +100,9 @@ def test_the_column_run_may_be_named_among_the_groups(runs):
 
 
 def test_a_plot_says_what_it_cannot_draw_together(runs):
-    with pytest.warns(UserWarning, match="only the first run is drawn"):
+    with pytest.warns(UserWarning, match="first run is drawn"):
         plot(runs["late"], runs["well"])
-    with pytest.raises(TypeError, match="no common figure"):
+    with pytest.raises(TypeError, match="Plot them separately"):
         plot({name: analytics.histogram(run.requests) for name, run in runs.items()})
 
 
