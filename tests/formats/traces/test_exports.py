@@ -185,7 +185,7 @@ def test_start_may_be_relative_to_now(tmp_path, start, minutes):
     [
         ("otlp", "noon", "start='noon'; give a time"),
         ("otlp", "1960-01-01", "give a time"),
-        ("csv", "now", "only to the format otlp"),
+        ("csv", "now", "only to the otlp format"),
     ],
 )
 def test_wrong_start_is_refused(recording, tmp_path, form, start, problem):
