@@ -104,7 +104,7 @@ def test_function_that_gives_other_events_is_named(folder, tmp_path):
     assert not lab.reproduce(saved, edited).identical
     with pytest.warns(UserWarning, match="shop produces different events"):
         lab.load(saved, edited)
-    with pytest.warns(UserWarning, match="the model has changed since .*: shop"):
+    with pytest.warns(UserWarning, match="The model has changed since .*: shop"):
         lab.run(saved, model=edited, overrides={"rate": 3})
     with pytest.warns(UserWarning, match="shop changed after the run"):
         lab.impact(saved, edited)
@@ -127,7 +127,7 @@ def test_expression_in_a_manifest_is_not_evaluated(folder, shop, tmp_path):
     content = json.loads(manifest.read_bytes())
     content["facts"]["function"]["literals"]["tills"] = "len('abc')"
     manifest.write_text(json.dumps(content), encoding="utf-8")
-    with pytest.raises(InvalidRecording, match="Supply what is missing"):
+    with pytest.raises(InvalidRecording, match="Pass the missing values"):
         lab.reproduce(manifest.parent, shop)
 
 
@@ -137,7 +137,7 @@ def test_options_that_cannot_act_are_refused(folder, shop):
     for verb in (lab.read, lab.Recording.load):
         with pytest.raises(TypeError, match=r"lab\.load\(folder, model="):
             verb(folder / "monday", model=shop)
-    with pytest.raises(InvalidRecording, match="holds its scenario"):
+    with pytest.raises(InvalidRecording, match="created from a scenario"):
         lab.reproduce(lab.run("first_run", until=1), shop)
     with pytest.raises(TypeError, match=r"overrides=\{'model'"):
         lab.run(shop, model="large")
@@ -174,7 +174,7 @@ SWEEPS = {
 }
 
 
-@pytest.mark.filterwarnings("ignore:a value of api_key is taken for a secret")
+@pytest.mark.filterwarnings("ignore:A value of api_key looks like a secret")
 @pytest.mark.parametrize("options", SWEEPS.values(), ids=SWEEPS)
 def test_saved_sweep_has_the_same_tables_and_page(shop, options, tmp_path):
     results = lab.sweep(**options(shop), seeds=2, out=tmp_path / "out", **HERE)
@@ -203,7 +203,7 @@ def test_folder_of_an_earlier_version_gives_its_last_sweep(tmp_path):
     (tmp_path / "last_results.json").unlink()
     assert lab.load(tmp_path).frame.equals(last.frame)
     (tmp_path / "results.parquet").unlink()
-    with pytest.raises(InvalidFile, match="no sweep has ended here"):
+    with pytest.raises(InvalidFile, match="the sweep has not finished"):
         lab.load(tmp_path)
 
 
