@@ -90,8 +90,8 @@ def all_endings(scene, endings):
 
 
 _AMONG = (
-    " in {count} of the {failed:count} that failed"
-    "[, and in {also:count} of the {others:count} others]"
+    " in {count} of {failed:count} failed {work}"
+    "[, and in {also:count} of {others:count} successful {kind:work}]"
 )
 
 
