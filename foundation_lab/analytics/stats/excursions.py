@@ -1,17 +1,27 @@
-"""Excursions: stretches in which a series of noisy values lies far above its usual level.
+"""Finds excursions: stretches in which a noisy series is far above its baseline.
 
-The values belong to successive calls, and are logarithms of durations, or 1 for a failure and 0 for
-a success. No formula says how far such a series strays while all is well, because queues form and
-dissolve by chance. So the series is its own yardstick:
+Here, 300 calls take about 10 ms each, except that calls 120 to 179 take three times as long:
 
-1. Change points divide it into parts. Neighbouring parts above the usual level form a candidate.
-2. A candidate is an excursion if it lies far higher than any stretch of its length in the rest.
-3. Excursions would hide each other if they counted as the rest. So all candidates are set aside,
-   and the weakest is put back until one passes the test, as in Rosner's test for several outliers.
-4. Two excursions become one if the values between them may be a lucky streak within it.
-5. If the series rose far and never came back, the steps are repeated with its beginning as usual.
+>>> latencies = np.tile([9.0, 11.0], 150)
+>>> latencies[120:180] *= 3
+>>> [(each.begin, each.end) for each in find_excursions(np.log(latencies), OF_LOGARITHMS)]
+[(120, 180)]
 
-The margins were measured on simulated queues; docs/evidence.md has the rates of error.
+The values are log latencies, or 1 for a failure and 0 for a success. No formula says how far a
+healthy series strays, because queues build up and drain at random. The series is therefore compared
+with itself:
+
+1. Average the values in blocks, and split them at change points. Adjacent parts above the baseline
+   form a candidate. The example has 100 blocks of 3 values, and the candidate is blocks 40 to 59.
+2. Accept a candidate if it is far higher than any similar stretch in the rest of the series. This
+   one is log(3) = 1.1 above the rest, in which no block is more than 0.04 above the mean.
+3. Excursions would mask each other if they counted as the rest. So set all candidates aside, and
+   put the weakest back until one passes, as in Rosner's test for multiple outliers.
+4. Merge two excursions if the values between them could be a lucky streak.
+5. If the series rose sharply and never recovered, use its beginning as the baseline.
+
+The margins were tuned on simulated queues; docs/evidence.md has the error rates. The minimum
+counts and fractions are rules of thumb.
 """
 
 from __future__ import annotations
@@ -33,7 +43,7 @@ from foundation_lab.analytics.stats.floats import Numbers
 from foundation_lab.analytics.stats.segmentation import best_division, explained
 
 FEWEST_VALUES: Final = 30
-"""Fewer values do not show what is usual."""
+"""The minimum sample size for estimating a baseline."""
 
 FEWEST_AFFECTED: Final = 5
 """Fewer high values are single events, not a period."""
@@ -42,7 +52,7 @@ MOST_BLOCKS: Final = 2_000
 """Values are averaged in at most this many blocks, which keeps the search below 0.1 s."""
 
 _MOST_CANDIDATES: Final = 100
-"""What happens more often than this is usual."""
+"""Anything that happens more often than this is normal behaviour."""
 
 USUAL_SHARE: Final = 0.25
 """The share of the values that must be healthy, unless they are the first ones."""
@@ -63,7 +73,7 @@ _LEAST_SCORE: Final = 5.0
 """Normal values reach this many standard errors in one of 3 million stretches."""
 
 _MARGIN: Final = 2.0
-"""The factor by which an excursion exceeds the highest stretch of the rest."""
+"""The factor by which an excursion must exceed the highest stretch of the rest (tuned)."""
 
 _MARGIN_OF_QUEUE: Final = 4.0
 """The same if it builds up and drains like a queue. With 2, one healthy queue in five has one."""
@@ -75,7 +85,7 @@ _PREFERENCE: Final = 0.75
 """A step can choose its place, so it must leave at most this share of the deviations of a line."""
 
 _LARGEST_LOGARITHM: Final = 700.0
-"""The power of a larger one is no float."""
+"""`math.exp` overflows a little above 709."""
 
 
 def _is_large_in_logarithms(usual: float, level: float) -> bool:
@@ -137,12 +147,14 @@ def find_excursions(
         is_usual = np.ones(len(blocks), dtype=bool)
         for candidate in candidates:
             is_usual[candidate] = False
+        # Step 3. The candidates are sorted by strength, so the last one is the weakest.
         while candidates and not _score(blocks[candidates[-1]], blocks, is_usual, scale):
             is_usual[candidates.pop()] = True
 
         rest = blocks[is_usual]
         found = []
         for candidate in candidates:
+            # Blocks locate the edges only roughly, so refine them on the individual values.
             halfway = (blocks[candidate].mean() + rest.mean()) / 2
             begin, end = bounds[candidate.start], bounds[candidate.stop]
             begin, end = _find_edges(values, halfway, begin, end, reach=2 * size)
@@ -176,6 +188,8 @@ def find_undecided(values: Numbers, scale: Scale) -> slice | None:
     first, last, shares = (column[shares >= LASTING] for column in (first, last, shares))
     counts, totals = bounds[last] - bounds[first], sums[last] - sums[first]
     inside, outside = totals / counts, (sums[-1] - totals) / (len(values) - counts)
+    # The standard error of the difference is proportional to 1 / sqrt(share * (1 - share)), so this
+    # picks the stretch with the highest z-score.
     best = int(np.argmax((inside - outside) * np.sqrt(shares * (1 - shares))))
     rise, share = inside[best] - outside[best], shares[best]
     is_huge = rise >= scale.huge_rise
@@ -220,6 +234,7 @@ def find_candidates(blocks: Numbers, bounds: Numbers, usual: float, scale: Scale
     """Return the stretches of neighbouring parts above the usual level, the strongest first."""
     levels = np.add.reduceat(blocks, bounds[:-1]) / np.diff(bounds)
     is_high = levels - usual > scale.least_rise
+    # The flag flips at both ends of each run: [0, 1, 1, 0, 1] yields (1, 3) and (4, 5).
     runs = np.flatnonzero(np.diff(is_high, prepend=False, append=False)).reshape(-1, 2)
     sums = np.cumsum(np.append(0.0, blocks - usual))
     found = [each for first, last in runs for each in _split_run(bounds[first : last + 1], sums)]
@@ -235,7 +250,7 @@ def _join_across_streaks(
 ) -> list[Excursion]:
     """Return the excursions, with those joined between which the values are low only by chance.
 
-    While half of the calls fail, ten may well succeed in a row; that is no recovery.
+    While half of the calls fail, ten may well succeed in a row; that is not a recovery.
     """
     joined = excursions[:1]
     for later in excursions[1:]:
@@ -255,6 +270,8 @@ def _join_across_streaks(
 
 def _divide(blocks: Numbers, scale: Scale) -> Numbers:
     """Return the bounds of the parts that have different levels."""
+    # Differences between neighbours estimate the noise without being inflated much by level shifts.
+    # The penalty has the form of the Bayesian information criterion, with a heuristic factor.
     variance = max(float(variance_of_steps(blocks)), scale.least_noise**2)
     changes = best_division(blocks, least=2, penalty=3 * variance * math.log(len(blocks)))
     return np.array([0, *changes, len(blocks)])
@@ -269,6 +286,8 @@ def _split_run(bounds: Numbers, sums: Numbers) -> Iterator[tuple[float, int, int
     while runs:
         run = runs.pop()
         first, last = np.triu_indices(len(run), 1)
+        # sum / sqrt(length) is proportional to a z-score. Four blocks at +3 score 6, but score only
+        # 4.5 together with twelve more at +0.5.
         strengths = (sums[run[last]] - sums[run[first]]) / np.sqrt(run[last] - run[first])
         best = strengths.argmax()
         yield strengths[best], run[first[best]], run[last[best]]
@@ -294,6 +313,7 @@ def _score(candidate: Numbers, blocks: Numbers, is_usual: Numbers, scale: Scale)
             return 0.0
         alike = inflation_of_mean(residuals)
     variance = max(residuals.var(), scale.least_noise**2)
+    # A two-sample z-test on effective sample sizes. A candidate counts as at least one block.
     of_candidate = variance * min(alike / len(candidate), 1.0)
     of_rest = variance * alike / len(rest)
     score = rise / math.sqrt(of_candidate + of_rest)
@@ -316,6 +336,8 @@ def _find_edges(values: Numbers, level: float, begin: int, end: int, reach: int)
     """Return the bounds nearby between which the values exceed a level by the largest sum."""
     first = max(begin - reach, 0)
     sums = np.cumsum(np.append(0.0, values[first : end + reach] - level))
+    # The cumulative sum falls while the values are below the level, and rises while they are above
+    # it. The excursion therefore runs from its minimum to its maximum.
     start = int(sums[: begin + reach - first].argmin())
     earliest_stop = max(end - reach - first, start + 1)
     stop = earliest_stop + int(sums[earliest_stop:].argmax())

@@ -1,7 +1,19 @@
-"""Division of a series into parts with different means.
+"""Change point detection: splits a series into parts with different means.
 
-A change is the index of the first value of a part. A search by least squares proposes changes, as
-if the noise were normal and independent. Those that the actual noise explains are then removed.
+A change is the index of the first value of a part. The series below has a squared error of 74
+around its mean. Splitting it at index 4 leaves an error of 2, so that change is worth any penalty
+below 72:
+
+>>> values = np.array([1.0, 2, 1, 2, 7, 8, 7, 8])
+>>> best_division(values, least=2, penalty=71), best_division(values, least=2, penalty=73)
+([4], [])
+
+This search assumes normal, independent noise. Latencies are skewed and autocorrelated, so it finds
+too many changes in them. `significant_changes` treats its result as a proposal, tests each change
+against the actual noise, and removes the weakest until all the remaining ones pass.
+
+`_BLOCK`, `_LEAST_BLOCK` and `_CELLS` affect only speed. The other thresholds are heuristics, unless
+a derivation is stated.
 """
 
 from __future__ import annotations
@@ -85,6 +97,8 @@ def significant_changes(
     if not changes:
         return []
     jumps, certain = _jumps(levels), _CERTAIN * noise(levels)
+    # The autocorrelation of n independent values has a standard error of 1 / sqrt(n). A ramp is
+    # autocorrelated too, but it is a real change and must not be dismissed as noise.
     fluctuates = _autocorrelation(levels, changes) > _BY_CHANCE / math.sqrt(len(values))
     fluctuates = fluctuates and not _drifts(levels)
     correlation = 0.0
@@ -117,6 +131,8 @@ def significant_changes(
 def explained(values: Numbers, places: Numbers) -> Numbers:
     """Return by how much a change at each place lowers the squares, in units of `magnitude`."""
     values = values / magnitude(values)
+    # If the first k deviations sum to S, the others sum to -S, so separate means save S² / k + S² /
+    # (n - k). In the module's example, that is 144 / 4 + 144 / 4 = 72.
     before = np.cumsum(values - values.mean())[places - 1]
     return np.asarray(before**2 * (1 / places + 1 / (len(values) - places)))
 
@@ -125,6 +141,7 @@ def noise(values: Numbers) -> float:
     """Return the deviation of the noise, from the squared differences of neighbours but jumps."""
     steps = np.diff(values)[_jumps(values)[1:] == 0]
     unit = magnitude(steps)
+    # The difference between two independent values has twice their variance.
     return unit * math.sqrt(float(((steps / unit) ** 2).mean()) / 2)
 
 
@@ -132,7 +149,9 @@ def best_division(values: Numbers, least: int, penalty: float) -> list[int]:
     """Return the changes with the least sum of squared deviations and penalties (PELT)."""
     count = len(values)
     sums = np.append(0.0, np.cumsum(values - (values.mean() if count else 0)))
-    best = np.full(count + 1, np.inf)  # without the squares of the values, which all have
+    # Dynamic programming: best[end] is the lowest cost of values[:end], which is the minimum of
+    # best[begin] - gain(begin, end) + penalty over all beginnings of the last part.
+    best = np.full(count + 1, np.inf)  # omits the sum of squares, which all divisions share
     best[0] = 0.0
     previous = np.zeros(count + 1, dtype=np.int64)
     is_too_short = np.triu(np.full((_BLOCK, _BLOCK), np.inf), 1)
@@ -146,6 +165,7 @@ def best_division(values: Numbers, least: int, penalty: float) -> list[int]:
         found /= lengths
         return found
 
+    # A Python loop over single ends would be slow, so each pass solves a block of them.
     begins, first = np.arange(0), least
     while first <= count:
         fitting = max(_CELLS // (len(begins) + 1), _LEAST_BLOCK)
@@ -153,6 +173,7 @@ def best_division(values: Numbers, least: int, penalty: float) -> list[int]:
         ends = np.arange(first, first + size)
         latest = ends - least
         if first % _BLOCK < size:  # pruning has a cost, too
+            # A beginning that already trails by more than one penalty can never win later.
             begins = begins[best[begins] - gains(begins, latest[:1])[0] <= best[latest[0]]]
         begins = np.concatenate([begins, latest])
         gained = gains(begins, ends)
@@ -168,6 +189,7 @@ def best_division(values: Numbers, least: int, penalty: float) -> list[int]:
             best[ends] = np.minimum(best[ends], improved)
         previous[ends] = begins[costs.argmin(1)]
         first += size
+    # Walk back from the end, through the beginning of each best last part.
     changes = []
     end = int(previous[count]) if count >= least else 0
     while end > 0:
@@ -185,6 +207,7 @@ def _jumps(values: Numbers) -> Numbers:
     if len(values) >= 2 * _SIDE:
         sides = sliding_window_view(values, _SIDE)
         low, high = sides.min(1), sides.max(1)
+        # Between 1, 2, 1, 2 and 7, 8, 7, 8, the gap is 7 - 2 = 5 and both ranges are 1.
         gaps = np.maximum(low[_SIDE:] - high[:-_SIDE], low[:-_SIDE] - high[_SIDE:])
         ranges = np.maximum((high - low)[_SIDE:], (high - low)[:-_SIDE])
         jumps[_SIDE : 1 - _SIDE] = np.where(gaps > ranges, gaps, 0.0)
@@ -235,6 +258,7 @@ def _kept(bounds: list[int], score: Callable[[int, int, int], float]) -> list[in
     while scores and min(scores) < 1:
         weakest = scores.index(min(scores))
         del scores[weakest], bounds[weakest + 1]
+        # Merging two parts affects only the scores of the changes on either side.
         for number in range(max(weakest - 1, 0), min(weakest + 1, len(scores))):
             scores[number] = score(*bounds[number : number + 3])
     return bounds[1:-1]

@@ -1,10 +1,18 @@
 """Distinguishes an incident from the backlog that a healthy queue builds up by chance.
 
+For example, four calls arrive at 0, 1, 2 and 3 s, and finish at 3, 5, 7 and 9 s. Their latencies
+climb from 3 to 6 s, which looks like a slowdown. However, each call reached the head of the queue
+only when the previous one finished, so `service_times` estimates 3, 2, 2 and 2 s. If such service
+times are normal, and four arrivals in 3 s are plausible, this is ordinary queueing.
+
 Latencies in a queue are autocorrelated, but arrivals and service times are independent, so those
 are tested instead. A backlog has a real cause if more calls arrived, if they were served more
 slowly, or if service paused for longer than a heavy tail can explain.
 
 A backlog also makes calls fail in clusters, if the queue is bounded or callers give up.
+
+Apart from `_EXPONENTIAL_TAIL`, the thresholds are heuristics that trade false alarms in healthy
+queues against missed incidents. They have no theoretical derivation.
 """
 
 from __future__ import annotations
@@ -44,7 +52,14 @@ _LEAST_VARIATION: Final = 0.2
 """The minimum autocorrelation and coefficient of variation of the latencies in a backlog."""
 
 _LEAST_SCORE: Final = 4.0
+"""The z-score that counts as a real cause, reached by chance in about 1 of 30,000 single tests.
+
+The real rate is higher, because a period is tested only after it was selected for being extreme.
+"""
+
 LEVEL: Final = 0.03
+"""The significance level of the tests that produce a probability rather than a z-score."""
+
 _LONGEST: Final = 15
 """The number of longest service times from which the tail is extrapolated."""
 
@@ -57,12 +72,17 @@ def is_random_backlog(calls: Calls, period: Numbers, is_usual: Numbers, subjects
     if not len(inside) or usual.sum() <= _LONGEST:
         return False
     slow, service = slow_ones(calls.duration[inside]), service_times(calls, has_queued)
+    # The heavier the baseline tail, the further a random backlog can raise p99. With a p50 of 10 ms
+    # and a p99 of 50 ms, a single stream may reach 5 * 50 = 250 ms.
     reach = min(tail / median, _LARGEST_FACTOR) if median > 0 else _LARGEST_FACTOR
     return (
+        # The period looks like a backlog: moderate in size, building up and draining...
         percentiles_of(slow, [0.99])[0] < tail * reach * strictness(subjects)
         and share_a_queue(slow)
         and bool(slow.std() > _LEAST_VARIATION * slow.mean())
+        # ...and it did not result from extra arrivals...
         and _arrival_score(calls.start, period) < _LEAST_SCORE
+        # ...or from slower service, or from one implausibly long pause.
         and rank_score(service[inside], service[usual]) < _LEAST_SCORE
         and _expected_above(float(service[inside].max()), service[usual]) > LEVEL / subjects
     )
@@ -166,6 +186,8 @@ def _arrival_score(starts: Numbers, period: Numbers) -> float:
     """Return a z-score for the excess of arrivals in the first half of a period."""
     filling = starts[period[: len(period) // 2 + 1]]
     expected = len(starts) * np.ptp(filling) / (np.ptp(starts) or 1)
+    # The square root of a Poisson count has a standard deviation of about 1/2, whatever its mean.
+    # So 49 arrivals where 25 are expected score 2 * (7 - 5) = 4.
     return 2 * (math.sqrt(len(filling) - 1) - math.sqrt(expected))
 
 
@@ -186,6 +208,8 @@ def _load_score(arrivals: Numbers, time: float) -> float:
 
 def _prefix_scores(inside: Numbers, usual: Numbers) -> Numbers:
     """Return the Mann-Whitney z-score of each prefix of `inside` against `usual`."""
+    # If nothing changed, each rank is uniform on -1/2 to 1/2, with variance 1/12. The factor 1 +
+    # counts / len(usual) allows for the sampling error of the baseline itself.
     ranks = np.sort(usual).searchsorted(inside) / len(usual) - 0.5
     counts = np.arange(1, len(ranks) + 1)
     return np.asarray(ranks.cumsum() / np.sqrt(counts * (1 + counts / len(usual)) / 12))
@@ -196,5 +220,7 @@ def _expected_above(value: float, usual: Numbers) -> float:
     threshold, *longest = np.sort(usual)[-_LONGEST - 1 :]
     if not 0 < threshold < value:
         return _LONGEST
+    # In a power-law tail, log(x / threshold) is exponential. Its rate is estimated from only a few
+    # values, so the result averages over that uncertainty, which makes extremes more likely.
     excess = float(np.log(np.divide(longest, threshold)).sum())
     return float(_LONGEST * (excess / (excess + math.log(value / threshold))) ** _LONGEST)

@@ -1,4 +1,16 @@
-"""The p-values of correlations between series that may be autocorrelated, skewed or mostly 0."""
+"""Computes p-values for correlations between series that may be autocorrelated, skewed or sparse.
+
+Suppose that two series of 100 windows have r = 0.4. The textbook t-test returns p = 0.00004, but it
+can be far too confident, for three reasons:
+
+1. Windows are not independent. If both series are autoregressive with a coefficient of 0.8, the
+   variance of r grows by (1 + 0.64) / (1 - 0.64) = 4.6 (Bartlett's formula). The 100 windows are
+   then worth only 22, and p = 0.065. `_effective_shares` estimates this ratio from the data.
+2. Values are not normal. Two series that are zero except for one shared spike have r = 1, yet their
+   spikes coincide in 1 of 100 random orders. `_permuted` handles such pairs.
+3. The pair was the best of many. After trying 3 pairs at 5 lags each, `p_values` multiplies p by 15
+   (the Bonferroni correction).
+"""
 
 from __future__ import annotations
 
@@ -26,10 +38,10 @@ if TYPE_CHECKING:
     from foundation_lab.analytics.analyses.correlations.best_lags import Lagged
 
 SIGNIFICANT: Final = 0.05
-"""The p-value below which two series are said to move together."""
+"""The conventional 5 % significance level."""
 
 _CLEAR_SCORE: Final = 1.96
-"""The standard errors by which a correlation with a lag must exceed that without one."""
+"""The z-score by which a lagged correlation must beat the unlagged one: 5 %, two-sided."""
 
 _VALUES_AT_ONCE: Final = 2**15
 """Pairs are compared in blocks of this many values, which fit into the processor's cache."""
@@ -60,6 +72,8 @@ class Pairs(NamedTuple):
                 later = at_each_lag[self.second[block], reach + self.lag[block]]
                 yield block, now, later, np.isfinite(now) & np.isfinite(later)
 
+        # Pairs with equally many shared values still form a rectangular array once their gaps are
+        # dropped, so they can be tested together.
         counts = np.concatenate([both.sum(1) for *_, both in blocks(np.arange(len(self.lag)))])
         for count in np.unique(counts):
             for block, now, later, both in blocks(np.flatnonzero(counts == count)):
@@ -99,12 +113,13 @@ def clear_lags(values: Numbers, found: Lagged, chances: Numbers) -> Numbers:
 
     Smooth series correlate about as much at neighbouring lags, so chance picks the best one. The
     two correlations are compared by Fisher's z. That test is too strict for a weak correlation,
-    whose lag is also clear if less than half of it remains without the lag.
+    whose lag is also clear if less than half of it remains without the lag (a rule of thumb).
     """
     strength = np.abs(found.correlation)
     without_lag = np.nan_to_num(found.unshifted) * np.sign(found.correlation)
     gain = np.arctanh(strength.clip(max=1 - 1e-12)) - np.arctanh(without_lag.clip(0, 1 - 1e-12))
     sizes = found.windows * _effective_shares(values, found.pairs)
+    # Fisher's z = arctanh(r) has variance 1 / (n - 3), and a difference of two has twice that.
     is_better = (gain * np.sqrt((sizes - 3).clip(0) / 2) > _CLEAR_SCORE) | (
         without_lag < strength / 2
     )
@@ -145,6 +160,8 @@ def _permuted(values: Numbers, pairs: Pairs, tried: int) -> Numbers:
         sizes = count * shares[block]
         matters = tried * _student(squared, sizes) < 1  # the permutations can only raise it
         if matters.any():
+            # Convert the permutation result to the r² that would be equally surprising in normal
+            # data. The t-test can then allow for autocorrelation, which shuffling ignores.
             as_normal = evidence_by_row(first[matters], second[matters]) / count
             weaker = np.minimum(as_normal, squared[matters])
             chances[block[matters]] = _student(weaker, sizes[matters])
@@ -155,4 +172,6 @@ def _student(squared: Numbers, pairs: Numbers) -> Numbers:
     """Return the two-sided p-value of a squared correlation of independent normal pairs."""
     from scipy.special import betainc  # noqa: PLC0415 - scipy is slow to import
 
+    # For unrelated series, 1 - r² follows a beta distribution. This is equivalent to the t-test,
+    # but needs no division by 1 - r², which may be zero.
     return np.asarray(betainc(np.maximum(pairs - 2, 1) / 2, 0.5, 1 - squared))

@@ -1,8 +1,23 @@
 """Fits shapes to a windowed metric, and tests the best one against a flat line.
 
-Noise is modelled as a first-order autoregressive process, because a busy queue drifts even when
-nothing changes. Each seed is a row with a separate level, while the shape and the noise parameters
-are shared.
+Here, latency is 100 ± 5 ms for 20 windows, and 150 ± 5 ms for another 20:
+
+>>> values = np.array([[95.0, 105.0] * 10 + [145.0, 155.0] * 10])
+>>> fit = fit_shape(Signal(values, halves=values, counts=np.full((1, 40), 50)))
+>>> fit.shape.value, fit.levels[[0, -1]].round().tolist(), round(fit.score)
+('step', [100.0, 150.0], 52)
+
+1. `_closest` picks the least-squares curve from each family in `templates`: ramps, steps and so on.
+2. `_likelihoods` rates those curves and a flat line. Noise is modelled as a first-order
+   autoregressive process, because a busy queue drifts even when nothing changes. Each curve gets
+   the autocorrelation that suits it best, so the flat line can explain slow drift as noise.
+3. The score is the best curve's lead over the flat line, minus its family's penalty. It is read as
+   a chi-squared value with one degree of freedom, so 52 is far beyond the 10.8 that `CLEAR` needs.
+
+Each seed is a row with its own level, while the shape and the noise parameters are shared.
+
+The penalties were tuned on simulated queues. `_WANDERING`, `_SPIKE`, `_WARM_UP`, `_COLLAPSE` and
+the fractions in the code are heuristics, with no theoretical derivation.
 """
 
 from __future__ import annotations
@@ -45,6 +60,7 @@ _COLLAPSE: Final = 25
 """An early rise with this score per seed is a collapse, not just an empty queue filling up."""
 
 _ROUNDING: Final = 1e-9
+"""Smaller relative differences are floating-point noise. It also guards divisions by zero."""
 
 
 class Signal(NamedTuple):
@@ -163,6 +179,8 @@ def _best_fit(signal: Signal) -> Fit | None:
     if not len(known) or np.ptp(known) <= _ROUNDING * np.abs(known).max():
         return None
     typical = np.median(counts[np.isfinite(values)])
+    # Noise shrinks with the square root of the count, so sparse windows get less weight. The cap
+    # keeps a few busy windows from dominating the fit.
     weights = np.sqrt(np.minimum(counts / typical, 1))
     low, spread = known.min(), np.ptp(known)
     halves = halves.clip(low, low + spread)
@@ -173,6 +191,8 @@ def _best_fit(signal: Signal) -> Fit | None:
     families = [*templates.families(), *templates.of_faults(signal.faults)]
     flat, fits = _fits(families, (values - low) / spread, weights, least_noise)
     fits = [fit._replace(levels=low + spread * fit.levels) for fit in fits]
+    # Latency noise tends to grow with the level, and logarithms even that out. The offset keeps
+    # zeros finite.
     if low >= 0 and not signal.is_rate:
         offset = 0 if low > _ROUNDING * spread else known.mean() / 4
         centre = np.exp(np.log(known + offset).mean())
@@ -183,6 +203,7 @@ def _best_fit(signal: Signal) -> Fit | None:
         flat = max(flat, log_flat)
         for fit in log_fits:
             fits.append(fit._replace(levels=centre * np.exp(fit.levels / factor) - offset))
+    # Rounding keeps floating-point noise from deciding between equally good fits.
     best = max(fits, key=lambda fit: round(fit.score, 6))
     return best._replace(score=best.score - flat, levels=best.levels.clip(low, low + spread))
 
@@ -208,12 +229,14 @@ def _fits(
     penalties = np.array([0, *(family.penalty for family, _ in chosen)])
     wandering = np.array([0, *(_WANDERING[family.shape] for family, _ in chosen)])
     penalties = penalties * (1 + wandering * _CORRELATIONS[:, 0] / len(values))
+    # Rows are autocorrelations and columns are curves, starting with the flat line.
     flat, *scores = (_likelihoods(values, weights, curves, least_noise) - penalties).max(axis=0)
     fits = []
     if chosen:
         (family, curve), score = max(
             zip(chosen, scores, strict=True), key=lambda one: round(one[1], 6)
         )
+        # Regress the values on the curve: pooled for `effect`, and per seed for `effects`.
         shown = np.where(np.isfinite(values), curve, np.nan)
         centred = shown - np.nanmean(shown, axis=1, keepdims=True)
         products, squares = np.nansum(centred * values, axis=1), np.nansum(centred**2, axis=1)
@@ -230,6 +253,7 @@ def _closest(
     """Return the least-squares curve of a family, or ``None`` if too few windows support it."""
     curves = family.curves
     variances = _variances(family, shares.tobytes())
+    # A curve explains covariance² / variance, so one matrix product rates the whole family.
     explained = (curves @ (shares * deviations)) ** 2 / variances
     curve = np.where(is_known, curves[explained.round(12).argmax()], np.nan)
     is_changed = curve[is_known] > (np.nanmin(curve) + np.nanmax(curve)) / 2
@@ -254,11 +278,15 @@ def _likelihoods(values: Numbers, weights: Numbers, curves: Numbers, least_noise
     parts = []
     for row, weight in zip(values, weights, strict=True):
         terms = (np.vstack([np.ones(WINDOWS), row, curves]) * weight)[:, np.isfinite(row)]
+        # With autocorrelation r, x[t] - r * x[t - 1] has independent noise. The first value has no
+        # predecessor, so it is scaled to the same variance. The axes are (r, term, window).
         first = terms[:, :1] * np.sqrt(1 - _CORRELATIONS**2)
         terms = np.concatenate([first, terms[:, 1:] - _CORRELATIONS * terms[:, :-1]], axis=2)
+        # Projecting out the constant term removes this seed's own level.
         parts.append(_residuals(terms[:, 1:], terms[:, :1]))
     joined = np.concatenate(parts, axis=2)
     errors = np.mean(_residuals(joined[:, :1], joined[:, 1:]) ** 2, axis=2)
+    # Without a floor, a curve that happens to fit exactly would be infinitely likely.
     noise = errors.clip(min=least_noise)
     degrees = joined.shape[2] - len(values) - 2
     of_start = len(values) * np.log(1 - _CORRELATIONS[:, 0] ** 2)
