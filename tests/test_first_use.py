@@ -31,7 +31,7 @@ def test_analyses_import_neither_scipy_stats_nor_pandas():
 
 def explain_a_typo():
     text = "name: small\nhorizon: 1\nservices:\n  db: {kind: backend, concurency: 2}"
-    with pytest.raises(InvalidFile, match="did you mean 'concurrency'"):
+    with pytest.raises(InvalidFile, match="Did you mean 'concurrency'"):
         load.scenario_of(document.read_yaml(text))
 
 

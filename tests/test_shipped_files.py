@@ -45,17 +45,17 @@ def test_local_scenario_files_take_precedence_over_shipped_ones(elsewhere: Path)
 
 @pytest.mark.parametrize("name", ["frist_run", "first_run.yaml", "scenarios/first_run.yaml"])
 def test_missing_scenario_raises_with_a_suggestion(name: str) -> None:
-    with pytest.raises(InvalidFile, match=f"^{name}: there is no such file — .*'first_run'"):
+    with pytest.raises(InvalidFile, match=f"^{name}: No such file .*'first_run'"):
         lab.run(name)
 
 
 def test_unknown_scenario_raises_with_all_known_names() -> None:
-    with pytest.raises(InvalidFile, match="known: agents_vote, breaker_flapping, "):
+    with pytest.raises(InvalidFile, match="Available: agents_vote, breaker_flapping, "):
         lab.run("zzz")
 
 
 def test_shipped_function_is_known_by_its_name(elsewhere: Path) -> None:
-    with pytest.raises(InvalidFile, match="did you mean 'food_delivery'"):
+    with pytest.raises(InvalidFile, match="Did you mean 'food_delivery'"):
         lab.run("food_delivry")
     with pytest.raises(InvalidFile, match="food_delivery is a model function"):
         scenario_file("food_delivery")
@@ -88,7 +88,7 @@ def test_notebooks_command_does_not_overwrite_existing_files(elsewhere: Path) ->
     done = command_line("notebooks", folder=elsewhere)
     assert done.returncode == 0
     assert done.stdout.splitlines() == [f"notebooks/{name}" for name in NOTEBOOKS[1:]]
-    expected = f"notebooks/{NOTEBOOKS[0]} exists already and is kept\n"
+    expected = f"Skipped notebooks/{NOTEBOOKS[0]}, which already exists.\n"
     if find_spec("openai") is None:
         advice = missing("openai", "agent-frameworks", alone=True)
         expected += f"note: notebooks/04_agents_under_failure.ipynb needs {advice}\n"
@@ -116,7 +116,7 @@ def test_notebooks_command_copies_the_pages_to_which_the_notebooks_link(elsewher
 def test_notebooks_command_rejects_a_file_as_its_target_folder(elsewhere: Path) -> None:
     (elsewhere / "mine").touch()
     message = refused(command_line("notebooks", "mine", folder=elsewhere))
-    assert message == "mine is a file; name a folder for the notebooks\n"
+    assert message == "mine is a file. Specify a directory for the notebooks.\n"
 
 
 def test_shipped_model_function_runs_by_name_and_gives_each_paid_order_a_courier() -> None:

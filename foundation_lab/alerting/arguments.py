@@ -15,7 +15,7 @@ def is_whole(value: object, least: int) -> bool:
 
 
 def as_length(value: object) -> float:
-    """Return a length of time in seconds; for other values NaN, which is in no range."""
+    """Return a duration in seconds; for other values NaN, which is in no range."""
     length = as_seconds(value)
     return math.nan if length is None or isinstance(length, bool) else float(length)
 
@@ -27,10 +27,10 @@ def set_fields(data: object, **values: Any) -> None:
 
 
 def check_name(name: object) -> None:
-    """Check that a rule's name is a text.
+    """Check that a rule's name is a string.
 
     Raises:
         ValueError: It is not, or it is empty.
     """
     if not isinstance(name, str) or not name:
-        raise ValueError(f"a rule needs a name, not {name!r}")
+        raise ValueError(f"A rule name must be a non-empty string, got {name!r}.")

@@ -114,7 +114,7 @@ class Assessment:
     by_rule: pl.DataFrame = field(default_factory=lambda: _frame([], _BY_RULE))
 
     def _repr_html_(self) -> str:
-        caption = "The incidents that each set of rules found, and how many alerts were useful."
+        caption = "Incidents detected by each rule set, and how many alerts were useful."
         return with_frame(Card(caption), self.summary, _UNITS).html()
 
 
@@ -157,7 +157,7 @@ def assess(
     for each in known:
         if not reached(each.start, each.end):
             raise ValueError(
-                f"incident {each.name!r} ends at {each.end:g}, before its start {each.start:g}"
+                f"Incident {each.name!r} ends at {each.end:g}, before it starts at {each.start:g}."
             )
     summary, of_incidents, of_alerts, of_rules = [], [], [], []
     for name, history in sets.items():
@@ -194,7 +194,7 @@ def _rows_of(incidents: Iterable[Sequence[Any]] | pl.DataFrame) -> Iterable[Sequ
         return cast("Iterable[Sequence[Any]]", incidents)
     frame = to_polars(incidents)
     if not {"start", "end"} <= set(frame.columns):
-        raise ValueError(f"the incidents need the columns start and end; they have {frame.columns}")
+        raise ValueError(f"incidents must have 'start' and 'end' columns, got {frame.columns}.")
     names = [each for each in ("name", "symptom") if each in frame.columns]
     rows = frame.select("start", "end", *names[:1]).iter_rows()
     return [(start, end, *map(str, filter(None, name))) for start, end, *name in rows]

@@ -149,7 +149,9 @@ def backtest(
         return backtest_of_rules(recording, (last, start or None, end), rules, to, prometheus)
     recording = opened(recording)
     if last is not None or end is not None:
-        raise ValueError("last and end apply to a server; for a recording, use Recording.between")
+        raise ValueError(
+            "last= and end= only apply to a server. For a recording, use Recording.between()."
+        )
     start, every = recording.clock.seconds(start, "start"), seconds(every, "every")
     prometheus = PROMETHEUS if prometheus is None else prometheus
     to = recipients_of(
@@ -247,7 +249,10 @@ def backtest_series(
     alerts = alert_rules(rules)
     for rule in alerts:
         if not isinstance(rule, AlertRule):
-            raise TypeError(f"rule {rule.name!r} reads events; use backtest with a recording")
+            raise TypeError(
+                f"Rule {rule.name!r} requires events, not time series. Call backtest() with a "
+                "recording."
+            )
     pager = Pager(alerts, start=start, recipients=to)
     evaluator, changes = _evaluated(new_evaluator, until)
     steps = [step for change in changes for step in pager.change(change)]
@@ -509,7 +514,9 @@ def query(
     with np.errstate(all="ignore"):
         keys, values, present = evaluation.vector(parsed)
     for reason, failed in evaluation.failures.items():
-        raise ValueError(f"{parsed}: no result at {ticks[failed.argmax()] / 1000:g} s: {reason}")
+        raise ValueError(
+            f"Cannot evaluate {parsed} at {ticks[failed.argmax()] / 1000:g} s: {reason}"
+        )
     order = sorted(range(len(keys)), key=keys.__getitem__)
     places, rows = np.nonzero(present[order].T)
     labels = [dict(keys[row]) for row in order]

@@ -96,7 +96,10 @@ class Evaluator:
             ValueError: `time` is earlier than the evaluator's time.
         """
         if not reached(self._now, time):
-            message = f"time cannot go back from {self._now!r} to {time!r}; feed events in order"
+            message = (
+                f"Time cannot go backwards from {self._now!r} to {time!r}. Feed events in "
+                "chronological order."
+            )
             raise ValueError(message)
         transitions: list[Transition] = []
         while self._heap and reached(self._heap[0][3], time):

@@ -10,6 +10,7 @@ from collections import Counter, deque
 from math import gcd
 from typing import TYPE_CHECKING, Any, Protocol, Self
 
+from foundation_lab._interface.suggestions import explains_keywords
 from foundation_lab.alerting.evaluator import Pager
 from foundation_lab.alerting.history import AlertHistory
 from foundation_lab.alerting.notifying.dispatch import Dispatcher
@@ -67,6 +68,7 @@ class Watchable(Protocol):
         """Return the service with the samples of metrics; needed for rules over series."""
 
 
+@explains_keywords
 def watch(
     sim: Watchable,
     rules: Sequence[ThresholdRule | PatternRule | AlertRule | RecordingRule | RuleGroup],
@@ -397,7 +399,7 @@ def _check_interval(group: RuleGroup, every: float) -> None:
     if interval % step:
         common = gcd(interval, step) / 1000
         raise ValueError(
-            f"group {group.name!r}: its interval of {interval / 1000:g} s is not a multiple of the "
-            f"{every:g} s between two samples; call sim.observe(every={common:g}) before, and give "
-            f"every={common:g} to backtest"
+            f"The interval of group {group.name!r} ({interval / 1000:g} s) is not a multiple of "
+            f"the sampling interval ({every:g} s). Call sim.observe(every={common:g}) first, and "
+            f"pass every={common:g} to backtest()."
         )

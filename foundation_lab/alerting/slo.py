@@ -169,7 +169,9 @@ def error_budget(
 
 def _budget(objective: float) -> float:
     if not 0 < objective < 1:
-        raise ValueError(f"objective={objective!r}; give the share of good events, such as 0.999")
+        raise ValueError(
+            f"objective must be a fraction between 0 and 1, such as 0.999, got {objective!r}."
+        )
     return 1 - objective
 
 

@@ -70,7 +70,10 @@ def _check(key: str, rules: Sequence[Any]) -> None:
     if name and not chosen:
         raise UnknownName.among("rule", name, [rule.name for rule in rules])
     if setting == "threshold" and not any(map(has_threshold, chosen)):
-        message = f"{key}: no rule compares with a constant by <, <=, > or >=; vary 'for' instead"
+        message = (
+            f"Cannot vary {key}, because no rule compares against a constant with <, <=, > or >=. "
+            "Vary 'for' instead."
+        )
         raise ValueError(message)
 
 
@@ -87,7 +90,7 @@ def _changed(rule: Any, key: str, value: str | float) -> Any:
     except ValueError:
         number = nan
     if not isfinite(number):
-        raise ValueError(f"{key}={value!r}; give a number such as 0.05")
+        raise ValueError(f"{key} must be a number such as 0.05, got {value!r}.")
     if isinstance(rule, ThresholdRule):
         return replace(rule, threshold=number)
     old = _threshold(getattr(rule, "expr", None))

@@ -153,7 +153,7 @@ def alerts(
     else:
         print_table(alert_tables.rendered(histories, found, to, clock, details=not vary))
         if vary and figure is None and found is not None:
-            _note("--figure FILE draws these settings")
+            _note("Use --figure FILE to plot these settings.")
 
 
 class _Source(NamedTuple):
@@ -178,7 +178,7 @@ def _source(given: Path, start: str | None, end: str | None, last: str | None) -
         url, period = address_of(given), Period.of(last, start, end)
         return _Source(given, clock_of(period), None, partial(backtest_on_server, url, period))
     if last is not None or end is not None:
-        refuse("--last and --end apply to the URL of a server, such as http://localhost:9090")
+        refuse("--last and --end require a server URL, such as http://localhost:9090.")
     folder, recording = load_recording(given)
     return _Source(folder, _clock(recording, start), recording, partial(_replayed, recording))
 
@@ -207,10 +207,10 @@ def _sets(
 
     if not paths:
         if recording is None:
-            refuse("give a file of rules after the URL")
+            refuse("No rules specified. Pass a rule file after the URL.")
         if recorded := recorded_rules(recording.facts.scenario):
             return {"recorded rules": recorded}
-        message = f"{folder}: the recorded scenario has no alert rules; give a file of rules"
+        message = f"{folder}: The recorded scenario has no alert rules. Pass a rule file."
         raise InvalidFile(message)
     sets: dict[str, list[Any]] = {}
     for path in dict.fromkeys(paths):
@@ -231,9 +231,12 @@ def _rules_in(path: Path) -> list[Any]:
         try:
             found += read_rules(file, _note)
         except InvalidFile as error:
-            _note(f"file left out: {error}")
+            _note(f"Skipped a file: {error}")
     if not found:
-        refuse(f"{path} has no usable rule file (*.yaml, *.yml, *.rules); name the files")
+        refuse(
+            f"No usable rule files (*.yaml, *.yml, *.rules) found in {path}. Pass the files "
+            "explicitly."
+        )
     return found
 
 
@@ -245,7 +248,7 @@ def _varied(sets: Mapping[str, list[Any]], options: list[str]) -> dict[str, list
     for option in options:
         key, _, values = option.partition("=")
         if not values:
-            refuse(f"--vary {option!r}: write a key and its values, such as for=1m,5m")
+            refuse(f"--vary expects KEY=VALUES, such as for=1m,5m, got {option!r}.")
         settings.setdefault(key.strip(), []).extend(each.strip() for each in values.split(","))
     found: dict[str, list[Any]] = {}
     for name, rules in sets.items():
@@ -257,7 +260,7 @@ def _varied(sets: Mapping[str, list[Any]], options: list[str]) -> dict[str, list
         found |= {f"{name} {each}" if len(sets) > 1 else each: own for each, own in tried.items()}
         fixed = [rule.name for rule in alert_rules(rules) if not has_threshold(rule)]
         if fixed and "threshold" in settings:
-            _note(f"no threshold to vary in {', '.join(fixed)}")
+            _note(f"No threshold to vary in {', '.join(fixed)}")
     return found
 
 
@@ -269,7 +272,7 @@ def _clock(recording: Recording, start: str | None) -> Clock:
     if not isinstance(first, datetime):
         if start is None:
             return recording.clock
-        refuse(f"--start {start!r} is not a date and time; write it as 2026-01-31T12:00:00Z")
+        refuse(f"--start must be a timestamp such as 2026-01-31T12:00:00Z, got {start!r}.")
     return Clock.of(first.replace(tzinfo=first.tzinfo or UTC), recording.facts.until)
 
 
@@ -279,8 +282,8 @@ def _recipients(file: Path, clock: Clock) -> Recipients:
     to = recipients_in(file, _note)
     if clock.start is None and any(map(_has_intervals, to.routes)):
         _note(
-            "the recording has no date, so time intervals count from Thursday, 1970-01-01 "
-            "00:00 UTC; give a date with --start"
+            "The recording has no date, so time intervals assume that it starts on Thursday, "
+            "1970-01-01 00:00 UTC. Set the date with --start."
         )
     return replace(to, start=clock.start)
 
@@ -312,12 +315,12 @@ def _incidents(recording: Recording | None, given: str, clock: Clock) -> list[In
     if given != "faults":
         return incidents_in(Path(given), clock, _note)
     if recording is None:
-        refuse("a server has no injected faults; give a table of incidents: --incidents FILE")
+        refuse("A server has no injected faults. Pass an incident table with --incidents FILE.")
     found = known_faults(recording)
     if not found:
         raise InvalidFile(
-            "no fault was injected in this recording; give a table of incidents: --incidents FILE, "
-            "or have them searched for: --incidents found"
+            "No faults were injected in this recording. Pass an incident table with --incidents "
+            "FILE, or detect incidents with --incidents found."
         )
     return found
 
@@ -328,8 +331,13 @@ def _find_incidents(recording: Recording | None) -> list[Incident]:
     from foundation_lab.analytics import investigate
 
     if recording is None:
-        refuse("a server is not searched for incidents; give a table of them: --incidents FILE")
+        refuse(
+            "Incident detection is not supported on a server. Pass an incident table with "
+            "--incidents FILE."
+        )
     found = investigate(recording)
     if found.incidents.is_empty():
-        _note(f"no incident was found, so every alert counts as false. {found.sentences[0]}")
+        _note(
+            f"No incidents were found, so every alert counts as a false alarm. {found.sentences[0]}"
+        )
     return [Incident(*row) for row in found.incidents.select("start", "end", "symptom").rows()]

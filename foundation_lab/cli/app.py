@@ -227,7 +227,10 @@ def main() -> NoReturn:
         say(f"error: {error}")
         sys.exit(UNUSABLE)
     except MemoryError:
-        say("error: out of memory; use a shorter period or a sample, or a run with --row-limit")
+        say(
+            "error: Out of memory. Use a shorter time range or a sample, or pass --row-limit to "
+            "'run'."
+        )
         sys.exit(UNUSABLE)
     sys.exit(OK)
 

@@ -68,7 +68,7 @@ def audit_sleeps(
     """
     _require_one_form(as_json=as_json, as_markdown=as_markdown, fix=fix, run=run, write=write)
     if (fix or run) and (page is not None or most is not None):
-        refuse("--html and --max are about the audit; give --fix and --measure without them")
+        refuse("--html and --max cannot be combined with --fix or --measure.")
     for path in paths:
         if not path.exists():
             refuse(f"{path}: no such file or folder")
@@ -87,7 +87,7 @@ def _audit(
 
     found = audit(paths)
     if not found.files:
-        refuse(f"no Python file at {', '.join(map(str, paths))}")
+        refuse(f"No Python files found in {', '.join(map(str, paths))}.")
     if page is not None:
         _write_page(page, pages.html(found))
     if as_json:
@@ -100,7 +100,7 @@ def _audit(
             show(f"page  {page}")
     counted = len(found.counted)
     if most is not None and counted > most:
-        say(f"{counted} sleeps are not allowed by a comment, and --max is {most}")
+        say(f"Sleeps without a '# lab: allow-sleep' comment: {counted} (--max is {most})")
         raise typer.Exit(MISSED)
 
 
@@ -147,10 +147,10 @@ def _require_one_form(
     *, as_json: bool, as_markdown: bool, fix: bool, run: bool, write: bool
 ) -> None:
     if as_json and as_markdown:
-        refuse("give --json or --md, not both")
+        refuse("--json and --md are mutually exclusive.")
     if fix and (as_json or as_markdown or run):
-        refuse("--fix prints a diff; give it without --json, --md and --measure")
+        refuse("--fix cannot be combined with --json, --md or --measure.")
     if run and as_markdown:
-        refuse("--measure prints a table or --json")
+        refuse("--measure does not support --md. Use the default table or --json.")
     if write and not fix:
-        refuse("--write goes with --fix")
+        refuse("--write requires --fix.")

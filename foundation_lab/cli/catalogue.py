@@ -39,8 +39,10 @@ def events(pattern: EventPattern = "**", as_json: AsJson = False) -> None:
     classes = [cls for cls in catalogue.classes() if matches(cls.event_name)]
     if not classes:
         names = [cls.event_name for cls in catalogue.classes() if pattern in cls.event_name]
-        hint = f"; names that contain it: {', '.join(names[:5])}" if names else ""
-        refuse(f"no event matches {pattern!r}{hint}; foundation-lab events lists them all")
+        hint = f" (similar names: {', '.join(names[:5])})" if names else ""
+        refuse(
+            f"No event matches {pattern!r}{hint}. Run 'foundation-lab events' to list all events."
+        )
     if as_json:
         print_json(
             [
@@ -144,7 +146,7 @@ def _check_function(path: Path, overrides: list[str]) -> tuple[str, list[str], l
         except Exception as error:  # the user's function may raise anything
             raise InvalidFile(f"{path}: {source.redacted(error_text(error))}") from error
     if returned is None:
-        raise InvalidFile(f"{path}: the function returned nothing; return the simulation")
+        raise InvalidFile(f"{path}: The model function returned None. Return the simulation.")
     return about, [], []
 
 
@@ -240,7 +242,7 @@ def notebooks(
 
     bundled = shipped("notebooks")
     if folder.exists() and not folder.is_dir():
-        refuse(f"{folder} is a file; name a folder for the notebooks")
+        refuse(f"{folder} is a file. Specify a directory for the notebooks.")
     for original in sorted([*bundled.glob("data/*.*"), *bundled.glob("with_outputs/**/*.*")]):
         copy = folder / original.relative_to(bundled)
         copy.parent.mkdir(parents=True, exist_ok=True)
@@ -250,8 +252,8 @@ def notebooks(
         if created(copy, original.read_bytes()):
             show(copy)
         else:
-            say(f"{copy} exists already and is kept")
+            say(f"Skipped {copy}, which already exists.")
         text = original.read_text(encoding="utf-8")
         for package, extra in EXTRAS.items():
             if f"import {package}" in text and find_spec(package) is None:
-                say(f"note: {copy} needs {missing(package, extra, alone=True)}")
+                say(f"note: {copy} requires {missing(package, extra, alone=True)}")

@@ -120,15 +120,20 @@ def compare(
     given = runnable(scenario, None, overrides)
     if callable(given):
         if variants:
-            refuse("only scenarios have variants; compare a function's arguments with sweep --vary")
-        say("note: a function has no variants; name a second function, or use sweep --vary")
+            refuse(
+                "--variant only applies to scenarios. To compare a function's arguments, use "
+                "'sweep --vary'."
+            )
+        say(
+            "note: A model function has no variants. Pass a second function, or use 'sweep --vary'."
+        )
         settings: list[dict[str, str | None]] = [{}]
     else:
         settings, counted = _variants(scenario, variants, client, options)
         if counted and out is not None:
             refuse(
-                f"the figure of --out needs events, and {counted[0]!r} keeps aggregates only; "
-                "leave --out out, or give --set keep=events"
+                f"--out requires events, but {counted[0]!r} keeps only aggregates. Remove --out, "
+                "or pass --set keep=events."
             )
         if seeds == 1 or out is not None:  # one seed gives the exact percentiles of `run`
             options["keep"] = "aggregates" if counted else "events"

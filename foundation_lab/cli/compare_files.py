@@ -68,16 +68,19 @@ def compare_files(context: typer.Context, before: Path, after: Path, output: Out
         if output is not None:
             show(f"figure  {output.path}")
     if count := len(result.regressions):
-        say(f"regressions of latency or errors: {count}")
+        say(f"Latency or error regressions: {count}")
         raise typer.Exit(MISSED)
     if result.undecided:
-        refuse("it is undecided whether the bursts are a regression; compare longer periods")
+        refuse(
+            "Inconclusive: there is too little data to tell whether the bursts are a regression. "
+            "Compare longer periods."
+        )
 
 
 def require_scenario(path: Path, by: list[str] | None) -> None:
     """End the command if its arguments are those for two files, but only one is given."""
     if by or path.suffix in _OF_TELEMETRY:
-        refuse("give a scenario, or two files or recordings: compare BEFORE AFTER")
+        refuse("Expected a scenario, or two files or recordings, as in 'compare BEFORE AFTER'.")
 
 
 def _sides(context: typer.Context, before: Path, after: Path) -> tuple[Recording, Recording]:
@@ -87,11 +90,17 @@ def _sides(context: typer.Context, before: Path, after: Path) -> tuple[Recording
 
     given, are_functions = context.params, bool(reference_in(before))
     if are_functions != bool(reference_in(after)):
-        refuse("give two model functions or two recordings; run saves the recording of a function")
+        refuse(
+            "Cannot compare a model function with a recording. Pass two functions, or use 'run' "
+            "to record the function first."
+        )
     applicable = _FOR_FILES | {"seed", "until"} if are_functions else _FOR_FILES
     for option in context.command.params:
         if option.name not in applicable and given[option.name] not in (option.default, (), []):
-            refuse(f"{option.opts[0]} applies to a scenario, and not to two files or recordings")
+            refuse(
+                f"{option.opts[0]} only applies to scenarios, not when comparing two files or "
+                "recordings."
+            )
     options = list(given["overrides"] or ())
     if not are_functions:
         return _recording(before, options), _recording(after, options)
@@ -110,7 +119,7 @@ def _recording(path: Path, options: list[str]) -> Recording:
     if is_saved(expanded(path)):
         return load_recording(path)[1]
     if path.suffix in {".yaml", ".yml"}:
-        refuse(f"{path} is a scenario; run it, and compare the folder of its recording")
+        refuse(f"{path} is a scenario. Run it first, then pass its recording directory.")
     refuse_aggregates(path)
     with warnings.catch_warnings():
         warnings.simplefilter("ignore", formats.NotAllRead)  # printed below
@@ -119,7 +128,10 @@ def _recording(path: Path, options: list[str]) -> Recording:
     for text in (*recording.facts.doubts, *recording.facts.unread[:1]):
         say(f"warning: {text}")
     if len(recording.facts.unread) > 1:
-        say(f"warning: further parts of {path} were not read; foundation-lab import lists them")
+        say(
+            f"warning: Other parts of {path} were also skipped. Run 'foundation-lab import' to "
+            "list them."
+        )
     return recording
 
 

@@ -138,7 +138,10 @@ def import_files(
     name = name_of_server(first) if is_url(first) else name_of(named_by(shown_path(first)))
     target = out or Path("runs", name)
     if is_saved(expanded(files[0])):
-        refuse(f"{files[0]} was saved by foundation-lab, and needs no import; report takes it")
+        refuse(
+            f"{files[0]} was saved by foundation-lab and does not need to be imported. Pass it "
+            "directly to 'foundation-lab report'."
+        )
     with reserved(target, RECORDING, force=force, cli=True) as output:
         with warnings.catch_warnings():
             warnings.simplefilter("ignore", formats.NotAllRead)  # printed below
@@ -175,7 +178,7 @@ def report_and_answer(recording: Recording, path: Path) -> None:
     try:
         say(f"report   {write_report(recording, path, summary=summary, evidence=evidence)}")
     except FileExistsError as error:
-        say(f"note: no report: {error}")
+        say(f"note: No report was written: {error}")
     totals = totals_of(recording)
     if evidence.found.start is not None:
         for line in str(evidence.found).splitlines():
@@ -207,7 +210,10 @@ def read_files(
     arguments = {name: value for name, value in arguments.items() if value is not None}
     if series:
         if any(period) or "last" in settings or arguments.keys() - {"scratch"}:
-            refuse("--series reads whole tables in one process; give no period, sample or workers")
+            refuse(
+                "--series reads whole tables in one process. Remove the time range, sampling and "
+                "worker options."
+            )
         return reader(*files, **settings)
     start, end = period
     try:
@@ -220,7 +226,10 @@ def read_files(
     if settings.keys() <= inspect.signature(formats.read).parameters.keys() - columns:
         return formats.read(*files, start=start, end=end, **(settings | arguments))
     if "last" in settings or arguments.keys() & {"last", "metric", "service"}:
-        refuse("--last, --metric and --service apply to a server, which has no columns to set")
+        refuse(
+            "--last, --metric and --service require a server URL, and column mappings only apply "
+            "to files."
+        )
     return reader(*files, period=(start, end), **(settings | arguments))
 
 
@@ -233,7 +242,7 @@ def _settings(options: list[str], known: set[str]) -> dict[str, Any]:
         if key not in known:
             raise UnknownName.among("key", key, sorted(known))
         if not value:
-            refuse(f"--set {option!r}: write KEY=VALUE, such as time=timestamp")
+            refuse(f"--set expects KEY=VALUE, such as time=timestamp, got {option!r}.")
         is_list = key in {"keep_fields", "drop_fields", "service"} and key in settings
         settings[key] = f"{settings[key]},{value}" if is_list else value
     return settings

@@ -132,11 +132,11 @@ def learn(
         return
     show(repr(model))
     if kept:
-        say(f"note: kept your edits of {', '.join(kept)}; delete {saved} to start afresh")
+        say(f"note: Kept your edits to {', '.join(kept)}. Delete {saved} to start from scratch.")
     if saved is None:
-        say("note: nothing was saved; add --out FILE")
+        say("note: Nothing was saved. Pass --out FILE to save the model.")
     else:
-        say(f"saved; try it with: foundation-lab run {quoted(saved)} --variant more_load")
+        say(f"Saved. Try it with: foundation-lab run {quoted(saved)} --variant more_load")
 
 
 @app.command(epilog=examples("check model.yaml first_run --seeds 1"))
@@ -195,7 +195,7 @@ def check(
 def require_sample_rate(sample_rate: float | None) -> None:
     """End the command unless a sample rate is missing or valid."""
     if sample_rate is not None and not 0 < sample_rate <= 1:
-        refuse(f"--sample-rate {sample_rate:g}: give a share above 0 and up to 1, such as 0.1")
+        refuse(f"--sample-rate must be greater than 0 and at most 1, got {sample_rate:g}.")
 
 
 def read_traces(traces: list[Path], options: list[str]) -> Recording:
@@ -209,5 +209,8 @@ def read_traces(traces: list[Path], options: list[str]) -> Recording:
     is_name = not (first.exists() or first.suffix or is_pipe(first) or is_url(first))
     is_recording = len(traces) == 1 and (is_name or is_saved(first))
     if is_recording and options:
-        refuse(f"--set applies when files are read, but {first} is a recording; import them again")
+        refuse(
+            f"--set only applies when reading files, but {first} is a recording. Import the "
+            "original files again with these options."
+        )
     return load_recording(first)[1] if is_recording else read_files(traces, options)

@@ -9,8 +9,8 @@ from foundation_lab.cli.app import say
 from foundation_lab.output.memory import free_bytes, used_bytes
 
 REMEDY: Final = (
-    "give --row-limit 100000 to write events to disk during the run, or --keep aggregates to keep "
-    "no events"
+    "Pass --row-limit 100000 to spill events to disk during the run, or --keep aggregates to "
+    "discard them."
 )
 
 PEAK: Final = 3
@@ -44,6 +44,6 @@ class MemoryWatch:
         if needed > free:
             self._next = math.inf
             say(
-                f"note: this run may need about {needed / 1e9:,.1f} GB of memory, and "
-                f"{free / 1e9:,.1f} GB are available; {REMEDY}"
+                f"note: This run may need about {needed / 1000000000.0:,.1f} GB of memory, and "
+                f"{free / 1000000000.0:,.1f} GB is available. {REMEDY}"
             )

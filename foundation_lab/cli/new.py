@@ -36,16 +36,19 @@ def new(
     require_valid_name(folder)
     name = folder.resolve().name
     if not (re.fullmatch(r"[^_-].{0,79}", name) and name.replace("-", "_").isidentifier()):
-        refuse(f"{name!r} cannot name a scenario; use up to 80 letters, digits, _ and -: my_shop")
+        refuse(
+            f"Invalid scenario name {name!r}. Use up to 80 letters, digits, underscores and "
+            "hyphens, as in my_shop."
+        )
     if folder.exists() and not folder.is_dir():
-        refuse(f"{folder} is a file; choose another name")
+        refuse(f"{folder} is a file. Choose another name.")
     files = {
         folder / each.name.removesuffix(".txt").replace("NAME", name): each
         for each in sorted(_STARTER.glob("*NAME*"))
     }
     for path in files:
         if path.exists() or path.is_symlink():
-            refuse(f"{path} exists already, so nothing was written; choose another name")
+            refuse(f"{path} already exists, so nothing was written. Choose another name.")
     contents = {
         path: original.read_bytes().replace(b"NAME", name.encode())
         for path, original in files.items()

@@ -39,7 +39,7 @@ def save(write: Callable[[Output], Path], output: Output, kind: Kind) -> Saved:
     """
     from foundation_lab.output.reservation import uninterrupted
 
-    notice = f"interrupted: {output.path} is being saved; another Ctrl-C gives it up"
+    notice = f"interrupted: saving {output.path}. Press Ctrl-C again to abort."
     with uninterrupted(lambda: say(notice)):
         return _save(write, output, kind)
 
@@ -49,14 +49,17 @@ def _save(write: Callable[[Output], Path], output: Output, kind: Kind) -> Saved:
         return Saved(write(output))
     except FileExistsError:
         path = _save_elsewhere(write, output.path, kind)
-        say(f"note: {output.path} was created by another program meanwhile; the run is in {path}")
+        say(
+            f"note: Another program created {output.path} during the run, so the run was saved to "
+            f"{path}"
+        )
         return Saved(path)
     except OSError as error:
         try:
             path = _save_elsewhere(write, Path(tempfile.gettempdir(), output.path.name), kind)
         except OSError:
-            return Saved(None, f"{error}; the run is not saved")
-        return Saved(path, f"{error}; the run is in {path}")
+            return Saved(None, f"{error}. The run was not saved.")
+        return Saved(path, f"{error}. The run was saved to {path}")
 
 
 def _save_elsewhere(write: Callable[[Output], Path], path: Path, kind: Kind) -> Path:
@@ -117,8 +120,10 @@ def load_recording(given: Path) -> tuple[Path, Recording]:
         folder = next((each for each in saved if name.fullmatch(each.name)), None)
         if folder is None:
             newest = ", ".join(map(str, saved[:MOST_LISTED]))
-            raise InvalidRecording(f"{error}. The newest are: {newest}") from None
-    say(f"note: the newest recording of {given} is {folder}")
+            raise InvalidRecording(
+                f"{str(error).rstrip('.')}. Latest recordings: {newest}"
+            ) from None
+    say(f"note: Using the latest recording of {given}: {folder}")
     return folder, Recording.load(folder)
 
 
@@ -144,6 +149,6 @@ def refuse_aggregates(path: Path) -> None:
 
     if path.is_file() and holds_aggregates(path):
         raise EventsNotKept(
-            f"{path} holds the aggregates of a run, and this needs its events, which were not "
-            "kept; run the scenario with --keep events, and give the folder of that recording"
+            f"This command requires events, but {path} contains only aggregates. Rerun the "
+            "scenario with --keep events, and pass the new recording directory."
         )

@@ -101,7 +101,10 @@ def export(
         _check_start(start, form)
     show(write_export(recording, target, form, force=force, start=start))
     if form == "otlp" and start is None and recording.facts.start is None:
-        say("note: the spans are dated in the year 2000; for a tracing server, add --start now-1h")
+        say(
+            "note: The spans are dated in the year 2000. To view them in a tracing backend, add "
+            "--start now-1h."
+        )
 
 
 def _check_start(start: str, form: str) -> None:
@@ -167,7 +170,10 @@ def _supplied(recording: Recording, model: Path | None, texts: list[str]) -> Mod
     arguments, call = arguments_in(texts), recording.facts.function
     lacking = set() if call is None else call.arguments.keys() - call.values.keys()
     if changed := [name for name in arguments if name not in lacking]:
-        refuse(f"--set {changed[0]}: the recording lacks no such value; to change one, use run")
+        refuse(
+            f"--set {changed[0]}: 'reproduce' only accepts arguments that were not saved with the "
+            "recording. To change a value, use 'run'."
+        )
     return None if model is None else partial(function_of(model), **arguments)
 
 
@@ -194,7 +200,10 @@ def print_events(
     matches = matching(OwnName(pattern) if pattern in recording.counts else pattern)
     names = [name for name in recording.counts if matches(name)]
     if not names and not any(map(matches, catalogue)):
-        refuse(f"no event matches {pattern!r}; foundation-lab events lists them all")
+        refuse(
+            f"No event matches {pattern!r}. Run 'foundation-lab events' to list the built-in "
+            "events."
+        )
     for number, record in enumerate(records(recording, names)):
         if number == limit:
             break

@@ -145,18 +145,16 @@ def run(
             "--row-limit": row_limit,
             "--notify": notify or None,
         }
-        remedy = f"To run a model function, name it, as in {scenario}:shop"
-        _refuse_options(of_scenarios, f"a script sets this itself. {remedy}")
+        remedy = f"To run a model function, add its name, as in {scenario}:shop."
+        _refuse_options(of_scenarios, f"Configure this in the script instead. {remedy}")
         _run_script(scenario, arguments or [], 0 if seed is None else seed, warm_up, saving)
         return
-    if arguments or warm_up is not None:
-        extra = f"the argument {arguments[0]!r}" if arguments else "--warm-up"
-        refuse(f"{extra} is for a script that ends in .py, and {scenario} is a scenario")
+    _refuse_script_options(scenario, arguments, warm_up)
 
     given = runnable(scenario, model, overrides)
     if is_function(given):
         of_scenarios = {"--variant": variant, "--row-limit": row_limit, "--notify": notify or None}
-        _refuse_options(of_scenarios, "a function sets this itself")
+        _refuse_options(of_scenarios, "Configure this in the model function instead.")
         if keep == "aggregates":
             _refuse_what_needs_events((), row_limit=row_limit, report=report)
         changes = {"overrides": overrides or (), "until": until, "seed": seed}
@@ -166,7 +164,8 @@ def run(
     from foundation_lab import lab
     from foundation_lab.scenario.checks.warnings import load_warnings
 
-    chosen = _scenario(given, variant, overrides or [], seed, until, keep, quiet=quiet)
+    with warnings_said():
+        chosen = _scenario(given, variant, overrides or [], seed, until, keep, quiet=quiet)
     if notify and not (chosen.notifiers and chosen.alerts):
         refuse(f"--notify: {chosen.name} has no {'alerts' if chosen.notifiers else 'notifiers'}")
     if until is None and not quiet:
@@ -180,7 +179,7 @@ def run(
         try:
             _record(chosen, output, saving, row_limit=row_limit, notify=notify)
         except MemoryError:
-            refuse(f"out of memory; {REMEDY}")
+            refuse(f"Out of memory. {REMEDY}")
 
 
 class _Saving(NamedTuple):
@@ -205,10 +204,22 @@ class _Saving(NamedTuple):
             yield output
 
 
+def _refuse_script_options(
+    scenario: Path, arguments: list[str] | None, warm_up: float | None
+) -> None:
+    if arguments:
+        refuse(
+            f"Unexpected argument {arguments[0]!r}. To override a value, use --set NAME=VALUE. "
+            "Only a SimPy script (.py) accepts extra arguments."
+        )
+    if warm_up is not None:
+        refuse(f"--warm-up only applies to a SimPy script (.py), but {scenario} is not a script.")
+
+
 def _refuse_options(options: Mapping[str, object], reason: str) -> None:
     for option, value in options.items():
         if value is not None:
-            refuse(f"{option} is an option for a scenario; {reason}")
+            refuse(f"{option} only applies to scenarios. {reason}")
 
 
 def _scenario(
@@ -290,7 +301,7 @@ def _record(
     except SimulationFailed as error:
         failure, recording = error, error.recording
         if isinstance(error.__cause__, MemoryError):
-            say(f"note: out of memory; {REMEDY}")
+            say(f"note: Out of memory. {REMEDY}")
     _report_sent(recording.facts, quiet=saving.quiet)
     saved = _saved(recording, output)
     if chosen.alerts and not saving.quiet:
@@ -308,7 +319,7 @@ def _run_script(
     from foundation_lab.simulation.ending.plausibility import LostWait
 
     if warm_up is not None and not math.isfinite(warm_up):
-        refuse(f"--warm-up {warm_up}: give a number in the model's own unit of time")
+        refuse(f"--warm-up must be a finite number in the model's time unit, got {warm_up}.")
     if not script.is_file():
         refuse(f"{script}: no such script")
     digest = hashlib.sha256(script.read_bytes() + ascii((arguments, warm_up)).encode()).hexdigest()
@@ -362,7 +373,7 @@ def _conclude(
             card = (answer if as_json else answer_below_verdicts)(evidence, summary).card
         _print_summary(card, evidence, summary, saved.path, page, as_json=as_json, quiet=quiet)
     met = all(verdict.met for verdict in verdicts)
-    _end(failure, recording.facts.status, "the recording holds", saved, met=met)
+    _end(failure, recording.facts.status, "the recording contains", saved, met=met)
 
 
 @contextmanager
@@ -406,7 +417,10 @@ def _report_rules(chosen: Scenario, recording: Recording) -> None:
 
     if series_rules(rules := rules_of(chosen.alerts)):
         history = lab.feed_events(recording, rules=rules).alerts
-        for note in (*history.failures, f"rules evaluated as by Prometheus {history.prometheus}"):
+        for note in (
+            *history.failures,
+            f"rules evaluated with Prometheus {history.prometheus} semantics",
+        ):
             say(f"note: {note}")
 
 
@@ -462,7 +476,7 @@ def _aggregate(make_run: Callable[..., Any], name: str, saving: _Saving) -> None
         if saved.path is not None:
             show(f"aggregates  {saved.path}")
     met = all(verdict.met for verdict in summary.objectives)
-    _end(failure, aggregates.facts.status, "the aggregates hold", saved, met=met)
+    _end(failure, aggregates.facts.status, "the aggregates cover", saved, met=met)
 
 
 def _end(
@@ -542,12 +556,17 @@ def _text(path: Path | None) -> str | None:
 def _refuse_what_needs_events(
     objectives: Sequence[Any], *, row_limit: int | None, report: bool | None
 ) -> None:
-    remedy = "leave it out, or let the run keep events: --keep events"
+    remedy = "Remove it, or pass --keep events."
     if row_limit is not None:
-        refuse(f"--row-limit limits events, and this run keeps aggregates only; {remedy}")
+        refuse(f"--row-limit requires events, but this run keeps only aggregates. {remedy}")
     if report:
-        refuse(f"--report needs events, and this run keeps aggregates only; {remedy}")
+        refuse(f"--report requires events, but this run keeps only aggregates. {remedy}")
     if any(each.from_ is not None or each.until is not None for each in objectives):
-        refuse(f"the period of an objective needs events, and this run keeps none; {remedy}")
+        refuse(
+            "An objective with a time range requires events, but this run keeps only aggregates. "
+            f"{remedy}"
+        )
     if metric := next((each.metric for each in objectives if each.needs_events), None):
-        refuse(f"the objective on {metric} needs events, and this run keeps none; {remedy}")
+        refuse(
+            f"The {metric} objective requires events, but this run keeps only aggregates. {remedy}"
+        )

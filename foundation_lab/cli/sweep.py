@@ -182,7 +182,7 @@ def sweep(
     else:
         print_table(render_tables(tables.of_summary(results, cli=True)))
     if output is not None and not results.interrupted:
-        say(f"note: the page is {write_comparison(results, output)}")
+        say(f"note: Page saved to {write_comparison(results, output)}")
     finish(results, options["out"], problems)
 
 
@@ -222,9 +222,11 @@ def find(
     from foundation_lab.cli.printing.sweep_tables import render_card
     from foundation_lab.experiments.comparison import tables
 
-    ((key, text),) = _pairs("the argument", [values]).items()
+    ((key, text),) = _pairs("Argument", [values]).items()
     if not (at_most or at_least):
-        refuse("give a limit, such as --at-most p99=200ms or --at-least success=0.99")
+        refuse(
+            "No limit specified. Pass one, such as --at-most p99=200ms or --at-least success=0.99."
+        )
     given = runnable(scenario, model, overrides)
     options = execution(
         context, scenario, overrides, seed, until, workers, scheduler, out, warm_up=warm_up
@@ -291,7 +293,7 @@ def sensitivity(
     from foundation_lab.cli.printing.sweep_tables import render_tables
     from foundation_lab.experiments.comparison import tables
 
-    texts = _pairs("the argument", ranges)
+    texts = _pairs("Argument", ranges)
     given = runnable(scenario, model, overrides)
     options = execution(
         context, scenario, overrides, seed, until, workers, scheduler, out, warm_up=warm_up
@@ -356,7 +358,7 @@ def gate(
     from foundation_lab.output.reservation import reserved
 
     if markdown is not None and markdown == junit:
-        refuse(f"--markdown and --junit are both {junit}; give each its own file")
+        refuse(f"--markdown and --junit both point to {junit}. Use a different file for each.")
     outputs = {
         text_of: context.with_resource(reserved(path, GATE_SUMMARY))
         for text_of, path in ((lab.Verdicts.markdown, markdown), (lab.Verdicts.junit, junit))
@@ -414,6 +416,10 @@ def execution(
     """Return the arguments of `lab.sweep` for the options that all experiments have."""
     changes = list(overrides or ())
     if seed is not None:
+        from foundation_lab.simulation.overrides import warn_of_ignored_overrides
+
+        with warnings_said():
+            warn_of_ignored_overrides(changes, seed=seed)
         changes.append(f"seed={seed}")
     return {
         "overrides": changes,
@@ -482,8 +488,8 @@ def finish(results: Results, folder: Path | None, problems: list[Problem]) -> No
     if results.interrupted:
         raise _interrupted(folder)
     if folder is not None:
-        earlier = f"; {results.resumed} were there already" if results.resumed else ""
-        say(f"note: the runs are in {folder}{earlier}")
+        earlier = f" ({results.resumed} reused)" if results.resumed else ""
+        say(f"note: Runs saved to {folder}{earlier}")
     failures = []
     for label, runs in zip(results.labels, results.runs, strict=True):
         errors = Counter(run.error for run in runs.finished if run.error)
@@ -501,8 +507,8 @@ def _exit_for(problems: list[Problem]) -> None:
 
 
 def _interrupted(folder: Path | None) -> typer.Exit:
-    saved = f"the finished runs are in {folder}; the same command continues"
-    say(f"interrupted: {'there is no comparison' if folder is None else saved}")
+    saved = f"the finished runs were saved to {folder}. Repeat the command to resume."
+    say(f"interrupted: {'the comparison was not completed' if folder is None else saved}")
     return typer.Exit(INTERRUPTED)
 
 
@@ -523,9 +529,9 @@ def _pairs(option: str, texts: Texts) -> dict[str, str]:
     for text in texts or ():
         key, _, value = text.partition("=")
         if not (key and value):
-            refuse(f"{option} {text!r} needs a name, = and a value; --help has an example")
+            refuse(f"{option} {text!r} must have the form NAME=VALUE. See --help for an example.")
         if key in pairs:
-            refuse(f"{option} {key} is given twice; give it once")
+            refuse(f"{option} {key} is specified twice. Remove the duplicate.")
         pairs[key] = value
     return pairs
 
@@ -548,7 +554,8 @@ def _values(text: str) -> list[Any]:
     first, last, step = map(Decimal, match.groups("1" if kind is int else "0"))
     if abs(last - first) >= MOST_VALUES * abs(step):
         refuse(
-            f"{text} needs a step that gives at most {MOST_VALUES:,} values, as in 0.1..0.5..0.1"
+            f"The range {text} needs a step that produces at most {MOST_VALUES:,} values, as in "
+            "0.1..0.5..0.1."
         )
     step = step.copy_sign(last - first)
     return [kind(first + number * step) for number in range(int((last - first) / step) + 1)]

@@ -67,7 +67,7 @@ def printed(page: str, folder: Path) -> bytes:
                 return _marked(_print(browser, page, Path(scratch).absolute()))
             except NotPrinted as error:
                 failures.append(f"{browser} {error}")
-    raise NotPrinted("; ".join(failures) or "no Chrome, Edge or Chromium was found")
+    raise NotPrinted("; ".join(failures) or "no Chrome, Edge or Chromium installation was found")
 
 
 def browsers() -> list[str]:
@@ -112,7 +112,7 @@ def _print(browser: str, page: str, folder: Path) -> bytes:
         _end_with_children(process)
     if not document:
         last_words = log.read_text(encoding="utf-8", errors="replace").strip().splitlines()[-1:]
-        raise NotPrinted(": ".join(["printed nothing", *(each[:200] for each in last_words)]))
+        raise NotPrinted(": ".join(["produced no PDF", *(each[:200] for each in last_words)]))
     return document
 
 

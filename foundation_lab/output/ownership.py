@@ -120,7 +120,7 @@ def _no_aggregates(file: Path) -> str | None:
         if text:
             msgspec.json.decode(text, type=_Aggregates)
     except (OSError, ValueError, RecursionError):
-        return "holds no aggregates, so it will not be replaced"
+        return "is not an aggregates file, so it will not be replaced"
     return None
 
 
@@ -160,7 +160,7 @@ def _is_unedited_workbook(file: Path, beginning: bytes) -> bool:
 
 
 def _no_gate_summary(file: Path) -> str | None:
-    objection = "is not the summary of a gate, so it will not be replaced"
+    objection = "is not a gate summary, so it will not be replaced"
     if not file.is_file():
         return objection
     with file.open("rb") as opened:
@@ -182,7 +182,7 @@ def _no_export(folder: Path, names: Collection[str]) -> str | None:
 
 def _foreign_entry(foreign: Iterable[str], what: str) -> str | None:
     first = min(foreign, default=None)
-    return None if first is None else f"holds {first!r}, which is not {_with_article(what)}"
+    return None if first is None else f"contains {first!r}, which is not {_with_article(what)}"
 
 
 def _with_article(what: str) -> str:
@@ -206,7 +206,7 @@ AGGREGATES: Final = Kind("file", _no_aggregates)
 GATE_SUMMARY: Final = Kind("file", _no_gate_summary, by_force=False)
 REPORT: Final = _page("report", b'<meta name="generator" content="foundation-lab">', by_force=False)
 AUDIT: Final = _page(
-    "audit of sleeps", b"<title>Sleeps</title>\n<style>\nbody { font: ", by_force=False
+    "sleep audit", b"<title>Sleeps</title>\n<style>\nbody { font: ", by_force=False
 )
 VIEW: Final = _page(
     "view", b'<meta name="generator" content="foundation-lab view">', by_force=False
@@ -217,6 +217,4 @@ _older_comparison = partial(
 COMPARISON: Final = Kind(
     "file", lambda file: VIEW.objection(file) and _older_comparison(file), by_force=True
 )
-ALERT_SETTINGS: Final = _page(
-    "figure of alert settings", b'<div id="alert-settings"', by_force=False
-)
+ALERT_SETTINGS: Final = _page("alert settings chart", b'<div id="alert-settings"', by_force=False)

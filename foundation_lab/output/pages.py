@@ -36,9 +36,9 @@ def write_page(
     """
     content, reason = _content(output, page, workbook)
     if reason is not None and _is_pdf(output.path):
-        problem = "was not written, and still holds the earlier PDF"
+        problem = "was not written and still contains the previous PDF"
     else:
-        problem = "holds HTML"
+        problem = "was written as HTML"
         with output.written() as file:
             file.write_bytes(content)
     if reason is not None:
@@ -62,13 +62,15 @@ def _content(
         try:
             return workbook(), None
         except MissingExtra as error:
-            return _encoded(page()), str(error).replace("this needs", "a workbook needs", 1)
+            return _encoded(page()), str(error).replace("This feature", "Excel output", 1)
     text = page()
     if ending in _OF_PAGES:
         return _encoded(text), None
     if ending != ".pdf":
         endings = ".html or .pdf" if workbook is None else ".html, .pdf or .xlsx"
-        return _encoded(text), f"it cannot be written as {ending}; let its name end in {endings}"
+        return _encoded(
+            text
+        ), f"{ending} output is not supported. Use a file name that ends in {endings}."
     from foundation_lab.output import browser  # noqa: PLC0415  (rarely needed)
 
     try:
@@ -76,8 +78,8 @@ def _content(
         return browser.printed(_encoded(unfolded).decode(), output.new.parent), None
     except browser.NotPrinted as error:
         return _encoded(text), (
-            f"{error}; install one of these browsers or set {browser.BROWSER} to its path, or "
-            "let the name end in .html, open the page and print it to PDF"
+            f"{error}. Install Chrome, Edge or Chromium, or set {browser.BROWSER} to its path. "
+            "Alternatively, save as .html and print the page to PDF."
         )
 
 

@@ -108,10 +108,11 @@ class Output:
         try:
             rename_with_retries(source, target)
         except PermissionError as error:
-            frames = "delete its lazy frames, " if self._target.is_dir() else ""
+            frames = " and delete any lazy frames that read it" if self._target.is_dir() else ""
             raise PermissionError(
-                f"{self.path} is in use or write-protected, so it was not written; {frames}close "
-                f"the programs that have it open, or {_remedy(self._kind, cli=self._cli)}"
+                f"Cannot write {self.path}, because it is in use or write-protected. Close any "
+                f"programs that have it open{frames}, or choose "
+                f"{_alternative(self._kind, cli=self._cli)}."
             ) from error
 
 
@@ -151,7 +152,10 @@ def reserved(
     except BlockingIOError as error:
         if scratch is not None:
             raise
-        message = f"another process is writing {path}; wait for it, or {_remedy(kind, cli=cli)}"
+        message = (
+            f"Another process is writing {path}. Wait for it to finish, or choose "
+            f"{_alternative(kind, cli=cli)}."
+        )
         raise FileExistsError(message) from error
     finally:
         if scratch is not None:
@@ -186,9 +190,14 @@ def require_valid_name(path: Path) -> None:
         return
     for name in path.parts[1:] if path.anchor else path.parts:
         if found := _FORBIDDEN_ON_WINDOWS.search(name):
-            raise OSError(f"{path}: Windows allows no {found[0]!r} in a name; give another path")
+            raise OSError(
+                f"{path}: Windows does not allow {found[0]!r} in file names. Choose a different "
+                "path."
+            )
         if _DEVICES_OF_WINDOWS.fullmatch(name):
-            raise OSError(f"{path}: Windows keeps the name {name} for a device; give another path")
+            raise OSError(
+                f"{path}: {name} is a reserved device name on Windows. Choose a different path."
+            )
 
 
 def require_replaceable(path: Path, kind: Kind, *, force: bool, cli: bool = False) -> None:
@@ -198,18 +207,21 @@ def require_replaceable(path: Path, kind: Kind, *, force: bool, cli: bool = Fals
     if not path.exists():
         return
     if kind.noun == "file" and path.is_dir():
-        raise FileExistsError(f"{path} is a folder; {_remedy(kind, cli=cli)}")
+        raise FileExistsError(f"{path} is a folder. Choose {_alternative(kind, cli=cli)}.")
     objection = kind.objection(path)
     if objection is not None:
-        raise FileExistsError(f"{path} {objection}; {_remedy(kind, cli=cli)}")
+        raise FileExistsError(f"{path} {objection}. Choose {_alternative(kind, cli=cli)}.")
     if kind.by_force and not force:
         option = "--force" if cli else "force=True"
-        message = f"{path} exists already; {_remedy(kind, cli=cli)}, or {option} to replace it"
+        message = (
+            f"{path} already exists. Choose {_alternative(kind, cli=cli)}, or pass {option} to "
+            "replace it."
+        )
         raise FileExistsError(message)
 
 
-def _remedy(kind: Kind, *, cli: bool) -> str:
-    return f"give {'--out ' if cli else ''}another {kind.noun}"
+def _alternative(kind: Kind, *, cli: bool) -> str:
+    return f"a different {kind.noun}{' with --out' if cli else ''}"
 
 
 def _short(name: str) -> str:
@@ -219,11 +231,11 @@ def _short(name: str) -> str:
 
 def _require_folder_around(path: Path, *, cli: bool) -> None:
     around = next(folder for folder in path.absolute().parents if folder.exists())
-    remedy = f"give {'--out ' if cli else ''}another path"
+    remedy = f"Choose a different path{' with --out' if cli else ''}."
     if not around.is_dir():
-        raise NotADirectoryError(f"{around} is a file, so {path} cannot be created; {remedy}")
+        raise NotADirectoryError(f"Cannot create {path}, because {around} is a file. {remedy}")
     if not os.access(around, os.W_OK):
-        raise PermissionError(f"{around} cannot be written to; {remedy}")
+        raise PermissionError(f"{around} is not writable. {remedy}")
 
 
 # -- Ctrl-C ----------------------------------------------------------------------------------------

@@ -203,9 +203,13 @@ def disk_named(path: Path) -> Iterator[None]:
     except Exception as error:
         number = getattr(error, "errno", None) or _number_in(str(error))
         if number in _FULL:
-            raise DiskFull(f"the disk of {_disk(path)} is full: {path} is not written") from error
+            raise DiskFull(
+                f"Cannot write {path}: the disk containing {_disk(path)} is full"
+            ) from error
         if "thrift: transport error" in str(error):  # polars loses the number in Parquet metadata
-            message = f"the disk of {_disk(path)} is full or has failed: {path} is not written"
+            message = (
+                f"Cannot write {path}: the disk containing {_disk(path)} is full or has failed"
+            )
             raise DiskFull(message) from error
         if number is None or getattr(error, "errno", None):
             raise

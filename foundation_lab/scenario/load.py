@@ -27,6 +27,7 @@ from foundation_lab.scenario.schema.table_section import (
 from foundation_lab.scenario.shipped import scenario_file, shipped
 from foundation_lab.scenario.times_of_day import with_times_as_seconds
 from foundation_lab.scenario.what_if.changes import with_what_ifs
+from foundation_lab.simulation.overrides import warn_of_ignored_overrides
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator, Sequence
@@ -70,6 +71,7 @@ def load_scenario(
         InvalidFile: The file, an override or a table is invalid; the message lists all problems.
     """
     changes = [overrides] if isinstance(overrides, str) else list(overrides)
+    warn_of_ignored_overrides(changes, seed=seed, horizon=until, keep=keep)
     if seed is not None:
         changes.append(f"seed={seed}")
     if until is not None:
@@ -126,15 +128,15 @@ def with_variant(document: Document, variant: str) -> Document:
     variants = given if isinstance(given, dict) else {}
     changes = variants.get(variant)
     if variant in variants and not isinstance(changes, list):
-        problem = f"the variant {shortened(variant)} is not a list of changes"
+        problem = f"Variant {shortened(variant)} must be a list of overrides"
         hint = f"write it as {variant}: [{_as_changes(changes) or 'services.db.concurrency=8'}]"
         raise InvalidFile(Problem.at(document.place(("variants", variant)), problem, hint))
     if not isinstance(changes, list):
         near = nearest(variant, variants)
         names = ", ".join(variants) or "none"
-        hint = f"did you mean {near[0]!r}?" if near else f"there are: {names}"
+        hint = f"did you mean {near[0]!r}?" if near else f"available: {names}"
         place = document.place(("variants",))
-        raise InvalidFile(Problem.at(place, f"there is no variant {shortened(variant)}", hint))
+        raise InvalidFile(Problem.at(place, f"Unknown variant {shortened(variant)}", hint))
     for number, change in enumerate(changes):
         place = document.place(("variants", variant, number))
         document = document.overridden(str(change), at=place)
@@ -194,8 +196,8 @@ def _coverage(content: Content, horizon: float) -> str:
     if content.end is None or content.end >= 0.95 * horizon:
         return content.text
     return (
-        f"{content.text}; they cover {content.end:g} s of the {horizon:g} s of the run, and "
-        "no requests arrive afterwards"
+        f"{content.text}; the data covers only {content.end:g} s of the {horizon:g} s run, and no "
+        "requests arrive afterwards"
     )
 
 
@@ -217,11 +219,13 @@ def _located(document: Document, path: DataPath, name: str) -> Path:
     in_file = place.line > 0
     file = folder / name if in_file else expanded(name)
     if in_file and not file.resolve().is_relative_to(folder.resolve()):
-        message = f"{shortened(name)} lies outside of the scenario's folder"
-        hint = f"copy it there, or name it yourself with --set {quoted(f'{dotted(path)}={name}')}"
+        message = f"{shortened(name)} is outside the scenario's directory"
+        hint = (
+            f"copy it there, or allow it explicitly with --set {quoted(f'{dotted(path)}={name}')}"
+        )
     elif not (file.is_file() or (path[-1] == "recording" and file.is_dir())):
         near = nearest(file.name, (each.name for each in file.parent.glob("*")))
-        message = f"there is no file {shortened(str(file))}"
+        message = f"File {shortened(str(file))} not found"
         hint = f"did you mean {near[0]!r}?" if near else "check the path"
     else:
         return file

@@ -100,6 +100,6 @@ def _of_valid_parts(data: Any, invalid: set[DataPath]) -> Iterator[Problem]:
         Scenario.model_validate_json(json.dumps(rest), strict=True)
     except ValidationError as error:
         for path, message in error.errors()[0].get("ctx", {}).get("problems", ()):
-            if not message.startswith(("there is no ", "no service on ")):  # it may be left out
+            if not message.startswith(("Unknown ", "No service on ")):  # it may be left out
                 step = numbers[path[1]] if path[0] == "faults" else path[1]
                 yield (path[0], step, *path[2:]), message

@@ -68,7 +68,9 @@ def requests_in(text: str) -> list[RecordedRequest]:
     try:
         return _REQUESTS.decode(text)
     except (msgspec.DecodeError, RecursionError) as error:
-        message = f"the recorded requests are damaged ({error}); learn the model again"
+        message = (
+            f"The recorded requests are corrupt ({error}). Run 'learn' again to rebuild the model."
+        )
         raise ValueError(message) from None
 
 
@@ -92,7 +94,7 @@ def _endpoints(path: Path, _version: object) -> dict[str, pl.DataFrame]:
     frame = read_table(path, COLUMNS).frame
     if tuple(frame.columns) != COLUMNS:
         raise InvalidFile(
-            f"{path}: the columns are not {', '.join(COLUMNS)}; give the table that learn wrote"
+            f"{path}: Expected the columns {', '.join(COLUMNS)}. Use the table written by 'learn'."
         )
     return {str(key): rows for (key,), rows in frame.group_by("endpoint", maintain_order=True)}
 

@@ -128,7 +128,7 @@ class RecordedScenario:
         try:
             stored = Scenario.model_validate_json(msgspec.json.encode(self.facts.scenario))
         except ValidationError as error:
-            message = f"recording {self.facts.name!r} holds a scenario that cannot be used: {error}"
+            message = f"Recording {self.facts.name!r} contains an invalid scenario: {error}"
             raise InvalidRecording(message) from error
         return remembering(self.facts.before_what_if, stored)
 
@@ -137,19 +137,19 @@ def require_scenario(facts: Facts) -> None:
     """Raise `InvalidRecording` if a recording holds no scenario."""
     if facts.files:
         raise InvalidRecording(
-            f"recording {facts.name!r} was imported from files; there is no model to run, but "
-            "lab.learn makes one"
+            f"Recording {facts.name!r} was imported from files, so it has no model to run. Use "
+            "lab.learn() to build one."
         )
     if facts.is_of_application:
         raise InvalidRecording(
-            f"recording {facts.name!r} is of a real application, so there is no model to run again"
+            f"Recording {facts.name!r} comes from a real application, so it has no model to rerun."
         )
     if facts.scenario is None:
         raise InvalidRecording(
-            f"recording {facts.name!r} holds no scenario to run again: its model was written in "
-            "Python. Give lab.run the function that builds the simulation, without calling it, as "
-            f"in lab.run(model, until={facts.until:g}); or run the model again with the seed "
-            f"{facts.seed}, and use first_difference"
+            f"Recording {facts.name!r} has no scenario to rerun, because its model was written in "
+            "Python. Pass the model function itself, as in lab.run(model, "
+            f"until={facts.until:g}), or rerun the model with seed {facts.seed} and compare the "
+            "runs with first_difference()."
         )
 
 

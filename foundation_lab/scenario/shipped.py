@@ -41,14 +41,18 @@ def scenario_file(given: str | Path) -> Path:
     if is_name and (found := next(filter(Path.exists, _candidates(name)), None)):
         return found
     if is_name and name in shipped_functions():
-        raise InvalidFile(f"{name} is a model function, not a scenario file; lab.run takes it")
+        raise InvalidFile(
+            f"{name} is a model function, not a scenario file. Run it with lab.run({name!r})."
+        )
     known = sorted({*_by_name(), *shipped_functions()})
     near = nearest(name, known) if is_name else [name] if name in known else []
     if path.exists() or not (is_name or near):
         return path  # reading it raises a more specific error
     hint = f"did you mean {' or '.join(map(repr, near))}?" if near else ""
     names = () if near else tuple(known)
-    raise InvalidFile(Problem.at(Place(str(path)), "there is no such file", hint, known=names))
+    raise InvalidFile(
+        Problem.at(Place(str(path)), "No such file or bundled scenario", hint, known=names)
+    )
 
 
 def shipped_function(given: str | Path) -> str | None:

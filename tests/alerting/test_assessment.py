@@ -82,7 +82,7 @@ def test_shares_of_nothing_are_null() -> None:
 
 def test_incident_that_ends_before_it_starts_is_refused() -> None:
     history = backtest_series(QUEUE, [HIGH], until=30)
-    with pytest.raises(ValueError, match="incident 'stall' ends at 3, before its start 5"):
+    with pytest.raises(ValueError, match="Incident 'stall' ends at 3, before it starts at 5"):
         assess(history, [(5, 3, "stall")])
 
 

@@ -333,10 +333,10 @@ def test_evaluator_has_no_deadline_if_only_events_can_change_alerts() -> None:
 
 
 def test_duplicate_rule_names_are_rejected() -> None:
-    with pytest.raises(ValueError, match="two rules are called 'burst'"):
+    with pytest.raises(ValueError, match="Two rules are named 'burst'"):
         Evaluator([burst(), burst(threshold=9)])
 
 
 def test_time_cannot_go_back() -> None:
-    with pytest.raises(ValueError, match="feed events in order"):
+    with pytest.raises(ValueError, match="chronological order"):
         Drive(burst()).until(5).until(4)

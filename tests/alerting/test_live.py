@@ -349,7 +349,7 @@ def test_watch_without_rules_has_an_empty_history() -> None:
 
 
 def test_duplicate_notifier_names_are_rejected() -> None:
-    with pytest.raises(ValueError, match="the same name"):
+    with pytest.raises(ValueError, match="must be unique"):
         watch(Simulation(), [breaker()], notifiers=[InMemoryNotifier(), InMemoryNotifier()])
 
 

@@ -30,7 +30,8 @@ def test_strings_have_the_values_of_go(literal: str, value: str) -> None:
 
 
 @pytest.mark.parametrize(
-    ("text", "says"), [(r"\d", "use backticks"), (r"\xfc", "not UTF-8"), (r"\ud800", "not UTF-8")]
+    ("text", "says"),
+    [(r"\d", "use backticks"), (r"\xfc", "not valid UTF-8"), (r"\ud800", "not valid UTF-8")],
 )
 def test_invalid_escape_is_refused(text: str, says: str) -> None:
     with pytest.raises(ValueError, match=says):

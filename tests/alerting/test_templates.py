@@ -75,13 +75,13 @@ def test_alert_fires_although_its_annotation_fails(text: str) -> None:
 @pytest.mark.parametrize(
     ("text", "message"),
     [
-        ("{{ $value | humanise }}", "did you mean 'humanize'"),
+        ("{{ $value | humanise }}", "Did you mean 'humanize'"),
         ("{{ $value * 100 }}", r"unexpected '\*'"),
         ("{{ (1 }}", r"'\)' is missing"),
         ("{{ }}", "a value is missing"),
         ("{{ $value }", "is not closed"),
         ("{{ if 1 }}{{ else 2 }}{{ end }}", "is not closed"),
-        ('{{ query "up" }}', "query is not supported in labels"),
+        ('{{ query "up" }}', "not supported in labels"),
     ],
 )
 def test_wrong_template_is_refused(text: str, message: str) -> None:

@@ -66,4 +66,4 @@ def test_files_of_rules_are_compared_by_the_incidents_they_find(tmp_path: Path) 
     shown = CliRunner().invoke(app, [*command, str(table)])
     assert "1 of 1" in shown.stdout
     refused = CliRunner().invoke(app, [*command, "faults"])
-    assert "no fault was injected in this recording" in str(refused.exception)
+    assert "No faults were injected in this recording" in str(refused.exception)

@@ -91,14 +91,14 @@ def test_incidents_outside_the_recording_are_left_out_with_a_note(folder):
     rows = "2026-03-13 12:19,2026-03-13 12:30\n12:19,12:30\n2026-03-15 12:19,2026-03-15 12:30"
     run = alerts(folder, "--json", incidents=rows)
     assert json.loads(run.stdout)["assessment"][0]["recall"] == 1
-    assert "2 of 3 incidents are left out" in run.stderr
+    assert "Skipped 2 of 3 incidents" in run.stderr
 
 
 @pytest.mark.parametrize(
     ("name", "row", "message"),
     [
-        ("undated", "2026-03-14 12:19,2026-03-14 12:30", "give one with --start"),
-        ("dated", "03/04/2026 12:19,03/04/2026 12:30", "write each time as 2026-01-31T12:00:00Z"),
+        ("undated", "2026-03-14 12:19,2026-03-14 12:30", "with --start"),
+        ("dated", "03/04/2026 12:19,03/04/2026 12:30", "such as 2026-01-31T12:00:00Z"),
         ("dated", "12:30,12:19", "ends before it starts"),
     ],
 )

@@ -151,7 +151,11 @@ def test_second_run_requires_force(path: Path, tmp_path: Path) -> None:
     assert command_line(*options, folder=tmp_path).returncode == 0
     before = (tmp_path / "r" / "manifest.json").read_bytes()
     message = refused(command_line(*options, "--seed", 8, folder=tmp_path))
-    assert message == "r exists already; give --out another folder, or --force to replace it\n"
+    assert (
+        message
+        == "r already exists. Choose a different folder with --out, or pass --force to replace "
+        "it.\n"
+    )
     assert (tmp_path / "r" / "manifest.json").read_bytes() == before
     assert command_line(*options, "--seed", 8, "--force", folder=tmp_path).returncode == 0
     assert Recording.load(tmp_path / "r").facts.seed == 8
@@ -181,7 +185,7 @@ def test_file_in_place_of_a_parent_folder_is_reported_before_the_run(
     (tmp_path / "letter").write_text("dear")
     long = ("run", path, "--until", 1e9)  # would never finish
     message = refused(command_line(*long, "--out", "letter/run", folder=tmp_path))
-    assert f"letter{os.sep}run, because letter is a file" in message
+    assert f"letter{os.sep}run, because {tmp_path / 'letter'} is a file" in message
     message = refused(command_line(*long, "--out", "letter", "--force", folder=tmp_path))
     assert message.startswith("letter is not a recording")
     assert (tmp_path / "letter").read_text() == "dear"
@@ -194,7 +198,7 @@ def test_read_only_folder_is_reported_before_the_run(
         os, "access", lambda folder, mode: mode != os.W_OK
     )  # root may write anywhere
     done = command_line("run", path, "--until", 1e9, "--out", "shut/run", folder=tmp_path)
-    assert f"{tmp_path} is not writable. give --out another path" in refused(done)
+    assert f"{tmp_path} is not writable. Choose a different path with --out" in refused(done)
 
 
 @not_on_windows("a name that is too long is refused only when the run is saved")
@@ -245,7 +249,9 @@ def test_full_disk_is_reported_and_the_summary_printed(
     assert done.returncode == 2
     assert "throughput" in done.stdout
     message = done.stderr.splitlines()[-1]
-    assert re.match(r"error: Cannot write r: the disk containing .+ is full; the run is ", message)
+    assert re.match(
+        r"error: Cannot write r: the disk containing .+ is full\. The run was ", message
+    )
     if full == "all":
         assert message.endswith("The run was not saved.")
         assert names(tmp_path / "temporary") == []
@@ -454,7 +460,9 @@ def test_replacing_aggregates_requires_force(path: Path, tmp_path: Path) -> None
     options = ("run", path, "--until", 1, "-q", "--keep", "aggregates", "--out")
     assert command_line(*options, "a.json", folder=tmp_path).returncode == 0
     message = refused(command_line(*options, "a.json", "--seed", 8, folder=tmp_path))
-    assert message.startswith("a.json exists already; give --out another file, or --force")
+    assert message.startswith(
+        "a.json already exists. Choose a different file with --out, or pass --force"
+    )
     forced = command_line(*options, "a.json", "--seed", 8, "--force", folder=tmp_path)
     assert forced.returncode == 0
     assert Aggregates.load(tmp_path / "a.json").facts.seed == 8
@@ -468,9 +476,9 @@ def test_force_replaces_only_aggregates_by_aggregates(path: Path, tmp_path: Path
         command_line(*long, "letter", folder=tmp_path)
     )
     message = refused(command_line(*long, "mine", folder=tmp_path))
-    assert message == "mine is a folder; give --out another file\n"
+    assert message == "mine is a folder. Choose a different file with --out.\n"
     message = refused(command_line(*long, "letter/run", folder=tmp_path))
-    assert f"letter{os.sep}run, because letter is a file" in message
+    assert f"letter{os.sep}run, because {tmp_path / 'letter'} is a file" in message
     assert (tmp_path / "letter").read_text() == "dear"
 
 
@@ -556,12 +564,12 @@ def test_compare_reports_an_unwritable_figure_before_it_runs(varied: Path, tmp_p
     long = ("compare", varied, "--until", 1e9, "--force", "--out")
     (tmp_path / "pages").mkdir()
     message = refused(command_line(*long, "pages", folder=tmp_path))
-    assert message == "pages is a folder; give --out another file\n"
+    assert message == "pages is a folder. Choose a different file with --out.\n"
     (tmp_path / "letter").write_text("dear")
     message = refused(command_line(*long, "letter/page.html", folder=tmp_path))
     assert (
-        f"letter{os.sep}page.html, because letter is a file. Choose a different path with --out"
-        in message
+        f"letter{os.sep}page.html, because {tmp_path / 'letter'} is a file. Choose a different "
+        "path with --out" in message
     )
 
 
@@ -625,7 +633,7 @@ def test_invalid_scenario_is_reported_in_one_message_without_output(
 def test_invalid_override_is_reported_in_one_message(path: Path, tmp_path: Path) -> None:
     done = command_line("run", path, "--set", "services.db.concurency=3", folder=tmp_path)
     message = refused(done)
-    assert message.startswith("--set services.db.concurency=3: services.db.concurency: unknown key")
+    assert message.startswith("--set services.db.concurency=3: services.db.concurency: Unknown key")
     assert "Did you mean 'concurrency'?" in message
 
 
@@ -633,9 +641,9 @@ def test_invalid_override_is_reported_in_one_message(path: Path, tmp_path: Path)
 def test_every_command_rejects_a_folder_without_recording(command: str, tmp_path: Path) -> None:
     options = ("--format", "csv") if command == "export" else ()
     message = refused(command_line(command, "nothing", *options, folder=tmp_path))
-    assert message == "nothing: no such recording; give the folder that a run wrote\n"
+    assert message == "nothing: no such recording. Specify the folder of a saved run\n"
     message = refused(command_line(command, ".", *options, folder=tmp_path))
-    assert "no manifest.json; this is not a recording" in message
+    assert "has no manifest.json" in message
     assert list(tmp_path.iterdir()) == []
 
 
@@ -663,10 +671,10 @@ def torn(folder: Path) -> None:
 @pytest.mark.parametrize(
     ("damage", "says"),
     [
-        (newer, "format_version is 99"),
-        (shorter, "spine.parquet: not a readable Parquet file"),
-        (gone, "missing; the recording was cut short"),
-        (torn, "not a readable manifest"),
+        (newer, "format_version 99"),
+        (shorter, "spine.parquet is not a readable Parquet file"),
+        (gone, "missing, so the recording is incomplete"),
+        (torn, "not a valid manifest"),
     ],
     ids=["newer", "cut short", "a file gone", "a torn manifest"],
 )
@@ -708,10 +716,7 @@ def test_events_accepts_patterns_and_reports_those_without_match(tmp_path: Path)
     message = refused(command_line("events", "circut_breaker", folder=tmp_path))
     assert "did you mean 'foundation.circuit_breaker." in message
     message = refused(command_line("events", "zzz", folder=tmp_path))
-    assert (
-        message
-        == "No event matches 'zzz'. Run 'foundation-lab events' to list the built-in events.\n"
-    )
+    assert message == "No event matches 'zzz'. Run 'foundation-lab events' to list all events.\n"
     assert "empty segment" in refused(command_line("events", "a..b", folder=tmp_path))
 
 
@@ -726,7 +731,7 @@ def test_pages_are_written_and_replace_only_earlier_pages(saved: Path, tmp_path:
         printed[command[0]] = done.stdout
         message = refused(command_line(*command, test.name, folder=tmp_path))
         assert message.startswith("test_shop.py is not ")
-        assert message.endswith(", so it will not be replaced; give another file\n")
+        assert message.endswith(", so it will not be replaced. Choose a different file.\n")
     assert test.read_text() == code
     assert printed["report"] == "report.html\n"
     page = (tmp_path / "report.html").read_text(encoding="utf-8")
@@ -745,7 +750,7 @@ def test_export_writes_a_folder_and_prints_its_path(form: str, saved: Path, tmp_
 
 def test_export_dates_spans_at_the_given_start(saved: Path, tmp_path: Path) -> None:
     export = ("export", saved, "--format", "otlp", "--out", "spans", "--start")
-    assert "give a time such as" in refused(command_line(*export, "noon", folder=tmp_path))
+    assert "not a valid start time" in refused(command_line(*export, "noon", folder=tmp_path))
     assert command_line(*export, "1970-01-02", folder=tmp_path).returncode == 0
     assert '"86400000000000"' in (tmp_path / "spans" / "traces.jsonl").read_text()
 
@@ -793,7 +798,7 @@ def test_validate_checks_every_variant(tmp_path: Path) -> None:
         file.write(variants)
     done = command_line("validate", "shop.yaml", folder=tmp_path)
     assert done.returncode == 2
-    assert re.match(r"shop\.yaml:\d+:\d+: .*sed.*did you mean 'seed'\?", done.stderr)
+    assert re.match(r"shop\.yaml:\d+:\d+: .*sed.*Did you mean 'seed'\?", done.stderr)
 
 
 def test_schema_prints_a_single_json_document(tmp_path: Path) -> None:
@@ -921,4 +926,4 @@ def test_import_saves_a_recording_for_the_other_commands(tmp_path: Path) -> None
 def test_import_refuses_unknown_keys(tmp_path: Path) -> None:
     (tmp_path / "access.csv").write_text("time\n1\n", encoding="utf-8")
     message = refused(command_line("import", "access.csv", "--set", "tme=at", folder=tmp_path))
-    assert "Unknown key 'tme'. Did you mean 'time'" in message
+    assert "unknown key 'tme'; did you mean 'time'" in message

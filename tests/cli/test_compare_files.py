@@ -50,7 +50,7 @@ def test_a_saved_recording_is_compared_with_a_file(tmp_path):
 
 def test_the_gate_does_not_pass_on_too_few_requests_or_wrong_options(tmp_path):
     assert "needs 10 requests" in refused(compare(tmp_path, count=4))
-    assert "--seeds applies to a scenario" in refused(compare(tmp_path, "--seeds", "3"))
+    assert "--seeds only applies to scenarios" in refused(compare(tmp_path, "--seeds", "3"))
     assert "--by 'rout' is not a column" in refused(compare(tmp_path, "--by", "rout"))
     assert "BEFORE AFTER" in refused(command_line("compare", "a.log", folder=tmp_path))
 

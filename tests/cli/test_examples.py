@@ -97,7 +97,7 @@ def test_import_says_what_it_read_and_keeps_a_foreign_report(folder: Path) -> No
     page = folder / "runs/access/report.html"
     assert page.is_file()
     page.write_text("my notes")
-    assert "no report" in command_line(*arguments, "--force", folder=folder).stderr
+    assert "No report" in command_line(*arguments, "--force", folder=folder).stderr
     assert page.read_text() == "my notes"
 
 
@@ -113,7 +113,7 @@ def test_short_recording_gets_no_weekly_number_and_whole_headings(folder: Path) 
 def test_notebooks_name_a_missing_extra(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(catalogue, "find_spec", lambda _: None)
     (note,) = command_line("notebooks", folder=tmp_path).stderr.splitlines()
-    assert re.search(r"04_agents.*needs the package 'openai' \(extra 'agent-frameworks'\)", note)
+    assert re.search(r"04_agents.*requires the package 'openai' \(extra 'agent-frameworks'\)", note)
 
 
 def test_validate_lists_its_warnings_in_json(tmp_path: Path) -> None:

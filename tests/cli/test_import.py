@@ -64,7 +64,7 @@ def test_learn_reads_standard_input_with_the_options_of_import(tmp_path, monkeyp
 
 def test_learn_refuses_options_for_a_saved_recording(tmp_path):
     done = command_line("learn", "shop", "--set", "unit=ms", folder=tmp_path)
-    assert "--set applies when files are read" in refused(done)
+    assert "--set only applies when reading files" in refused(done)
 
 
 def test_a_folder_is_imported_by_period_and_sample(tmp_path, monkeypatch):
@@ -84,7 +84,10 @@ def test_a_folder_is_imported_by_period_and_sample(tmp_path, monkeypatch):
 
 @pytest.mark.parametrize(
     ("option", "message"),
-    [("--start=noon", "--start 'noon' is not a time"), ("--sample-rate=10", "--sample-rate 10")],
+    [
+        ("--start=noon", "--start 'noon' is not a valid time"),
+        ("--sample-rate=10", "--sample-rate 10"),
+    ],
 )
 def test_a_wrong_period_or_sample_is_refused_without_a_traceback(tmp_path, option, message):
     (tmp_path / "calls.csv").write_text("start,duration_s\n1,0.2\n")

@@ -30,7 +30,7 @@ def test_scenario_and_test_run_and_the_last_line_says_what_is_next(tmp_path):
 
 @pytest.mark.parametrize(
     ("name", "message"),
-    [("shop", "exists already"), ("notes", "is a file"), ('a"b', "cannot name")],
+    [("shop", "already exists"), ("notes", "is a file"), ('a"b', "Invalid scenario name")],
 )
 def test_nothing_is_written_if_the_name_is_taken_or_invalid(tmp_path, name, message):
     (tmp_path / "shop").mkdir()
@@ -56,7 +56,7 @@ def test_full_disk_is_named_and_leaves_the_name_free(tmp_path, monkeypatch):
     with monkeypatch.context() as patches:
         patches.setattr("foundation_lab.cli.new.created", full_at_the_last)
         failed = CliRunner().invoke(app, ["new", "shop"])
-    assert str(failed.exception).endswith("is full: shop is not written")
+    assert str(failed.exception).startswith("Cannot write shop: the disk")
     assert CliRunner().invoke(app, ["new", "shop"]).exit_code == 0
 
 

@@ -62,7 +62,7 @@ def test_run_sends_notifications_only_on_request(
     [
         (["--set", "notifiers={}"], "error: --notify: paged has no notifiers"),
         (["--set", "alerts=[]"], "error: --notify: paged has no alerts"),
-        ([], "error: notifiers.hook: the environment variable HOOK is not set"),
+        ([], "error: notifiers.hook: The environment variable HOOK is not set"),
     ],
 )
 def test_notify_is_refused_if_nothing_can_be_sent(

@@ -67,14 +67,14 @@ def test_options_are_passed_on(typed, line, verb, expected):
     ("line", "reason"),
     [
         ("check shop.yaml monday --seeds 0", "--seeds"),
-        (f"compare {SHOP} --variant fast", "only scenarios have variants"),
+        (f"compare {SHOP} --variant fast", "--variant only applies to scenarios"),
         ("compare shop.yaml --set keep=aggregates --out page.html", "--set keep=events"),
-        ("validate forgetful.py:shop", "returned nothing"),
+        ("validate forgetful.py:shop", "returned None"),
         ("validate shop.yaml --set services.db.concurrency=0", "concurrency"),
-        (f"run {SHOP} --keep aggregates --report", "--report needs events"),
-        ("run monday --keep aggregates --row-limit 5", "--row-limit limits events"),
-        ("run shop.yaml --keep aggregates --out forgetful.py", "give --out"),
-        ("reproduce monday --set tills=1", "lacks no such value"),
+        (f"run {SHOP} --keep aggregates --report", "--report requires events"),
+        ("run monday --keep aggregates --row-limit 5", "--row-limit requires events"),
+        ("run shop.yaml --keep aggregates --out forgetful.py", "with --out"),
+        ("reproduce monday --set tills=1", "were not saved"),
     ],
 )
 def test_option_that_cannot_act_is_refused(typed, line, reason):

@@ -58,10 +58,10 @@ def test_failure_names_its_line_and_saves_the_recording(run, tmp_path):
 @pytest.mark.parametrize(
     ("arguments", "message"),
     [
-        ("clinic.py --until 5", "--until is an option for a scenario"),
+        ("clinic.py --until 5", "--until only applies to scenarios"),
         ("ward.py", "ward.py: no such script"),
-        ("first_run --warm-up 5", "--warm-up is for a script"),
-        ("first_run shop", "the argument 'shop' is for a script"),
+        ("first_run --warm-up 5", "--warm-up only applies to a SimPy script"),
+        ("first_run shop", "Unexpected argument 'shop'"),
     ],
 )
 def test_wrong_usage_is_refused(run, arguments, message):

@@ -58,7 +58,7 @@ def test_run_prints_a_note_about_a_trace_table(tmp_path: Path) -> None:
     done = command_line(*options, "--json", folder=tmp_path)
     assert json.loads(done.stdout)["requests"]["started"] == 2
     assert done.stderr == (
-        "note: t.csv: 2 rows from 2026-03-02 09:00:00 to 2026-03-02 09:00:04 UTC, 2 requests; they "
-        "cover 4 s of the 10 s of the run, and no requests arrive afterwards\n"
+        "note: t.csv: 2 rows from 2026-03-02 09:00:00 to 2026-03-02 09:00:04 UTC, 2 requests; the "
+        "data covers only 4 s of the 10 s run, and no requests arrive afterwards\n"
     )
     assert command_line(*options, "-q", folder=tmp_path).stderr == ""

@@ -105,7 +105,7 @@ def test_events_are_replayed(recording):
 
 
 def test_there_is_no_model_to_reproduce(recording):
-    with pytest.raises(InvalidRecording, match="imported from files; there is no model to run"):
+    with pytest.raises(InvalidRecording, match="imported from files, so it has no model to run"):
         lab.reproduce(recording)
 
 

@@ -76,4 +76,4 @@ def test_command_names_the_edits_that_it_kept(tmp_path):
     command = ["learn", str(traces), "--out", str(file), "--force"]
     assert "kept" not in CliRunner().invoke(app, command).output
     edit(file, "workers: null", "workers: 12")
-    assert "kept your edits of services.api.workers" in CliRunner().invoke(app, command).output
+    assert "Kept your edits to services.api.workers" in CliRunner().invoke(app, command).output

@@ -145,10 +145,10 @@ def test_save_replaces_only_a_learned_model_and_only_by_force(traces, tmp_path, 
 @pytest.mark.parametrize(
     ("column", "value", "message"),
     [
-        ("steps", "[-1]", "damaged"),
-        ("steps", '[{"call": "db.get"}]', "call 'db.get'; add it to calls"),
-        ("endpoint", "web.hom", "no endpoint 'web.home'"),
-        ("more", "", "give the table that learn wrote"),
+        ("steps", "[-1]", "corrupt"),
+        ("steps", '[{"call": "db.get"}]', "call 'db.get', which is missing from 'calls'"),
+        ("endpoint", "web.hom", "Unknown endpoint 'web.home'"),
+        ("more", "", "table written by 'learn'"),
     ],
 )
 def test_damaged_table_is_refused(traces, tmp_path, column, value, message):
@@ -169,7 +169,7 @@ def test_command_saves_a_scenario_and_prints_its_fit(traces, tmp_path):
     assert ["web.home", "60", *["30", "ms"] * 6, *["0", "%"] * 2] in lines
     assert list(load_scenario(path).services) == ["web", "cart"]
     assert json.loads(invoke(app, [*command, "--json"]).stdout)["fit"][0]["requests"] == 60
-    assert "nothing was saved" in invoke(app, command).output
+    assert "Nothing was saved" in invoke(app, command).output
     assert invoke(app, [*command, "--sample-rate", "10"]).exit_code == 2
 
 
@@ -189,5 +189,5 @@ def test_replicas_of_an_entry_take_turns_in_the_recorded_requests_and_are_slowed
         assert first["duration"].to_list() == pytest.approx((recorded * factor).to_list())
         assert set(first["service_id"]) == {"api-1", "api-2"}
     scaler = "services.scaler={kind: autoscaler, replicas: api, target: 0.5, maximum: 4}"
-    with pytest.raises(InvalidFile, match="write node"):
+    with pytest.raises(InvalidFile, match="use 'node:"):
         model.scenario(variant="slow_api", overrides=[scaler, "services.api.backend.workers=2"])

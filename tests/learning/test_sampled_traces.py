@@ -93,6 +93,6 @@ def test_workers_are_refused_where_waits_may_be_in_the_recorded_times():
 
     model = World(entry(far_away), rate=2, count=40).learned(sample_rate=0.5)
     assert any("you cannot set the workers of this service" in each for each in model.remarks())
-    with pytest.raises(InvalidFile, match=r"services.api.workers: workers cannot act here"):
+    with pytest.raises(InvalidFile, match=r"services.api.workers: workers has no effect"):
         lab.run(model, overrides="services.api.workers=8")
     lab.run(model, overrides=["services.api.workers=8", "learned.fixed_waits=[]"], until=1)

@@ -22,5 +22,5 @@ FILES = {
 def test_error_of_each_writer_names_the_disk(tmp_path: Path, form: str) -> None:
     (tmp_path / FILES[form]).symlink_to("/dev/full")
     recording = lab.run("first_run", until=1)
-    with pytest.raises(DiskFull, match=r"the disk of .* is full"), disk_named(tmp_path):
+    with pytest.raises(DiskFull, match=r"the disk containing .* is full"), disk_named(tmp_path):
         _WRITERS[form](recording, tmp_path)

@@ -113,7 +113,7 @@ def test_only_scratch_folders_of_ended_processes_are_removed(
     busy(steps=2).recording.save(tmp_path / "next")
     assert names(tmp_path) == [".living.foundation-lab", ".living.foundation-lab.lock", "next"]
     assert len(names(temporary)) == 2
-    with pytest.raises(FileExistsError, match=r"another process is writing .*living; wait for it"):
+    with pytest.raises(FileExistsError, match=r"Another process is writing .*living\. Wait"):
         busy(steps=2).recording.save(tmp_path / "living")
     living.kill()
     living.wait()
@@ -193,7 +193,7 @@ def test_replacing_a_recording_removes_its_exports_and_keeps_other_files(saved: 
 def test_foreign_file_among_the_tables_prevents_replacement(saved: Path) -> None:
     (saved / "events" / "mine.parquet").write_text("mine")
     with pytest.raises(
-        FileExistsError, match=r"holds 'events/mine\.parquet', which is not part of"
+        FileExistsError, match=r"contains 'events/mine\.parquet', which is not part of"
     ):
         busy(steps=2).recording.save(saved, force=True)
     assert (saved / "events" / "mine.parquet").read_text() == "mine"
@@ -210,7 +210,7 @@ def test_foreign_workbook_in_an_export_prevents_replacement(saved: Path) -> None
     recording = Recording.load(saved)
     folder = export(recording, saved / "export-csv", "csv")
     (folder / "pivot.xlsx").write_text("mine")
-    with pytest.raises(FileExistsError, match=r"holds 'pivot\.xlsx', which is not an export"):
+    with pytest.raises(FileExistsError, match=r"contains 'pivot\.xlsx', which is not an export"):
         export(recording, folder, "csv", force=True)
     assert (folder / "pivot.xlsx").read_text() == "mine"
 
@@ -218,7 +218,7 @@ def test_foreign_workbook_in_an_export_prevents_replacement(saved: Path) -> None
 def test_aggregates_replace_only_aggregates(tmp_path: Path) -> None:
     target = tmp_path / "config.json"
     target.write_text('{"mine": 1}')
-    with pytest.raises(FileExistsError, match=r"config\.json holds no aggregates"):
+    with pytest.raises(FileExistsError, match=r"config\.json is not an aggregates file"):
         busy(steps=2).aggregates.save(target, force=True)
     assert target.read_text() == '{"mine": 1}'
 
@@ -286,7 +286,7 @@ def test_tilde_expands_to_the_home_folder(tmp_path: Path, monkeypatch: pytest.Mo
 def test_full_disk_is_reported_for_every_library(error: Exception, tmp_path: Path) -> None:
     disk = re.escape(str(next(folder for folder in tmp_path.parents if folder.is_mount())))
     with (
-        pytest.raises(DiskFull, match=f"^the disk of {disk} is full: .*run is not written$"),
+        pytest.raises(DiskFull, match=f"^Cannot write .*run: the disk containing {disk} is full$"),
         disk_named(tmp_path / "run"),
     ):
         raise error

@@ -35,7 +35,7 @@ def test_folder_in_use_is_named_and_kept(tmp_path, refusals):
     old = busy(steps=1).recording
     path = old.save(tmp_path / "run")
     refusals += [1] * 3
-    with pytest.raises(PermissionError, match=r"run is in use .* lazy frames"):
+    with pytest.raises(PermissionError, match=r"run, because it is in use .* lazy frames"):
         busy(steps=2).recording.save(path, force=True)
     assert Recording.load(path).digest == old.digest
 
@@ -49,7 +49,7 @@ def test_folder_that_is_open_for_a_moment_is_written(tmp_path, refusals):
 @pytest.mark.parametrize("name", ["run-12:05", "what?/run", "nul", "AUX.old"])
 def test_name_that_windows_forbids_is_refused(tmp_path, monkeypatch, name):
     monkeypatch.setattr(reservation, "_IS_WINDOWS", True)
-    with pytest.raises(OSError, match=r"Windows (allows no|keeps the name)"):
+    with pytest.raises(OSError, match=r"Windows does not allow|reserved device name"):
         busy(steps=1).recording.save(tmp_path / name)
     assert not list(tmp_path.iterdir())
     reservation.require_valid_name(tmp_path / "console" / "null.old")

@@ -176,7 +176,7 @@ def test_force_does_not_replace_a_folder_with_other_files(
         (target / entry).mkdir()
     else:
         (target / entry).write_text("years of work")
-    with pytest.raises(FileExistsError, match=r"is not an export; give another folder"):
+    with pytest.raises(FileExistsError, match=r"is not an export\. Choose a different folder"):
         export(recording, target, "csv", force=True)
     assert (target / entry).exists()
 

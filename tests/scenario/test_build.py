@@ -519,7 +519,7 @@ def test_recorded_scenario_equals_the_original_including_nulls() -> None:
 def test_building_arrivals_from_an_unread_file_raises_type_error() -> None:
     arrivals = {"kind": "file", "file": "day.csv", "holds": "counts"}
     given = scenario(workloads={"web": {"arrivals": arrivals, "call": ["db"]}})
-    with pytest.raises(TypeError, match="must be read before"):
+    with pytest.raises(TypeError, match="load_scenario"):
         build(given)
 
 

@@ -49,12 +49,12 @@ def test_every_key_that_is_described_in_seconds_takes_text() -> None:
 @pytest.mark.parametrize(
     ("change", "words"),
     [
-        ("horizon=0ms", "expected a number greater than 0, not '0ms'"),
-        ("services.db.service_time=-1s", "expected 0 or a greater number"),
+        ("horizon=0ms", "Expected a number greater than 0, got '0ms'"),
+        ("services.db.service_time=-1s", "Expected at least 0"),
         ("services.db.service_time=2 months", "such as '200ms'"),
-        ("horizon=3,600", "thousands without a comma"),
-        ("services.db.concurrency=5m", "not a length of time"),
-        ("services.db.concurrency=5 GB", "convert it"),
+        ("horizon=3,600", "thousands separators"),
+        ("services.db.concurrency=5m", "not a duration"),
+        ("services.db.concurrency=5 GB", "Convert the value"),
         (RULE % "5m", "has no unit"),
     ],
 )
@@ -90,7 +90,7 @@ def test_checks_of_a_monitor_do_not_drift(every: float, horizon: float) -> None:
 def test_time_of_day_is_the_first_one_from_the_start(change: str, text: str, seconds: str) -> None:
     night = ("start=2026-01-31T22:00:00+01:00", "horizon=8h")
     assert small(*night, change % text) == small(*night, change % seconds)
-    assert "needs the scenario's start" in str(problems(change % text)[0])
+    assert "the scenario's 'start'" in str(problems(change % text)[0])
 
 
 def test_time_of_day_is_no_length_of_time() -> None:

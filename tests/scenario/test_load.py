@@ -106,7 +106,7 @@ def test_traffic_file_outside_the_scenario_folder_is_rejected(tmp_path: Path, na
     path = with_file(tmp_path / "scenarios", name)
     (found,) = refused(lambda: load_scenario(path))
     assert found.path == "workloads.web.arrivals.file"
-    assert found.message.endswith("lies outside of the scenario's folder")
+    assert found.message.endswith("is outside the scenario's directory")
     assert found.line == line_of(path, "kind: file")
     assert f"--set workloads.web.arrivals.file={name}" in found.hint
 
@@ -116,7 +116,7 @@ def test_symlink_to_a_file_outside_the_scenario_folder_is_rejected(tmp_path: Pat
     (tmp_path / "scenarios").mkdir()
     link(tmp_path / "scenarios" / "day.csv", tmp_path / "day.csv")
     path = with_file(tmp_path / "scenarios", "day.csv")
-    with pytest.raises(InvalidFile, match="lies outside of the scenario's folder"):
+    with pytest.raises(InvalidFile, match="is outside the scenario's directory"):
         load_scenario(path)
 
 
@@ -137,8 +137,8 @@ def test_missing_traffic_file_is_reported_with_its_line_or_override(tmp_path: Pa
     override = "workloads.web.arrivals.file=nowhere.csv"
     (found,) = refused(lambda: load_scenario(path, overrides=[override]))
     assert str(found) == (
-        f"--set {override}: workloads.web.arrivals.file: there is no file 'nowhere.csv' "
-        "— check the path"
+        f"--set {override}: workloads.web.arrivals.file: File 'nowhere.csv' not found. Check the "
+        "path"
     )
 
 
@@ -154,7 +154,7 @@ def test_all_invalid_traffic_files_are_reported_together(tmp_path: Path) -> None
         load_scenario(path)
     first, last = map(str, caught.value.problems)
     assert "a.csv'" in first
-    assert last.endswith("b.pdf: .pdf is not read; give a .csv, .xlsx or .parquet file")
+    assert last.partition("b.pdf: ")[2].count(".csv, .xlsx or .parquet") == 1
 
 
 def test_loaded_scenario_contains_the_counts_of_its_traffic_file(tmp_path: Path) -> None:
@@ -200,16 +200,16 @@ def test_variant_that_is_no_list_is_shown_as_one(tmp_path: Path, written: str) -
 def test_unknown_variant_is_rejected_with_a_suggestion(tmp_path: Path) -> None:
     path = shop(tmp_path, ("objectives:\n", VARIANTS + "objectives:\n"))
     (found,) = refused(lambda: load_scenario(path, variant="mor"))
-    assert (found.message, found.hint) == ("there is no variant 'mor'", "did you mean 'more'?")
+    assert (found.message, found.hint) == ("Unknown variant 'mor'", "did you mean 'more'?")
     (found,) = refused(lambda: load_scenario(shop(tmp_path), variant="more"))
-    assert found.hint == "there are: none"
+    assert found.hint == "available: none"
 
 
 def test_error_in_a_variant_is_reported_at_the_line_of_the_variant(tmp_path: Path) -> None:
     path = shop(tmp_path, ("objectives:\n", VARIANTS + "objectives:\n"))
     (found,) = refused(lambda: load_scenario(path, variant="wrong"))
     assert found.line == line_of(path, "services.bd.concurrency=9")
-    assert "there is no key 'bd'" in found.message
+    assert "Unknown key 'bd'" in found.message
 
 
 def test_variant_with_a_file_outside_the_scenario_folder_is_rejected(tmp_path: Path) -> None:
@@ -218,4 +218,4 @@ def test_variant_with_a_file_outside_the_scenario_folder_is_rejected(tmp_path: P
     away = f"variants:\n  away: ['workloads.web.arrivals={arrivals}']\n"
     path = shop(tmp_path / "in", ("objectives:\n", away + "objectives:\n"))
     (found,) = refused(lambda: load_scenario(path, variant="away"))
-    assert "lies outside of the scenario's folder" in found.message
+    assert "is outside the scenario's directory" in found.message

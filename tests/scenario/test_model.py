@@ -32,8 +32,8 @@ def test_loaded_scenario_is_immutable(tmp_path: Path) -> None:
     [
         ("concurrency: 4", "concurency: 4", "services.db.concurency", "4", "'concurrency'?"),
         ("rate: 40", "rate: -40", "workloads.web.arrivals.rate", "-40", "greater than 0"),
-        ("seed: 7", "seed: seven", "seed", "'seven'", "a whole number"),
-        ("seed: 7", f"seed: {10**20}", "seed", str(10**20), "or a smaller number"),
+        ("seed: 7", "seed: seven", "seed", "'seven'", "an integer"),
+        ("seed: 7", f"seed: {10**20}", "seed", str(10**20), "at most"),
         ("horizon: 60", "horizon: 1h30", "horizon", "'1h30'", "'1h30m'"),
         ("horizon: 60", "horizon: 0", "horizon", "0", "greater than 0"),
         ("horizon: 60", "horizon: .inf", "horizon", "inf", "finite"),
@@ -48,21 +48,21 @@ def test_loaded_scenario_is_immutable(tmp_path: Path) -> None:
             "jitter: {kind: factor, share: 2}",
             "services.again.jitter.share",
             "2",
-            "1 or a smaller",
+            "at most 1",
         ),
         (
             "jitter: full",
             "budget: {kind: quote}",
             "services.again.budget.kind",
             "'quote'",
-            "did you mean 'quota'?\n    known: window, throttle, quota, adaptive_throttle",
+            "Did you mean 'quota'?\n    Available: window, throttle, quota, adaptive_throttle",
         ),
         (
             "jitter: full",
             "budget: {kind: adaptive_throttle, k: 0.5}",
             "services.again.budget.k",
             "0.5",
-            "1 or a greater",
+            "at least 1",
         ),
         (
             "jitter: full",
@@ -77,40 +77,40 @@ def test_loaded_scenario_is_immutable(tmp_path: Path) -> None:
             "kind: decorelated_v2,",
             "services.again.backoff.kind",
             "",
-            "did you mean 'decorrelated_v2'?",
+            "Did you mean 'decorrelated_v2'?",
         ),
-        ("low: 0.1", "low: 0.9", "agents.think_time.low", "0.9", "exchange them"),
-        ("capacity: 20", "capacity: 0.5", "services.gate.limit.capacity", "0.5", "1 or a greater"),
-        ("size: 3", f"size: {10**10}", "services.pool.size", str(10**10), "a smaller number"),
-        ("loss: 0.05", "loss: 1.5", "agents.network.loss", "1.5", "1 or a smaller"),
-        ('["yes", "no"]', '["yes", "yes"]', "agents.sessions.protocol.choices", "", "different"),
+        ("low: 0.1", "low: 0.9", "agents.think_time.low", "0.9", "Swap"),
+        ("capacity: 20", "capacity: 0.5", "services.gate.limit.capacity", "0.5", "at least 1"),
+        ("size: 3", f"size: {10**10}", "services.pool.size", str(10**10), "at most"),
+        ("loss: 0.05", "loss: 1.5", "agents.network.loss", "1.5", "at most 1"),
+        ('["yes", "no"]', '["yes", "yes"]', "agents.sessions.protocol.choices", "", "unique"),
         (
             '["yes", "no"]',
             '["yes", no_majority]',
             "agents.sessions.protocol.choices",
             "",
-            "stands for a vote without a winner",
+            "reserved for votes with no winner",
         ),
         (
             "now?,",
             "now?, weights: [1],",
             "agents.sessions.protocol.weights",
             "",
-            "give 2 numbers",
+            "2 non-negative numbers",
         ),
         (
             "now?,",
             "now?, weights: [0, 0],",
             "agents.sessions.protocol.weights",
             "",
-            "not all 0",
+            "at least one of them positive",
         ),
         (
             "{kind: poisson, rate: 40}",
             "{kind: piecewise, table: [[5, 1], [0, 2]]}",
             "workloads.web.arrivals.table",
             "",
-            "in order of time; sort the rows",
+            "Sort the rows",
         ),
         (
             "{kind: poisson, rate: 40}",
@@ -124,14 +124,14 @@ def test_loaded_scenario_is_immutable(tmp_path: Path) -> None:
             "half_open_rule: rates",
             "services.breaker.half_open_rule",
             "'rates'",
-            "did you mean 'rate'?",
+            "Did you mean 'rate'?",
         ),
         (
             "window: {kind: time, seconds: 5, failure_rate: 0.5, minimum_calls: 5}",
             "half_open_rule: rate",
             "services.breaker",
             "",
-            "half_open_rule 'rate' uses the rates of a window; add `window`",
+            "half_open_rule 'rate' requires a sliding window. Add 'window'.",
         ),
         (
             "reset_timeout: 2",
@@ -155,7 +155,7 @@ def test_loaded_scenario_is_immutable(tmp_path: Path) -> None:
             "greater than 0",
         ),
         (", at_least: 0.5", "", "objectives[0]", "", "at_least or at_most"),
-        ("name: opened", "name: errors", "alerts", "", "two rules are called 'errors'"),
+        ("name: opened", "name: errors", "alerts", "", "Two rules are named 'errors'"),
     ],
 )
 def test_invalid_value_is_reported_with_its_path_and_a_remedy(
@@ -176,8 +176,8 @@ def test_error_message_begins_with_the_file_line_and_column(tmp_path: Path) -> N
     line = line_of(path, "rate: -40")
     column = path.read_text().splitlines()[line - 1].index("-40") + 1
     assert str(found) == (
-        f"{path}:{line}:{column}: workloads.web.arrivals.rate: "
-        "expected a number greater than 0, not -40"
+        f"{path}:{line}:{column}: workloads.web.arrivals.rate: Expected a number greater than 0, "
+        "got -40"
     )
 
 
@@ -209,10 +209,10 @@ def test_alert_rule_with_an_unknown_event_is_rejected_with_a_suggestion(tmp_path
 def test_counts_with_invalid_starts_are_rejected(tmp_path: Path) -> None:
     counts = "{kind: counts, counts: [1, 2], interval: 10, starts: [0, 5]}"
     (found,) = wrong(tmp_path, ("{kind: poisson, rate: 40}", counts))
-    assert found.message.startswith("the interval that starts at 5 overlaps that at 0")
+    assert found.message.startswith("The interval starting at 5 s overlaps")
     counts = "{kind: counts, counts: [1, 2], interval: 10, starts: [0]}"
     (found,) = wrong(tmp_path, ("{kind: poisson, rate: 40}", counts))
-    assert found.message == "1 starts for 2 counts; give one each"
+    assert found.message.startswith("Got 1 starts for 2 counts")
 
 
 # JSON Schema for editors

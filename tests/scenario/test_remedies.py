@@ -60,7 +60,7 @@ def test_percentage_and_rate_with_a_unit_are_read(path: str, text: str, meant: f
 )
 def test_text_that_is_not_a_share_or_a_rate_is_refused(override: str) -> None:
     (problem,) = problems(override)
-    assert problem.message.startswith("expected")
+    assert problem.message.startswith("Expected")
 
 
 def test_target_of_an_autoscaler_may_be_a_percentage() -> None:
@@ -81,17 +81,17 @@ def test_distribution_in_place_of_a_step_is_to_be_wrapped_in_work() -> None:
 def test_key_of_another_kind_names_that_kind() -> None:
     lognormal = "{kind: lognormal, median: 10ms, sigma: 1, p99: 80ms}"
     (problem,) = problems(f"services.db.service_time={lognormal}")
-    assert problem.hint == "use the kind quantiles, which has this key, or remove it"
+    assert problem.hint == "use 'kind: quantiles', which accepts this key, or remove it"
 
 
 @pytest.mark.parametrize(
     ("override", "hint"),
     [
-        ("services.db.timeout=1s", "add an entry of the kind timeout, or remove it"),
+        ("services.db.timeout=1s", "add a separate entry with 'kind: timeout'"),
         ("services.db.latency=1s", "remove it"),
-        ("services.db.service_time={kind: exponential, mean: 1, p99.9: 5}", "use the kind quant"),
-        ("services.db.service_time={kind: exponential, mean: 1, p97: 5}", "use the kind quant"),
-        ("workloads.web.arrivals.peak=9", "use the kind diurnal"),
+        ("services.db.service_time={kind: exponential, mean: 1, p99.9: 5}", "use 'kind: quant"),
+        ("services.db.service_time={kind: exponential, mean: 1, p97: 5}", "use 'kind: quant"),
+        ("workloads.web.arrivals.peak=9", "change the kind to diurnal"),
     ],
 )
 def test_another_kind_is_suggested_only_if_it_does_the_same_job(override: str, hint: str) -> None:
@@ -101,7 +101,7 @@ def test_another_kind_is_suggested_only_if_it_does_the_same_job(override: str, h
 
 def test_index_beyond_a_list_names_the_one_that_appends() -> None:
     (problem,) = problems(f"faults[0]={OUTAGE}", f"faults[5]={OUTAGE}")
-    assert problem.hint.endswith('add an entry: --set "faults[1]=…"')
+    assert problem.hint.endswith('use --set "faults[1]=…"')
 
 
 @pytest.mark.parametrize(
@@ -133,13 +133,13 @@ def test_refused_fault_names_a_target_that_supports_it(service: str) -> None:
         system.append("services.scaler={kind: autoscaler, replicas: payments, target: 0.5}")
     fault = "faults[0]={kind: slow_down, factor: 3, start: 1, %s}"
     (problem,) = problems(*system, fault % "service: payments")
-    assert small(*system, fault % problem.message.rpartition("write ")[2]).faults
+    assert small(*system, fault % problem.message.split("'")[-2]).faults
 
 
 def test_fault_on_a_node_needs_replicas_at_the_start() -> None:
     pods = "services.db={kind: replica_set, replicas: 0, backend: {kind: backend, service_time: 1}}"
     fault = "faults[0]={kind: outage, node: lab, start: 1}"
-    assert "give it replicas: 1" in problems(pods, fault)[0].message
+    assert "replicas to at least 1" in problems(pods, fault)[0].message
     assert small(pods, fault, "services.db.replicas=1").faults
 
 
@@ -161,7 +161,7 @@ def test_autoscaler_without_policies_keeps_its_replicas() -> None:
 def test_period_that_a_message_names_is_long_enough(last: float) -> None:
     rows = f"rows: [[0.037, a], [{last}, b]]"
     web = f"workloads.web={{kind: trace_replay, call: [db], repeat: 2, period: 1, {rows}}}"
-    (period,) = re.findall(r"takes (\S+) s", problems(web)[0].message)
+    (period,) = re.findall(r"\((\S+) s\)", problems(web)[0].message)
     scenario = small(web, f"workloads.web.period={period}", "horizon=1h")
     assert lab.aggregate(scenario).counts["foundation.request.started"] == 4
 
@@ -176,7 +176,7 @@ def test_cache_that_a_server_behind_it_calls_again_is_refused(rest: str) -> None
         "services.spare={kind: fallback, ask: shop.cached}",
     ]
     (problem,) = problems(*system, f"workloads.web.call=[front, {rest}]")
-    assert "'shop.cached' calls the cache 'front' again" in problem.message
+    assert "'shop.cached' calls back into cache 'front'" in problem.message
     assert small(*system, f"workloads.web.call=[{rest}]")
     assert small(*system, "workloads.web.call=[front, shop.plain]")
 
@@ -217,3 +217,37 @@ def test_wrong_references_are_reported_together_with_invalid_values() -> None:
 def test_malformed_section_causes_no_messages_about_others(section: str, value: str) -> None:
     (problem,) = problems(f"{section}={value}")
     assert problem.path.startswith(section)
+
+
+@pytest.mark.parametrize(
+    ("override", "suggested"),
+    [
+        ("duration=5", "'horizon'"),
+        ("services.db.workers=2", "'concurrency'"),
+        ("services.again={kind: retry, retries: 2}", "'max_attempts'"),
+        ("faults[0]={kind: outage, service: db, start: 1, end: 2}", "'duration'"),
+        ("services.db={type: backend}", "'type' to 'kind'"),
+        ("services.db.concurrency=2-8", "2..8"),
+        ("concurrency=8", "services.db.concurrency"),
+        ("db.concurrency=8", "services.db.concurrency"),
+        ("web.arrivals.rate=8", "workloads.web.arrivals.rate"),
+    ],
+)
+def test_plausible_guess_gets_the_valid_form(override: str, suggested: str) -> None:
+    (problem,) = problems(override)
+    assert suggested in problem.hint
+
+
+def test_number_in_place_of_a_mapping_lists_the_kinds() -> None:
+    assert "poisson" in problems("workloads.web.arrivals=20")[0].known
+
+
+@pytest.mark.parametrize("key", ["retries", "end", "duration"])
+def test_synonym_is_not_suggested_where_it_is_invalid(key: str) -> None:
+    assert problems(f"services.db.{key}=2")[0].hint == problems("services.db.zzz=2")[0].hint
+
+
+def test_full_path_is_suggested_only_for_an_unambiguous_top_level_key() -> None:
+    spare = "services.spare={kind: backend, service_time: 1, concurrency: 1}"
+    assert "services." not in problems(spare, "concurrency=8")[0].hint
+    assert "web.arrivals" not in problems("workloads.arrivals.rate=8")[0].hint

@@ -42,17 +42,17 @@ def test_errors_name_the_place_where_the_value_was_written(load):
     with pytest.raises(InvalidFile) as refused:
         load(SERVER.replace("2", "0"), "replicas=many")
     assert "system.yaml:6:32" in str(refused.value)
-    assert "--set services.api.replicas=many: services.api.replicas: exp" in str(refused.value)
+    assert "--set services.api.replicas=many: services.api.replicas: Exp" in str(refused.value)
 
 
 def test_table_of_an_override_may_lie_outside_the_folder(load):
     change = "endpoints.get={recorded: {file: ../missing.parquet, endpoint: api.get}}"
-    with pytest.raises(InvalidFile, match="there is no file"):
+    with pytest.raises(InvalidFile, match="not found"):
         load(SERVER, "replicas=2", change)
 
 
 def test_only_the_backends_of_a_replica_set_have_the_short_form(load):
     sections = get_args(ReplicaSetSpec.model_fields["backend"].annotation)
     assert tuple(each.tag() for each in sections) == REPLICABLE
-    with pytest.raises(InvalidFile, match="unknown key 'replicas'"):
+    with pytest.raises(InvalidFile, match="Unknown key 'replicas'"):
         load("{kind: retry}", "replicas=2")

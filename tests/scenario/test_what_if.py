@@ -101,13 +101,13 @@ def test_what_ifs_are_swept_and_found(tmp_path):
     [
         (
             "what_if.slower.dbs=2",
-            "what_if.slower.dbs: there is no service 'dbs'; did you mean 'db'",
+            "what_if.slower.dbs: Unknown service 'dbs'. Did you mean 'db'",
         ),
         ("what_if.slower.retry=2", "what_if.slower.retry: .*slow"),
-        ("what_if.time_limit.limit=2", "no workload, endpoint or consumer calls 'limit'"),
-        ("what_if.hit_ratio.db=0.5", "--form exact., or edit `chance`"),
+        ("what_if.time_limit.limit=2", "consumer calls 'limit'"),
+        ("what_if.hit_ratio.db=0.5", "--form exact, or edit `chance`"),
         ("what_if.hit_ratio.db=50", "what_if.hit_ratio.db: .*1"),
-        ("what_if.slow.db=2", "did you mean 'slower'"),
+        ("what_if.slow.db=2", "Did you mean 'slower'"),
     ],
 )
 def test_setting_that_cannot_act_is_refused(change, reason):
@@ -202,8 +202,8 @@ def test_loop_loses_its_later_calls_with_their_network_and_holds():
     ("change", "requests", "reason"),
     [
         ("max_calls.db=1", [HIT, MISS], "in a loop"),
-        ("hit_ratio.redis=0.5", [HIT, HIT], "no hits and misses"),
-        ("hit_ratio.web=0.5", [["auth"], [("auth", "db.read")]], "in one step with"),
+        ("hit_ratio.redis=0.5", [HIT, HIT], "identify cache hits and misses"),
+        ("hit_ratio.web=0.5", [["auth"], [("auth", "db.read")]], "shares a step"),
     ],
 )
 def test_edit_that_the_requests_do_not_allow_is_refused(change, requests, reason):

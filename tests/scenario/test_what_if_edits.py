@@ -61,15 +61,18 @@ def test_time_limit_reaches_a_consumer_and_leaves_a_service_of_its_name_alone():
 @pytest.mark.parametrize(
     ("changes", "reason"),
     [
-        (["workloads={}", "what_if.load=2"], "what_if.load: the scenario has no workloads"),
-        (["what_if.slower.dbs=1"], "there is no service 'dbs'"),
-        (["what_if.time_limit.dbs=null"], "there is no service or endpoint 'dbs'"),
-        (["what_if.time_limit.retry=null"], "no workload, endpoint or consumer calls 'retry'"),
-        (["what_if.max_calls.dbs=1"], "there is no service or endpoint 'dbs'"),
-        (["what_if.max_calls.db=1"], "or edit `repeat` in the steps of the callers"),
+        (["workloads={}", "what_if.load=2"], "what_if.load: The scenario has no workloads"),
+        (["what_if.slower.dbs=1"], "Unknown service 'dbs'"),
+        (["what_if.time_limit.dbs=null"], "Unknown service or endpoint 'dbs'"),
+        (["what_if.time_limit.retry=null"], "consumer calls 'retry'"),
+        (["what_if.max_calls.dbs=1"], "Unknown service or endpoint 'dbs'"),
+        (["what_if.max_calls.db=1"], "or edit `repeat`"),
         (
             ["services.front={kind: cache, ttl: 5}", "what_if.hit_ratio.front=0.5"],
-            "the hits of 'front' follow from the keys of requests; change its ttl",
+            (
+                "Cannot set the hit ratio of 'front', because it depends on the request keys. "
+                "Change its ttl instead."
+            ),
         ),
     ],
 )
@@ -120,7 +123,7 @@ def test_shorter_loop_keeps_all_other_steps(most, before, after):
 
 
 def test_loop_of_another_service_does_not_count():
-    with pytest.raises(ValueError, match="calls an endpoint of 'db' in a loop"):
+    with pytest.raises(ValueError, match="calls 'db' in a loop"):
         with_max_calls({"web.get": requests([AUTH, AUTH, READ, WRITE])}, "db", 1)
 
 

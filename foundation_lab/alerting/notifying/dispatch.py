@@ -44,7 +44,7 @@ class Dispatcher:
         self.failures: list[str] = []
         self._notifiers = dict(zip(names, notifiers, strict=True))
         if len(self._notifiers) < len(notifiers):
-            raise ValueError(f"two of the notifiers {names} have the same name")
+            raise ValueError(f"Notifier names must be unique, got {names}.")
         for notifier in notifiers:
             getattr(notifier, "begin", lambda: None)()
         self._earlier = {notifier.name: len(_results(notifier)) for notifier in notifiers}

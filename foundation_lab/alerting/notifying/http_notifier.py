@@ -96,9 +96,11 @@ class HttpNotifier:
         timeout = seconds(timeout, "timeout")
         patience = PATIENCE if patience is None else seconds(patience, "patience")
         if not timeout > 0:
-            raise ValueError(f"timeout={timeout!r}; give a number of seconds above 0")
+            raise ValueError(f"timeout must be a positive number of seconds, got {timeout!r}.")
         if not patience >= 0:
-            raise ValueError(f"patience={patience!r}; give a number of seconds from 0")
+            raise ValueError(
+                f"patience must be a non-negative number of seconds, got {patience!r}."
+            )
         self.name = name
         self.url = url
         self.timeout = timeout
@@ -295,13 +297,18 @@ def _host(url: str | Secret, name: str) -> str:
         address = httpx.URL(revealed(url))
         port = address.port
     except (httpx.InvalidURL, TypeError, ValueError):
-        message = f"notifier {name!r}: this is not a URL such as https://example.org/hook"
+        message = (
+            f"Notifier {name!r} has an invalid URL. Use a URL such as https://example.org/hook."
+        )
         raise ValueError(message) from None
     host = address.raw_host.decode("ascii", "replace")
     if address.scheme not in {"http", "https"} or not re.fullmatch(r"[\w.:-]+", host):
-        raise ValueError(f"notifier {name!r}: give an absolute http:// or https:// URL")
+        raise ValueError(f"Notifier {name!r} requires an absolute http:// or https:// URL.")
     if port is not None and not 0 < port < 2**16:
-        raise ValueError(f"notifier {name!r}: {address.host} has no port {port}; use 1 to 65535")
+        raise ValueError(
+            f"Notifier {name!r}: the port for {address.host} must be between 1 and 65535, got "
+            f"{port}."
+        )
     return address.host
 
 
@@ -311,7 +318,9 @@ def _header(name: str, value: str | Secret) -> str:
     is_text = isinstance(name, str) and isinstance(text, str)
     text = text.rstrip("\r\n") if is_text else ""
     if not is_text or not _NAME.fullmatch(name) or not _VALUE.fullmatch(text):
-        raise ValueError(f"header {name!r} cannot be sent; its name and value must be ASCII text")
+        raise ValueError(
+            f"Invalid header {name!r}. Its name and value must be printable ASCII strings."
+        )
     return text
 
 

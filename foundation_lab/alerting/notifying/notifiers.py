@@ -60,7 +60,7 @@ class Notification(_Fields):
         group: The name of the group; empty for a single alert.
         alerts: A notification for each alert of the group.
         labels: The labels of the alert, with ``alertname``.
-        annotations: Its texts, such as ``summary`` and ``runbook_url``.
+        annotations: Its annotations, such as ``summary`` and ``runbook_url``.
         firing_at: Virtual seconds at which it began to fire.
         resolved_at: Virtual seconds at which it was resolved; ``None`` while it fires.
         epoch: The Unix time of virtual time 0; ``None`` if the run has no date.

@@ -81,7 +81,10 @@ def recipients_of(
         notifiers, routes, inhibit, silences = parts
         return Recipients(notifiers, routes, inhibit, silences, start)
     if any(parts):
-        message = "give notifiers, routes, inhibit and silences within recipients, not beside it"
+        message = (
+            "recipients= cannot be combined with notifiers, routes, inhibit or silences. Set them "
+            "on the Recipients object instead."
+        )
         raise ValueError(message)
     return replace(given, start=start) if given.start is None else given
 
@@ -91,5 +94,7 @@ def unix_time(moment: datetime | str | None) -> float:
     if moment is None:
         return 0.0
     if (instant := date_time(moment)) is None:
-        raise ValueError(f"start={moment!r} is not a date; write it as 2026-03-02 12:05")
+        raise ValueError(
+            f"start must be a date and time such as '2026-03-02 12:05', got {moment!r}."
+        )
     return instant.timestamp()

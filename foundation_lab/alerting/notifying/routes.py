@@ -62,7 +62,7 @@ class EscalationStep:
         """Validate the arguments."""
         set_fields(self, notifiers=_names(self.notifiers), after=_seconds(self, "after", least=0.0))
         if not self.notifiers:
-            message = f"the escalation after {self.after:g} s notifies nobody; name its notifiers"
+            message = f"The escalation after {self.after:g} s has no notifiers. Add at least one."
             raise ValueError(message)
 
 
@@ -156,7 +156,9 @@ class Route:
             if getattr(self, argument) is not None:
                 set_fields(self, **{argument: _seconds(self, argument)})
         if self.repeat_limit is not None and not is_whole(self.repeat_limit, 0):
-            message = f"Route: repeat_limit={self.repeat_limit!r}; give a whole number from 0"
+            message = (
+                f"Route: repeat_limit must be a non-negative integer, got {self.repeat_limit!r}."
+            )
             raise ValueError(message)
 
     def takes(self, rule: Rule) -> bool:
@@ -242,11 +244,14 @@ class Silence:
         """Normalise and validate the arguments."""
         set_fields(self, matchers=matchers(self.matchers), start=_seconds(self, "start", least=0.0))
         if not self.matchers:
-            raise ValueError("a silence without matchers would mute every alert; name a label")
+            raise ValueError(
+                "A silence without matchers would mute every alert. Add at least one matcher."
+            )
         end = as_length(self.end)
         if math.isnan(end) or reached(end, self.start):
             raise ValueError(
-                f"end={self.end!r}; give a time after the start of the silence, {self.start:g}"
+                f"A silence must end after it starts, got start={self.start:g} and "
+                f"end={self.end!r}."
             )
         set_fields(self, end=end)
 
@@ -367,7 +372,7 @@ def _seconds(data: object, argument: str, least: float | None = None) -> float:
     value = getattr(data, argument)
     length = as_length(value)
     if not (0 < length < math.inf or length == least):
-        remedy = "above 0" if least is None else "from 0"
-        message = f"{type(data).__name__}: {argument}={value!r}; give a number of seconds {remedy}"
+        sign = "positive" if least is None else "non-negative"
+        message = f"{type(data).__name__}: {argument} must be a {sign} duration, got {value!r}."
         raise ValueError(message)
     return length

@@ -241,9 +241,9 @@ class Router:
         if now != earlier:
             self._warned.add(rule.name)
             message = (
-                f"rule {rule.name!r} has no severity, so its alerts reach {_listed(now)}, where a "
-                f"warning would reach {_listed(earlier)}; add the label severity, such as "
-                "labels={'severity': 'warning'}"
+                f"Rule {rule.name!r} has no severity, so its alerts go to {_listed(now)}, whereas "
+                f"warnings go to {_listed(earlier)}. Add a severity label, such as "
+                "labels={'severity': 'warning'}."
             )
             warnings.warn(message, stacklevel=1)
 

@@ -37,9 +37,11 @@ class Secret:
         self._value = value.rstrip("\r\n")
         self.origin = origin
         if not self._value.strip():
-            raise ValueError(f"the secret from {origin} is empty")
+            raise ValueError(f"The secret from {origin} is empty")
         if re.search(r"[\r\n]", self._value):
-            raise ValueError(f"the secret from {origin} has several lines; keep nothing else there")
+            raise ValueError(
+                f"The secret from {origin} has several lines. It must be a single line."
+            )
 
     @classmethod
     def from_env(cls, name: str) -> Secret:
@@ -50,7 +52,7 @@ class Secret:
         """
         value = os.environ.get(name)
         if value is None:
-            raise ValueError(f"the environment variable {name} is not set; set it to the secret")
+            raise ValueError(f"The environment variable {name} is not set. Set it to the secret.")
         return cls(value, f"the environment variable {name}")
 
     @classmethod
@@ -65,9 +67,9 @@ class Secret:
             is_of_powershell = content.startswith(codecs.BOM_UTF16_LE)
             value = content.decode("utf-16" if is_of_powershell else "utf-8-sig")
         except OSError as error:
-            raise ValueError(f"{path}: the secret cannot be read: {error.strerror}") from None
+            raise ValueError(f"Cannot read the secret from {path}: {error.strerror}") from None
         except UnicodeDecodeError:
-            raise ValueError(f"{path}: the secret is not UTF-8 text") from None
+            raise ValueError(f"The secret in {path} is not valid UTF-8.") from None
         return cls(value, f"the file {path}")
 
     def reveal(self) -> str:
@@ -84,7 +86,7 @@ class Secret:
         return f"<Secret from {self.origin}>"
 
     def __reduce__(self) -> NoReturn:
-        raise TypeError("a secret cannot be copied or stored; read it again where it is needed")
+        raise TypeError("A Secret cannot be copied or pickled. Load it again where it is needed.")
 
 
 def revealed(text: str | Secret) -> str:

@@ -17,7 +17,7 @@ _MONTHS: Final = (
     "january february march april may june july august september october november december"
 )
 _FIELDS: Final = {
-    "weekdays": (range(7), _DAYS, "monday:friday; a week begins with sunday"),
+    "weekdays": (range(7), _DAYS, "monday:friday (weeks start on Sunday)"),
     "days_of_month": (range(-31, 32), "", "1:7, or -1 for the last day"),
     "months": (range(1, 13), _MONTHS, "1:3 or may:august"),
     "years": (range(10_000), "", "2026:2027"),
@@ -65,7 +65,9 @@ class TimeInterval:
         try:
             ZoneInfo(self.location)
         except (LookupError, ValueError, OSError):
-            message = f"location={self.location!r}; name a time zone such as Europe/Berlin or UTC"
+            message = (
+                f"location must be a time zone such as Europe/Berlin or UTC, got {self.location!r}."
+            )
             raise ValueError(message) from None
 
     def contains(self, unix_time: float) -> bool:
@@ -87,8 +89,8 @@ def _minutes(text: str) -> tuple[int, int]:
         if first < end <= 24 * 60:
             return first, end - 1
     raise ValueError(
-        f"times: {text!r} is not a range such as 09:00-17:00; for a night, give one range up to "
-        "24:00 and one from 00:00"
+        f"times must contain ranges such as 09:00-17:00, got {text!r}. To span midnight, use one "
+        "range that ends at 24:00 and another that starts at 00:00."
     )
 
 
@@ -107,4 +109,6 @@ def _range(name: str, text: str) -> tuple[int, int]:
         and (first < 0, first) <= (last < 0, last)
     ):
         return first, last
-    raise ValueError(f"{name}: {text!r} is not an ascending range; write it as {example}")
+    raise ValueError(
+        f"{name}: {text!r} is not a valid ascending range. Use a range such as {example}."
+    )

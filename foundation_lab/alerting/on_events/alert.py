@@ -51,7 +51,7 @@ class Transition:
             caused it, this is the number of the event that made the condition true, or ``None`` if
             there was no such event.
         labels: All labels of an `AlertRule`'s alert, with ``alertname``; empty for other rules.
-        annotations: Its texts, such as ``summary``; empty for other rules.
+        annotations: Its annotations, such as ``summary``; empty for other rules.
     """
 
     time: float
@@ -181,7 +181,7 @@ _ESCAPES = {"n": "\n", '"': '"', "\\": "\\"}
 
 
 def matchers(given: str | Mapping[str, str] | Iterable[str | Matcher]) -> tuple[Matcher, ...]:
-    r"""Return the matchers that texts or a mapping describe.
+    r"""Return the matchers that strings or a mapping describe.
 
     >>> [str(each) for each in matchers('severity="critical", alertname=~Db.*')]
     ['severity="critical"', 'alertname=~"Db.*"']
@@ -189,7 +189,7 @@ def matchers(given: str | Mapping[str, str] | Iterable[str | Matcher]) -> tuple[
     True
 
     Args:
-        given: Texts in the syntax of Alertmanager, each with one matcher or several with commas
+        given: Strings in Alertmanager syntax, each with one matcher or several with commas
             between them; or a mapping from labels to their values.
 
     Raises:
@@ -253,7 +253,7 @@ def _parsed(text: str) -> list[Matcher]:
         one = _ONE.match(inner, position)
         if one is None:
             raise ValueError(
-                f'{text!r} is not a matcher; write it as severity="critical" or alertname=~"Db.*"'
+                f'Invalid matcher {text!r}. Use the form severity="critical" or alertname=~"Db.*".'
             )
         plain, quoted = one["plain"], one["quoted"]
         value = plain if quoted is None else unescaped(quoted)

@@ -80,7 +80,7 @@ def tests_of(where: Mapping[str, Any]) -> dict[str, Test]:
         ValueError: The filter is invalid.
     """
     if not isinstance(where, Mapping) or not all(isinstance(field, str) for field in where):
-        message = f"{where!r} is not a filter; give a mapping such as {{'outcome': 'error'}}"
+        message = f"A filter must be a mapping such as {{'outcome': 'error'}}, got {where!r}."
         raise ValueError(message)
     return {field: _test(field, condition) for field, condition in where.items()}
 
@@ -112,7 +112,7 @@ def _test(field: str, condition: Any) -> Test:
     if not isinstance(condition, Mapping):
         return _one_of(field, condition)
     if not condition:
-        message = f"the filter of {field!r} is empty; give a value, a list or {{'not': value}}"
+        message = f"The filter on {field!r} is empty. Use a value, a list or {{'not': value}}."
         raise ValueError(message)
     tests = [_operator(field, operator, operand) for operator, operand in condition.items()]
     return tests[0] if len(tests) == 1 else lambda value: all(test(value) for test in tests)
@@ -124,9 +124,12 @@ def _operator(field: str, operator: object, operand: Any) -> Test:
         return lambda value: not unwanted(value)
     compare = COMPARISONS.get(operator) if isinstance(operator, str) else None
     if compare is None:
-        raise ValueError(f"the filter of {field!r} has {operator!r}; use one of 'not', > >= < <=")
+        raise ValueError(
+            f"Unknown operator {operator!r} in the filter on {field!r}. Use 'not', '>', '>=', '<' "
+            "or '<='."
+        )
     if not is_number(operand):
-        raise ValueError(f"the filter of {field!r} compares with {operand!r}; give a number")
+        raise ValueError(f"The filter on {field!r} must compare against a number, got {operand!r}.")
     return lambda value: (number := measured(value)) is not None and compare(number, operand)
 
 
@@ -149,8 +152,8 @@ def _one_of(field: str, condition: Any) -> Test:
     for value in wanted:
         if not (value is None or isinstance(value, str | int | float)):
             raise ValueError(
-                f"the filter of {field!r} wants {value!r}; give a text, a number, true, false, "
-                "null, or a list of these"
+                f"Invalid value {value!r} in the filter on {field!r}. Use a string, a number, a "
+                "boolean, null, or a list of these."
             )
     labels = set(map(label_value, wanted)) - {None}
 
@@ -296,7 +299,10 @@ def check_fields(event: EventName, names: Iterable[str], *, numeric: bool = Fals
         if name not in declared and (numeric or name not in STAMP_FIELDS):
             raise UnknownName.among(f"field of {text}", name, [*declared, *STAMP_FIELDS])
         if numeric and declared[name].type not in (int, float):
-            raise ValueError(f"{name!r} of {text} is {declared[name].type_name}, not a number")
+            raise ValueError(
+                f"Field {name!r} of {text} must be numeric, but its type is "
+                f"{declared[name].type_name}."
+            )
 
 
 def _asks_for_alerts(pattern: EventName) -> bool:

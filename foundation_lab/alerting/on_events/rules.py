@@ -104,15 +104,15 @@ class Rule:
             keep_firing_for=self._seconds("keep_firing_for", self.keep_firing_for),
         )
         if self.severity not in get_args(Severity):
-            raise self._refuse("severity", f"use one of {', '.join(get_args(Severity))}")
+            raise self._refuse("severity", f"Use one of {', '.join(get_args(Severity))}.")
         if (self.escalate_after is None) != (self.escalate_to is None):
-            raise self._refuse("escalate_to", "escalate_after and escalate_to go together")
+            raise self._refuse("escalate_to", "Set escalate_after and escalate_to together.")
         if self.escalate_after is not None:
             set_fields(self, escalate_after=self._seconds("escalate_after", self.escalate_after))
         if self.repeat_interval is not None:
             set_fields(self, repeat_interval=self._positive("repeat_interval"))
         if not is_whole(self.repeat_limit, 0):
-            raise self._refuse("repeat_limit", "give a whole number from 0")
+            raise self._refuse("repeat_limit", "Use a non-negative integer.")
         set_fields(self, repeat_limit=int(self.repeat_limit))
 
     @property
@@ -122,25 +122,25 @@ class Rule:
 
     def _refuse(self, argument: str, remedy: str) -> ValueError:
         value = getattr(self, argument)
-        return ValueError(f"rule {self.name!r}: {argument}={value!r}; {remedy}")
+        return ValueError(f"Rule {self.name!r}: {argument}={value!r} is invalid. {remedy}")
 
     def _seconds(self, argument: str, value: float) -> float:
         length = as_length(value)
         if not 0 <= length < math.inf:
-            raise self._refuse(argument, "give a number of seconds, 0 or more, or text such as 5m")
+            raise self._refuse(argument, "Use a non-negative duration, such as 30 or '5m'.")
         return length
 
     def _positive(self, argument: str) -> float:
         length = as_length(getattr(self, argument))
         if not 0 < length < math.inf:
-            raise self._refuse(argument, "give a number of seconds above 0, or text such as 5m")
+            raise self._refuse(argument, "Use a positive duration, such as 30 or '5m'.")
         return length
 
     def _filter(self, argument: str, where: Mapping[str, Any]) -> dict[str, Any]:
         try:
             tests_of(where)
         except ValueError as error:
-            raise ValueError(f"rule {self.name!r}: {argument}: {error}") from None
+            raise ValueError(f"Rule {self.name!r}: {argument}: {error}") from None
         return plain(where)
 
 
@@ -163,7 +163,9 @@ def names_of(rule: Rule | AlertRule, argument: str) -> tuple[str, ...]:
     value = getattr(rule, argument)
     names = (value,) if isinstance(value, str) else tuple(value)
     if not all(isinstance(name, str) and name for name in names) or len(set(names)) < len(names):
-        raise ValueError(f"rule {rule.name!r}: {argument}={value!r}; give names, each one once")
+        raise ValueError(
+            f"Rule {rule.name!r}: {argument}={value!r} is invalid. Use a list of unique names."
+        )
     return names
 
 
@@ -231,11 +233,11 @@ class ThresholdRule(Rule):
         """Normalise and validate the arguments."""
         super().__post_init__()
         if self.metric not in get_args(Metric):
-            raise self._refuse("metric", f"use one of {', '.join(get_args(Metric))}")
+            raise self._refuse("metric", f"Use one of {', '.join(get_args(Metric))}.")
         if self.compare not in COMPARISONS:
-            raise self._refuse("compare", f"use one of {' '.join(COMPARISONS)}")
+            raise self._refuse("compare", f"Use one of {', '.join(map(repr, COMPARISONS))}.")
         if not (is_number(self.threshold) and math.isfinite(self.threshold)):
-            raise self._refuse("threshold", "give a finite number")
+            raise self._refuse("threshold", "Use a finite number.")
         set_fields(
             self,
             window=self._positive("window"),
@@ -248,20 +250,35 @@ class ThresholdRule(Rule):
     def _check_metric(self) -> None:
         metric = self.metric
         if bool(self.matching) != (metric == "ratio"):
-            raise self._refuse("matching", "a ratio needs a filter here, other metrics have none")
+            raise self._refuse(
+                "matching",
+                "This filter is required for metric='ratio', and not allowed for other metrics.",
+            )
         if (self.measurement is not None) != (metric in OF_A_FIELD):
-            raise self._refuse("measurement", f"name a field for {', '.join(OF_A_FIELD)} only")
+            raise self._refuse(
+                "measurement",
+                "A field name is required for these metrics, and not allowed for others: "
+                f"{', '.join(OF_A_FIELD)}.",
+            )
         if (self.quantile is not None) != (metric == "percentile"):
-            raise self._refuse("quantile", "a percentile needs one such as 0.99, no other metric")
+            raise self._refuse(
+                "quantile",
+                "A quantile such as 0.99 is required for metric='percentile', and not allowed for "
+                "other metrics.",
+            )
         if self.quantile is not None and not (is_number(self.quantile) and 0 <= self.quantile <= 1):
-            raise self._refuse("quantile", "give a number from 0 to 1; 0.99 is the 99th percentile")
+            raise self._refuse("quantile", "Use a number between 0 and 1, such as 0.99 for p99.")
         if not is_whole(self.min_events, 1):
-            raise self._refuse("min_events", "give a whole number from 1")
+            raise self._refuse("min_events", "Use a positive integer.")
         counts = metric in ("count", "rate")
         if counts and self.compare[0] == ">" and COMPARISONS[self.compare](0.0, self.threshold):
-            raise self._refuse("threshold", "the alert would fire without any event; raise it")
+            raise self._refuse(
+                "threshold", "The alert would fire even with no events. Raise the threshold."
+            )
         if counts and self.min_events > 1:
-            raise self._refuse("min_events", f"a {metric} needs no minimum; raise the threshold")
+            raise self._refuse(
+                "min_events", f"It does not apply to a {metric}. Raise the threshold instead."
+            )
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -302,10 +319,13 @@ class PatternRule(Rule):
         """Normalise and validate the arguments."""
         super().__post_init__()
         if not is_whole(self.count, 1):
-            raise self._refuse("count", "give a whole number from 1")
+            raise self._refuse("count", "Use a positive integer.")
         set_fields(self, count=int(self.count))
         if (self.window is None) != (self.count == 1):
-            raise self._refuse("window", "give one when, and only when, count is above 1")
+            raise self._refuse(
+                "window",
+                "A window is required if count is greater than 1, and not allowed otherwise.",
+            )
         if self.window is not None:
             set_fields(self, window=self._positive("window"))
         set_fields(self, resolve_where=self._filter("resolve_where", self.resolve_where))
@@ -317,7 +337,7 @@ class PatternRule(Rule):
             set_fields(self, quiet_period=self._positive("quiet_period"))
         if self.resolve_on is None and self.quiet_period is None:
             raise self._refuse(
-                "resolve_on", "nothing would ever resolve the alert; give this or quiet_period"
+                "resolve_on", "The alert would never resolve. Set resolve_on or quiet_period."
             )
         check_against_classes(self)
 
@@ -372,7 +392,9 @@ def rule_from(data: Mapping[str, Any]) -> ThresholdRule | PatternRule:
     }
     kind = data.get("kind")
     if kind not in kinds:
-        message = f"rule {data.get('name')!r} has kind={kind!r}; use 'threshold' or 'pattern'"
+        message = (
+            f"Rule {data.get('name')!r}: kind={kind!r} is invalid. Use 'threshold' or 'pattern'."
+        )
         raise ValueError(message)
     cls = kinds[kind]
     arguments = {"for_" if key == "for" else key: value for key, value in data.items()}
@@ -380,11 +402,13 @@ def rule_from(data: Mapping[str, Any]) -> ThresholdRule | PatternRule:
     known = {each.name for each in fields(cls)}
     for argument in arguments:
         if argument not in known:
-            raise UnknownName.among(f"argument of a {kind} rule", argument, known)
+            raise UnknownName.among(f"{kind} rule argument", argument, known)
     needed = {"name", "event", *(("window", "threshold") if cls is ThresholdRule else ())}
     missing = sorted(needed - set(arguments))
     if missing:
-        raise ValueError(f"rule {data.get('name')!r} lacks {', '.join(missing)}")
+        raise ValueError(
+            f"Rule {data.get('name')!r} is missing required keys: {', '.join(missing)}."
+        )
     return cls(**arguments)
 
 
@@ -397,5 +421,5 @@ def unique(rules: Sequence[AnyRule]) -> tuple[AnyRule, ...]:
     names = [rule.name for rule in rules]
     for name in names:
         if names.count(name) > 1:
-            raise ValueError(f"two rules are called {name!r}; give each one a name of its own")
+            raise ValueError(f"Two rules are named {name!r}. Use a unique name for each rule.")
     return tuple(rules)

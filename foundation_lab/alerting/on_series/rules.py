@@ -51,7 +51,7 @@ class AlertRule:
         keep_firing_for: How long the alert keeps firing without the series.
         labels: Labels of the alert in addition to those of the series. ``severity`` is also the
             severity in notifications.
-        annotations: Texts for notifications, such as ``summary``. Texts and label values may have
+        annotations: Notification text, such as ``summary``. Annotations and labels may contain
             templates: ``{{ $value | humanizePercentage }} of {{ $labels.client }} fail``.
         notifiers: Names of the notifiers for this rule's alerts; if empty, the routes decide.
 
@@ -93,7 +93,8 @@ class AlertRule:
         for name, text in self.labels.items():
             if _template(self, name, text).queries:
                 raise ValueError(
-                    f"rule {self.name!r}: {name}: query is not supported in labels, nor is now"
+                    f"Rule {self.name!r}: {name}: 'query' and 'now' are not supported in labels. "
+                    "Use an annotation instead."
                 )
 
     @property
@@ -137,7 +138,10 @@ class RecordingRule:
         """Validate the arguments."""
         check_name(self.name)
         if not METRIC_NAME.fullmatch(self.name.replace(".", "_")):
-            raise ValueError(f"rule {self.name!r}: a metric has letters, digits and any of _ : .")
+            raise ValueError(
+                f"Rule {self.name!r}: a metric name may only contain letters, digits, '_', ':' "
+                "and '.'."
+            )
         set_fields(self, expr=_expression(self, self.expr))
         _check_labels(self)
 
@@ -177,12 +181,16 @@ class RuleGroup:
         """Validate the arguments."""
         set_fields(self, rules=tuple(self.rules), query_offset=_lasting(self, "query_offset"))
         if not is_whole(self.limit, 0):
-            message = f"group {self.name!r}: limit={self.limit!r}; give a whole number from 0"
+            message = (
+                f"Group {self.name!r}: limit must be a non-negative integer, got {self.limit!r}."
+            )
             raise ValueError(message)
         if self.interval is not None:
             set_fields(self, interval=seconds(self.interval))
             if float(self.interval) < 0.001:
-                message = f"group {self.name!r}: interval={self.interval!r}; give at least 1ms"
+                message = (
+                    f"Group {self.name!r}: interval must be at least 1ms, got {self.interval!r}."
+                )
                 raise ValueError(message)
 
     def as_file(self) -> dict[str, Any]:
@@ -213,8 +221,8 @@ def alert_rules(rules: Iterable[Any]) -> tuple[Any, ...]:
                 known = first.setdefault(rule.name, rule)
                 if known.notifiers != rule.notifiers:
                     raise ValueError(
-                        f"the rules called {rule.name!r} have different notifiers; give them "
-                        "different names, or use routes"
+                        f"The rules named {rule.name!r} have different notifiers. Rename them, or "
+                        "use routes."
                     )
                 if known is not rule:
                     continue
@@ -281,12 +289,17 @@ def _expression(rule: AlertRule | RecordingRule, given: Expression | str) -> Exp
     """Return an expression whose functions, operators and arguments are all supported."""
     expr = _parsed(rule, given) if isinstance(given, str) else given
     if isinstance(expr, Window | Subquery | Text) or not isinstance(expr, Expression):
-        message = f"rule {rule.name!r}: expr={expr}; give series, such as rate(requests_total[5m])"
+        message = (
+            f"Rule {rule.name!r}: expr={expr} is not an instant vector. Use an expression such as "
+            "rate(requests_total[5m])."
+        )
         raise ValueError(message)  # noqa: TRY004  (as for all other arguments)
     if expr is given:
         _parsed(rule, str(expr))
     for found in refused_patterns(expr):
-        message = f"rule {rule.name!r}: Prometheus refuses {found.part} in a regular expression"
+        message = (
+            f"Rule {rule.name!r}: Prometheus does not accept {found.part} in a regular expression"
+        )
         warnings.warn(f"{message}; {found.remedy}", RefusedByPrometheus, stacklevel=4)
     return expr
 
@@ -315,7 +328,7 @@ def _parsed(rule: AlertRule | RecordingRule, text: str) -> Expression:
     try:
         return parse(text)
     except ValueError as error:
-        raise ValueError(f"rule {rule.name!r}: expr={text!r}: {error}") from None
+        raise ValueError(f"Rule {rule.name!r}: expr={text!r}: {error}") from None
 
 
 def _lasting(rule: AlertRule | RuleGroup, argument: str) -> float:
@@ -323,9 +336,11 @@ def _lasting(rule: AlertRule | RuleGroup, argument: str) -> float:
     try:
         duration = seconds(value)
     except ValueError as error:
-        raise ValueError(f"rule {rule.name!r}: {argument}: {error}") from None
+        raise ValueError(f"Rule {rule.name!r}: {argument}: {error}") from None
     if not 0 <= duration < float("inf"):
-        raise ValueError(f"rule {rule.name!r}: {argument}={value!r}; give a duration of 0 or more")
+        raise ValueError(
+            f"Rule {rule.name!r}: {argument}={value!r} is invalid. Use a non-negative duration."
+        )
     return duration
 
 
@@ -333,8 +348,8 @@ def _check_labels(rule: AlertRule | RecordingRule) -> None:
     for name in rule.labels:
         if not is_label(name) or name == "__name__":
             raise ValueError(
-                f"rule {rule.name!r}: {name!r} can't be a label; use letters, digits, dots and "
-                "underscores, and not __name__"
+                f"Rule {rule.name!r}: {name!r} is not a valid label name. Use letters, digits, "
+                "dots and underscores (__name__ is reserved)."
             )
 
 
@@ -342,4 +357,4 @@ def _template(rule: AlertRule, name: str, text: str) -> Template:
     try:
         return Template.of(text)
     except ValueError as error:
-        raise ValueError(f"rule {rule.name!r}: {name}: {error}") from None
+        raise ValueError(f"Rule {rule.name!r}: {name}: {error}") from None

@@ -89,14 +89,17 @@ def backtest_on_server(
     """
     for rule in (rule for rules in sets.values() for rule in alert_rules(rules)):
         if not isinstance(rule, AlertRule):
-            raise InvalidFile(f"rule {rule.name!r} reads events, which a server does not have")
+            raise InvalidFile(
+                f"Rule {rule.name!r} requires events, which a Prometheus server does not store. "
+                "Use a PromQL rule, or backtest on a recording."
+            )
     with Connection(url) as connection, Progress(connection.url, "queries") as progress:
         try:
             server = Prometheus(connection)
         except Refused as error:
             raise RequestFailed(
-                f"{connection.url} does not have the API of Prometheus ({error.reason}); give the "
-                "address in front of /api/v1"
+                f"No Prometheus API found at {connection.url} ({error.reason}). Use the base URL, "
+                "without /api/v1."
             ) from None
         version = server.version if prometheus is None else checked_version(prometheus)
         backtest = _Backtest(server, sets, period, version, progress)
@@ -149,7 +152,7 @@ class _Backtest:
             if begins is None and server.names(period):  # the rules' metrics get notes of their own
                 begins = earliest
         except (Refused, Denied):  # only queries are allowed
-            lacking = "samples of the rules' metrics"
+            lacking = "samples for the rules' metrics"
         if begins is None:
             raise InvalidFile(
                 f"{server.connection.url} has no {lacking} in the period "

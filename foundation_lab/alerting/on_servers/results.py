@@ -82,8 +82,8 @@ class Results:
         for chunk in self._server.steps(str(self.expression), first, until, self._step):
             room -= sum(len(each.times) for each in chunk.series)
             if room < 0:
-                message = f"the results of {self.expression} would not fit into the memory"
-                raise TooLarge(f"{message}; give a shorter period")
+                message = f"The results of {self.expression} would not fit in memory"
+                raise TooLarge(f"{message}. Use a shorter time range.")
             self._progress((chunk.last - chunk.first + self._step) / (until - first + self._step))
             self.has_gaps |= bool(chunk.failure) and chunk.first != chunk.last
             reason = f"the server refused {self.expression}: {chunk.failure}"

@@ -18,5 +18,7 @@ def checked_version(prometheus: int) -> int:
         ValueError: It is neither 2 nor 3.
     """
     if prometheus not in (2, 3):
-        raise ValueError(f"prometheus={prometheus!r}; give the major version as a number, 2 or 3")
+        raise ValueError(
+            f"prometheus must be the major version number, 2 or 3, got {prometheus!r}."
+        )
     return int(prometheus)

@@ -50,9 +50,11 @@ def parse(text: str) -> Expression:
     try:
         found = _expression(tokens)
     except RecursionError:
-        raise tokens.unsupported(tokens.next, "nesting this deep", "use recording rules") from None
+        raise tokens.unsupported(
+            tokens.next, "Nesting this deep", "Split the expression into recording rules."
+        ) from None
     if tokens.next.kind != "end":
-        raise tokens.unexpected("an operator or the end")
+        raise tokens.unexpected("an operator or the end of the expression")
     return found
 
 
@@ -92,7 +94,7 @@ def _operand(tokens: Tokens) -> Expression:
         suffix = _window if tokens.word == "[" else _moved
         found, enclosed = suffix(tokens, found, enclosed=enclosed), False
     if tokens.word in ("anchored", "smoothed"):
-        raise tokens.unsupported(tokens.next, f"the modifier {tokens.word!r}")
+        raise tokens.unsupported(tokens.next, f"The modifier {tokens.word!r}")
     return found
 
 
@@ -120,30 +122,33 @@ def _primary(tokens: Tokens) -> Expression:
 
 def _call(tokens: Tokens, name: Token) -> Expression:
     if name.text in ("fill", "fill_left", "fill_right"):
-        raise tokens.unsupported(name, f"the modifier {name.text}")
+        raise tokens.unsupported(name, f"The modifier {name.text}")
     if name.text not in CALLS:
         near = nearest(name.text, [*CALLS, *AGGREGATIONS])
-        hint = f"did you mean {near[0]!r}?" if near and name.text not in _UNSUPPORTED else ""
-        raise tokens.unsupported(name, f"the function {name.text!r}", hint)
+        hint = f"Did you mean {near[0]!r}?" if near and name.text not in _UNSUPPORTED else ""
+        raise tokens.unsupported(name, f"The function {name.text!r}", hint)
     call = Call(name.text, _list(tokens, "()", _expression))
     _checked(tokens, name, call)
     if name.text in OF_NATIVE and classic_form(call) is None:
-        part = f"{name.text!r} of such an expression"
-        raise tokens.unsupported(name, part, "use the metrics _sum and _count")
+        part = f"{name.text!r} on this expression"
+        raise tokens.unsupported(name, part, "Use the _sum and _count metrics instead.")
     return call
 
 
 def _aggregation(tokens: Tokens, name: Token) -> Expression:
     operator = name.text.lower()
     if operator not in AGGREGATIONS:
-        raise tokens.unsupported(name, f"the aggregation {operator!r}")
+        raise tokens.unsupported(name, f"The aggregation {operator!r}")
     grouping = tokens.accept("by", "without")
     labels = _labels(tokens) if grouping else ()
     arguments = _list(tokens, "()", _expression)
     if not grouping and (grouping := tokens.accept("by", "without")):
         labels = _labels(tokens)
     if len(arguments) != (count := len(AGGREGATIONS[operator])):
-        raise tokens.invalid(name, f"{operator!r} has {len(arguments)} arguments; give {count}")
+        raise tokens.invalid(
+            name,
+            f"wrong number of arguments for {operator!r}: expected {count}, got {len(arguments)}",
+        )
     parameter = arguments[0] if count == 2 else None
     found = Aggregation(operator, arguments[-1], labels, grouping == "without", parameter)
     return _checked(tokens, name, found)
@@ -154,9 +159,11 @@ def _selector(tokens: Tokens, at: Token) -> Selector:
     matchers = list(_list(tokens, "{}", _matcher)) if tokens.word == "{" else []
     names = [each for each in matchers if each.name == NAME]
     if name and names:
-        raise tokens.invalid(at, f"the metric {name!r} is named twice; remove {names[0]}")
+        raise tokens.invalid(at, f"the metric name {name!r} is specified twice. Remove {names[0]}.")
     if not name and all(each.accepts("") for each in matchers):
-        raise tokens.invalid(at, "the selector matches all series; name a metric or a label value")
+        raise tokens.invalid(
+            at, "the selector matches all series. Add a metric name or a non-empty label matcher."
+        )
     if len(names) == 1 and names[0].operator == "=" and names[0].value:
         name = names[0].value
         matchers.remove(names[0])
@@ -172,7 +179,7 @@ def _matcher(tokens: Tokens) -> Matcher:
     at, value = tokens.next, tokens.text()
     if tokens.word == "or":
         part = "'or' between label matchers"
-        raise tokens.unsupported(tokens.next, part, "use a regular expression")
+        raise tokens.unsupported(tokens.next, part, "Use a regular expression instead.")
     try:
         return Matcher(name, operator, value)
     except ValueError as error:
@@ -187,16 +194,16 @@ def _window(tokens: Tokens, series: Expression, *, enclosed: bool) -> Expression
         return _checked(tokens, at, Subquery(series, length, step))
     tokens.expect("]")
     if enclosed or not isinstance(series, Selector):
-        raise tokens.invalid(at, "'[' must follow a selector; for a subquery, write [5m:]")
+        raise tokens.invalid(at, "'[' must follow a selector. For a subquery, use [5m:].")
     if series.offset or series.at is not None:
-        raise tokens.invalid(at, "'[' must stand before 'offset' and '@'")
+        raise tokens.invalid(at, "'[' must come before 'offset' and '@'")
     return Window(series, length)
 
 
 def _length(tokens: Tokens) -> float:
     at, length = tokens.next, round(tokens.duration(), 3)
     if length <= 0:
-        raise tokens.invalid(at, "the duration must be longer than 0 s")
+        raise tokens.invalid(at, "the duration must be positive")
     return length
 
 
@@ -208,7 +215,7 @@ def _moved(tokens: Tokens, series: Expression, *, enclosed: bool) -> Any:
     if enclosed or not isinstance(series, Selector | Subquery):
         raise tokens.invalid(at, f"{at.text!r} must follow a selector or a subquery")
     if series.at is not None if at.text == "@" else series.offset:
-        raise tokens.invalid(at, f"{at.text!r} is given twice")
+        raise tokens.invalid(at, f"{at.text!r} is specified twice")
     if at.text != "@":
         return replace(series, offset=tokens.duration(_ONE_OPERAND))
     if edge := tokens.accept("start", "end"):
@@ -225,7 +232,7 @@ def _label(tokens: Tokens) -> str:
     if tokens.next.kind == "text":
         return tokens.text()
     if not LABEL_NAME.fullmatch(tokens.word):
-        raise tokens.unexpected("the name of a label")
+        raise tokens.unexpected("a label name")
     return tokens.take().text
 
 

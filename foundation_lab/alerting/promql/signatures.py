@@ -73,12 +73,14 @@ def check(node: Expression) -> None:
 
 def _check_call(name: str, wanted: str, given: str, arguments: tuple[Expression, ...]) -> None:
     if not re.fullmatch(wanted, given):
-        hint = "; add a window such as [5m]" if "r" in wanted and "r" not in given else ""
-        raise ValueError(f"{name!r} takes ({_listed(wanted)}), not ({_listed(given)}){hint}")
+        hint = ". Add a range such as [5m]." if "r" in wanted and "r" not in given else ""
+        raise ValueError(f"{name!r} expects ({_listed(wanted)}), got ({_listed(given)}){hint}")
     if name in ("label_replace", "label_join", "count_values"):
         label = cast("Text", arguments[given.index("t")]).value
         if not is_label(label):
-            message = f"{label!r} can't be a label; use letters, digits, dots and underscores"
+            message = (
+                f"{label!r} is not a valid label name. Use letters, digits, dots and underscores."
+            )
             raise ValueError(message)
     if name == "label_replace":
         pattern(cast("Text", arguments[4]).value)
@@ -86,20 +88,28 @@ def _check_call(name: str, wanted: str, given: str, arguments: tuple[Expression,
 
 def _problem(node: Expression, given: str) -> str:
     if isinstance(node, Subquery):
-        return "" if given == "v" else f"a subquery takes an instant vector, not a {_listed(given)}"
+        return (
+            "" if given == "v" else f"a subquery expects an instant vector, got a {_listed(given)}"
+        )
     if wrong := given.strip("sv"):
-        return f"an operator takes scalars and instant vectors, not a {_NAMES[wrong[0]]}"
+        return f"an operator expects scalars or instant vectors, got a {_NAMES[wrong[0]]}"
     if not isinstance(node, Operation):
         return ""
     name, compares = repr(node.operator), node.operator in COMPARISONS
     of_sets = node.operator in ("and", "or", "unless")
     twice = node.on and set(node.copied) & set(node.labels or ())
     problems = (
-        (node.as_number and not compares, f"{name} is not a comparison; remove 'bool'"),
-        (compares and given == "ss" and not node.as_number, f"{name} of two scalars needs 'bool'"),
-        ((of_sets or node.labels) and "s" in given, f"{name} matches two vectors here, no scalar"),
-        (of_sets and node.many, f"{name} has no groups; remove 'group_{node.many}'"),
-        (twice, f"a label is in both 'on' and 'group_{node.many}'; remove it from one"),
+        (node.as_number and not compares, f"{name} is not a comparison. Remove 'bool'."),
+        (
+            compares and given == "ss" and not node.as_number,
+            f"comparing two scalars with {name} requires 'bool'",
+        ),
+        (
+            (of_sets or node.labels) and "s" in given,
+            f"{name} requires a vector on both sides here, got a scalar",
+        ),
+        (of_sets and node.many, f"{name} does not support grouping. Remove 'group_{node.many}'."),
+        (twice, f"a label is in both 'on' and 'group_{node.many}'. Remove it from one."),
     )
     return next((text for found, text in problems if found), "")
 

@@ -157,8 +157,8 @@ def _pieces(found: Iterable[Series], since: int, end: int, *, scraped: bool) -> 
         values = np.asarray(series.values, float)
         if len(times) != len(values):
             raise ValueError(
-                f"series {series.name}{dict(series.labels)} has {len(times)} times but "
-                f"{len(values)} values; give one value for each time"
+                f"Series {series.name}{dict(series.labels)} has {len(times)} timestamps but "
+                f"{len(values)} values. Pass one value per timestamp."
             )
         if len(times) > 1:
             times, values = _ascending(series, times, values)
@@ -177,8 +177,8 @@ def _ascending(series: Series, times: Integers, values: np.ndarray) -> tuple[Int
     if (steps < 0).any():
         at = int(np.flatnonzero(steps < 0)[0])
         raise ValueError(
-            f"series {series.name}{dict(series.labels)}: time {times[at + 1] / 1000:g} follows "
-            f"{times[at] / 1000:g}; sort the samples by time"
+            f"Series {series.name}{dict(series.labels)} is out of order: time "
+            f"{times[at + 1] / 1000:g} follows {times[at] / 1000:g}. Sort the samples by time."
         )
     # Prometheus keeps the first of several samples within a millisecond.
     kept = np.concatenate([[True], steps > 0])

@@ -22,7 +22,9 @@ def unquoted(literal: str) -> str:
     try:
         return b"".join(_escaped(p, quote) if n % 2 else p.encode() for n, p in parts).decode()
     except UnicodeError:
-        message = f"the escapes in {literal!r} are not UTF-8; write the characters themselves"
+        message = (
+            f"the escapes in {literal!r} are not valid UTF-8. Use the literal characters instead."
+        )
         raise ValueError(message) from None
 
 
@@ -31,7 +33,7 @@ def _escaped(escape: str, quote: str) -> bytes:
     if escape == quote or escape in _CHARACTERS:
         return _CHARACTERS.get(escape, quote).encode()
     if len(escape) == 1:
-        message = f"unknown escape sequence {escape!r}; double the backslash, or use backticks"
+        message = f"unknown escape sequence {escape!r}. Double the backslash, or use backticks."
         raise ValueError(message)
     if escape[0] in "uU":
         return int(escape[1:], 16).to_bytes(4).decode("utf-32-be").encode()

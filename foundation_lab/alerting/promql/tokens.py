@@ -85,7 +85,7 @@ class Tokens:
     def text(self) -> str:
         """Take a text in quotes and return its value."""
         if self.next.kind != "text":
-            raise self.unexpected("a text in quotes")
+            raise self.unexpected("a quoted string")
         taken = self.take()
         try:
             return unquoted(taken.text)
@@ -117,7 +117,7 @@ class Tokens:
             value = self.duration()
             self.expect(")")
         elif self.word in ("step", "range", "min_of", "max_of"):
-            raise self.unsupported(first, f"the function {self.word!r} in a duration")
+            raise self.unsupported(first, f"The function {self.word!r} in a duration")
         else:
             value = self.number()
         while self.word in _ARITHMETIC and PRECEDENCE[self.word] >= level:
@@ -140,12 +140,12 @@ class Tokens:
 
     def invalid(self, at: Token, reason: str) -> ValueError:
         """Return the error for a mistake."""
-        return ValueError(f"no valid PromQL at {self._position(at)}: {reason}")
+        return ValueError(f"Invalid PromQL at {self._position(at)}: {reason}")
 
     def unsupported(self, at: Token, part: str, remedy: str = "") -> ValueError:
         """Return the error for a part of PromQL that cannot be evaluated."""
         where = self._position(at)
-        return ValueError(f"{part} is not supported ({where}){remedy and f'; {remedy}'}")
+        return ValueError(f"{part} is not supported ({where}).{remedy and f' {remedy}'}")
 
     def _position(self, at: Token) -> str:
         lines = self._text.rstrip()[: at.start].split("\n")

@@ -82,8 +82,8 @@ class Action:
             arguments.append(self._operand(scope))
         if name in COMPARISONS and len(kinds) > 1:  # Go compares only values of the same type
             raise ValueError(
-                f"{self} compares a {' with a '.join(sorted(kinds))}; write numbers as 1.0 beside "
-                "$value, and in quotes beside a label"
+                f"{self} compares a {' with a '.join(sorted(kinds))}. Compare $value with a float "
+                "such as 1.0, and a label with a quoted string."
             )
         return self._call(name, [*arguments, *piped])
 
@@ -95,8 +95,8 @@ class Action:
         if name == "now":
             return lambda _, known: known[QUERY]("time()")[0].Value
         if name not in FUNCTIONS:
-            hint = "".join(f"; did you mean {each!r}?" for each in nearest(name, FUNCTIONS)[:1])
-            raise self._refused(f"there is no function {name!r}{hint}")
+            hint = "".join(f". Did you mean {each!r}?" for each in nearest(name, FUNCTIONS)[:1])
+            raise self._refused(f"unknown function {name!r}{hint}")
         function = FUNCTIONS[name]
         return lambda dot, known: function(*[each(dot, known) for each in arguments])
 
@@ -131,11 +131,11 @@ class Action:
 
     def _key(self, name: str, scope: dict[str, str]) -> str:
         if name not in scope:
-            raise self._refused(f"there is no variable {name}; use $value or $labels.NAME")
+            raise self._refused(f"unknown variable {name}. Use $value or $labels.NAME.")
         return scope[name]
 
     def _refused(self, reason: str) -> ValueError:
-        return ValueError(f"{self} is not supported: {reason}")
+        return ValueError(f"Cannot parse {self}: {reason}")
 
 
 def _logical(arguments: list[Compiled], *, stops_at: bool) -> Compiled:

@@ -45,9 +45,9 @@ class Template:
         try:
             compiled, end = _sequence(deque(pieces), {name: name for name in _NAMES})
         except RecursionError:
-            raise ValueError("the template is nested too deeply") from None
+            raise ValueError("The template is nested too deeply.") from None
         if end is not None:
-            raise ValueError(f"{end} has no beginning; remove it")
+            raise ValueError(f"{end} has no matching opening block. Remove it.")
         code = re.sub(QUOTED, "", " ".join(pieces[1::2]))
         uses_value, queries = (
             re.search(r"\$value|\.Value", code),
@@ -90,7 +90,7 @@ def _sequence(pieces: deque[str], scope: dict[str, str]) -> tuple[Compiled, Acti
     while True:
         plain = pieces.popleft()
         if "{{" in plain:
-            message = f"{plain[plain.index('{{') :]!r} is not closed; write {{{{ $value }}}}"
+            message = f"{plain[plain.index('{{') :]!r} is not closed. Add the closing braces."
             raise ValueError(message)
         parts.append(plain)
         if not pieces:
@@ -148,5 +148,5 @@ def _otherwise(
         if not end.word:
             found, end = _sequence(pieces, scope)
     if end is None or end.text.strip() != "end":
-        raise ValueError(f"{opening} is not closed; write {{{{ end }}}} after it")
+        raise ValueError(f"{opening} is not closed. Add a matching {{{{ end }}}}.")
     return found or (lambda *_: "")

@@ -96,12 +96,12 @@ def rendered(
     elif not details:
         tables.append(_count_table(histories))
     if uncertain := sorted({rule for each in histories.values() for rule in each.uncertain}):
-        reason = "the server refused parts of the period"
+        reason = "the server rejected queries for part of the time range"
         tables.append(Text(f"Uncertain, because {reason}: {', '.join(uncertain)}."))
     if server := next(iter(histories.values())).server:
         return Group(*tables, Text(f"Evaluated on {server}."))
     used = {h.prometheus for h in histories.values() for r in h.rules if isinstance(r, AlertRule)}
-    return Group(*tables, *(Text(f"Evaluated as by Prometheus {each}.") for each in used))
+    return Group(*tables, *(Text(f"Evaluated with Prometheus {each} semantics.") for each in used))
 
 
 def _messages(history: AlertHistory, name: str, found: Assessment | None) -> list[dict[str, Any]]:
@@ -170,7 +170,7 @@ def _episode_table(history: AlertHistory, suffix: str, clock: Clock) -> Renderab
 def _count_table(histories: Mapping[str, AlertHistory]) -> RenderableType:
     """Return a line for each set of rules and rule, for settings without incidents to find."""
     table = plain_table("Alerts by setting", ("rules", "rule"), ("alerts", "borderline", "firing"))
-    table.caption = "--incidents FILE shows which are useful"
+    table.caption = "pass --incidents FILE to score each setting"
     for name, history in histories.items():
         for rule in history.rules:
             fired = history.episodes.drop_nulls("firing_at").filter(rule=rule.name)
@@ -198,7 +198,7 @@ def _message_table(messages: list[dict[str, Any]], clock: Clock) -> RenderableTy
         state = "reminder" if row["reminder"] else row["state"]
         table.add_row(time, Text(row["receiver"]), state, Text(", ".join(about)))
     if len(messages) > MOST_MESSAGES:
-        table.caption = f"the first {MOST_MESSAGES}; --json lists all"
+        table.caption = f"first {MOST_MESSAGES} shown; use --json for all"
     return table
 
 
@@ -226,7 +226,7 @@ def _assessment_table(found: Assessment) -> RenderableType:
     headings = ("found", *(heading for heading, _ in columns.values()))
     table = plain_table("Incidents found by the rules", ("rules",), headings)
     if not weekly:
-        table.caption = f"pages a week need a recording of at least {LEAST_DAYS} days"
+        table.caption = f"weekly page counts require a recording of at least {LEAST_DAYS} days"
     for whole in found.summary.iter_rows(named=True):
         for row in (whole, *found.by_rule.filter(rules=whole["rules"]).iter_rows(named=True)):
             table.add_row(

@@ -92,7 +92,8 @@ class ThresholdRuleSpec(RuleSpec, of=ThresholdRule):
             and data.get("measurement") is None
         ):
             message = (
-                f"expected a number, not {shortened(threshold)}; a count, rate or ratio has no unit"
+                f"Expected a number, got {shortened(threshold)}. A count, rate or ratio has no "
+                "unit."
             )
             refuse([(("threshold",), message)])
         return data
@@ -130,7 +131,7 @@ class RuleFileSpec(FileSection):
     @model_validator(mode="after")
     def _can_be_evaluated(self) -> Self:
         if self.file is not None and self.groups:
-            refuse([(("groups",), "give either file or groups")])
+            refuse([(("groups",), "Specify exactly one of 'file' and 'groups'.")])
         for each in self.groups:
             each.group()
         return self
@@ -189,7 +190,7 @@ class RuleFile(Section):
         check_names(self.rules)
         refuse(
             [
-                (path, "a rule file cannot name another; give both to the command")
+                (path, "A rule file cannot include another file. Pass both files to the command.")
                 for path, _ in tables_in(self)
             ]
         )

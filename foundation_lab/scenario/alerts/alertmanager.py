@@ -45,8 +45,8 @@ def recipients_in(path: str | Path, note: Callable[[str], object]) -> Recipients
     documents = read_documents(expanded(path))
     found = [part for each in unpacked(documents, "route") for part in _with_route(each)]
     if not found:
-        hint = "give the alertmanager.yml itself, with the keys 'route' and 'receivers'"
-        raise InvalidFile(Problem.at(documents[0].place(()), "there is no route", hint))
+        hint = "pass an alertmanager.yml with top-level 'route' and 'receivers' keys"
+        raise InvalidFile(Problem.at(documents[0].place(()), "No route is defined", hint))
     # The values of a chart may have another `route`, for the HTTP traffic of Kubernetes.
     document = next((each for each in found if "receivers" in each.data), found[0])
     recipients = validated(document, _Configuration).recipients()
@@ -184,11 +184,13 @@ class _Configuration(ForeignSection):
     def _names_are_valid(self) -> Self:
         problems = list(self._unknown_names(self.route, ("route",)))
         if not self.route.receiver or self.route.built().matchers:
-            problems.append((("route",), "the top route needs a receiver, and has no matchers"))
+            problems.append(
+                (("route",), "The root route must have a receiver and must not have matchers.")
+            )
         for key in ("receivers", "time_intervals", "mute_time_intervals"):
             names = [each.name for each in getattr(self, key)]
             problems += [
-                ((key, number, "name"), f"{name!r} is defined twice; rename one")
+                ((key, number, "name"), f"{name!r} is defined twice. Rename one of them.")
                 for number, name in enumerate(names)
                 if name in names[:number]
             ]

@@ -25,8 +25,8 @@ if TYPE_CHECKING:
 _Notes: TypeAlias = "Iterator[tuple[DataPath, str, str]]"
 """The path, the message and the remedy of each note."""
 
-_REFUSED: Final = "Alertmanager refuses"
-_REFUSED_EARLIER: Final = "Alertmanager before 0.27 refuses"
+_REFUSED: Final = "Alertmanager does not accept"
+_REFUSED_EARLIER: Final = "Alertmanager versions before 0.27 do not accept"
 
 _INTEGRATIONS: Final = (
     "discord", "email", "incidentio", "jira", "mattermost", "msteams", "msteamsv2", "opsgenie",
@@ -49,9 +49,13 @@ def _on_configuration(data: Mapping[str, Any]) -> _Notes:
     top = data["route"]
     for key in ("mute_time_intervals", "active_time_intervals"):
         if top.get(key):
-            yield ("route", key), f"{_REFUSED} this in the top route", "move it to a child route"
+            yield (
+                ("route", key),
+                f"{_REFUSED} this key in the root route",
+                "move it to a child route",
+            )
     if is_true(top.get("continue")):
-        yield ("route", "continue"), f"{_REFUSED} this in the top route", "remove it"
+        yield ("route", "continue"), f"{_REFUSED} this key in the root route", "remove it"
     yield from _on_route(top, ("route",))
     for path, rule in _entries(data, "inhibit_rules"):
         yield from _on_label_names(rule, path, "equal")
@@ -63,7 +67,7 @@ def _on_configuration(data: Mapping[str, Any]) -> _Notes:
     if isinstance(data.get("global"), dict):
         yield from _on_durations(data["global"], ("global",), "resolve_timeout")
     if not isinstance(data.get("templates") or [], list):
-        yield ("templates",), f"{_REFUSED} a single value here", "write a list"
+        yield ("templates",), f"{_REFUSED} a single value here", "use a list"
 
 
 def _on_route(route: Mapping[str, Any], path: DataPath) -> _Notes:
@@ -74,15 +78,15 @@ def _on_route(route: Mapping[str, Any], path: DataPath) -> _Notes:
     if labels and "..." in route["group_by"]:
         yield (
             (*path, "group_by"),
-            f"{_REFUSED} '...' beside other labels",
+            f"{_REFUSED} '...' together with other labels",
             "remove one or the other",
         )
     if len(set(labels)) < len(labels):
-        yield (*path, "group_by"), f"{_REFUSED} a label that is given twice", "remove one"
+        yield (*path, "group_by"), f"{_REFUSED} duplicate labels", "remove the duplicate"
     if route.get("continue") in ("true", "false"):
-        yield (*path, "continue"), f"{_REFUSED} a flag in quotes", "remove the quotes"
+        yield (*path, "continue"), f"{_REFUSED} a quoted boolean", "remove the quotes"
     if "continue_" in route:
-        yield (*path, "continue_"), f"{_REFUSED} this key", "write continue"
+        yield (*path, "continue_"), f"{_REFUSED} this key", "rename it to 'continue'"
     for inner_path, inner in _entries(route, "routes", path):
         yield from _on_route(inner, inner_path)
 
@@ -107,7 +111,7 @@ def _on_matchers(section: Mapping[str, Any], path: DataPath, side: str = "") -> 
         if classic_matchers(text) is None:
             yield place, f"{_REFUSED_EARLIER} this matcher", 'write it as name="value"'
         elif text.endswith("}") and not text.endswith('"}') and not text.startswith("{") and found:
-            message = f"Alertmanager removes the last brace, and reads {found[-1]}"
+            message = f"Alertmanager strips the closing brace and parses this as {found[-1]}"
             yield place, message, "put the value in double quotes"
         for each in found:
             if "~" in each.operator:
@@ -122,7 +126,7 @@ def _on_older_matchers(section: Mapping[str, Any], path: DataPath, side: str) ->
             if not LABEL_NAME.fullmatch(name):
                 yield place, f"{_REFUSED} the label name {name!r} here", f"use {side}matchers"
             if key.endswith("_re") and value is None:
-                yield place, f"{_REFUSED} a missing pattern", 'write ""'
+                yield place, f"{_REFUSED} a missing pattern", 'use "" for an empty pattern'
             elif key.endswith("_re"):
                 yield from _on_pattern(f"(?:{value})", place)
 
@@ -136,9 +140,17 @@ def _on_receiver(receiver: Mapping[str, Any], path: DataPath) -> _Notes:
     known = [f"{kind}_configs" for kind in _INTEGRATIONS]
     for key, value in receiver.items():
         if key not in ("name", "labels", *known):
-            yield (*path, key), f"{_REFUSED} this key", "use one such as webhook_configs"
+            yield (
+                (*path, key),
+                f"{_REFUSED} this key",
+                "use an integration key such as webhook_configs",
+            )
         elif key in known and not isinstance(value or [], list):
-            yield (*path, key), f"{_REFUSED} a single integration", "write a list: begin it with -"
+            yield (
+                (*path, key),
+                f"{_REFUSED} an integration outside a list",
+                "start the entry with a dash",
+            )
         elif key in known:
             for place, settings in _entries(receiver, key, path):
                 yield from _on_integration(settings if isinstance(settings, dict) else {}, place)
@@ -147,9 +159,9 @@ def _on_receiver(receiver: Mapping[str, Any], path: DataPath) -> _Notes:
 def _on_integration(settings: Mapping[str, Any], path: DataPath) -> _Notes:
     flag = settings.get("send_resolved")
     if flag is not None and str(flag).lower() not in _FLAGS:
-        yield (*path, "send_resolved"), f"{_REFUSED} this value", "write true or false"
+        yield (*path, "send_resolved"), f"{_REFUSED} this value", "use true or false"
     for key in get_close_matches("send_resolved", settings.keys() - {"send_resolved"}, cutoff=0.8):
-        yield (*path, key), f"{_REFUSED} this key", "write send_resolved"
+        yield (*path, key), f"{_REFUSED} this key", "rename it to 'send_resolved'"
 
 
 def _on_named_intervals(data: Mapping[str, Any]) -> _Notes:
@@ -157,8 +169,8 @@ def _on_named_intervals(data: Mapping[str, Any]) -> _Notes:
     for key in ("mute_time_intervals", "time_intervals"):
         for path, named in _entries(data, key):
             if key == "time_intervals" and named["name"] in older:
-                message = f"{_REFUSED} a name that mute_time_intervals has, too"
-                yield (*path, "name"), message, "rename one"
+                message = f"{_REFUSED} a name that is also defined in mute_time_intervals"
+                yield (*path, "name"), message, "rename one of them"
             for place, interval in _entries(named, "time_intervals", path):
                 yield from _on_interval(interval, place)
 
@@ -173,8 +185,8 @@ def _on_interval(interval: Mapping[str, Any], path: DataPath) -> _Notes:
             if remedy := _remedy_for_range(key, str(entry)):
                 yield place, f"{_REFUSED} {entry!r}", remedy
     if interval.get("location") == "Local":
-        message = "the zone of Alertmanager's machine is unknown here, and is taken to be UTC"
-        yield (*path, "location"), message, "name a time zone such as Europe/Berlin"
+        message = "The Alertmanager host's time zone is unknown, so UTC is assumed"
+        yield (*path, "location"), message, "specify a time zone such as Europe/Berlin"
 
 
 def _remedy_for_range(key: str, text: str) -> str:
@@ -182,10 +194,10 @@ def _remedy_for_range(key: str, text: str) -> str:
     if " " in text:
         return "remove the spaces"
     if key == "weekdays" and re.search(r"\d", text):
-        return "write the names of the days"
+        return "use weekday names"
     days = re.fullmatch(r"(\d+):(-\d+)", text) if key == "days_of_month" else None
     if days and int(days[1]) > _SHORTEST_MONTH + int(days[2]):
-        return f"write the end as a positive day, as in {days[1]}:31"
+        return f"end the range with a positive day, as in {days[1]}:31"
     return ""
 
 

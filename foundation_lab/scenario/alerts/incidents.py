@@ -17,7 +17,7 @@ from foundation_lab.instants import reached
 from foundation_lab.tables.files import read_table
 from foundation_lab.tables.numbers import DAY, extremes
 from foundation_lab.tables.parse_options import ParseOptions
-from foundation_lab.tables.table import Table
+from foundation_lab.tables.table import Table, without_remedy
 from foundation_lab.tables.times.number_times import YEAR_1970, YEAR_2100
 
 _TIMESTAMP: Final = 1e9
@@ -41,7 +41,7 @@ def incidents_in(path: Path, clock: Clock, note: Callable[[str], object]) -> lis
     found = []
     for row, (start, end, name) in enumerate(zip(starts, ends, names, strict=True)):
         if not reached(start, end):
-            table.refuse(row, "the incident ends before it starts; correct the row")
+            table.refuse(row, "The incident ends before it starts. Check its start and end times.")
         if reached(0, end) and reached(start, clock.length):
             found.append(Incident(start, end, name or ""))
     for text in table.notes:
@@ -49,8 +49,8 @@ def incidents_in(path: Path, clock: Clock, note: Callable[[str], object]) -> lis
     if len(found) < len(starts):
         period = clock.period(0, clock.length, date=True)
         note(
-            f"{path}: {len(starts) - len(found)} of {len(starts)} incidents are left out, because "
-            f"they are outside the recording ({period})"
+            f"{path}: Skipped {len(starts) - len(found)} of {len(starts)} incidents because they "
+            f"are outside the recording ({period})."
         )
     return found
 
@@ -76,7 +76,7 @@ def _as_days(table: Table, clock: Clock) -> tuple[list[float], list[float]] | No
     is_near = (starts > -DAY) & (ends < clock.length + DAY)
     if not is_near.any():
         return None
-    table.note("the times were read as the day numbers of a spreadsheet")
+    table.note("times were read as spreadsheet serial dates")
     return starts.to_list(), ends.to_list()
 
 
@@ -107,8 +107,8 @@ def _seconds(table: Table, name: str, clock: Clock) -> list[float]:
         instants = table.times(name, name).seconds
     except InvalidFile as error:
         # The remedies of tables name options that only scenarios have.
-        problem = str(error).rpartition("; ")[0] or str(error)
-        raise InvalidFile(f"{problem}; write each time as 2026-01-31T12:00:00Z") from None
+        problem = without_remedy(str(error))
+        raise InvalidFile(f"{problem}. Use timestamps such as 2026-01-31T12:00:00Z.") from None
     return [each - clock.origin(name).timestamp() for each in instants]
 
 
@@ -126,8 +126,8 @@ def _on_clock(table: Table, row: int, name: str, text: str, clock: Clock) -> flo
 
 def _need_date(table: Table, clock: Clock) -> None:
     if clock.start is None:
-        message = "the incidents have dates, but the recording has none; give one with --start"
-        table.refuse(0, f"{message}, or write seconds")
+        message = "The incidents have dates, but the recording does not. Set its date with --start"
+        table.refuse(0, f"{message}, or specify the incident times in seconds.")
 
 
 def _zone(clock: Clock) -> str | None:

@@ -54,7 +54,7 @@ class SecretSpec(Section):
     @model_validator(mode="after")
     def _has_one_origin(self) -> SecretSpec:
         if (self.env is None) == (self.file is None):
-            message = "name either the environment variable (env) or the file with the secret"
+            message = "Specify exactly one source for the secret: 'env' or 'file'."
             raise ValueError(message)
         return self
 
@@ -211,7 +211,10 @@ class Missing:
 
     def notify(self, notification: Notification) -> None:
         """Refuse a notification."""
-        raise LookupError(f"the run has no notifier of this name for {notification.alert_id!r}")
+        raise LookupError(
+            f"No notifier named {self.name!r} was passed to the run, so {notification.alert_id!r} "
+            "was not sent."
+        )
 
     def flush(self) -> None:
         """Do nothing."""

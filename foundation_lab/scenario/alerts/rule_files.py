@@ -26,10 +26,10 @@ def usable_groups(documents: Sequence[Document], note: Callable[[str], object]) 
     """Return the groups in the documents of a file; notes and errors as in `lab.read_rules`."""
     parts = list(_with_groups(documents))
     if not parts:
-        hint = "give a file with the key 'groups', or a resource of the kind PrometheusRule"
+        hint = "pass a file with a 'groups' key, or a PrometheusRule resource"
         if "route" in documents[0].data:
-            hint = "give a configuration of Alertmanager with --alertmanager"
-        raise InvalidFile(Problem.at(documents[0].place(()), "there are no rules", hint))
+            hint = "use --alertmanager to pass an Alertmanager configuration"
+        raise InvalidFile(Problem.at(documents[0].place(()), "No rules found", hint))
     groups = []
     problems: list[Problem] = []
     has_rules = False
@@ -85,12 +85,12 @@ def _usable(entry: RuleEntry, source: Document, problems: list[Problem]) -> Rule
             annotations[name] = f"{{{{ {quoted(text)} }}}}"
             place, message = (
                 source.place(("annotations", name)),
-                f"rule {entry.name!r}: {name}: {error}",
+                f"Rule {entry.name!r}: {name}: {error}",
             )
-            problems.append(Problem.at(place, message, "the annotation stays as it is written"))
+            problems.append(Problem.at(place, message, "the annotation is kept as plain text"))
     entry = entry.model_copy(update={"annotations": annotations})
     if problem := entry.problem():
-        problems.append(Problem.at(source.place(problem[0]), problem[1], "the rule is left out"))
+        problems.append(Problem.at(source.place(problem[0]), problem[1], "the rule was skipped"))
         return None
     problems += _refused_by_prometheus(entry, source)
     return entry
@@ -101,8 +101,8 @@ def _refused_in_group(
 ) -> list[Problem]:
     problems = _refused_durations(source, "interval", "query_offset")
     if group.name in (each.name for each in earlier):
-        message = f"Prometheus refuses a second group called {group.name!r} in a file"
-        problems.append(Problem.at(source.place(("name",)), message, "rename one"))
+        message = f"Prometheus does not accept two groups named {group.name!r} in one file"
+        problems.append(Problem.at(source.place(("name",)), message, "rename one of them"))
     return problems
 
 
@@ -110,24 +110,26 @@ def _refused_by_prometheus(entry: RuleEntry, source: Document) -> list[Problem]:
     """Return the parts of a usable rule for which Prometheus would refuse the whole file."""
     problems = _refused_durations(source, "for", "keep_firing_for")
     if "for_" in source.data:
-        message = f"rule {entry.name!r}: Prometheus refuses the key for_"
-        problems.append(Problem.at(source.place(("for_",)), message, "write for"))
+        message = f"Rule {entry.name!r}: Prometheus does not accept the key 'for_'"
+        problems.append(Problem.at(source.place(("for_",)), message, "rename it to 'for'"))
     for key, templates in (("labels", entry.labels), ("annotations", entry.annotations)):
         for name, text in templates.items():
             if entry.alert and re.search(r"\{\{\s+/\*|\*/\s+\}\}", text):
-                message = f"rule {entry.name!r}: Prometheus refuses spaces around a comment"
+                message = f"Rule {entry.name!r}: Prometheus does not accept spaces around a comment"
                 place = source.place((key, name))
                 problems.append(Problem.at(place, message, "write {{/* comment */}}"))
     with already_checked():
         expression = cast("Expression", entry.rule().expr)
     for found in refused_patterns(expression):
-        message = f"rule {entry.name!r}: Prometheus refuses {found.part} in a regular expression"
+        message = (
+            f"Rule {entry.name!r}: Prometheus does not accept {found.part} in a regular expression"
+        )
         problems.append(Problem.at(source.place(("expr",)), message, found.remedy))
     return problems
 
 
 def _refused_durations(source: Document, *keys: str) -> list[Problem]:
     return [
-        Problem.at(source.place((key,)), f"Prometheus refuses {problem}", remedy)
+        Problem.at(source.place((key,)), f"Prometheus does not accept {problem}", remedy)
         for key, problem, remedy in duration_problems(source.data, keys)
     ]

@@ -34,7 +34,7 @@ def _duration(value: Any) -> Any:
     """Return a duration of Prometheus, which has a unit unless it is 0."""
     text = _text(value)
     if isinstance(text, str) and seconds(text) and not text.rstrip()[-1].isalpha():
-        raise ValueError(f"a duration needs a unit: write {text}s for seconds")
+        raise ValueError(f"The duration has no unit. Use {text}s for seconds.")
     return text
 
 
@@ -92,9 +92,14 @@ class RuleEntry(ForeignSection, of=AlertRule, without=("name",)):
     @model_validator(mode="after")
     def _has_one_kind(self) -> Self:
         if (self.alert is None) == (self.record is None):
-            raise ValueError("a rule has either 'alert' or 'record', with its name")
+            raise ValueError(
+                "A rule must have exactly one of 'alert' and 'record', set to the rule's name."
+            )
         if self.record is not None and (keys := self.arguments().keys() - {"expr", "labels"}):
-            message = f"rule {self.record!r}: a recording rule has no {min(keys).strip('_')!r}"
+            message = (
+                f"Rule {self.record!r}: {min(keys).strip('_')!r} is not allowed in a recording "
+                "rule. Remove it."
+            )
             raise ValueError(message)
         return self
 
@@ -118,7 +123,7 @@ class RuleEntry(ForeignSection, of=AlertRule, without=("name",)):
                 self.rule()
         except ValueError as error:
             text = str(error)
-            place = ("expr",) if text.startswith(f"rule {self.name!r}: expr=") else ()
+            place = ("expr",) if text.startswith(f"Rule {self.name!r}: expr=") else ()
             return place, text.replace(f"expr={self.expr!r}: ", "") if len(self.expr) > 80 else text
         return None
 

@@ -31,7 +31,7 @@ MAX_WAITING: Final = 10_000
 MAX_STEPS_FACTOR: Final = 10_000
 """Maximum factor that the overlapping occurrences of an unlimited load step add to the first."""
 
-FEWER_TIMES: Final = "give a small number in when.times"
+FEWER_TIMES: Final = "Set when.times to a small number"
 
 
 def is_unlimited(fault: FaultSection) -> bool:
@@ -92,8 +92,8 @@ def limit_load(sim: Simulation, scenario: Scenario, step: LoadStepSpec, rate: fl
         escalates = is_unlimited(step) and power(step.factor, repeats) > MAX_STEPS_FACTOR
         if escalates or rate * factor * (end - sim.now) > scenario.max_requests:
             raise RuntimeError(
-                f"{path}: {len(active)} overlapping load steps make {factor:.2g} times the load of "
-                f"{step.workload!r}; {FEWER_TIMES}, or a smaller factor"
+                f"{path}: {len(active)} overlapping load steps multiply the {step.workload!r} "
+                f"load by {factor:.2g}. {FEWER_TIMES}, or reduce the factor."
             )
 
     where = {"service": step.workload, "kind": step.tag()}
@@ -132,8 +132,8 @@ def _trigger_counter(path: str, delay: float, kinds: set[str]) -> Callable[[Reco
             times.append(record.time)
             if len(times) == MAX_WAITING and not passed(times[0] + delay, record.time):
                 raise RuntimeError(
-                    f"{path}: its occurrences multiply: faults have triggered it {MAX_WAITING:,} "
-                    f"times within {delay:g} s; {FEWER_TIMES}"
+                    f"{path}: Runaway fault, triggered by faults {MAX_WAITING:,} times within "
+                    f"{delay:g} s. {FEWER_TIMES}."
                 )
 
     return count

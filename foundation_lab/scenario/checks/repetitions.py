@@ -53,14 +53,14 @@ class Repetitions(NamedTuple):
     what: str
 
 
-DELIVERIES = "deliveries of messages that fail"
-ATTEMPTS = "attempts of a call that fails"
-FAILING_REQUESTS = "requests that fail at once"
+DELIVERIES = "deliveries of failing messages"
+ATTEMPTS = "attempts of a failing call"
+FAILING_REQUESTS = "requests that fail immediately"
 
 REMEDIES = {
-    DELIVERIES: "give a longer retry_delay or a small max_deliveries",
-    ATTEMPTS: "give a longer delay or a small max_attempts",
-    FAILING_REQUESTS: "give a longer think_time",
+    DELIVERIES: "Increase retry_delay or lower max_deliveries",
+    ATTEMPTS: "Increase the delay or lower max_attempts",
+    FAILING_REQUESTS: "Increase think_time",
 }
 
 

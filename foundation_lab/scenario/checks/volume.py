@@ -50,13 +50,13 @@ ENDLESS = 1e9
 INNER_PERIODS = (*PERIODS, "interval", "keepalive_time", "resend_interval")
 """Keys with such a period at any depth of services and agents; the activity may pause."""
 
-WITH_STEPS = "requests with its load steps"
-SELF_TRIGGERED = "occurrences that trigger each other"
+WITH_STEPS = "requests (including load steps)"
+SELF_TRIGGERED = "self-triggered occurrences"
 PERIODIC = "periods"
 REMEDIES = {
-    WITH_STEPS: "give the steps a smaller factor, fewer times or a shorter duration",
+    WITH_STEPS: "Reduce the factor, count or duration of the load steps",
     SELF_TRIGGERED: FEWER_TIMES,
-    PERIODIC: "give a longer period",
+    PERIODIC: "Increase the period",
     **repetitions.REMEDIES,
 }
 
@@ -124,8 +124,8 @@ def refuse_excessive_load(scenario: Scenario) -> None:
     """
     limit = scenario.max_requests
     endless = [
-        f"{volume} in {scenario.horizon:g} s, and a run may have {limit:g}; "
-        f"{REMEDIES.get(volume.what, 'lower the rate or the horizon')}, or set max_requests"
+        f"{volume} in {scenario.horizon:g} s would exceed the limit of {limit:g} per run. "
+        f"{REMEDIES.get(volume.what, 'Lower the rate or the horizon')}, or raise max_requests."
         for volume in volumes(scenario)
         if volume.number > limit
     ]
@@ -183,8 +183,8 @@ def _too_many_users(scenario: Scenario) -> Iterator[str]:
             users = _users(workload) * max(factor for _, factor in periods)
             if users > MOST_OBJECTS:
                 yield (
-                    f"workloads.{name}: its load steps make {users:.2g} users, and it may have "
-                    f"{MOST_OBJECTS:,}; {REMEDIES[WITH_STEPS]}"
+                    f"workloads.{name}: Load steps would create {users:.2g} users, but the limit "
+                    f"is {MOST_OBJECTS:,}. {REMEDIES[WITH_STEPS]}."
                 )
 
 
@@ -237,7 +237,10 @@ def _requests(scenario: Scenario, workload: WorkloadSpec, seconds: float) -> flo
     if isinstance(workload, ReplaySpec):
         traffic = workload.traffic()
         if traffic is None:
-            raise TypeError(f"{workload.recording!r} must be read first; use load_scenario")
+            raise TypeError(
+                f"Recording {workload.recording!r} has not been loaded. Load the scenario with "
+                "load_scenario()."
+            )
         rounds = seconds * workload.speed / traffic.length
         return float(
             workload.scale * len(traffic.requests) * min(rounds, workload.repeat or rounds)

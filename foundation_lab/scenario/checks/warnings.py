@@ -51,7 +51,7 @@ def load_warnings(scenario: Scenario) -> Iterator[str]:
     yield from _of_overload(scenario, targets)
     for name, service in scenario.services.items():
         if service.tag() == "consumer" and (loop := message_loop(name, targets)):
-            yield f"services.{name}: a message can return without end ({' -> '.join(loop)})"
+            yield f"services.{name}: Messages may loop forever ({' -> '.join(loop)})."
 
 
 def _of_untested_faults(scenario: Scenario) -> Iterator[str]:
@@ -60,15 +60,16 @@ def _of_untested_faults(scenario: Scenario) -> Iterator[str]:
         begins = first_chance(fault.time())
         if starts_too_late(begins, scenario.horizon):
             yield (
-                f"faults.{number}: the {fault.tag()} never happens: it would begin at {begins:g} "
-                f"s, and horizon={scenario.horizon:g} ends the run"
+                f"faults.{number}: The {fault.tag()} fault never occurs, because it starts at "
+                f"{begins:g} s and the run ends at horizon={scenario.horizon:g}. Start it "
+                "earlier, or extend the run."
             )
         if fault.tag() == "capacity_loss" and not has_effect(
             fault.build(), _server(scenario, fault.service)
         ):
             yield (
-                f"faults.{number}: the capacity_loss has no effect, because {fault.service!r} has "
-                "no limit of workers; give it a number of workers"
+                f"faults.{number}: capacity_loss has no effect, because {fault.service!r} has "
+                "unlimited workers. Set 'workers' on that service."
             )
 
 
@@ -77,8 +78,8 @@ def _of_faults(scenario: Scenario) -> Iterator[str]:
         when = fault.when
         if isinstance(when, OnEventSpec) and not when.where and when.repeats_on(("fault",)):
             yield (
-                f"faults.{number}: the {fault.tag()} can trigger itself, so its occurrences can "
-                "multiply; give when a number in times, or select other faults with where"
+                f"faults.{number}: The {fault.tag()} fault can trigger itself, so its occurrences "
+                "can multiply. Set when.times, or use 'where' to match only other faults."
             )
         repeats = (
             when
@@ -89,13 +90,13 @@ def _of_faults(scenario: Scenario) -> Iterator[str]:
         if when and repeats and isinstance(fault, LoadStepSpec) and fault.factor > 1:
             times = when.times or 10
             yield (
-                f"faults.{number}: load steps without an end multiply: {times} of them make "
-                f"{_figure(power(fault.factor, times))} times the load; add a duration to when"
+                f"faults.{number}: Load steps that never end multiply: {times} steps produce "
+                f"{_figure(power(fault.factor, times))} times the load. Set when.duration."
             )
         elif isinstance(fault, LoadStepSpec) and fault.factor > 1 and is_unlimited(fault):
             yield (
-                f"faults.{number}: load steps multiply if more load causes more of their events; "
-                "give when a number in times"
+                f"faults.{number}: Load steps can multiply if the extra load triggers further "
+                "steps. Set when.times."
             )
 
 
@@ -116,9 +117,9 @@ def _of_caches(scenario: Scenario) -> Iterator[str]:
             cache = scenario.services.get(name)
             if cache is not None and cache.tag() == "cache" and rate:
                 yield (
-                    f"workloads.{client}: all requests have the same key, so the cache {name!r} "
-                    f"loads one value every {cache.ttl:g} s for {_figure(rate)} requests/s; add "
-                    "keys: {kind: zipf, count: 1000}, or keys: null if one key is intended"
+                    f"workloads.{client}: All requests have the same key, so cache {name!r} loads "
+                    f"only one value every {cache.ttl:g} s at {_figure(rate)} requests/s. Add "
+                    "'keys: {kind: zipf, count: 1000}', or 'keys: null' if this is intended."
                 )
 
 
@@ -145,10 +146,10 @@ def _of_overload(scenario: Scenario, services: Targets) -> Iterator[str]:
         capacity = _capacity(services, name)
         if capacity and round(rate / capacity, 2) > (INTENDED_OVERLOAD if name in limited else 1):
             yield (
-                f"services.{name}: the load{' before the cache' if name in cached else ''} is "
-                f"{_figure(rate / capacity)} times its capacity: {_figure(rate)} requests/s "
-                f"arrive, and it can serve {_figure(capacity)}/s; lower the rate, add capacity, or "
-                "check the unit of its times (20 is 20 s; 20ms is 0.02 s)"
+                f"services.{name}: The load{' before the cache' if name in cached else ''} is "
+                f"{_figure(rate / capacity)} times its capacity ({_figure(rate)} requests/s "
+                f"arrive, but it can serve {_figure(capacity)}/s). Lower the rate, add capacity, "
+                "or check the time units (20 means 20 s, not 20ms)."
             )
 
 

@@ -4,6 +4,8 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Any, NamedTuple
 
+from foundation_lab.scenario.documents.diagnostics import dotted
+
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator
 
@@ -58,6 +60,22 @@ def entries_of(data: Data) -> dict[Any, Data]:
     if isinstance(data, list):
         return dict(enumerate(data))
     return data if isinstance(data, dict) else {}
+
+
+def full_path_hint(data: Data, ending: DataPath) -> str:
+    """Return a hint with the longer path that has this ending, or "" unless there is exactly one.
+
+    >>> full_path_hint({"services": {"db": {"size": 4}}}, ("db", "size"))
+    'did you mean services.db.size?'
+    """
+    found = [path for path in _paths(data) if path[1:][-len(ending) :] == ending]
+    return f"did you mean {dotted(found[0])}?" if len(found) == 1 else ""
+
+
+def _paths(data: Data) -> Iterator[DataPath]:
+    for step, value in entries_of(data).items():
+        yield (step,)
+        yield from ((step, *inner) for inner in _paths(value))
 
 
 def _resolved(location: DataPath, data: Data, accepts: Callable[[Data], bool]) -> DataPath:

@@ -47,7 +47,7 @@ class Problem:
         path: Dotted path of the value, such as `faults[2].start`; empty for the whole file.
         value: The invalid value, shortened; empty if there is none.
         message: Description of the problem.
-        hint: How to solve the problem; empty if the message says it.
+        hint: How to solve the problem, printed as a second sentence; may be empty.
         known: All valid keys or values, if they can be listed.
     """
 
@@ -79,9 +79,10 @@ class Problem:
         where = str(Place(self.file, self.line, self.column))
         text = ": ".join(part for part in (where, self.path, self.message) if part)
         if self.hint:
-            text += f" — {self.hint}"
+            hint = self.hint[0].upper() + self.hint[1:]
+            text += f" {hint}" if text.endswith((".", "?")) else f". {hint}"
         if self.known:
-            text += f"\n    known: {', '.join(self.known)}"
+            text += f"\n    Available: {', '.join(self.known)}"
         return text
 
 
@@ -126,8 +127,8 @@ def unknown(kind: str, name: str, known: Iterable[str]) -> str:
     """Return the message for a `name` that is not among the `known` ones."""
     names = list(known)
     near = nearest(name, names)
-    hint = f"did you mean {near[0]!r}?" if near else f"there are: {', '.join(names) or 'none'}"
-    return f"there is no {kind} {name!r}; {hint}"
+    hint = f"Did you mean {near[0]!r}?" if near else f"Available: {', '.join(names) or 'none'}"
+    return f"Unknown {kind} {name!r}. {hint}"
 
 
 _short = reprlib.Repr()

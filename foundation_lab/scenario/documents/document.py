@@ -28,6 +28,7 @@ from pydantic.json_schema import GenerateJsonSchema
 from foundation_lab._commands.shell import quoted
 from foundation_lab.errors import InvalidFile, nearest
 from foundation_lab.output.reservation import expanded
+from foundation_lab.scenario.documents.data_paths import full_path_hint
 from foundation_lab.scenario.documents.diagnostics import (
     Data,
     DataPath,
@@ -142,10 +143,10 @@ def _named_text(source: str | os.PathLike[str], name: str | None) -> tuple[str, 
 
 def _document(root: Node | None, name: str) -> Document:
     if root is None:
-        raise InvalidFile(Problem.at(Place(name), "the file is empty", _BEGINNING))
+        raise InvalidFile(Problem.at(Place(name), "The file is empty", _BEGINNING))
     if not isinstance(root.content, dict):
         kind = "a list" if isinstance(root.content, list) else shortened(root.content)
-        message = f"expected a mapping at the top level, not {kind}"
+        message = f"Expected a mapping at the top level, got {kind}"
         raise InvalidFile(Problem.at(root.place, message, _BEGINNING))
     return Document(name, root)
 
@@ -164,7 +165,7 @@ def _schema_of(model: type[BaseModel], file: pathlib.Path | None) -> dict[str, A
     return json.loads(file.read_bytes()) if file and file.is_file() else schema(model)
 
 
-_BEGINNING = "begin with a `key: value` line"
+_BEGINNING = "start the file with a `key: value` line"
 
 
 def _text_of(path: pathlib.Path, name: str) -> str:
@@ -174,22 +175,27 @@ def _text_of(path: pathlib.Path, name: str) -> str:
             content = file.read(MAX_BYTES + 1)
     except FileNotFoundError:
         hint = _similar_file(path) or "check the path"
-        raise InvalidFile(Problem.at(place, "there is no such file", hint)) from None
+        raise InvalidFile(Problem.at(place, "No such file", hint)) from None
     except (OSError, ValueError) as error:
         if os.path.isdir(path):  # noqa: PTH112  (`is_dir` may raise; Windows says only "denied")
-            hint = "name a file inside it"
-            raise InvalidFile(Problem.at(place, "this is a folder", hint)) from None
-        message = f"can't be read: {getattr(error, 'strerror', None) or error}"
-        raise InvalidFile(Problem.at(place, message, "check the path and its rights")) from None
+            hint = "specify a file inside it"
+            raise InvalidFile(Problem.at(place, "Expected a file, got a directory", hint)) from None
+        message = f"Cannot read the file: {getattr(error, 'strerror', None) or error}"
+        raise InvalidFile(
+            Problem.at(place, message, "check the path and its permissions")
+        ) from None
     if len(content) > MAX_BYTES:
-        message = f"larger than {MAX_BYTES // 1_000_000} MB"
+        message = f"The file is larger than {MAX_BYTES // 1000000} MB"
         raise InvalidFile(Problem.at(place, message, "split the file"))
     encoding = unicode_encoding(content)
     try:
         return content.decode(encoding)
     except UnicodeDecodeError as error:
         before = content[: error.start].decode(encoding, errors="replace")
-        message = f"not {encoding.removesuffix('-sig').upper()}: byte 0x{content[error.start]:02x}"
+        message = (
+            f"The file is not valid {encoding.removesuffix('-sig').upper()} (byte "
+            f"0x{content[error.start]:02x})"
+        )
         place = Place(name, *end_of(before))
         raise InvalidFile(Problem.at(place, message, "save the file as UTF-8 text")) from None
 
@@ -285,8 +291,8 @@ class Document:
         place = Place(option) if at is None else at
         match = _OVERRIDE.fullmatch(override)
         if match is None:
-            hint = "write a path, `=` and a value, such as services.db.concurrency=8"
-            raise InvalidFile(Problem.at(place, "not an override", hint))
+            hint = "use PATH=VALUE, such as services.db.concurrency=8"
+            raise InvalidFile(Problem.at(place, "Invalid override", hint))
         steps = [
             _Index(index) if index else word or re.sub(r"\\(.)", r"\1", quoted)
             for word, index, quoted in _STEP.findall(match["path"])
@@ -347,25 +353,28 @@ def _replaced(node: Node, path: DataPath, steps: list[str], value: Node, place: 
         if index == length and not rest:
             return replace(node, content=[*entries, value])
         if index >= length:
-            hint = f"{here} is a list of {length}, counted from 0"
+            hint = f"the list {here} has length {length}, and indices start at 0"
             if step.isdecimal():
-                hint += f"; add an entry: {_set_option(f'{here}[{length}]', rest)}"
-            message = f"there is no entry {shortened(str(step))}"
+                hint += f". To append an entry, use {_set_option(f'{here}[{length}]', rest)}"
+            message = f"Invalid list index {shortened(str(step))}"
             raise InvalidFile(Problem.at(place, message, hint, path=(*path, step)))
         entries[index] = _replaced(entries[index], (*path, index), rest, value, place)
         return replace(node, content=entries)
     if not isinstance(node.content, dict):
-        message = f"{here} is {shortened(node.content)}, which has no keys"
-        hint = f"set all of it: {_set_option(here, steps)}"
+        message = (
+            f"Cannot set a key inside {here}, because {shortened(node.content)} is not a mapping"
+        )
+        hint = f"set the whole value with {_set_option(here, steps)}"
         raise InvalidFile(Problem.at(place, message, hint, path=(*path, step)))
     if len(path) == 2 and path[0] == "services":
         step = _name_in_use(step, node.content)
     begins_list = rest == ["0"] and isinstance(rest[0], _Index)
     if step not in node.content and rest and not begins_list:
         missing, known = (*path, step), tuple(node.content)
-        whole = f"set all of it: {_set_option(dotted(missing), rest)}"
-        hint = suggestion(step, known) or whole
-        message = f"there is no key {shortened(step)}"
+        longer = "" if path else full_path_hint(node.plain(), tuple(steps))
+        whole = f"set the whole value with {_set_option(dotted(missing), rest)}"
+        hint = suggestion(step, known) or longer or whole
+        message = f"Unknown key {shortened(step)}"
         raise InvalidFile(Problem.at(place, message, hint, path=missing, known=known))
     inner = node.content.get(step, Node(place, None))
     content = {**node.content, str(step): _replaced(inner, (*path, step), rest, value, place)}

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import re
 from collections.abc import Callable, Iterable, Iterator
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from types import UnionType
 from typing import Any, cast
 
@@ -12,7 +12,7 @@ from pydantic import ValidationError
 from pydantic_core import ErrorDetails
 
 from foundation_lab.quantities import HOW_TO_WRITE_SECONDS, PERCENTAGE, as_seconds, per_second
-from foundation_lab.scenario.documents.data_paths import data_path, value_at
+from foundation_lab.scenario.documents.data_paths import data_path, full_path_hint, value_at
 from foundation_lab.scenario.documents.diagnostics import (
     Data,
     DataPath,
@@ -96,16 +96,22 @@ def _findings(error: ErrorDetails, data: Data, schema: dict[str, Any]) -> Iterat
             whole = (*path, *inner)
             yield _Finding(whole, shortened(value_at(data, whole)), message)
     else:
-        yield _wrong_value(error, path, data)
+        found = _wrong_value(error, path, data)
+        if found.expected == "a mapping" and (kinds := known_tags(schema, path, data)):
+            hint = found.hint or "use {kind: …} with one of the kinds below"
+            found = replace(found, hint=hint, known=kinds)
+        yield found
 
 
 def _missing_key(
     path: DataPath, meaning: str, around: Data, known: tuple[str, ...] = ()
 ) -> _Finding:
-    message = f"required key {shortened(path[-1])} is missing"
-    hint = f"add it ({meaning.rstrip('.')})" if meaning else "add it"
+    message = f"Required key {shortened(path[-1])} is missing"
+    hint = f"add it ({meaning.partition('. ')[0].rstrip('.')})" if meaning else "add it"
     if isinstance(around, dict) and any(key.startswith(f"{path[-1]}:") for key in around):
         hint = _NO_SPACE
+    elif isinstance(around, dict) and path[-1] == "kind" and "type" in around:
+        hint = "rename 'type' to 'kind'"
     return _Finding(path, "", message, hint, known)
 
 
@@ -113,17 +119,32 @@ def _unknown_key(path: DataPath, data: Data, schema: dict[str, Any]) -> _Finding
     if misplaced := _misplaced_kind(path[:-1], data, schema):
         return misplaced  # equal for all its keys, and so reported once
     keys, key, value = known_keys(schema, path[:-1], data), path[-1], value_at(data, path)
-    known, message = tuple(keys), f"unknown key {shortened(key)}"
+    known, message = tuple(keys), f"Unknown key {shortened(key)}"
     name, colon, _ = str(key).partition(":")
     typed = _NO_SPACE if colon and name in known else ""
-    hint = typed or _similar_key(str(key), keys) or _remove_or_change_kind(path, data, schema)
+    hint = (
+        typed
+        or _similar_key(str(key), keys)
+        or (full_path_hint(data, path) if len(path) == 1 else "")
+        or _remove_or_change_kind(path, data, schema)
+    )
     for current, about in keys.items():
         if about.get("older_name") == key:  # accepted, unless the current key is there, too
-            message, hint = f"{key!r} is the older name of {current!r}", "give only one of the two"
+            message, hint = f"{key!r} is an older name for {current!r}", "specify only one of them"
     return _Finding(path, shortened(value), message, hint, known, at_key=True)
 
 
 _WORDS_FOR_SHARES = frozenset({"fraction", "percentage", "proportion", "ratio", "share"})
+
+_SYNONYMS = {
+    "horizon": {"duration", "until", "run_time"},
+    "concurrency": {"workers", "capacity", "threads"},
+    "max_attempts": {"retries", "max_retries"},
+    "until": {"end"},
+    "duration": {"end", "until"},
+    "service": {"target"},
+}
+"""For each key, the names that users guess for it and that a spelling check would not find."""
 
 
 def _similar_key(key: str, keys: dict[str, Any]) -> str:
@@ -132,6 +153,9 @@ def _similar_key(key: str, keys: dict[str, Any]) -> str:
     A word for a share can only mean a key that takes one. By its letters alone, ``fraction`` would
     be taken for ``duration``.
     """
+    for name, guesses in _SYNONYMS.items():
+        if name in keys and key in guesses:
+            return f"did you mean {name!r}?"
     if key not in _WORDS_FOR_SHARES:
         return suggestion(key, keys)
     shares = [name for name, about in keys.items() if _takes_a_share(about)]
@@ -152,7 +176,7 @@ def _misplaced_kind(path: DataPath, data: Data, schema: dict[str, Any]) -> _Find
     homes = [key for key in keys if kind in known_tags(schema, (*path, key), data)]
     if not homes:
         return None
-    message = f"a mapping of the kind {shortened(kind)} cannot stand here by itself"
+    message = f"A mapping of kind {shortened(kind)} cannot be used directly here"
     hint = f"wrap it in `{homes[0]}:`, as in {{{homes[0]}: {{kind: {kind}, …}}}}"
     return _Finding((*path, "kind"), shortened(kind), message, hint, tuple(keys))
 
@@ -174,13 +198,13 @@ def _remove_or_change_kind(path: DataPath, data: Data, schema: dict[str, Any]) -
     by_kind = dict(keys_by_kind(schema, path[:-1], data))
     if "quantiles" in by_kind and _PERCENTILE.fullmatch(key):
         keys = "this key" if key in by_kind["quantiles"] else "keys such as p50, p99 and p999"
-        return f"use the kind quantiles, which has {keys}, or remove it"
+        return f"use 'kind: quantiles', which accepts {keys}, or remove it"
     if key in by_kind:
-        return f"add an entry of the kind {key}, or remove it"
+        return f"add a separate entry with 'kind: {key}', or remove this key"
     fitting = (kind for kind, keys in by_kind.items() if len(given & keys) >= len(given & own))
     kinds = [kind for kind in fitting if key in by_kind[kind]]
     if 1 <= len(kinds) <= _FEW_KINDS:
-        return f"use the kind {' or '.join(kinds)}, which has this key, or remove it"
+        return f"change the kind to {' or '.join(kinds)}, which accepts this key, or remove it"
     return "remove it"
 
 
@@ -188,12 +212,12 @@ def _wrong_tag(error: ErrorDetails, path: DataPath, data: Data, schema: dict[str
     if error["type"] == "union_tag_not_found":
         known = known_tags(schema, path[:-1], data)
         around = value_at(data, path[:-1])
-        return _missing_key(path, "the kind of this entry", around, known)
+        return _missing_key(path, "one of the values below", around, known)
     known, tag = _quoted(error["ctx"]["expected_tags"]), value_at(data, path)
-    hint = suggestion(str(tag), known) or "use a known one"
+    hint = suggestion(str(tag), known) or "use one of the values below"
     if re.fullmatch(_SCHEDULE, str(tag)):
         hint = next((text for kind, text in _FOR_SCHEDULES.items() if kind in known), hint)
-    return _Finding(path, shortened(tag), f"unknown {path[-1]} {shortened(tag)}", hint, known)
+    return _Finding(path, shortened(tag), f"Unknown {path[-1]} {shortened(tag)}", hint, known)
 
 
 def _wrong_value(error: ErrorDetails, path: DataPath, data: Data) -> _Finding:
@@ -204,7 +228,7 @@ def _wrong_value(error: ErrorDetails, path: DataPath, data: Data) -> _Finding:
         return _Finding(path, shortened(value), str(context["error"]), at_key=at_key)
     if kind not in _EXPECTED:
         problem = error["msg"].removeprefix("Input ").replace("input", "it")
-        message = f"{problem}, not {shortened(value)}"
+        message = f"The value {problem}, got {shortened(value)}"
         return _Finding(path, shortened(value), message, at_key=at_key)
     limits = {key: f"{at:g}" if isinstance(at, float) else at for key, at in context.items()}
     expected = _PATTERNS.get(str(context.get("pattern"))) or _EXPECTED[kind].format_map(limits)
@@ -223,7 +247,7 @@ def _remedy(expected: str, value: Data) -> str:
         ):
             entries = ", ".join(each.strip() for each in str(value).split(","))
             return hint.format(shortened(value), entries=entries)
-    if isinstance(value, str) and expected in {"a number", "a whole number"}:
+    if isinstance(value, str) and expected in {"a number", "an integer"}:
         return _without_unit(value, whole=expected != "a number")
     return ""
 
@@ -245,8 +269,8 @@ def _without_unit(text: str, *, whole: bool) -> str:
     if factor is not None:
         return f"write {number * factor:.12g}"
     if as_seconds(text) is not None:
-        return "this key is not a length of time; give a plain number"
-    return "convert it to the unit of this key, and give the number alone"
+        return "use a plain number, because this setting is not a duration"
+    return "convert the value to this setting's unit, and omit the suffix"
 
 
 def _quoted(text: str) -> tuple[str, ...]:
@@ -282,7 +306,7 @@ def _merged(findings: list[_Finding]) -> Iterator[_Finding]:
         yield _Finding(
             path,
             same[0].value,
-            f"expected {expected}, not {same[0].value}",
+            f"Expected {expected}, got {same[0].value}",
             next((each.hint for each in same if each.hint), ""),
             tuple(dict.fromkeys(known for each in same for known in each.known)),
             at_key=at_key,
@@ -294,26 +318,27 @@ def _order(problem: Problem) -> tuple[bool, int, int]:
 
 
 _SECONDS = "a number of seconds"
+_NUMERIC = ".*number.*|an integer|at (least|most) .*"
 
 # Expected value by pydantic's error type; the `{}` fields come from the context of the error.
 _EXPECTED = {
-    "string_type": "text",
-    "string_too_short": "text of length {min_length} or more",
-    "string_too_long": "text of length {max_length} or less",
-    "string_pattern_mismatch": "text that matches the pattern {pattern}",
+    "string_type": "a string",
+    "string_too_short": "a string of {min_length} or more characters",
+    "string_too_long": "a string of at most {max_length} characters",
+    "string_pattern_mismatch": "a string matching the pattern {pattern}",
     "bool_type": "true or false",
     "bool_parsing": "true or false",
-    "int_type": "a whole number",
-    "int_parsing": "a whole number",
-    "int_from_float": "a whole number",
+    "int_type": "an integer",
+    "int_parsing": "an integer",
+    "int_from_float": "an integer",
     "float_type": "a number",
     "seconds_type": _SECONDS,
     "float_parsing": "a number",
     "finite_number": "a finite number",
     "greater_than": "a number greater than {gt}",
-    "greater_than_equal": "{ge} or a greater number",
+    "greater_than_equal": "at least {ge}",
     "less_than": "a number less than {lt}",
-    "less_than_equal": "{le} or a smaller number",
+    "less_than_equal": "at most {le}",
     "multiple_of": "a multiple of {multiple_of}",
     "none_required": "null",
     "dict_type": "a mapping",
@@ -327,13 +352,13 @@ _EXPECTED = {
     "frozen_set_type": "a list",
     "too_short": "{min_length} or more entries",
     "too_long": "{max_length} or fewer entries",
-    "literal_error": "a known value",
-    "enum": "a known value",
+    "literal_error": "one of the values below",
+    "enum": "one of the values below",
 }
 
 _A_NAME = (
-    "a name of letters from a to z, digits, '_', '.' and '-', which begins with one of the first "
-    "two"
+    "a name that starts with a letter or digit and contains only ASCII letters, digits, '_', '.' "
+    "and '-'"
 )
 _PATTERNS = {
     NAME: _A_NAME,
@@ -350,35 +375,39 @@ _FOR_SCHEDULES = {
 }
 """Hints for an unknown kind that means a schedule, by a kind that is valid in its place."""
 
-_NO_SPACE = "write a space after the colon"
+_NO_SPACE = "add a space after the colon"
 
 # Pattern of the expected value, type and pattern of the given value, and the hint.
 _MISTAKES: tuple[tuple[str, type | UnionType, str, str], ...] = (
-    (".*", type(None), ".*", "give it a value, or remove the key"),
-    ("true or false", str, "(?i:y|yes|on)", "write true; {} is text in YAML 1.2"),
-    ("true or false", str, "(?i:n|no|off)", "write false; {} is text in YAML 1.2"),
+    (".*", type(None), ".*", "set a value, or remove the key"),
+    ("true or false", str, "(?i:y|yes|on)", "use true, because {} is a string in YAML 1.2"),
+    ("true or false", str, "(?i:n|no|off)", "use false, because {} is a string in YAML 1.2"),
     (
-        ".*number.*",
+        _NUMERIC,
         str,
         r"[-+]?[\d_.]+(?:e[-+]?\d+)?",
-        "write the digits alone, without quotes or underscores",
+        "write the number without quotes or underscores",
     ),
     (
-        ".*number.*",
+        _NUMERIC,
         str,
         r"[-+]?[1-9]\d{0,2}(,\d{3})+",
-        "write thousands without a comma, and decimals with a point",
+        "remove the thousands separators, and use a point for decimals",
     ),
-    (".*number.*", str, r"[-+]?\d+,\d+", "write a decimal point, and no comma"),
+    (_NUMERIC, str, r"\d+-\d+", "use a single value or, with --vary, a range such as 2..8"),
+    (_NUMERIC, str, r"[-+]?\d+,\d+", "use a decimal point instead of a comma"),
     (
         _SECONDS,
         str,
         r"\d+(:\d+)+",
-        "write a length of time as 1h30m; a time of day, such as 02:00, needs the scenario's start",
+        (
+            "use a duration such as 1h30m. To use a time of day such as 02:00, set the scenario's "
+            "'start'"
+        ),
     ),
     (_SECONDS, str, r".*\d.*", HOW_TO_WRITE_SECONDS),
-    ("a whole number", float, r".*\.0", "write it without .0"),
-    ("text", bool | int | float, ".*", "put it in quotes"),
+    ("an integer", float, r".*\.0", "write it without .0"),
+    ("a string", bool | int | float, ".*", "put it in quotes"),
     ("a list", str, r"[^,]+(,[^,]+)+", "write it as a list: [{entries}]"),
     ("a list", bool | int | float | str, ".*", "write it as a list: [{}]"),
     ("a list", dict, ".*", "begin each entry with a dash"),

@@ -50,7 +50,7 @@ def plain_value(text: str) -> Scalar:
     if not _NUMBER.fullmatch(text):
         return text
     if len(text) > MAX_DIGITS:
-        raise ValueError(f"a number of {len(text)} characters")
+        raise ValueError(f"The number is too long ({len(text)} characters)")
     if text.startswith(("0o", "0x")):
         return int(text, base=0)
     if text.lstrip("+-").isdecimal():
@@ -197,7 +197,7 @@ class _NodeBuilder:
         for event in self._events:
             if isinstance(event, DocumentStartEvent) and roots and not foreign:
                 place = self._at_mark(event.start_mark)
-                self._stop(place, "a second document begins here", "keep one document in a file")
+                self._stop(place, "Found a second YAML document", "use one document per file")
             if isinstance(event, _ValueEvent):
                 roots.append(self._node(event, self._above))
         if self._problems:
@@ -234,10 +234,10 @@ class _NodeBuilder:
     def _check_tag(self, tag: str, place: Place, path: DataPath) -> None:
         tag = tag.replace(_STANDARD, "!!")
         if not self._may_be_secret(path):
-            self._add(place, f"the tag {shortened(tag)} is not allowed", "remove it", path)
+            self._add(place, f"The tag {shortened(tag)} is not allowed", "remove it", path)
         elif not (self._foreign and tag in _HARMLESS_TAGS):
-            message = "a value that begins with ! is a tag, which is not allowed"
-            self._add(place, message, "put it in quotes if it is text", path)
+            message = "A value that starts with ! is a YAML tag, which is not allowed"
+            self._add(place, message, "put it in quotes if it is a string", path)
 
     def _may_be_secret(self, path: DataPath) -> bool:
         """Return whether a value must not be quoted: a password may look like a tag or an alias."""
@@ -247,12 +247,12 @@ class _NodeBuilder:
         node = self._anchored.get(anchor)
         if node is None:
             inside = anchor in self._anchored
-            message = "is used inside its own value" if inside else "has no anchor before it"
-            hint = f"write &{anchor} before a value that comes earlier"
-            alias = f"the alias *{anchor}"
+            message = "is used inside its own value" if inside else "is undefined"
+            hint = f"define the anchor &{anchor} on an earlier value"
+            alias = f"The alias *{anchor}"
             if self._may_be_secret(path):
-                alias = "a value that begins with * is an alias, and this one"
-                hint = "put it in quotes if it is text, or correct the name"
+                alias = "A value that starts with * is a YAML alias, and this one"
+                hint = "put it in quotes if it is a string, or correct the name"
             self._add(place, f"{alias} {message}", hint, path)
             return Node(place, None)
         self._add_size(place, path, node.size, node.height)
@@ -263,7 +263,7 @@ class _NodeBuilder:
         for event in self._until(MappingEndEvent):
             place = self._at_mark(event.start_mark)
             if not isinstance(event, ScalarEvent) or event.tag is not None:
-                self._add(place, "a key must be plain text", "write `name: value`", path)
+                self._add(place, "Keys must be plain strings", "write `name: value`", path)
                 self._node(event, (*path, "?"))
                 self._node(next(self._events), (*path, "?"))
                 continue
@@ -273,12 +273,12 @@ class _NodeBuilder:
             if key == "<<" and self._foreign:
                 merged += value.content if isinstance(value.content, list) else [value]
             elif key == "<<" and event.style is None:
-                hint = "write the keys out, or use an alias for a whole value"
-                self._add(place, "merge keys (<<) are not part of YAML 1.2", hint, path)
+                hint = "list the keys explicitly, or use an alias for the whole value"
+                self._add(place, "Merge keys (<<) are not part of YAML 1.2", hint, path)
             elif key in keys:
-                first = f" (first in line {keys[key].line})" if self._place is None else ""
-                message = f"the key {shortened(key)} is given twice{first}"
-                self._add(place, message, "remove or rename one", (*path, key))
+                first = f" (first defined on line {keys[key].line})" if self._place is None else ""
+                message = f"Duplicate key {shortened(key)}{first}"
+                self._add(place, message, "remove or rename one of them", (*path, key))
             else:
                 keys[key] = place
                 nothing = isinstance(value_event, ScalarEvent) and not value_event.value
@@ -292,7 +292,7 @@ class _NodeBuilder:
         """Yield the entries of merged mappings whose keys are not given yet."""
         for node in nodes:
             if not isinstance(node.content, dict):
-                self._stop(node.place, "only mappings can be merged", "write <<: *anchor", path)
+                self._stop(node.place, "Only mappings can be merged", "write <<: *anchor", path)
             for key, value in node.content.items():
                 if key not in keys:
                     keys[key] = node.keys[key]
@@ -311,7 +311,7 @@ class _NodeBuilder:
         try:
             value = plain_value(text)
         except ValueError as error:
-            self._add(place, str(error), "put it in quotes if it is text", path)
+            self._add(place, str(error), "put it in quotes if it is a string", path)
             return None
         return text if self._foreign and value is not None and str(value).lower() != text else value
 
@@ -320,8 +320,8 @@ class _NodeBuilder:
         try:
             return str(event.value).encode("utf-16", "surrogatepass").decode("utf-16")
         except UnicodeDecodeError:
-            hint = "write the whole pair, or one \\U escape"
-            self._add(place, "half of a surrogate pair is not a character", hint, path)
+            hint = "use the complete pair, or a single \\U escape"
+            self._add(place, "The string contains an unpaired surrogate", hint, path)
             return ""
 
     def _parsed(self) -> Iterator[Any]:
@@ -331,31 +331,36 @@ class _NodeBuilder:
                 yield event
         except ReaderError as error:
             place = self._at(*end_of(self._text[: error.position]))
-            message = f"the character {self._text[error.position]!a} is not allowed in YAML"
-            self._stop(place, message, "remove it; is this a text file?")
+            message = f"The character {self._text[error.position]!a} is not allowed in YAML"
+            self._stop(place, message, "remove it, and check that this is a text file")
         except MarkedYAMLError as error:
             # The parser quotes the text that it did not expect.
             problem = re.sub(r"""(, but found)? ['"][^'"]*['"]$""", "", str(error.problem))
             shown = problem if self._foreign else error.problem
             wrong, message, hint = next(
                 (entry for entry in _SYNTAX if entry[0] in f"{error.context}: {error.problem}"),
-                ("", f"not valid YAML: {shown}", "check quotes, brackets and indentation"),
+                ("", f"Invalid YAML: {shown}", "check quotes, brackets and indentation"),
             )
             mark = error.context_mark if wrong in _AT_START else error.problem_mark
             if mark and "\u00a0" in "".join(self._text.split("\n")[: mark.line + 1][-2:]):
-                message, hint = "there is a no-break space here or above", "type a plain space"
+                message, hint = (
+                    "Found a non-breaking space on this line or the previous one",
+                    "replace it with a regular space",
+                )
             self._stop(self._at_mark(mark) if mark else self._latest, message, hint)
         except (YAMLError, ValueError, OverflowError):  # such as an escape beyond U+10FFFF
-            hint = "check the escapes that begin with a backslash"
-            self._stop(self._latest, "not valid YAML after this place", hint)
+            hint = "check the backslash escapes"
+            self._stop(self._latest, "Invalid YAML after this position", hint)
 
     def _add_size(self, place: Place, path: DataPath, size: int, height: int) -> None:
         self._size += size
         if self._size > MAX_NODES:
-            message = f"more than {MAX_NODES} values, aliases counted as what they stand for"
+            message = f"The file has more than {MAX_NODES} values after expanding aliases"
             self._stop(place, message, "make the file smaller", path)
         if len(path) + height > MAX_DEPTH:
-            self._stop(place, f"nested more than {MAX_DEPTH} levels deep", "make it flatter", path)
+            self._stop(
+                place, f"Nested more than {MAX_DEPTH} levels deep", "reduce the nesting", path
+            )
 
     def _at_mark(self, mark: StreamMark) -> Place:
         return self._at(mark.line + 1, mark.column + 1)
@@ -373,20 +378,36 @@ class _NodeBuilder:
 
 # Part of the parser's message, the message for the user, and the hint.
 _SYNTAX = (
-    (r"character '\t'", "a tab can't be used here", "indent with spaces"),
-    ("character '`' that cannot", "text can't begin with `", "remove ``` around the file"),
-    ("that cannot start any token", "text can't begin with this character", "put it in quotes"),
+    (r"character '\t'", "Tabs are not allowed here", "indent with spaces"),
+    (
+        "character '`' that cannot",
+        "An unquoted string cannot start with a backtick",
+        "remove any Markdown code fences (```)",
+    ),
+    (
+        "that cannot start any token",
+        "An unquoted string cannot start with this character",
+        "put it in quotes",
+    ),
     (
         "mapping values are not allowed",
-        "a ': ' is not expected here",
-        "check the indentation, and put text that contains ': ' in quotes",
+        "Unexpected ': '",
+        "check the indentation, and put strings that contain ': ' in quotes",
     ),
-    ("unexpected end of stream", "this quote is never closed", "close it"),
-    ("flow sequence", "this '[' is not closed, or a comma is missing after it", "close it with ]"),
-    ("flow mapping", "this '{' is not closed, or a comma is missing after it", "close it with }"),
-    ("expected <block end>", "this does not fit the lines above", "check the indentation"),
-    ("<document start>", "this is not part of the value before it", "check the line above"),
-    ("the node content", "a value is missing here", "check brackets, quotes and indentation"),
-    ("could not find expected ':'", "this is neither a key nor a value", "write `key: value`"),
+    ("unexpected end of stream", "This quote is never closed", "add the closing quote"),
+    ("flow sequence", "This '[' is not closed, or a comma is missing after it", "close it with ]"),
+    ("flow mapping", "This '{' is not closed, or a comma is missing after it", "close it with }"),
+    (
+        "expected <block end>",
+        "This line does not match the structure of the lines above",
+        "check the indentation",
+    ),
+    ("<document start>", "Unexpected content after the previous value", "check the line above"),
+    ("the node content", "A value is missing here", "check brackets, quotes and indentation"),
+    (
+        "could not find expected ':'",
+        "Expected a key followed by ': '",
+        "use `key: value`, with a space after the colon",
+    ),
 )
 _AT_START = {"unexpected end of stream", "flow sequence", "flow mapping"}

@@ -77,7 +77,9 @@ def recorded_in(path: Path, key: str | None, *, spread: bool = True) -> Recorded
 def _recorded(path: Path, key: str | None, _version: object, *, spread: bool) -> Recorded:
     recording = Recording.load(path) if path.is_dir() else read(path)
     if recording.calls.is_empty():
-        raise ValueError("the recording has no requests; give traces, a log of calls, or a run")
+        raise ValueError(
+            "The recording contains no requests. Use traces, a request log or a simulation run."
+        )
     traces = Traces([], {}, [])
     with suppress(InvalidRecording):  # a log without durations still has arrivals
         traces = traces_of(recording, whole=True)

@@ -42,10 +42,11 @@ def traffic_of(spec: ReplaySpec, path: Path, services: Services) -> tuple[Traffi
     if unknown and not (spec.skip_unknown and any(routes)):
         targets = Counter(each.target or str(each.client) for each in unknown).most_common(3)
         message = (
-            f"{len(unknown):,} of {len(arrivals):,} requests go to endpoints that the scenario "
-            f"lacks, most to {', '.join(dict(targets))}; add them, or name the services with call"
+            f"{len(unknown):,} of {len(arrivals):,} requests go to endpoints that are not in the "
+            f"scenario, mostly {', '.join(dict(targets))}. Add these endpoints, route the "
+            "requests with 'call'"
         )
-        raise ValueError(message + ", or set skip_unknown: true" * any(routes))
+        raise ValueError(message + ", or set 'skip_unknown: true'." * any(routes))
     numbers = {route: at for at, route in enumerate(dict.fromkeys(filter(None, routes)))}
     backends = _backends(spec, recorded, services)
     requests = [
@@ -58,16 +59,16 @@ def traffic_of(spec: ReplaySpec, path: Path, services: Services) -> tuple[Traffi
     timed = ", ".join(sorted({name for each in requests for name in each.service_times}))
     times = f"recorded service times for {timed or 'no backend'}"
     if not timed and any(endpoints_of(each[-1].partition(".")[0], services) for each in numbers):
-        times = "servers take their times from the steps of their endpoints"
+        times = "servers use the timings in their endpoint steps"
     text = (
         f"{len(requests):,} requests in {end - begin:g} s, "
         f"{sum(each.key is not None for each in requests):,} with keys; {times}"
     )
-    text += f"; {len(unknown):,} to unknown endpoints are left out" if unknown else ""
+    text += f"; skipped {len(unknown):,} to unknown endpoints" if unknown else ""
     facts = recorded.recording.facts
     if facts.sample_rate:
         text += (
-            f"; they are {sample_text(facts)}, so the real load needs scale: "
+            f"; they are {sample_text(facts)}, so to reproduce the full load, set scale: "
             f"{1 / facts.sample_rate:.4g}"
         )
     traffic = Traffic(end - begin, list(map(list, numbers)), requests)
@@ -91,8 +92,10 @@ def _selected(spec: ReplaySpec, recorded: Recorded) -> tuple[list[Arrival], floa
         if reached(begin, now=each.time) and (spec.until is None or not reached(end, now=each.time))
     ]
     if not arrivals or reached(length, now=begin):
-        message = f"no request is in the period; the recording has {length:g} s"
-        raise ValueError(f"{message} from {recording.facts.start or 0}; change from and until")
+        message = f"No requests fall within the selected period. The recording covers {length:g} s"
+        raise ValueError(
+            f"{message} starting at {recording.facts.start or 0}. Adjust 'from' and 'until'."
+        )
     return arrivals, begin, min(end, length)
 
 
@@ -100,7 +103,7 @@ def _seconds(instant: float | str, recording: Recording) -> float:
     if not isinstance(instant, str):
         return instant
     if recording.facts.start is None:
-        raise ValueError("the recording has no dates; give from and until in seconds")
+        raise ValueError("The recording has no dates. Specify 'from' and 'until' in seconds.")
     dates = (datetime.fromisoformat(str(each)) for each in (instant, recording.facts.start))
     given, start = (each.replace(tzinfo=each.tzinfo or UTC) for each in dates)
     return (given - start).total_seconds() - recording.horizon[0]

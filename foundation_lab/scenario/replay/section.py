@@ -71,15 +71,18 @@ class ReplaySpec(WorkloadSection, of=TraceReplay, without=("rows", "origin", "pe
     @model_validator(mode="after")
     def _has_one_source(self) -> Self:
         if self.recording is None and self.requests is None:
-            raise ValueError("give recording: the folder of a recording, or a file of telemetry")
+            raise ValueError(
+                "'recording' is missing. Set it to a recording directory or a telemetry file."
+            )
         if self.call is not None and self.through is not None:
-            raise ValueError("call names the whole way of a request; leave through out")
+            raise ValueError("'call' already defines the full request path. Remove 'through'.")
         if self.recording is None:
             self.traffic()
             used = [n for n, default in _FOR_READING.items() if getattr(self, n) != default]
             if used:
                 raise ValueError(
-                    f"{used[0].strip('_')} applies when a recording is read; give recording"
+                    f"'{used[0].strip('_')}' only applies when reading a recording. Set "
+                    "'recording', or remove the key."
                 )
         return self
 
@@ -111,7 +114,10 @@ class ReplaySpec(WorkloadSection, of=TraceReplay, without=("rows", "origin", "pe
         """
         traffic = self.traffic()
         if traffic is None:
-            raise TypeError(f"{self.recording!r} must be read before a scenario can be built")
+            raise TypeError(
+                f"Recording {self.recording!r} has not been loaded. Load the scenario with "
+                "load_scenario()."
+            )
         properties, times = self.properties(sim, client), REPLAYING[sim]
 
         def call(request: Replayed) -> Any:

@@ -40,7 +40,7 @@ class Traffic(msgspec.Struct):
     def __post_init__(self) -> None:
         latest = max(each.time for each in self.requests)
         if max(each.route for each in self.requests) >= len(self.routes) or latest > self.length:
-            raise ValueError("a request has no route, or is outside the period")
+            raise ValueError("a request has no route or is outside the replay period")
 
     def counts(self) -> list[float]:
         """Return the number of requests on each route."""
@@ -54,4 +54,6 @@ def traffic_in(text: str) -> Traffic:
     try:
         return msgspec.json.decode(text, type=Traffic)
     except (msgspec.DecodeError, RecursionError) as error:
-        raise ValueError(f"the requests are damaged ({error}); give recording instead") from None
+        raise ValueError(
+            f"The stored requests are corrupt ({error}). Set 'recording' instead of 'requests'."
+        ) from None

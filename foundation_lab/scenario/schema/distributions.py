@@ -46,9 +46,9 @@ class EmpiricalDuration(TableSection):
     @model_validator(mode="after")
     def _has_one_source(self) -> Self:
         if (self.values is None) == (self.file is None):
-            raise ValueError("give either values or file")
+            raise ValueError("Specify exactly one of 'values' and 'file'.")
         if self.interpolate and self.values is not None and len(self.values) == 1:
-            raise ValueError("interpolation needs a sample of 2 or more values")
+            raise ValueError("Interpolation requires at least 2 values.")
         return self.refuse_beside_file("column", "scale")
 
     def read(self, path: Path, note: Note | None = None) -> EmpiricalDuration:
@@ -143,4 +143,4 @@ def can_exceed_zero(spec: Duration) -> bool:
 def refuse_zero_weights(weights: list[float]) -> None:
     """Raise `ValueError` if all weights are 0."""
     if not any(weights):
-        raise ValueError("all weights are 0; give at least one above 0")
+        raise ValueError("All weights are 0. At least one must be positive.")

@@ -62,7 +62,10 @@ class FileSection(Section):
 
     def unread(self, what: str) -> TypeError:
         """Return the error for a section that is built before its file of `what` has been read."""
-        return TypeError(f"the {what} in {self.file!r} must be read before a scenario can be built")
+        return TypeError(
+            f"The {what} in {self.file!r} must be loaded before the scenario is built. Use "
+            "load_scenario()."
+        )
 
 
 class TableSection(FileSection):
@@ -92,7 +95,9 @@ class TableSection(FileSection):
             name for name in (*names, *_PARSE_OPTIONS) if getattr(self, name, None) is not None
         ]
         if self.file is None and alone:
-            message = f"{alone[0]} is an option for reading a file; add file, or leave it out"
+            message = (
+                f"'{alone[0]}' only applies when reading a file. Set 'file', or remove the key."
+            )
             raise ValueError(message)
         return self
 
@@ -117,7 +122,7 @@ class TimesSection(TableSection):
     def _exists(cls, time_zone: str | None) -> str | None:
         if time_zone is not None and time_zone not in available_timezones():
             near = nearest(time_zone, available_timezones(), most=1) or ["Europe/Berlin"]
-            raise ValueError(f"there is no time zone {time_zone!r}; write it as {near[0]}")
+            raise ValueError(f"Unknown time zone {time_zone!r}. Use a name such as {near[0]}.")
         return time_zone
 
     def parse_options(self) -> ParseOptions:

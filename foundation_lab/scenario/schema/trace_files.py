@@ -120,7 +120,7 @@ def read_numbers(
     if scale is None:
         numbers = in_unit(numbers, unit_in(name) if stated is None else 1)
     elif stated is not None and table.column(name, option).dtype == pl.String:
-        table.refuse(0, f"the values in {name!r} state their unit; leave scale out")
+        table.refuse(0, f"The values in {name!r} already include a unit. Remove 'scale'.")
     else:
         numbers = numbers * scale
     if note is not None:
@@ -235,7 +235,7 @@ def _from_0(table: Table, numbers: pl.Series, what: str) -> pl.Series:
     wrong = numbers < 0
     if wrong.any():
         value = f"{numbers.filter(wrong)[0]:g} in {numbers.name!r}"
-        table.refuse_first(wrong, f"{value}; {what} are 0 or more")
+        table.refuse_first(wrong, f"Found {value}, but {what} must not be negative.")
     return numbers
 
 
@@ -249,21 +249,22 @@ def _interval(table: Table, given: float | None, times: pl.Series, order: pl.Ser
     usual = distances.filter(distances > 0).mode().sort()
     if given is None and usual.is_empty():
         raise InvalidFile(
-            f"{table.path}: the times do not determine the length of an interval; set interval"
+            f"{table.path}: Cannot infer the interval from the timestamps. Set 'interval'."
         )
     interval = float(usual[0]) if given is None else given
     overlaps = (distances < interval * (1 - ROUNDING)).arg_true()
     if len(overlaps):
         distance = distances[overlaps[0]]
         message = (
-            f"begins {distance:g} s after the row before, whose interval is {interval:g} s long; "
-            "leave the row out, or set interval"
+            f"This row starts {distance:g} s after the previous one, but the interval is "
+            f"{interval:g} s. Remove the row, or set 'interval'."
         )
         shortest = extremes(distances)[0]
         if given is None and shortest >= SHORTEST_MONTH:
             message = (
-                f"begins {distance / DAY:g} days after the row before, others {interval / DAY:g}: "
-                f"months differ in length; set interval={shortest:.0f}, the shortest one"
+                f"This row starts {distance / DAY:g} days after the previous one, but other rows "
+                f"are {interval / DAY:g} days apart. For monthly data, set "
+                f"interval={shortest:.0f} (the shortest month)."
             )
         table.refuse(int(order[overlaps[0] + 1]), message)
     return interval

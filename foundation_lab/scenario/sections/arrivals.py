@@ -137,7 +137,7 @@ class BootstrapArrivals(TimesSection):
     @model_validator(mode="after")
     def _has_one_source(self) -> Self:
         if sum(each is not None for each in (self.gaps, self.times, self.file)) != 1:
-            raise ValueError("give exactly one of gaps, times and file")
+            raise ValueError("Specify exactly one of 'gaps', 'times' and 'file'.")
         if self.file is None:
             self.build()  # raises an error if the sample does not fit
         return self.refuse_beside_file("holds", "column")

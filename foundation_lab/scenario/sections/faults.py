@@ -98,7 +98,7 @@ def _no_field(event: str, field: str, known: list[str]) -> str:
     from foundation_lab.alerting.on_events.observation import STAMP_FIELDS  # noqa: PLC0415  (slow to load)
 
     if field in STAMP_FIELDS:
-        return f"{field!r} is not a field of the event itself; give one that it has"
+        return f"Cannot filter on the context field {field!r}. Use a field that the event declares."
     return str(UnknownName.among(f"field of {event}", field, known))
 
 
@@ -129,17 +129,17 @@ class FaultSection(Derived):
         fault, time = self.build(), self.time()
         wrong = [*self.contradictions()]
         wrong += [
-            ((name,), remedy if value is None else f"{value!r}; {remedy}")
+            ((name,), remedy if value is None else f"Invalid value {value!r}. {remedy}")
             for name, value, remedy in fault.wrong()
         ]
         if fault.has_own_length and time.duration != inf:
-            remedy = "leave duration out"
+            remedy = "Remove 'duration'."
             if isinstance(time, faults.Window):
-                remedy = f"write when: {{kind: once, at: {time.start:.15g}}}"
-            wrong.append((("when",), f"this fault determines its own duration; {remedy}"))
+                remedy = f"Use 'when: {{kind: once, at: {time.start:.15g}}}'."
+            wrong.append((("when",), f"This fault determines its own duration. {remedy}"))
         if isinstance(self.when, OnEventSpec) and self.when.triggers_itself(self.caused_events):
-            message = "the fault would trigger itself forever at one instant; give a number"
-            wrong.append((("when", "times"), f"{message}, or a delay"))
+            message = "The fault would trigger itself forever without time advancing"
+            wrong.append((("when", "times"), f"{message}. Set when.times or when.delay."))
         refuse(wrong)
         return self
 
@@ -174,7 +174,9 @@ class LastingSection(FaultSection):
             _refuse_two_schedules(start=self.start, duration=self.duration)
             return self.when.build()  # type: ignore[no-any-return]
         if self.start is None:
-            raise ValueError("the time of the fault is missing; add start (and duration), or when")
+            raise ValueError(
+                "The fault has no start time. Set 'start' (and optionally 'duration'), or 'when'."
+            )
         return faults.Once(at=self.start, duration=inf if self.duration is None else self.duration)
 
 
@@ -190,7 +192,7 @@ class InstantSection(FaultSection):
             _refuse_two_schedules(at=self.at)
             return self.when.build()  # type: ignore[no-any-return]
         if self.at is None:
-            raise ValueError("the time of the fault is missing; add at, or when")
+            raise ValueError("The fault has no start time. Set 'at' or 'when'.")
         return faults.Once(at=self.at)
 
 
@@ -210,12 +212,14 @@ class OnServices(FaultSection):
         given = [key for key in ("service", "services", "node") if getattr(self, key) is not None]
         if len(given) != 1:
             what = (
-                f"{' and '.join(given)} exclude each other" if given else "the fault has no target"
+                f"{' and '.join(given)} are mutually exclusive"
+                if given
+                else "The fault has no target"
             )
-            raise ValueError(f"{what}; give one of service, services and node")
+            raise ValueError(f"{what}. Specify exactly one of 'service', 'services' and 'node'.")
         names = self.services or []
         refuse(
-            (("services", number), f"{name!r} is listed twice; remove one")
+            (("services", number), f"{name!r} is listed twice. Remove the duplicate.")
             for number, name in enumerate(names)
             if name in names[:number]
         )
@@ -232,7 +236,10 @@ class OnServices(FaultSection):
 def _refuse_two_schedules(**short: Any) -> None:
     given = [key for key, value in short.items() if value is not None]
     if given:
-        message = f"{given[0]} and when both set the time; put all into when, or leave when out"
+        message = (
+            f"'{given[0]}' cannot be combined with 'when'. Move all timing into 'when', or remove "
+            "'when'."
+        )
         raise ValueError(message)
 
 
@@ -247,13 +254,17 @@ class RollingDeploySpec(OnServices, InstantSection, of=faults.RollingDeploy):
         if self.node is not None:
             yield (
                 ("node",),
-                "a rolling deploy needs an order; give services, or one replica set as service",
+                (
+                    "A rolling deploy requires an order. List the targets in 'services', or set "
+                    "'service' to a replica set."
+                ),
             )
         elif (self.services is None) != (self.down_for is None):
             message = (
-                "the downtime of each service is missing; add down_for in seconds"
+                "down_for is missing. Set it to the downtime per service."
                 if self.services
-                else "a replica set determines its own downtime; leave down_for out"
+                else "down_for does not apply to a replica set, which determines its own "
+                "downtime. Remove it."
             )
             yield ("down_for",), message
 

@@ -107,7 +107,9 @@ class ObjectiveSpec(Section):
         if re.match(_UNLISTED, metric) and names.unit_of(metric.removeprefix(OF_JOURNEYS)):
             return metric
         if "within" in metric:
-            raise ValueError(f"unknown metric {metric!r}; write a time, as in success_within_200ms")
+            raise ValueError(
+                f"Unknown metric {metric!r}. Include a duration, as in success_within_200ms."
+            )
         return listed(metric)
 
     @field_validator("at_least", "at_most", mode="before")
@@ -129,10 +131,10 @@ class ObjectiveSpec(Section):
     @model_validator(mode="after")
     def _has_limit_and_period(self) -> ObjectiveSpec:
         if self.at_least is None and self.at_most is None:
-            raise ValueError("an objective needs at_least or at_most")
+            raise ValueError("The objective has no limit. Set at_least or at_most.")
         if self.from_ is not None and self.until is not None and self.until <= self.from_:
             raise ValueError(
-                f"the period from {self.from_:g} s until {self.until:g} s is empty; count both "
-                "from the start of the run"
+                f"'until' ({self.until:g} s) must be later than 'from' ({self.from_:g} s). Both "
+                "are measured from the start of the run."
             )
         return self

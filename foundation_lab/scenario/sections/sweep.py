@@ -30,13 +30,13 @@ class SweepSpec(Section):
     def _settings_are_distinct(self) -> Self:
         lists = [(("variants",), self.variants), *((("vary", p), v) for p, v in self.vary.items())]
         refuse(
-            ((*path, at), f"{value!r} is there twice; give each value once")
+            ((*path, at), f"{value!r} is listed twice. Remove the duplicate.")
             for path, values in lists
             for at, value in enumerate(values)
             if value in values[:at]
         )
         refuse(
-            (("vary", key), f"this is not varied like a value; give sweep.{key}s")
+            (("vary", key), f"'{key}' is not allowed in sweep.vary. Use sweep.{key}s instead.")
             for key in ("seed", "variant")
             if key in self.vary
         )

@@ -67,8 +67,11 @@ class ClosedLoopSpec(CallingSection, of=ClosedLoop):
     @classmethod
     def _think_time_exceeds_zero(cls, think_time: PositiveDuration) -> PositiveDuration:
         if not can_exceed_zero(think_time):
-            message = "it is always 0, so a request that fails at once is repeated forever"
-            raise ValueError(f"{message}; give a think time above 0")
+            message = (
+                "The think time is always 0, so a request that fails immediately would repeat "
+                "forever"
+            )
+            raise ValueError(f"{message}. Set a positive think_time.")
         return think_time
 
 
@@ -115,11 +118,14 @@ class UserSessionsSpec(WorkloadSection, of=Sessions, without=("steps",)):
     @model_validator(mode="after")
     def _pages_are_valid(self) -> Self:
         if (self.steps is None) == (self.pages is None):
-            raise ValueError("give either steps, or pages and links")
+            raise ValueError("Specify either 'steps', or 'pages' and 'links'.")
         if self.pages is None:
             alone = [key for key in ("links", "start") if getattr(self, key) is not None]
             if alone:
-                raise ValueError(f"{alone[0]} belongs to pages; give pages instead of steps")
+                raise ValueError(
+                    f"'{alone[0]}' requires 'pages'. Use 'pages' instead of 'steps', or remove "
+                    "the key."
+                )
         else:
             refuse(_unknown_pages(self.pages, self.links or {}, self.start))
             pages = {page: Step(page, _no_call) for page in self.pages}
@@ -134,8 +140,8 @@ class UserSessionsSpec(WorkloadSection, of=Sessions, without=("steps",)):
                 if not can_exceed_zero(self.think_time if own is None else own):
                     where = ("think_time",) if own is None else (*place, "think_time")
                     message = (
-                        "a step that fails at once would be retried forever; give think_time "
-                        "above 0, or max_failures"
+                        "A step that fails immediately would be retried forever. Set a positive "
+                        "think_time, or set max_failures."
                     )
                     refuse([(where, message)])
         return self
@@ -177,7 +183,7 @@ def _unknown_pages(
             if other not in pages:
                 yield ("links", page, other), unknown("page", other, pages)
         if sum(row.values()) > 1 + 1e-9:
-            message = f"the probabilities sum up to {sum(row.values()):g}; give at most 1 in total"
+            message = f"The probabilities must sum to at most 1, got {sum(row.values()):g}."
             yield ("links", page), message
 
 
@@ -205,18 +211,32 @@ class TraceReplaySpec(CallingSection, TimesSection, of=TraceReplay, without=("ro
     @model_validator(mode="after")
     def _has_one_source(self) -> Self:
         if (self.rows is None) == (self.file is None):
-            raise ValueError("give either rows or file")
+            raise ValueError("Specify exactly one of 'rows' and 'file'.")
         self.refuse_beside_file("time_column", "key_column")
         if self.rows is None:
             return self
         if self.keys is not None and any(key is not None for _, key in self.rows):
-            raise ValueError("keys and the rows both define the keys; leave one of them out")
+            raise ValueError(
+                "The rows already contain keys. Remove them from the rows, or remove 'keys'."
+            )
         times = [time for time, _ in self.rows]
         span = max(times) - min(times)
         if self.period is not None and self.period < span and not isclose(self.period, span):
-            refuse([(("period",), f"the trace takes {span:.12g} s; give at least as many")])
+            refuse(
+                [
+                    (
+                        ("period",),
+                        (
+                            f"period must be at least the trace duration ({span:.12g} s), got "
+                            f"{self.period:.12g}."
+                        ),
+                    )
+                ]
+            )
         if self.repeat != 1 and self.period is None and not span > 0:
-            message = "all rows have the same time; give period, the seconds of a repetition"
+            message = (
+                "Cannot infer the repeat period, because all rows have the same time. Set 'period'."
+            )
             raise ValueError(message)
         return self
 

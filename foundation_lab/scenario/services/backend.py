@@ -143,7 +143,9 @@ class StepSpec(Section):
     @model_validator(mode="after")
     def _is_one_of_the_two(self) -> Self:
         if (self.cpu is None) == (self.io is None):
-            raise ValueError("a step is either a cpu or an io; write {cpu: 0.01} or {io: 0.1}")
+            raise ValueError(
+                "A step must have exactly one of 'cpu' and 'io', as in {cpu: 0.01} or {io: 0.1}."
+            )
         return self
 
     def build(self) -> Step:

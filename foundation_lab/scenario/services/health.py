@@ -58,7 +58,7 @@ class HealthMonitorSpec(ServiceSection, of=classes.HealthMonitor):
         seen: dict[str, None] = {}
         for place, name in self.parts():
             if name in seen:
-                yield place, f"{name!r} is watched twice; leave one of them out"
+                yield place, f"{name!r} is watched twice. Remove the duplicate."
             seen[name] = None
 
     def _unknown(self) -> Iterator[tuple[DataPath, str]]:
@@ -68,6 +68,6 @@ class HealthMonitorSpec(ServiceSection, of=classes.HealthMonitor):
             for place, name in enumerate(needs):
                 if name not in names:
                     near = nearest(name, names, most=1)
-                    hint = f"did you mean {near[0]!r}?" if near else "watch it, too"
-                    message = f"{name!r} is not a watched service; {hint}"
+                    hint = f"Did you mean {near[0]!r}?" if near else "Add it to 'watch'."
+                    message = f"{name!r} is not a watched service. {hint}"
                     yield ("watch", number, "depends_on", place), message

@@ -87,8 +87,11 @@ class RateLimiterSpec(ServiceSection, of=classes.RateLimiter):
     def _amount_is_within_the_limit(self) -> Self:
         largest = self.limit.build().largest
         if self.amount > largest:
-            message = f"{self.limit.kind} grants {largest:g} at once, and amount is {self.amount:g}"
-            raise ValueError(f"{message}; lower amount, or raise the limit")
+            message = (
+                f"amount is {self.amount:g}, but {self.limit.kind} grants at most {largest:g} at "
+                "once"
+            )
+            raise ValueError(f"{message}. Lower amount, or raise the limit.")
         return self
 
     def call_method(self, service: Any) -> Callable[..., Any]:
@@ -136,13 +139,15 @@ class ResourceManagerSpec(ServiceSection, of=classes.ResourceManager):
     def _resource_exists(self) -> Self:
         names = ", ".join(self.limits)
         if self.resource is None and len(self.limits) > 1:
-            raise ValueError(f"calls take a token of one resource; add `resource`: {names}")
+            raise ValueError(
+                f"'resource' is required when there are several limits. Set it to one of: {names}"
+            )
         if self.resource is not None and self.resource not in self.limits:
             near = nearest(self.resource, self.limits, most=1)
-            hint = f"did you mean {near[0]!r}?" if near else f"there are: {names}"
-            raise ValueError(f"there is no resource {self.resource!r} in limits; {hint}")
+            hint = f"Did you mean {near[0]!r}?" if near else f"Available: {names}"
+            raise ValueError(f"Resource {self.resource!r} is not defined in 'limits'. {hint}")
         if not self.wait and self.timeout is not None:
-            raise ValueError("timeout has no effect with wait: false; leave one of the two out")
+            raise ValueError("'timeout' has no effect with 'wait: false'. Remove one of them.")
         return self
 
     def call_method(self, service: Any) -> Callable[..., Any]:
@@ -190,15 +195,15 @@ class ConnectionManagerSpec(ServiceSection, of=classes.ConnectionManager):
     @model_validator(mode="after")
     def _options_are_compatible(self) -> Self:
         if self.opened_by == "pool" and self.max_overflow:
-            message = "a pool that opens connections itself has no max_overflow"
-            raise ValueError(f"{message}; give a larger size, and write max_overflow: 0")
+            message = "max_overflow is not supported with 'opened_by: pool'"
+            raise ValueError(f"{message}. Set 'max_overflow: 0' and increase 'size' instead.")
         free = self.connect_time == 0 and self.connect_failure == 0
         by_default = self.size if free or self.opened_by == "pool" else 0
         idle = by_default if self.min_idle is None else min(self.min_idle, self.size)
         many("size" if idle == self.size else "min_idle", idle, 0)
         if self.opened_by == "caller" and self.min_idle and not free:
             raise ValueError(
-                f"min_idle ({self.min_idle}) has no effect with opened_by: caller, which opens a "
-                "connection only when one is needed; write min_idle: 0, or opened_by: pool"
+                f"min_idle ({self.min_idle}) has no effect with 'opened_by: caller', which opens "
+                "connections on demand. Set 'min_idle: 0' or 'opened_by: pool'."
             )
         return self

@@ -84,8 +84,8 @@ class OutlierSpec(Derived, of=classes.OutlierDetector, without=("failure_on",)):
     def _ejection_times_are_ordered(self) -> Self:
         if self.max_ejection_time < self.base_ejection_time:
             raise ValueError(
-                f"max_ejection_time ({self.max_ejection_time:g}) is below base_ejection_time "
-                f"({self.base_ejection_time:g}); give at least as much"
+                "max_ejection_time must be at least base_ejection_time "
+                f"({self.base_ejection_time:g}), got {self.max_ejection_time:g}."
             )
         return self
 
@@ -113,7 +113,10 @@ class BalancingSection(
     def _slow_start_needs_weights(self) -> Self:
         if self.slow_start is not None and not algorithm_of(self.algorithm).warms:
             name = name_of(self.algorithm)
-            message = f"{name} does not support slow_start; leave it out, or choose weighted"
+            message = (
+                f"{name} does not support slow_start. Remove slow_start, or use 'algorithm: "
+                "weighted'."
+            )
             raise ValueError(message)
         return self
 
@@ -134,7 +137,7 @@ class LoadBalancerSpec(BalancingSection):
     """Sends each request to one of several hosts."""
 
     references: ClassVar = {
-        "hosts": Reference(CallPosition.END, "a host receives requests like a backend")
+        "hosts": Reference(CallPosition.END, "A host must be able to serve requests")
     }
 
     hosts: Annotated[list[Name], Field(min_length=1)]
@@ -146,13 +149,15 @@ class LoadBalancerSpec(BalancingSection):
     def _hosts_are_consistent(self) -> Self:
         twice = next((host for host in self.hosts if self.hosts.count(host) > 1), None)
         if twice is not None:
-            raise ValueError(f"the host {twice!r} is listed twice; list each host once")
+            raise ValueError(f"The host {twice!r} is listed twice. List each host once.")
         unknown = next((host for host in self.weights if host not in self.hosts), None)
         if unknown is not None:
-            message = f"{unknown!r} has a weight, but is not in hosts; there are: "
+            message = f"{unknown!r} has a weight but is not listed in 'hosts'. Available: "
             raise ValueError(message + ", ".join(self.hosts))
         if self.weights and name_of(self.algorithm) == "round_robin":
-            message = "round_robin does not support weights; leave them out, or choose weighted"
+            message = (
+                "round_robin does not support weights. Remove them, or use 'algorithm: weighted'."
+            )
             raise ValueError(message)
         for host, weight in self.weights.items():
             algorithm_of(self.algorithm).checked_weight(host, weight)
@@ -210,14 +215,21 @@ class ReplicaSetSpec(BalancingSection, of=classes.ReplicaSet, without=("make", "
         if "workers" not in data:
             return data
         total, replicas, each = data["workers"], data.get("replicas", 1), backend.get("workers")
-        remedy = "set replicas, or backend.workers for the workers of each"
+        remedy = "Set 'replicas', or set backend.workers for the workers per replica."
         if each is None and _divides(replicas, total):
             each = total // replicas
         if not _divides(each, total):
-            refuse([(("workers",), f"{total!r} is not the workers of whole replicas; {remedy}")])
+            refuse(
+                [
+                    (
+                        ("workers",),
+                        f"Cannot divide {total!r} workers evenly among the replicas. {remedy}",
+                    )
+                ]
+            )
         message = (
-            f"workers: {total} of a replica set counts all replicas together, and so gives "
-            f"replicas: {total // each} with {each} each; {remedy}"
+            f"'workers: {total}' is the total for the replica set, so it is treated as 'replicas: "
+            f"{total // each}' with {each} each. {remedy}"
         )
         warnings.warn(message, stacklevel=1)
         others = {key: value for key, value in data.items() if key != "workers"}
@@ -264,7 +276,7 @@ class AutoscalerSpec(ServiceSection, of=classes.Autoscaler):
     """Adjusts the number of replicas to keep a metric near its target, like Kubernetes' HPA."""
 
     references: ClassVar = {
-        "replicas": Reference("replica_set", "an autoscaler scales a replica_set")
+        "replicas": Reference("replica_set", "An autoscaler must target a replica_set")
     }
 
     replicas: Name
@@ -275,7 +287,9 @@ class AutoscalerSpec(ServiceSection, of=classes.Autoscaler):
     @model_validator(mode="after")
     def _maximum_is_not_below_minimum(self) -> Self:
         if self.maximum < self.minimum:
-            message = f"maximum ({self.maximum}) is below minimum ({self.minimum}); exchange them"
+            message = (
+                f"maximum ({self.maximum}) is less than minimum ({self.minimum}). Swap the values."
+            )
             raise ValueError(message)
         return self
 
@@ -283,9 +297,9 @@ class AutoscalerSpec(ServiceSection, of=classes.Autoscaler):
         """Return why a service cannot be scaled; ``None`` for a suitable replica set."""
         backend = spec.backend if isinstance(spec, ReplicaSetSpec) else None
         if isinstance(backend, ProcessorSharingSpec) and backend.concurrency is None:
-            message = f"the backends of {part!r} have no concurrency limit to scale by"
-            return f"{message}; give them a concurrency"
+            message = f"Cannot autoscale {part!r}, because its backends have no concurrency limit"
+            return f"{message}. Set backend.concurrency."
         if isinstance(backend, ServerSpec) and backend.workers is None:
-            message = f"the servers of {part!r} have no limit of workers to scale by"
-            return f"{message}; give them a number of workers"
+            message = f"Cannot autoscale {part!r}, because its servers have unlimited workers"
+            return f"{message}. Set backend.workers."
         return super().incompatibility(key, part, spec)

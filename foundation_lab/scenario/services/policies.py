@@ -142,16 +142,21 @@ class CircuitBreakerSpec(ServiceSection, of=classes.CircuitBreaker, without=("co
     @model_validator(mode="after")
     def _has_one_open_duration(self) -> Self:
         if self.use_retry_after and self.reset_backoff is not None:
-            message = "use_retry_after and reset_backoff both set the open time; leave one out"
+            message = (
+                "use_retry_after and reset_backoff both control how long the breaker stays open. "
+                "Remove one of them."
+            )
             raise ValueError(message)
         if self.max_retry_after is not None and not self.use_retry_after:
-            raise ValueError("max_retry_after needs use_retry_after; add use_retry_after: true")
+            raise ValueError(
+                "max_retry_after requires use_retry_after. Add 'use_retry_after: true'."
+            )
         return self
 
     @model_validator(mode="after")
     def _rate_rule_has_a_window(self) -> Self:
         if self.half_open_rule == "rate" and self.window is None:
-            raise ValueError("half_open_rule 'rate' uses the rates of a window; add `window`")
+            raise ValueError("half_open_rule 'rate' requires a sliding window. Add 'window'.")
         return self
 
     def arguments(self, services: object = None) -> dict[str, Any]:
@@ -181,7 +186,7 @@ class TimeoutSpec(ServiceSection, of=classes.Timeout):
 class FallbackSpec(ServiceSection, of=classes.Fallback, without=("value", "function", "call")):
     """Returns a substitute result when a call fails."""
 
-    references: ClassVar = {"ask": Reference(CallPosition.END, "a fallback calls a backend")}
+    references: ClassVar = {"ask": Reference(CallPosition.END, "A fallback must call a backend")}
 
     ask: Name | None = None
     """Name of the service to call instead. By default, an empty result is returned immediately."""

@@ -54,13 +54,13 @@ register_type("Queue", Name, lambda name, services: services[name])
 class QueueSpec(ServiceSection, of=PublishingQueue):
     """Retains messages until a consumer acknowledges them. Calling a queue publishes a message."""
 
-    references: ClassVar = {"dead_letters": Reference("queue", "dead letters go to a queue")}
+    references: ClassVar = {"dead_letters": Reference("queue", "Dead letters must go to a queue")}
 
 
 class BrokerSpec(ServiceSection, of=classes.Broker):
     """A message broker, whose queues go down and recover with it."""
 
-    references: ClassVar = {"queues": Reference("queue", "a broker contains queues only")}
+    references: ClassVar = {"queues": Reference("queue", "A broker can only contain queues")}
 
     queues: Annotated[list[Name], Field(min_length=1)]
     """Names of the queues on the broker."""
@@ -78,7 +78,7 @@ class ConsumerSpec(ServiceSection, of=classes.Consumer, without=("handler",)):
     """Consumes messages from a queue and makes a call for each one."""
 
     references: ClassVar = {
-        "queue": Reference("queue", "a consumer takes messages from a queue"),
+        "queue": Reference("queue", "A consumer must read from a queue"),
         "call": Reference(),  # `references` checks them, as it does the calls of workloads
     }
 
@@ -89,8 +89,10 @@ class ConsumerSpec(ServiceSection, of=classes.Consumer, without=("handler",)):
     @model_validator(mode="after")
     def _prefetch_covers_concurrency(self) -> Self:
         if self.prefetch is not None and self.prefetch < self.concurrency:
-            message = f"prefetch ({self.prefetch}) is below concurrency ({self.concurrency})"
-            raise ValueError(f"{message}; give at least as much, or leave it out")
+            message = (
+                f"prefetch must be at least concurrency ({self.concurrency}), got {self.prefetch}"
+            )
+            raise ValueError(f"{message}. Increase or remove it.")
         return self
 
     def build(self, sim: Simulation, name: str, services: Parts) -> classes.Consumer:

@@ -50,7 +50,7 @@ class ServerSpec(ServiceSection, of=classes.Server):
     def _stratifies_endpoints(self) -> Self:
         for name in self.stratify:
             if name not in self.endpoints:
-                message = f"stratify names {name!r}, but there is no such endpoint; remove the name"
+                message = f"Unknown endpoint {name!r} in 'stratify'. Correct or remove the name."
                 raise ValueError(message)
         return self
 

@@ -109,7 +109,7 @@ class ServiceSection(Derived):
         """
         if of is not None:
             if of.kind == Service.kind:
-                message = f"set `kind` of {of.__name__} to the name of the class in snake_case"
+                message = f"{of.__name__}.kind must be the class name in snake_case."
                 raise TypeError(message)
             cls.__annotations__ = {"kind": Literal[of.kind], **get_annotations(cls)}
             method = getattr(of, "request", None) or getattr(of, "call", None)
@@ -132,7 +132,7 @@ class ServiceSection(Derived):
         accepted, rule = self.references[key]
         if accepted in {None, spec.tag(), spec.call_position}:
             return None
-        return f"{rule}, and {part!r} is a {spec.tag()}"
+        return f"{rule}, but {part!r} is a {spec.tag()}."
 
     def request_properties(self, specs: Mapping[str, ServiceSection]) -> tuple[str, ...]:
         """Return the properties of a request to pass to this service; `specs` has all services."""

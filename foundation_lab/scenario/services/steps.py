@@ -77,17 +77,26 @@ class EndpointStep(Section):
     def _has_one_action(self) -> Self:
         given = [key for key in ACTIONS if getattr(self, key) is not None]
         if self.hold is not None and self.steps is None:
-            message = f"hold needs the steps during which {self.hold!r} is held; write them as "
+            message = f"'hold' requires the steps to run while {self.hold!r} is held. Use "
             raise ValueError(message + f"{{hold: {self.hold}, steps: [...]}}")
         if self.handover and self.hold is None:
-            raise ValueError("handover is the time in which a pool passes on a place; add hold")
+            raise ValueError(
+                "'handover' only applies to a step that holds a pool. Add 'hold', or remove "
+                "'handover'."
+            )
         if not given:
-            raise ValueError(f"the step does nothing; add one of the keys {', '.join(ACTIONS)}")
+            raise ValueError(f"The step does nothing. Add one of the keys {', '.join(ACTIONS)}.")
         if given[1:]:
-            message = f"the step has {' and '.join(given)}; write a list with one step for each"
+            message = (
+                f"A step can have only one action, got {' and '.join(given)}. Split it into "
+                "separate steps."
+            )
             raise ValueError(message)
         if self.correlation and getattr(self.work or self.delay, "kind", None) != "quantiles":
-            message = "correlation needs work or delay of the kind quantiles; leave correlation out"
+            message = (
+                "'correlation' requires a 'work' or 'delay' distribution of kind quantiles. "
+                "Change the distribution, or remove 'correlation'."
+            )
             raise ValueError(message)
         if self.choose is not None:
             refuse_zero_weights([each.weight for each in self.choose])
@@ -116,11 +125,12 @@ class RecordedSpec(TableSection):
     @model_validator(mode="after")
     def _is_complete(self) -> Self:
         if (self.requests is None) == (self.file is None):
-            raise ValueError("give either file or requests")
+            raise ValueError("Specify exactly one of 'file' and 'requests'.")
         for name in self.totals()[1]:
             if name not in self.calls:
                 raise ValueError(
-                    f"the recorded requests call {name!r}; add it to calls, with [] to skip it"
+                    f"The recorded requests call {name!r}, which is missing from 'calls'. Add it, "
+                    "or map it to [] to skip it."
                 )
         return self
 

@@ -58,9 +58,15 @@ class SupervisorSpec(ServiceSection, of=classes.Supervisor, without=("children",
 
     def _insignificant(self, child: ChildSpec) -> str | None:
         if child.significant and child.restart == "permanent":
-            return "a permanent child never ends; write restart: transient, or temporary"
+            return (
+                "A permanent child cannot be significant, because it is always restarted. Set "
+                "'restart: transient' or 'restart: temporary'."
+            )
         if child.significant and self.auto_shutdown == "never":
-            return "significant needs auto_shutdown; set it to any_significant or all_significant"
+            return (
+                "A significant child requires auto_shutdown. Set it to any_significant or "
+                "all_significant."
+            )
         return None
 
     def arguments(self, services: Any = None) -> dict[str, Any]:

@@ -114,7 +114,7 @@ class _Draft:
 
     def multiply_load(self, factor: float) -> None:
         if not self._scenario.workloads:
-            raise ValueError("the scenario has no workloads; add one")
+            raise ValueError("The scenario has no workloads. Add one.")
         for name in self._scenario.workloads:
             self._add_fault("load_step", factor, workload=name)
 
@@ -128,7 +128,10 @@ class _Draft:
         self._require_target(name)
         sites = [each for each in self._call_sites() if is_part_of(name, each.names[-1])]
         if not sites:
-            message = f"no workload, endpoint or consumer calls {name!r}; name what they call"
+            message = (
+                f"No workload, endpoint or consumer calls {name!r}. Specify a service or endpoint "
+                "at the end of a call."
+            )
             raise ValueError(message)
         if seconds is None:
             return
@@ -154,7 +157,10 @@ class _Draft:
 
     def set_hit_ratio(self, name: str, ratio: float) -> None:
         if getattr(self._scenario.services.get(name), "kind", None) == "cache":
-            message = f"the hits of {name!r} follow from the keys of requests; change its ttl"
+            message = (
+                f"Cannot set the hit ratio of {name!r}, because it depends on the request keys. "
+                "Change its ttl instead."
+            )
             raise ValueError(message)
         self._edit_requests(name, "chance", lambda each: with_hit_ratio(each, name, ratio))
 
@@ -201,8 +207,8 @@ class _Draft:
                         sections[f"{service}.{endpoint}"] = step["recorded"]
         if not sections:
             raise ValueError(
-                "this needs the recorded requests of a learned model; learn it in the exact form "
-                f"(--form exact), or edit `{key}` in the steps of the callers"
+                "This change requires a learned model with recorded requests. Run 'learn' with "
+                f"--form exact, or edit `{key}` in the callers' steps."
             )
         endpoints = {target: requests_in(each["requests"]) for target, each in sections.items()}
         for target, requests in edit(endpoints).items():

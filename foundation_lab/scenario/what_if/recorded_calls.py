@@ -51,7 +51,10 @@ def with_max_calls(endpoints: Endpoints, name: str, most: int) -> Endpoints:
                 for each in requests
             ]
     if not changed and longest <= 1:
-        message = f"no recorded request calls an endpoint of {name!r} in a loop; name the callee"
+        message = (
+            f"No recorded request calls {name!r} in a loop. Specify the service that is called "
+            "repeatedly."
+        )
         raise ValueError(message)
     return changed
 
@@ -65,8 +68,8 @@ def with_hit_ratio(endpoints: Endpoints, name: str, ratio: float) -> Endpoints:
     caches = _find_caches(endpoints, name)
     if not caches:
         raise ValueError(
-            f"the recorded requests show no hits and misses of {name!r}: no call is made after "
-            "some lookups and skipped after others; name the cache, or the service that has it"
+            f"Cannot identify cache hits and misses for {name!r}, because no recorded call "
+            "follows only some of its lookups. Specify the cache, or the service that contains it."
         )
     return {target: cache.with_hit_ratio(ratio) for target, cache in caches.items()}
 
@@ -163,8 +166,9 @@ class _Cache(NamedTuple):
             start += 1
         if signs and start == end:
             raise ValueError(
-                f"a miss calls {self.sign} in one step with calls that a hit makes too; learn the "
-                "readable form, and edit the weights of its steps"
+                f"Cannot separate hits from misses, because the call to {self.sign} shares a step "
+                "with calls that also occur on a hit. Run 'learn' with --form readable, and edit "
+                "the step weights."
             )
         return slice(start, end)
 

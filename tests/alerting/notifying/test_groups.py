@@ -223,19 +223,19 @@ def test_invalid_matcher_is_refused(text: str) -> None:
     if text == "a=b c=d,":
         assert matchers(text)[0].value == "b c=d"
         return
-    with pytest.raises(ValueError, match="is not a"):
+    with pytest.raises(ValueError, match=r"Invalid matcher|not a valid regular"):
         matchers(text)
 
 
 @pytest.mark.parametrize(
     ("wrong", "problem"),
     [
-        (lambda: Route(group_wait=-1), "group_wait=-1; give a number of seconds from 0"),
-        (lambda: Route(group_interval=0), "group_interval=0; give a number of seconds above 0"),
-        (lambda: Route(repeat_limit=1.5), "repeat_limit=1.5; give a whole number"),  # type: ignore[arg-type]
+        (lambda: Route(group_wait=-1), "group_wait .* non-negative duration, got -1"),
+        (lambda: Route(group_interval=0), "group_interval .* positive duration, got 0"),
+        (lambda: Route(repeat_limit=1.5), "repeat_limit .* integer, got 1.5"),  # type: ignore[arg-type]
         (lambda: Silence(matchers=()), "without matchers would mute every alert"),
-        (lambda: Silence(matchers="a=b", start=5, end=5), "end=5; give a time after the start"),
-        (lambda: EscalationStep(after=5, notifiers=()), "notifies nobody"),
+        (lambda: Silence(matchers="a=b", start=5, end=5), "after it starts, .* end=5"),
+        (lambda: EscalationStep(after=5, notifiers=()), "has no notifiers"),
     ],
 )
 def test_invalid_settings_are_refused(wrong: Any, problem: str) -> None:

@@ -293,7 +293,7 @@ def test_webhook_accepts_only_http_urls(url: str) -> None:
 )
 def test_invalid_url_is_rejected_without_its_secret(url: str) -> None:
     for given in (url, Secret(url)):
-        with pytest.raises(ValueError, match="notifier 'webhook'") as caught:
+        with pytest.raises(ValueError, match="Notifier 'webhook'") as caught:
             WebhookNotifier(given)
         assert "S3CRET" not in str(caught.value)
         assert caught.value.__cause__ is None
@@ -311,7 +311,7 @@ def test_invalid_url_is_rejected_without_its_secret(url: str) -> None:
 )
 def test_invalid_headers_are_rejected_at_construction(headers: dict[str, Any]) -> None:
     (name,) = headers
-    with pytest.raises(ValueError, match=f"header '{name}' cannot be sent") as caught:
+    with pytest.raises(ValueError, match=f"Invalid header '{name}'") as caught:
         WebhookNotifier("http://a/b", headers=headers)
     assert str(headers[name]) not in str(caught.value)
 
@@ -347,7 +347,7 @@ def test_errors_hide_secrets(monkeypatch: pytest.MonkeyPatch) -> None:
 
 
 def test_timeout_must_be_above_0() -> None:
-    with pytest.raises(ValueError, match="timeout=0"):
+    with pytest.raises(ValueError, match=r"timeout .* got 0"):
         WebhookNotifier("http://a/b", timeout=0)
 
 

@@ -13,7 +13,7 @@ def test_secret_is_read_from_the_environment(monkeypatch: pytest.MonkeyPatch) ->
     assert secret.reveal() == "S3CRET"
     assert str(secret) == "<Secret from the environment variable TOKEN>"
     monkeypatch.delenv("TOKEN")
-    with pytest.raises(ValueError, match="the environment variable TOKEN is not set"):
+    with pytest.raises(ValueError, match="The environment variable TOKEN is not set"):
         Secret.from_env("TOKEN")
 
 
@@ -26,7 +26,7 @@ def test_secret_is_read_from_a_file(tmp_path: Path) -> None:
 
 @pytest.mark.parametrize(
     ("content", "problem"),
-    [(b"\n", "is empty"), (b"S3CRET\nb", "has several lines"), (b"S3CRET\xff", "is not UTF-8")],
+    [(b"\n", "is empty"), (b"S3CRET\nb", "has several lines"), (b"S3CRET\xff", "not valid UTF-8")],
 )
 def test_unusable_file_is_refused_without_its_content(
     tmp_path: Path, content: bytes, problem: str
@@ -36,7 +36,7 @@ def test_unusable_file_is_refused_without_its_content(
     with pytest.raises(ValueError, match=problem) as caught:
         Secret.from_file(file)
     assert "S3CRET" not in str(caught.value)
-    with pytest.raises(ValueError, match="cannot be read: No such file"):
+    with pytest.raises(ValueError, match="nothing: No such file"):
         Secret.from_file(tmp_path / "nothing")
 
 
@@ -45,7 +45,7 @@ def test_secret_cannot_be_stored() -> None:
     assert secret == Secret("S3CRET")
     assert len({secret, Secret("S3CRET")}) == 1
     for store in (pickle.dumps, copy.copy):
-        with pytest.raises(TypeError, match="cannot be copied or stored"):
+        with pytest.raises(TypeError, match="cannot be copied or pickled"):
             store(secret)
 
 

@@ -40,13 +40,13 @@ def test_filter_passes_if_all_fields_match(
 @pytest.mark.parametrize(
     ("where", "message"),
     [
-        ({"duration": {"~": 1}}, "use one of 'not', > >= < <="),
-        ({"duration": {">": "1"}}, "give a number"),
-        ({"duration": {">": True}}, "give a number"),
+        ({"duration": {"~": 1}}, "Unknown operator '~'"),
+        ({"duration": {">": "1"}}, "against a number"),
+        ({"duration": {">": True}}, "against a number"),
         ({"duration": {}}, "is empty"),
-        ({"duration": object()}, "give a text, a number"),
-        ({1: 2}, "is not a filter"),
-        ("outcome = error", "is not a filter"),
+        ({"duration": object()}, "Use a string, a number"),
+        ({1: 2}, "must be a mapping"),
+        ("outcome = error", "must be a mapping"),
     ],
 )
 def test_invalid_filter_is_rejected_with_a_remedy(where: Any, message: str) -> None:

@@ -69,9 +69,7 @@ def test_annotations_name_the_labels_and_the_value() -> None:
 
 def test_group_between_the_samples_needs_shorter_ticks() -> None:
     group = RuleGroup("often", [AlertRule("Busy", "rate(request_finished_total[1m]) > 0.9")], 10)
-    with pytest.raises(
-        ValueError, match=r"'often': its interval of 10 s .* sim.observe\(every=5\)"
-    ):
+    with pytest.raises(ValueError, match=r"'often' \(10 s\) .* sim.observe\(every=5\)"):
         watch(playing([]), [group])
     sim = playing(traffic(2))
     sim.observe(every=5)

@@ -65,7 +65,7 @@ def test_alerts_end_while_a_rule_exceeds_the_limit() -> None:
         (30, "A/host=a#2", "firing"),
     ]
     assert "limit of 1" in backtest_series(given, [group], until=30).failures[0]
-    with pytest.raises(ValueError, match="limit=-1"):
+    with pytest.raises(ValueError, match=r"limit .* got -1"):
         RuleGroup("g", [], limit=-1)
 
 
@@ -115,7 +115,7 @@ def test_threshold_is_the_constant_of_the_first_comparison(text: str, varied: st
         ("fr", "setting 'fr'"),
         ("C.for", "rule 'C'"),
         ("B.threshold", "no rule compares"),
-        ("threshold", "give a number"),
+        ("threshold", "must be a number"),
     ],
 )
 def test_wrong_setting_is_refused(key: str, message: str) -> None:

@@ -133,7 +133,7 @@ def test_rules_of_one_name_have_the_same_notifiers() -> None:
         AlertRule("Deep", DEPTH > 5, labels={"severity": "warning"}, notifiers=["chat"]),
         AlertRule("Deep", DEPTH > 8, labels={"severity": "critical"}, notifiers=["pager"]),
     ]
-    with pytest.raises(ValueError, match="rules called 'Deep' have different notifiers"):
+    with pytest.raises(ValueError, match="rules named 'Deep' have different notifiers"):
         backtest_series([series("depth", 9)], rules, until=0)
 
 
@@ -204,9 +204,9 @@ def test_empty_annotation_leaves_the_description_empty() -> None:
         ({"expr": DEPTH, "for_": "5 moons"}, "Rule 'A': for_: '5 moons' is not a valid duration"),
         ({"expr": DEPTH, "for_": -1}, "Rule 'A': for_=-1 .* non-negative"),
         ({"expr": DEPTH, "labels": {"a-b": "1"}}, "Rule 'A': 'a-b' is not a valid label"),
-        ({"expr": DEPTH, "annotations": {"s": "{{ $valu }}"}}, "Rule 'A': s: .* not supported"),
+        ({"expr": DEPTH, "annotations": {"s": "{{ $valu }}"}}, "Rule 'A': s: .* unknown variable"),
         ({"expr": DEPTH, "annotations": {"s": "{{ if $value }}"}}, "Rule 'A': s: .* not closed"),
-        ({"expr": DEPTH, "annotations": {"s": "{{ end }}"}}, "Rule 'A': s: .* no beginning"),
+        ({"expr": DEPTH, "annotations": {"s": "{{ end }}"}}, "Rule 'A': s: .* no matching opening"),
         ({"expr": DEPTH, "annotations": {"s": "{{ gt $value 0 }}"}}, "float such as 1.0"),
     ],
 )

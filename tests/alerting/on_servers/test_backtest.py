@@ -165,7 +165,7 @@ def test_proxy_that_allows_only_queries_is_enough(server):
 
     with front(only_queries) as (url, _):
         assert fired(of(url, FULL)) == fired(of(server, FULL))
-        with pytest.raises(InvalidFile, match="no samples of the rules' metrics"):
+        with pytest.raises(InvalidFile, match="no samples for the rules' metrics"):
             of(url, AlertRule("A", "dept > 1"))
 
 
@@ -173,7 +173,7 @@ def test_proxy_that_allows_only_queries_is_enough(server):
 def test_selectors_without_series_get_notes(server):
     history = of(server, AlertRule("A", 'dept > 1 or owner{team="c"}'))
     assert history.failures == (
-        "unknown metric 'dept'; did you mean 'depth'? (in 'A')",
+        "unknown metric 'dept'. Did you mean 'depth'? (in 'A')",
         """owner{team="c"} matches no series (in 'A')""",
     )
 

@@ -99,7 +99,7 @@ def test_series_without_a_partner_have_no_result() -> None:
 
 def test_ambiguous_match_is_refused() -> None:
     both = series("depth", 6, host="a"), series("depth", 6, host="b")
-    with pytest.raises(ValueError, match="no result at 0 s: several series"):
+    with pytest.raises(ValueError, match="at 0 s: several series"):
         at(0, DEPTH.combined("/", selector("limit"), on=[]), *both, series("limit", 3))
 
 
@@ -139,9 +139,9 @@ def test_missing_samples_do_not_hide_later_ones() -> None:
 
 
 def test_unsorted_or_incomplete_samples_are_refused() -> None:
-    with pytest.raises(ValueError, match="sort the samples by time"):
+    with pytest.raises(ValueError, match="Sort the samples by time"):
         at(60, DEPTH, Series("depth", {}, [30.0, 0.0], [1.0, 2.0]))
-    with pytest.raises(ValueError, match="3 times but 2 values; give one value for each time"):
+    with pytest.raises(ValueError, match="3 timestamps but 2 values"):
         query(DEPTH, [Series("depth", {}, [0.0, 15.0, 30.0], [1.0, 2.0])], until=30)
 
 

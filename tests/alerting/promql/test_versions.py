@@ -81,7 +81,7 @@ def test_interval_and_bounds_follow_the_version(
 
 
 def test_other_version_is_refused() -> None:
-    with pytest.raises(ValueError, match=r"prometheus=4; .* 2 or 3"):
+    with pytest.raises(ValueError, match=r"prometheus .* 2 or 3, got 4"):
         query("depth", GIVEN, until=0, prometheus=4)
 
 

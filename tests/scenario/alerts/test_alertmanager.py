@@ -87,7 +87,7 @@ def test_routes_follow_time_intervals_inhibitions_and_send_resolved() -> None:
         (630, "mail", "firing", 1),
         (930, "on call", "resolved", 2),
     ]
-    with pytest.raises(ValueError, match="within recipients"):
+    with pytest.raises(ValueError, match="on the Recipients object"):
         backtest_series([], rules, until=0, recipients=to, notifiers=["team"])
 
 
@@ -194,7 +194,7 @@ def test_command_shows_who_is_notified_and_tries_settings() -> None:
     assert "Prometheus 3" in command("run shop.yaml --out run --no-report").stderr
     routed = "alerts run --alertmanager am.yml --incidents faults"
     done = command(f"{routed} --json")
-    assert "the recording has no date" in done.stderr
+    assert "The recording has no date" in done.stderr
     answer = json.loads(done.stdout)
     assert [tuple(each.values()) for each in answer["receivers"]] == [
         ("mail", ["email"], 1, 1, 1),
@@ -216,7 +216,7 @@ def test_command_shows_who_is_notified_and_tries_settings() -> None:
     ]
     assert times == [10, None, 70, None]
     assert "for=1m threshold=0.1" in Path("f.html").read_text(encoding="utf-8")
-    assert "no threshold to vary in fault" in tried.stderr
+    assert "No threshold to vary in fault" in tried.stderr
     for wrong in (
         "run",
         "--vary for",

@@ -31,19 +31,19 @@ HOOK = "webhook_configs: [{url: 'https://bot.example', %s}]"
 
 REFUSED = {
     "route.continue": configuration(top="continue: true"),
-    "in the top route": muted("", top="active_time_intervals: [night]"),
-    "'...' beside": configuration(top="group_by: ['...', team]"),
-    "given twice": configuration(route="group_by: [team, team]"),
+    "in the root route": muted("", top="active_time_intervals: [night]"),
+    "'...' together": configuration(top="group_by: ['...', team]"),
+    "duplicate labels": configuration(route="group_by: [team, team]"),
     "before 0.27": configuration(route="group_by: [k8s.pod]"),
-    "write 1m30s": configuration(route="group_wait: 1.5m"),
+    "Write 1m30s": configuration(route="group_wait: 1.5m"),
     "lookaround": configuration(route="""matchers: ['env=~"(?!test).*"']"""),
     "backreference": configuration(more=r"inhibit_rules: [{source_match_re: {env: '(a)\1'}}]"),
     "label name 'a-b'": configuration(route="match: {a-b: c}"),
-    "write 09:00": muted("times: [{start_time: '9:00', end_time: '17:00'}]"),
-    "names of the days": muted("weekdays: ['1:5']"),
+    "Write 09:00": muted("times: [{start_time: '9:00', end_time: '17:00'}]"),
+    "weekday names": muted("weekdays: ['1:5']"),
     "positive day": muted("days_of_month: ['28:-1']"),
     "true or false": configuration(receiver=HOOK % "send_resolved: never"),
-    "write send_resolved": configuration(receiver=HOOK % "send_resolve: false"),
+    "Rename it to 'send_resolved'": configuration(receiver=HOOK % "send_resolve: false"),
     "webhok_configs": configuration(receiver="webhok_configs: []"),
 }
 
@@ -123,13 +123,13 @@ def test_amtool_refuses_and_accepts_the_same(tmp_path):
 def test_last_brace_of_an_unquoted_matcher_is_removed_as_in_alertmanager(tmp_path):
     to, (note,) = read(tmp_path, configuration(route="matchers: ['code=~5[0-9]{2}']"))
     assert notified(to, code="503") == ["other"]
-    assert "removes the last brace" in note
+    assert "strips the closing brace" in note
 
 
 def test_local_time_is_utc_with_a_warning(tmp_path):
     text = muted("location: Local, times: [{start_time: '00:00', end_time: '00:10'}]")
     (tmp_path / "am.yml").write_text(text)
-    with pytest.warns(UserWarning, match="taken to be UTC"):
+    with pytest.warns(UserWarning, match="UTC is assumed"):
         assert notified(lab.read_alertmanager(tmp_path / "am.yml")) == []
 
 
@@ -160,11 +160,11 @@ def test_webhook_has_the_key_order_and_reasons_of_alertmanager(tmp_path):
 RULES = {
     "lookaround": "[{name: g, rules: [{alert: A, expr: 'up{job=~\"(?!a).*\"}'}]}]",
     "possessive": "[{name: g, rules: [{record: a, expr: 'up{job!~\"c++\"}'}]}]",
-    "write 1m30s": "[{name: g, rules: [{alert: A, expr: up, for: 1.5m}]}]",
-    "write 5m": "[{name: g, interval: 5min}]",
-    "second group": "[{name: g}, {name: g}]",
+    "Write 1m30s": "[{name: g, rules: [{alert: A, expr: up, for: 1.5m}]}]",
+    "Write 5m": "[{name: g, interval: 5min}]",
+    "two groups": "[{name: g}, {name: g}]",
     "around": "[{name: g, rules: [{alert: A, expr: up, labels: {label: '{{ /* b */ }}'}}]}]",
-    "write for": "[{name: g, rules: [{alert: A, expr: up, for_: 5m}]}]",
+    "to 'for'": "[{name: g, rules: [{alert: A, expr: up, for_: 5m}]}]",
     "comment": "[{name: g, rules: [{alert: A, expr: up, annotations: {a: '{{ /* b */ }}'}}]}]",
 }
 
@@ -174,7 +174,7 @@ def test_rule_file_that_prometheus_refuses_gets_one_note(tmp_path, note):
     (tmp_path / "rules.yaml").write_text(f"groups: {RULES[note]}")
     notes = []
     assert lab.read_rules(tmp_path / "rules.yaml", notes.append)
-    assert ["Prometheus refuses" in each and note in each for each in notes] == [True]
+    assert ["Prometheus does not accept" in each and note in each for each in notes] == [True]
 
 
 @pytest.mark.parametrize("note", RULES)
@@ -184,7 +184,7 @@ def test_groups_within_a_scenario_or_a_list_of_rules_get_the_same_note(tmp_path,
     notes = []
     lab.read_rules(tmp_path / "rules.yaml", notes.append)
     load_scenario("first_run", overrides=[f"alerts={entries}"], note=notes.append)
-    assert ["Prometheus refuses" in each and note in each for each in notes] == [True, True]
+    assert ["Prometheus does not accept" in each and note in each for each in notes] == [True, True]
 
 
 def test_rule_file_of_a_scenario_gets_its_note_once(tmp_path):
@@ -206,6 +206,6 @@ def test_promtool_refuses_these_rule_files(tmp_path):
 
 @pytest.mark.parametrize("expr", ['up{a=~"(?!b).*"}', 'label_replace(up, "a", "", "b", "(?!c)")'])
 def test_rule_in_python_warns_of_a_pattern_that_prometheus_refuses(expr):
-    with pytest.warns(UserWarning, match="Prometheus refuses the lookaround") as warned:
+    with pytest.warns(UserWarning, match="Prometheus does not accept the lookaround") as warned:
         AlertRule("A", expr)
     assert warned[0].filename == __file__

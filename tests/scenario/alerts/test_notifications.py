@@ -72,7 +72,7 @@ def test_notifiers_of_a_scenario_send_if_the_run_is_asked_to_notify(
     path: Path, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     with pytest.raises(
-        InvalidFile, match=r"notifiers\.chat: the environment variable SLACK_URL is"
+        InvalidFile, match=r"notifiers\.chat: The environment variable SLACK_URL is"
     ):
         lab.run(path, notify=True)
     sent: list[tuple[str, Any]] = []
@@ -110,7 +110,7 @@ def test_notifier_that_the_run_lacks_counts_as_undelivered(path: Path) -> None:
         ("routes=[{matchers: [severity]}]", "Invalid matcher 'severity'"),
         ("notifiers.chat.url=https://a/S3CRET", r"notifiers\.chat"),
         ("notifiers.chat.url={}", "'env' or 'file'"),
-        ("silences[0].end=5", "give a time after the start"),
+        ("silences[0].end=5", "must end after it starts"),
         ("inhibit[0].source=[a=~*]", "is not a valid regular expression"),
     ],
 )

@@ -41,16 +41,16 @@ def test_rule_file_of_prometheus_is_read(tmp_path: Path) -> None:
 @pytest.mark.parametrize(
     ("old", "new", "problem"),
     [
-        ("for: 5m", "for: 300", ":10:10: .*write 300s for seconds"),
-        ("alert:", "alerts:", "alerts: unknown key 'alerts' — did you mean 'alert'"),
-        ("alert:", "record:", "a recording rule has no 'annotations'"),
-        ("for: 5m", "record: a", "either 'alert' or 'record'"),
-        ("interval: 30s", "interval: -1s", "give at least 1ms"),
-        ("interval: 30s", "<<: 1", ":4:7: .*only mappings can be merged"),
+        ("for: 5m", "for: 300", ":10:10: .*Use 300s for seconds"),
+        ("alert:", "alerts:", "alerts: Unknown key 'alerts'. Did you mean 'alert'"),
+        ("alert:", "record:", "'annotations' is not allowed"),
+        ("for: 5m", "record: a", "one of 'alert' and 'record'"),
+        ("interval: 30s", "interval: -1s", "at least 1ms"),
+        ("interval: 30s", "<<: 1", ":4:7: .*Only mappings can be merged"),
         ("expr: ", "expr: a ", "(?s):7:11: .*column 3: unexpected 'sum'.*:9:11: "),
-        ("groups:", "kind: Service\ngroups:", "there are no rules"),
-        (FILE, "---", "the file is empty"),
-        (FILE, "rules: [other.yaml]", "cannot name another"),
+        ("groups:", "kind: Service\ngroups:", "No rules found"),
+        (FILE, "---", "The file is empty"),
+        (FILE, "rules: [other.yaml]", "cannot include another"),
     ],
 )
 def test_problem_is_reported_with_its_line(
@@ -63,13 +63,13 @@ def test_problem_is_reported_with_its_line(
 def test_rule_that_cannot_be_evaluated_is_left_out_with_a_note(tmp_path: Path) -> None:
     (group,), (note,) = read(tmp_path, FILE.replace("sum(", "info("))
     assert [rule.name for rule in group.rules] == ["NoTraffic"]
-    assert re.search(r"rules.yaml:7:11: rule 'requests:rate5m'.* 'info' is not supported", note)
+    assert re.search(r"rules.yaml:7:11: Rule 'requests:rate5m'.* 'info' is not supported", note)
 
 
 def test_annotation_that_cannot_be_filled_in_stays_as_it_is(tmp_path: Path) -> None:
     text = FILE.replace("$value", r"template \"x\"").replace("== 0", "or vector(1)")
     groups, (note,) = read(tmp_path, text)
-    assert "rules.yaml:12:28: rule 'NoTraffic': summary" in note
+    assert "rules.yaml:12:28: Rule 'NoTraffic': summary" in note
     (step,) = backtest_series([], groups, until=0).steps
     assert step.annotations == {"summary": '{{ template "x" }} requests a second'}
 

@@ -49,7 +49,7 @@ def counts(chosen: Scenario) -> dict[str, int]:
 )
 def test_fault_that_triggers_itself_twice_is_refused(target: str, event: str) -> None:
     fault = f"outage, {target}, {on(f'{event}, delay: 0.5, duration: 0.1')}"
-    with pytest.raises(InvalidFile, match=r"faults.1: .* trigger each other .* when.times"):
+    with pytest.raises(InvalidFile, match=r"faults.1: .* self-triggered .* when.times"):
         counts(scenario(fault))
     assert counts(scenario(fault, LIMITED))["foundation.fault.injected"] <= 7
     assert counts(scenario(fault, "horizon=5"))["foundation.fault.injected"] > 7
@@ -82,7 +82,7 @@ def test_growth_that_depends_on_requests_is_warned_of_and_ends_the_run(fault: st
 
 def test_load_steps_that_events_trigger_keep_to_max_requests() -> None:
     fault = f"load_step, workload: web, factor: 2, {on('backend')}"
-    with pytest.raises(SimulationFailed, match="3 overlapping load steps make 8 times the load"):
+    with pytest.raises(SimulationFailed, match=r"3 overlapping load steps .* load by 8"):
         counts(scenario(fault, LIMITED, "max_requests=1000"))
     assert counts(scenario(fault, LIMITED, "max_requests=1200"))["foundation.fault.injected"] == 4
 
@@ -97,7 +97,7 @@ def test_estimate_knows_how_random_load_steps_overlap(seed: int) -> None:
 
 def test_load_step_cannot_add_more_users_than_a_closed_loop_may_have() -> None:
     step = "load_step, workload: web, factor: 600000"
-    with pytest.raises(InvalidFile, match=r"1.2e\+06 users.* smaller factor"):
+    with pytest.raises(InvalidFile, match=r"1.2e\+06 users.* Reduce the factor"):
         counts(scenario(f"{step}, start: 1", USERS))
     with pytest.raises(SimulationFailed, match=r"2e\+06 users"):
         counts(

@@ -21,63 +21,63 @@ CASES = [
         "[gate, breaker, again, pool, db]",
         "[gate, braker, again, pool, db]",
         "workloads.web.call[1]",
-        "there is no service 'braker'; did you mean 'breaker'?",
+        "Unknown service 'braker'. Did you mean 'breaker'?",
         id="an unknown service in a call",
     ),
     pytest.param(
         "[gate, breaker, again, pool, db]",
         "[gate, breaker, again, pool]",
         "workloads.web.call[3]",
-        " only, and 'pool' is a connection_manager",
+        "end at 'pool', which is a connection_manager",
         id="a call without a backend",
     ),
     pytest.param(
         "[gate, breaker, again, pool, db]",
         "[keeper, db]",
         "workloads.web.call[0]",
-        "and 'keeper' is a supervisor",
+        "through 'keeper', which is a supervisor",
         id="a call through a supervisor",
     ),
     pytest.param(
         "attempt_timeout: 1",
         "budget: sdk",
         "services.again.budget",
-        "there is no budget 'sdk'; there are: none",
+        "Unknown budget 'sdk'. Available: none",
         id="an unknown budget",
     ),
     pytest.param(
         "{kind: outage, service: db,",
         "{kind: outage, service: dbb,",
         "faults[0].service",
-        "there is no service or agent 'dbb'; did you mean 'db'?",
+        "Unknown service or agent 'dbb'. Did you mean 'db'?",
         id="a fault of nothing",
     ),
     pytest.param(
         "{kind: slow_down, service: db,",
         "{kind: slow_down, service: pool,",
         "faults[1].service",
-        "slow_down does not affect a connection_manager, and 'pool' is one; it supports latency",
+        "slow_down cannot be applied to 'pool', which is a connection_manager. Use latency",
         id="a fault of the wrong kind of service",
     ),
     pytest.param(
         "children: [pool]",
         "children: [pol]",
         "services.keeper.children[0]",
-        "there is no service or agent 'pol'; did you mean 'pool'?",
+        "Unknown service or agent 'pol'. Did you mean 'pool'?",
         id="an unknown child",
     ),
     pytest.param(
         "children: [pool]",
         "children: [pool, pool]",
         "services.keeper.children[1]",
-        "'pool' has a supervisor already, 'keeper'",
+        "'pool' is already supervised by 'keeper'",
         id="a child twice",
     ),
     pytest.param(
         "children: [pool]",
         "children: [ada, pool, {service: ada}]",
         "services.keeper.children[2].service",
-        "'ada' has a supervisor already, 'keeper'",
+        "'ada' is already supervised by 'keeper'",
         id="an agent as a child twice",
     ),
     pytest.param(
@@ -91,28 +91,28 @@ CASES = [
         "{client: web,",
         "{client: wev,",
         "objectives[0].client",
-        "there is no workload 'wev'; did you mean 'web'?",
+        "Unknown workload 'wev'. Did you mean 'web'?",
         id="an objective of nobody",
     ),
     pytest.param(
         "[ada, bela, chen]",
         "[ada, bela, ada]",
         "agents.members[2]",
-        "member 'ada' is listed twice",
+        "Member 'ada' is listed twice",
         id="an agent twice",
     ),
     pytest.param(
         "[ada, bela, chen]",
         "[ada, coordinator]",
         "agents.members[1]",
-        "'coordinator' is the id of the coordinator",
+        "'coordinator' is already used",
         id="an agent at the coordinator's address",
     ),
     pytest.param(
         "question: now?,",
         "question: now?, quorum: 1,",
         "agents.sessions.protocol.quorum",
-        "a quorum of 1 among 3; give 2 to 3 votes",
+        "quorum must be between 2 and 3 for 3 members, got 1.",
         id="a quorum that two choices could reach",
     ),
 ]
@@ -144,7 +144,7 @@ def test_scenario_created_in_python_is_rejected_with_the_same_message(
 
 def test_invalid_reference_in_an_override_is_reported_with_the_override(tmp_path: Path) -> None:
     path = shop(tmp_path)
-    with pytest.raises(InvalidFile, match=r"there is no service or agent 'bd'") as caught:
+    with pytest.raises(InvalidFile, match=r"Unknown service or agent 'bd'") as caught:
         load_scenario(path, overrides=["faults[0].service=bd"])
     assert str(caught.value).startswith("--set faults[0].service=bd: faults[0].service: ")
 
@@ -165,19 +165,19 @@ def test_unknown_shared_budget_is_rejected_with_a_suggestion(
     hedge = "  late: {kind: hedge, delay: 1, budget: togther}\n  keeper:\n"
     (found,) = wrong(tmp_path, ("workloads:\n", budgets), ("  keeper:\n", hedge))
     assert found.path == "services.late.budget"
-    assert found.message == "there is no budget 'togther'; did you mean 'together'?"
+    assert found.message == "Unknown budget 'togther'. Did you mean 'together'?"
     assert found.line == line_of(tmp_path / "shop.yaml", "togther")
 
 
 def test_error_lists_all_names_if_none_is_similar(tmp_path: Path) -> None:
     (found,) = wrong(tmp_path, ("{client: web,", "{client: xyz,"))
-    assert found.message == "there is no workload 'xyz'; there are: web"
+    assert found.message == "Unknown workload 'xyz'. Available: web"
 
 
 PARTS = [
-    ("{kind: fallback, ask: pool}", "ask", "a fallback calls a backend, and 'pool' is a"),
-    ("{kind: load_balancer, hosts: [db, gate]}", "hosts[1]", "requests like a backend, and 'gate'"),
-    ("{kind: autoscaler, replicas: db, target: 1}", "replicas", "scales a replica_set, and 'db'"),
+    ("{kind: fallback, ask: pool}", "ask", "A fallback must call a backend, but 'pool' is a"),
+    ("{kind: load_balancer, hosts: [db, gate]}", "hosts[1]", "serve requests, but 'gate'"),
+    ("{kind: autoscaler, replicas: db, target: 1}", "replicas", "a replica_set, but 'db'"),
     ("{kind: load_balancer, hosts: [x]}", "hosts[0]", "'x' refers back to 'x'"),
 ]
 
@@ -192,14 +192,14 @@ def test_reference_to_the_wrong_kind_of_service_is_rejected(
 
 
 CONTRADICTIONS = [
-    ("{kind: load_balancer, hosts: [db, db]}", "the host 'db' is listed twice"),
+    ("{kind: load_balancer, hosts: [db, db]}", "The host 'db' is listed twice"),
     (
         "{kind: load_balancer, hosts: [db], weights: {db: 2}}",
         "round_robin does not support weights",
     ),
     (
         "{kind: load_balancer, hosts: [db], algorithm: weighted, weights: {bd: 2}}",
-        "'bd' has a weight, but is not in hosts; there are: db",
+        "'bd' has a weight but is not listed in 'hosts'. Available: db",
     ),
     (
         "{kind: load_balancer, hosts: [db], slow_start: 1}",
@@ -207,11 +207,11 @@ CONTRADICTIONS = [
     ),
     (
         "{kind: load_balancer, hosts: [db], outliers: {max_ejection_time: 1}}",
-        "max_ejection_time (1) is below base_ejection_time (30)",
+        "at least base_ejection_time (30), got 1",
     ),
     (
         "{kind: autoscaler, replicas: x, target: 1, minimum: 3, maximum: 2}",
-        "maximum (2) is below minimum (3)",
+        "maximum (2) is less than minimum (3)",
     ),
 ]
 

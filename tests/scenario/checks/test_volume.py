@@ -82,7 +82,7 @@ def test_estimate_includes_periodic_health_checks() -> None:
 def test_run_with_too_many_requests_is_rejected_unless_max_requests_allows_it(changes: Any) -> None:
     with pytest.raises(InvalidFile, match=r"about 1e\+|about 2e\+") as caught:
         lab.run(scenario(**changes))
-    assert "a run may have 1e+09; lower the rate or the horizon, or set max_requests" in str(
+    assert "1e+09 per run. Lower the rate or the horizon, or raise max_requests" in str(
         caught.value
     )
     refuse_excessive_load(scenario(**changes, max_requests=1e20))
@@ -127,7 +127,9 @@ def test_estimate_with_load_steps_agrees_with_the_simulation(workloads: Any, ste
 @pytest.mark.parametrize("when", [{"kind": "periodic", "every": 0.01}, EACH_REQUEST])
 def test_load_steps_that_multiply_without_end_are_refused(when: Any) -> None:
     workloads = open_("poisson", rate=10)
-    with pytest.raises(InvalidFile, match=r"requests with its load steps .* fewer times"):
+    with pytest.raises(
+        InvalidFile, match=r"requests \(including load steps\) .* Reduce the factor, count"
+    ):
         lab.run(scenario(workloads=workloads, faults=[step(3, **when, times=None)]))
     refuse_excessive_load(scenario(workloads=workloads, faults=[step(3, **when, times=2)]))
 
@@ -167,7 +169,7 @@ def with_service(**keys):
         (lambda: with_queue({"retry_delay": TINY}), "jobs.retry_delay: about 1e.14 deliveries"),
         (
             lambda: with_queue({"retry_delay": {"kind": "linear", "base": TINY, "cap": TINY}}),
-            "give a longer retry_delay or a small max_deliveries",
+            "Increase retry_delay or lower max_deliveries",
         ),
         (
             lambda: with_queue({}, db=DB | {"service_time": 1e-9, "error_rate": 1}),
@@ -186,7 +188,7 @@ def with_service(**keys):
             lambda: scenario(
                 workloads=web("closed_loop", users=2, think_time=TINY), faults=[OUTAGE]
             ),
-            "web.think_time: about 4e.13 requests that fail at once",
+            "web.think_time: about 4e.13 requests that fail immediately",
         ),
     ],
 )
@@ -241,7 +243,7 @@ def server(*steps):
 def test_consumer_whose_call_can_fail_in_almost_no_time_is_refused(
     retry_delay, call, endless, finite
 ):
-    with pytest.raises(InvalidFile, match="give a longer retry_delay"):
+    with pytest.raises(InvalidFile, match="Increase retry_delay"):
         refuse_excessive_load(with_consumer(retry_delay, call, endless))
     for harmless in (with_consumer(retry_delay, call, finite), with_consumer(0.01, call, endless)):
         assert [each.what for each in volumes(harmless)] == ["requests"]

@@ -26,7 +26,7 @@ def warnings(*changes: str) -> str:
 
 def test_cache_without_keys_causes_a_warning_whose_remedies_work() -> None:
     warning = warnings(*CACHE)
-    assert "the cache 'front' loads one value every 60 s for 50 requests/s" in warning
+    assert "'front' loads only one value every 60 s at 50 requests/s" in warning
     for keys in ("{kind: zipf, count: 1000}", "null"):
         assert f"keys: {keys}" in warning
         assert not warnings(*CACHE, f"workloads.web.keys={keys}")
@@ -73,14 +73,14 @@ def test_shipped_scenarios_cause_no_warnings() -> None:
 def test_repeated_load_steps_without_an_end_cause_a_warning() -> None:
     when = "{kind: on_event, event: service.stopped, times: 10}"
     step = f"faults[0]={{kind: load_step, workload: web, factor: 3, when: {when}}}"
-    assert "10 of them make 59,049 times the load; add a duration" in warnings(step)
+    assert "10 steps produce 59,049 times the load. Set when.duration" in warnings(step)
     assert not warnings(step, "faults[0].when.duration=1")
 
 
 def test_fault_that_can_trigger_itself_causes_a_warning() -> None:
     when = "{kind: on_event, event: fault.struck, times: null, delay: 1}"
     pause = f"faults[0]={{kind: pause, service: db, when: {when}}}"
-    assert "the pause can trigger itself" in warnings(pause)
+    assert "pause fault can trigger itself" in warnings(pause)
     assert not warnings(pause, "faults[0].when.times=3")
 
 
@@ -108,7 +108,7 @@ def test_consumers_that_only_pass_messages_in_a_circle_are_refused() -> None:
 def test_loop_of_failed_messages_ends_with_the_outage(loop: list[str]) -> None:
     outage = "faults[0]={kind: outage, service: db, start: 1, duration: 3}"
     changes = [*QUEUE, *loop, outage, "workloads.web.arrivals={kind: timestamps, seconds: [2, 3]}"]
-    assert "a message can return without end" in warnings(*changes)
+    assert "may loop forever" in warnings(*changes)
     recording = lab.run(small(*changes))
     assert (recording.frame("queue.acknowledged")["duration"] > 0).sum() == 2
 

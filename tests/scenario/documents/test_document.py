@@ -55,21 +55,21 @@ def test_tuples_enums_dates_and_integer_keys_are_converted(write: Write) -> None
 def test_missing_file_is_reported_with_a_similar_file_name(write: Write) -> None:
     path = write(VALID)
     found = problem(path.with_name("plam.yaml"))
-    assert found.message == "there is no such file"
+    assert found.message == "No such file"
     assert found.hint == "did you mean 'plan.yaml'?"
     assert found.line == 0
     assert problem(path.with_name("Plan.yml")).hint == "did you mean 'plan.yaml'?"
     assert problem(path.with_name("other.yaml")).hint == "check the path"
-    assert problem(path / "x" / "y").message.startswith("can't be read")
+    assert problem(path / "x" / "y").message.startswith("Cannot read the file")
     assert problem(path.with_name("x") / "y").hint == "check the path"
 
 
 def test_folder_is_rejected(tmp_path: Path) -> None:
-    assert problem(tmp_path).message == "this is a folder"
+    assert problem(tmp_path).message == "Expected a file, got a directory"
 
 
 def test_file_name_with_a_null_character_is_rejected(tmp_path: Path) -> None:
-    assert problem(tmp_path / "a\0b").message.startswith("can't be read: ")
+    assert problem(tmp_path / "a\0b").message.startswith("Cannot read the file: ")
 
 
 @pytest.mark.parametrize("encoding", ["utf-8-sig", "utf-16", "utf-16-le", "utf-16-be", "utf-32"])
@@ -84,7 +84,7 @@ def test_invalid_utf_8_is_reported_with_its_position(tmp_path: Path) -> None:
     path.write_bytes("a: 1\nb: é".encode("latin-1"))
     found = problem(path)
     assert (found.line, found.column) == (2, 4)
-    assert found.message == "not UTF-8: byte 0xe9"
+    assert found.message == "The file is not valid UTF-8 (byte 0xe9)"
 
 
 def test_byte_order_mark_is_ignored(tmp_path: Path) -> None:
@@ -96,7 +96,7 @@ def test_byte_order_mark_is_ignored(tmp_path: Path) -> None:
 def test_file_above_1_mb_is_rejected(tmp_path: Path) -> None:
     path = tmp_path / "large.yaml"
     path.write_bytes(b"#" * 1_000_001)
-    assert problem(path).message == "larger than 1 MB"
+    assert problem(path).message == "The file is larger than 1 MB"
 
 
 # Errors

@@ -63,8 +63,8 @@ def test_override_of_an_alias_does_not_change_its_anchor(write: Write) -> None:
 def test_invalid_override_value_is_reported_with_the_override(write: Write) -> None:
     found = problem(write(VALID), "services.db.concurrency=many")
     assert str(found) == (
-        "--set services.db.concurrency=many: services.db.concurrency: "
-        "expected a whole number, not 'many'"
+        "--set services.db.concurrency=many: services.db.concurrency: Expected an integer, got "
+        "'many'"
     )
     assert (found.line, found.column) == (0, 0)
 
@@ -78,19 +78,24 @@ def test_override_of_an_unknown_key_is_rejected_with_a_suggestion(write: Write) 
 @pytest.mark.parametrize(
     ("override", "path", "message", "hint"),
     [
-        ("service.db.x=1", "service", "there is no key 'service'", "did you mean 'services'?"),
-        ("qqq.x=1", "qqq", "there is no key 'qqq'", '--set "qqq={x: …}"'),
-        ("faults[1].start=1", "faults.1", "there is no entry '1'", "a list of 1"),
-        ("faults.x=1", "faults.x", "there is no entry 'x'", "a list of 1"),
-        ("faults[0].end.x=1", "faults[0].end.x", "faults[0].end is 2.5", '"faults[0].end={x: …}"'),
-        ("nothing", "", "not an override", "write a path"),
-        ("a b=1", "", "not an override", "write a path"),
-        ("\udcff=1", "", "not an override", "write a path"),
-        (f"faults.{'9' * 5000}=1", f"faults.{'9' * 5000}", "there is no entry", "a list of 1"),
-        ("name=!x y", "name", "the tag '!x' is not allowed", "remove it"),
-        ("name={a: 1, a: 2}", "name.a", "the key 'a' is given twice", "remove"),
-        ("name=[", "", "a value is missing here", "check brackets"),
-        ("name=\a", "", r"the character '\x07'", "remove it"),
+        ("service.db.x=1", "service", "Unknown key 'service'", "did you mean 'services'?"),
+        ("qqq.x=1", "qqq", "Unknown key 'qqq'", '--set "qqq={x: …}"'),
+        ("faults[1].start=1", "faults.1", "Invalid list index '1'", "has length 1"),
+        ("faults.x=1", "faults.x", "Invalid list index 'x'", "has length 1"),
+        (
+            "faults[0].end.x=1",
+            "faults[0].end.x",
+            "faults[0].end, because 2.5",
+            '"faults[0].end={x: …}"',
+        ),
+        ("nothing", "", "Invalid override", "PATH=VALUE"),
+        ("a b=1", "", "Invalid override", "PATH=VALUE"),
+        ("\udcff=1", "", "Invalid override", "PATH=VALUE"),
+        (f"faults.{'9' * 5000}=1", f"faults.{'9' * 5000}", "Invalid list index", "has length 1"),
+        ("name=!x y", "name", "The tag '!x' is not allowed", "remove it"),
+        ("name={a: 1, a: 2}", "name.a", "Duplicate key 'a'", "remove"),
+        ("name=[", "", "A value is missing here", "check brackets"),
+        ("name=\a", "", r"The character '\x07'", "remove it"),
     ],
 )
 def test_invalid_override_is_rejected(

@@ -35,8 +35,8 @@ def test_unknown_key_is_reported_at_its_position_with_a_suggestion(write: Write)
     assert found.value == "4"
     assert found.known == ("kind", "concurrency", "backend")
     assert str(found) == (
-        f"{path}:5:5: services.db.concurency: unknown key 'concurency'"
-        " — did you mean 'concurrency'?\n    known: kind, concurrency, backend"
+        f"{path}:5:5: services.db.concurency: Unknown key 'concurency'. Did you mean "
+        "'concurrency'?\n    Available: kind, concurrency, backend"
     )
 
 
@@ -47,7 +47,7 @@ def test_unknown_key_without_a_similar_key_should_be_removed(write: Write) -> No
 def test_missing_key_is_reported_at_its_mapping_with_a_description(write: Write) -> None:
     found = problem(write("services:\n  db:\n    kind: backend\n"))
     assert where(found) == (3, 5, "services.db.concurrency")
-    assert found.message == "required key 'concurrency' is missing"
+    assert found.message == "Required key 'concurrency' is missing"
     assert found.hint == "add it (Requests served at once)"
     assert found.value == ""
 
@@ -55,7 +55,7 @@ def test_missing_key_is_reported_at_its_mapping_with_a_description(write: Write)
 def test_unknown_kind_is_reported_with_a_suggestion(write: Write) -> None:
     found = problem(write("services:\n  db: {kind: bakend}\n"))
     assert where(found) == (2, 14, "services.db.kind")
-    assert found.message == "unknown kind 'bakend'"
+    assert found.message == "Unknown kind 'bakend'"
     assert found.hint == "did you mean 'backend'?"
     assert found.known == ("backend", "cache")
 
@@ -63,7 +63,7 @@ def test_unknown_kind_is_reported_with_a_suggestion(write: Write) -> None:
 def test_missing_kind_is_reported_with_the_known_kinds(write: Write) -> None:
     found = problem(write("services:\n  db: {concurrency: 1}\n"))
     assert where(found) == (2, 7, "services.db.kind")
-    assert found.message == "required key 'kind' is missing"
+    assert found.message == "Required key 'kind' is missing"
     assert found.known == ("backend", "cache")
 
 
@@ -72,7 +72,7 @@ def test_missing_kind_is_reported_with_the_known_kinds(write: Write) -> None:
 )
 def test_missing_space_after_a_colon_is_reported(write: Write, service: str) -> None:
     found = problems(write(f"services:\n  db: {service}\n"))
-    assert {each.hint for each in found} == {"write a space after the colon"}
+    assert {each.hint for each in found} == {"add a space after the colon"}
 
 
 def test_invalid_literal_is_reported_with_a_suggestion(write: Write) -> None:
@@ -85,36 +85,36 @@ def test_invalid_literal_is_reported_with_a_suggestion(write: Write) -> None:
 @pytest.mark.parametrize(
     ("line", "message", "hint"),
     [
-        ("enabled: yes", "expected true or false, not 'yes'", "write true"),
-        ("enabled: off", "expected true or false, not 'off'", "write false"),
-        ("enabled:", "expected true or false, not null", "give it a value"),
-        ("name: 5", "expected text, not 5", "put it in quotes"),
-        ("name: false", "expected text, not false", "put it in quotes"),
-        ("name: A", "expected text that matches the pattern ^[a-z]+$, not 'A'", ""),
-        ("step: 1.5", "expected a whole number, not 1.5", ""),
-        ("step: 2.0", "expected a whole number, not 2.0", "write it without .0"),
-        ("step: '2'", "expected a whole number, not '2'", "without quotes"),
-        ("step: 1_000", "expected a whole number, not '1_000'", "underscores"),
-        ("step: 20ms", "expected a whole number, not '20ms'", "not a length of time"),
-        ("step: 0,5", "expected a whole number, not '0,5'", "write a decimal point"),
-        ("step: true", "expected a whole number, not true", ""),
-        ("step: 3", "expected a multiple of 2, not 3", ""),
-        ("step: 102", "expected 100 or a smaller number, not 102", ""),
-        ("faults: 5", "expected a list, not 5", "[5]"),
-        ("faults: db,db", "expected a list, not 'db,db'", "write it as a list: [db, db]"),
-        ("faults: {start: 1}", "expected a list, not {'start': 1}", "dash"),
-        ("faults: [{start: -1}]", "expected 0 or a greater number, not -1", ""),
-        ("faults: [1, 2, 3, 4, 5]", "expected 4 or fewer entries, not [1, 2, 3, ...]", ""),
-        ("faults: [5]", "expected a mapping, not 5", ""),
-        ("faults: [[]]", "expected a mapping, not []", "without dashes"),
+        ("enabled: yes", "Expected true or false, got 'yes'", "use true"),
+        ("enabled: off", "Expected true or false, got 'off'", "use false"),
+        ("enabled:", "Expected true or false, got null", "set a value"),
+        ("name: 5", "Expected a string, got 5", "put it in quotes"),
+        ("name: false", "Expected a string, got false", "put it in quotes"),
+        ("name: A", "Expected a string matching the pattern ^[a-z]+$, got 'A'", ""),
+        ("step: 1.5", "Expected an integer, got 1.5", ""),
+        ("step: 2.0", "Expected an integer, got 2.0", "write it without .0"),
+        ("step: '2'", "Expected an integer, got '2'", "without quotes"),
+        ("step: 1_000", "Expected an integer, got '1_000'", "underscores"),
+        ("step: 20ms", "Expected an integer, got '20ms'", "not a duration"),
+        ("step: 0,5", "Expected an integer, got '0,5'", "use a decimal point"),
+        ("step: true", "Expected an integer, got true", ""),
+        ("step: 3", "Expected a multiple of 2, got 3", ""),
+        ("step: 102", "Expected at most 100, got 102", ""),
+        ("faults: 5", "Expected a list, got 5", "[5]"),
+        ("faults: db,db", "Expected a list, got 'db,db'", "write it as a list: [db, db]"),
+        ("faults: {start: 1}", "Expected a list, got {'start': 1}", "dash"),
+        ("faults: [{start: -1}]", "Expected at least 0, got -1", ""),
+        ("faults: [1, 2, 3, 4, 5]", "Expected 4 or fewer entries, got [1, 2, 3, ...]", ""),
+        ("faults: [5]", "Expected a mapping, got 5", ""),
+        ("faults: [[]]", "Expected a mapping, got []", "without dashes"),
         ("faults: [{start: 3, end: 2}]", "end must come after start", ""),
-        ("weights: {}", "expected a list, not {}", "dash"),
-        ("weights: [1, x]", "expected a number, not 'x'", ""),
-        ("colour: rad", "expected a known value, not 'rad'", "did you mean 'red'?"),
-        ("delay: fast", "expected a number or a mapping, not 'fast'", ""),
-        ("delay: {kind: exponential, mean: .inf}", "expected a finite number, not inf", ""),
-        ("limit: [1]", "expected a known value or a whole number, not [1]", ""),
-        ("quantiles: {x: 1}", "expected a whole number, not 'x'", ""),
+        ("weights: {}", "Expected a list, got {}", "dash"),
+        ("weights: [1, x]", "Expected a number, got 'x'", ""),
+        ("colour: rad", "Expected one of the values below, got 'rad'", "did you mean 'red'?"),
+        ("delay: fast", "Expected a number or a mapping, got 'fast'", ""),
+        ("delay: {kind: exponential, mean: .inf}", "Expected a finite number, got inf", ""),
+        ("limit: [1]", "Expected one of the values below or an integer, got [1]", ""),
+        ("quantiles: {x: 1}", "Expected an integer, got 'x'", ""),
     ],
 )
 def test_invalid_value_is_reported_with_the_expected_type_and_a_hint(
@@ -128,8 +128,8 @@ def test_invalid_value_is_reported_with_the_expected_type_and_a_hint(
 
 def test_other_validation_errors_keep_the_message_of_pydantic(write: Write) -> None:
     found = problem(write("services: {}\nday: soon\n"))
-    assert found.message.startswith("should be a valid date")
-    assert found.message.endswith(", not 'soon'")
+    assert found.message.startswith("The value should be a valid date")
+    assert found.message.endswith(", got 'soon'")
 
 
 def test_invalid_key_is_reported_at_the_position_of_the_key(write: Write) -> None:

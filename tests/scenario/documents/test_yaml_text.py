@@ -104,35 +104,39 @@ def test_empty_value_has_the_position_of_its_key() -> None:
 @pytest.mark.parametrize(
     ("text", "place", "message"),
     [
-        ("a: 1\nb:\n  c: 1\n  c: 2", (4, 3, "b.c"), "given twice (first in line 3)"),
-        ("a: !foo x", (1, 4, "a"), "the tag '!foo' is not allowed"),
+        ("a: 1\nb:\n  c: 1\n  c: 2", (4, 3, "b.c"), "Duplicate key 'c' (first defined on line 3)"),
+        ("a: !foo x", (1, 4, "a"), "The tag '!foo' is not allowed"),
         ("a: !!python/name:os.system x", (1, 4, "a"), "!!python/name:os.system"),
         ("a: !!str 5", (1, 4, "a"), "'!!str'"),
-        ("a: &x {}\nb:\n  <<: *x", (3, 3, "b"), "merge keys"),
-        ("[1]: 2", (1, 1, ""), "a key must be plain text"),
-        ("a:\n\tb: 1", (2, 1, ""), "a tab can't be used"),
+        ("a: &x {}\nb:\n  <<: *x", (3, 3, "b"), "Merge keys"),
+        ("[1]: 2", (1, 1, ""), "Keys must be plain strings"),
+        ("a:\n\tb: 1", (2, 1, ""), "Tabs are not allowed"),
         ("a: [1, 2", (1, 4, ""), "'[' is not closed"),
         ("a: {b: 1", (1, 4, ""), "'{' is not closed"),
         ("b: 1\na: 'x", (2, 4, ""), "quote is never closed"),
-        ("a: b: c", (1, 5, ""), "': ' is not expected here"),
-        ("a: @x", (1, 4, ""), "can't begin with this character"),
-        ("```yaml\na: 1", (1, 1, ""), "can't begin with `"),
-        ("a:\u00a01\nb: 2", (2, 2, ""), "there is a no-break space here or above"),
-        ("- a\nb: 1", (2, 1, ""), "does not fit the lines above"),
-        ("a: ]", (1, 4, ""), "a value is missing"),
+        ("a: b: c", (1, 5, ""), "Unexpected ': '"),
+        ("a: @x", (1, 4, ""), "start with this character"),
+        ("```yaml\na: 1", (1, 1, ""), "start with a backtick"),
+        (
+            "a:\u00a01\nb: 2",
+            (2, 2, ""),
+            "Found a non-breaking space on this line or the previous one",
+        ),
+        ("- a\nb: 1", (2, 1, ""), "the lines above"),
+        ("a: ]", (1, 4, ""), "A value is missing"),
         ("a: 1\n\x07", (2, 1, ""), r"'\x07' is not allowed"),
-        ("a: |9x\n  y", (1, 6, ""), "not valid YAML: "),
-        ('a: "\\UFFFFFFFF"', (1, 1, ""), "not valid YAML after this place"),
-        ('a: "\\ud800"', (1, 4, "a"), "half of a surrogate pair"),
-        ("a: *x", (1, 4, "a"), "*x has no anchor before it"),
+        ("a: |9x\n  y", (1, 6, ""), "Invalid YAML: "),
+        ('a: "\\UFFFFFFFF"', (1, 1, ""), "Invalid YAML after this position"),
+        ('a: "\\ud800"', (1, 4, "a"), "unpaired surrogate"),
+        ("a: *x", (1, 4, "a"), "*x is undefined"),
         ("a: &x [*x]", (1, 8, "a[0]"), "*x is used inside its own value"),
-        ("a: 1\n---\nb: 2", (2, 1, ""), "a second document"),
-        ("a: " + "9" * 500, (1, 4, "a"), "a number of 500 characters"),
-        ("a: " + "[" * 100, (1, 67, "a" + "[0]" * 63), "nested more than 64"),
-        ("- a", (1, 1, ""), "expected a mapping at the top level, not a list"),
-        ("# only this\nfive", (2, 1, ""), "expected a mapping at the top level, not 'five'"),
-        ("", (0, 0, ""), "the file is empty"),
-        ("# nothing", (0, 0, ""), "the file is empty"),
+        ("a: 1\n---\nb: 2", (2, 1, ""), "second YAML document"),
+        ("a: " + "9" * 500, (1, 4, "a"), "The number is too long (500 characters)"),
+        ("a: " + "[" * 100, (1, 67, "a" + "[0]" * 63), "Nested more than 64"),
+        ("- a", (1, 1, ""), "Expected a mapping at the top level, got a list"),
+        ("# only this\nfive", (2, 1, ""), "Expected a mapping at the top level, got 'five'"),
+        ("", (0, 0, ""), "The file is empty"),
+        ("# nothing", (0, 0, ""), "The file is empty"),
     ],
 )
 def test_invalid_yaml_is_reported_with_its_position_and_a_hint(
@@ -158,7 +162,7 @@ def test_exponential_alias_expansion_is_rejected() -> None:
 
 def test_nesting_limit_includes_aliases() -> None:
     chain = [f"{level}: &x{level} [*x{level - 1}]" for level in range(1, 2000)]
-    assert "nested more than" in refusal("\n".join(["0: &x0 [y]", *chain])).message
+    assert "Nested more than" in refusal("\n".join(["0: &x0 [y]", *chain])).message
 
 
 @given(st.text(max_size=40))
@@ -184,7 +188,7 @@ def test_tab_separates_and_stays_within_values(text: str, value: object) -> None
 
 @pytest.mark.parametrize("text", ["a:\n  \tb: 1", "a: b\n\tc: 1"])
 def test_tab_does_not_indent(text: str) -> None:
-    assert "a tab can't be used" in refusal(text).message
+    assert "Tabs are not allowed" in refusal(text).message
 
 
 @pytest.mark.parametrize("value", ["*S3CRET", "!S3CRET"])

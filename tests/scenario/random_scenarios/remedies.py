@@ -17,58 +17,60 @@ GONE = object()
 # The words of a remedy, and the changes that they ask for: new values by their path. A path starts
 # at the value that the message is about, or with / at the top; .. is the enclosing value.
 REMEDIES: dict[str, dict[str, Any] | Callable[..., dict[str, Any]]] = {
-    r"or choose weighted": {"algorithm": "weighted"},
-    r"give either places or share": {"": 1},
-    r"keys and the rows .*leave one of them out": {"keys": GONE},
-    r"leave duration out": {"duration": GONE},
-    r"(\w+) \(\S+\) is below \w+ \((\S+)\); give at least as much": lambda key, n: {key: n},
-    r"(\w+) \((\S+)\) is below (\w+) \((\S+)\); exchange them": lambda a, x, b, y: {a: y, b: x},
-    r"least=(\S+) is above most=(\S+); exchange them": lambda x, y: {"": y, "../most": x},
-    r"end the call at a backend": {"": "backend0"},
-    r"several endpoints; write one of ([\w.]+)": lambda name: {"": name},
-    r"add use_retry_after: true": {"use_retry_after": True},
-    r"reset_backoff both .*leave one out": {"reset_backoff": GONE},
-    r"of '(\w+)' .*give them a concurrency": lambda name: {
+    r"'algorithm: weighted'": {"algorithm": "weighted"},
+    r"Set either places or share": {"": 1},
+    r"or remove 'keys'": {"keys": GONE},
+    r"Remove 'duration'": {"duration": GONE},
+    r"(max_ejection_time|prefetch) must be at least \w+ \((\S+)\)": lambda key, n: {key: n},
+    r"(\w+) \((\S+)\) is less than (\w+) \((\S+)\)\. Swap": lambda a, x, b, y: {a: y, b: x},
+    r"least=(\S+) is greater than most=(\S+)\. Swap": lambda x, y: {"": y, "../most": x},
+    r"[Ee]nd the call at a backend": {"": "backend0"},
+    r"several endpoints\. Specify one of: ([\w.]+)": lambda name: {"": name},
+    r"Add 'use_retry_after: true'": {"use_retry_after": True},
+    r"reset_backoff both .*Remove one": {"reset_backoff": GONE},
+    r"autoscale '(\w+)'.*Set backend\.concurrency": lambda name: {
         f"/services/{name}/backend/concurrency": 2
     },
-    r"of '(\w+)' .*give them a number of workers": lambda name: {
+    r"autoscale '(\w+)'.*Set backend\.workers": lambda name: {
         f"/services/{name}/backend/workers": 2
     },
-    r"'(\w+)' has none; give it replicas: 1": lambda name: {f"/services/{name}/replicas": 1},
-    r"needs an order; give services": {"": GONE, "../services": ["backend0"]},
-    r"write services: \[(\w+)\], and add down_for": lambda name: {
+    r"'(\w+)' has none\. Set its replicas to at least 1": lambda name: {
+        f"/services/{name}/replicas": 1
+    },
+    r"List the targets in 'services'": {"": GONE, "../services": ["backend0"]},
+    r"Use 'services: \[(\w+)\]' and add down_for": lambda name: {
         "": GONE,
         "../services": [name],
         "../down_for": 1,
     },
-    r"leave the fault out": {"..": GONE},
-    r"give (?:a think time|think_time) above 0": {"": 0.5},
-    r"add down_for in seconds": {"": 0.5},
-    r"a spike .*put them in order, or make it shorter": {"peaks": [[0, 1, 10], [1, 0.5, 0]]},
-    r"write restart: transient": {"../restart": "transient"},
-    r"set it to any_significant": {"../../../auto_shutdown": "any_significant"},
-    r"takes (\S+) s; give at least as many": lambda seconds: {"": seconds},
-    r"give an offset or a drift": {"": -1},
-    r"write (max_overflow|min_idle): 0": lambda key: {key: 0},
-    r"weights are 0; give at least one above 0": {"0/0": 1},
-    r"arrivals: .*rates are all 0; give at least one above 0": {
+    r"remove the fault": {"..": GONE},
+    r"Set a positive think_time": {"": 0.5},
+    r"down_for is missing": {"": 0.5},
+    r"Sort the spikes by start time": {"peaks": [[0, 1, 10], [1, 0.5, 0]]},
+    r"Set 'restart: transient'": {"../restart": "transient"},
+    r"Set it to any_significant": {"../../../auto_shutdown": "any_significant"},
+    r"at least the trace duration \((\S+) s\)": lambda seconds: {"": seconds},
+    r"Set a non-zero offset or drift": {"": -1},
+    r"Set '(max_overflow|min_idle): 0": lambda key: {key: 0},
+    r"weights are 0\. At least one": {"0/0": 1},
+    r"arrivals: .*rates are all 0\. At least one": {
         "": {"kind": "ramp", "start_rate": 0, "end_rate": 1, "duration": 1}
     },
-    r"service: .*has a supervisor already.*leave it out": {"..": GONE},
-    r"write when: {kind: once, at: (\S+)}": lambda at: {"": {"kind": "once", "at": at}},
-    r"faults.(\d+).\.(services?).*give node: (\w+)": lambda n, key, node: {
+    r"service: .*already supervised.*Remove this entry": {"..": GONE},
+    r"Use 'when: {kind: once, at: (\S+)}": lambda at: {"": {"kind": "once", "at": at}},
+    r"faults.(\d+).\.(services?).*with 'node: (\w+)": lambda n, key, node: {
         f"/faults/{n}/{key}": GONE,
         f"/faults/{n}/node": node,
     },
-    r"rates: rates are all 0; give at least one above 0": {"0": 1},
-    r"add `window`": {"window": {"kind": "count", "size": 3}},
-    r"grants (\S+) at once.*lower amount": lambda most: {"amount": most},
-    r"give 0 to mean_rate=(\S+):": lambda most: {"": most},
-    r"wait: false; leave one of the two out": {"timeout": GONE},
-    r"give a number, or a delay": {"": 3},
-    r"give (\d+) to \d+ votes": lambda least: {"": least},
-    r"give a whole number from (\d+)": lambda least: {"": least},
-    r"leave (?:it|down_for) out|both set the order; give one of them": {"": GONE},
+    r"rates: rates are all 0\. At least one": {"0": 1},
+    r"Add 'window'": {"window": {"kind": "count", "size": 3}},
+    r"at most (\S+) at once.*Lower amount": lambda most: {"amount": most},
+    r"between 0 and mean_rate=(\S*\d)": lambda most: {"": most},
+    r"'wait: false'\. Remove one": {"timeout": GONE},
+    r"Set when\.times or when\.delay": {"": 3},
+    r"quorum must be between (\d+)": lambda least: {"": least},
+    r"Expected an integer >= (\d+)": lambda least: {"": least},
+    r"[Rr]emove (?:it|this entry|this key)\b|(?:Set|Pass) only one of them": {"": GONE},
 }
 
 
@@ -80,18 +82,18 @@ def follow_remedy(data: dict[str, Any], path: str, message: str) -> None:  # noq
         follow_remedy(traffic, f"routes[0]{route[2]}", message)
         replay["requests"] = json.dumps(traffic)
         return
-    if "give the steps a smaller factor" in message:
+    if "Reduce the factor, count or duration" in message:
         for fault in data["faults"]:
             if fault["kind"] == "load_step":
                 fault["factor"] /= 2
         return
-    if "give a small number in when.times" in message:
+    if "Set when.times to a small number" in message:
         _change(data, message.partition(":")[0], "when/times", 3)
         return
-    if "lower the rate or the horizon" in message:
+    if "Lower the rate or the horizon" in message:
         data["horizon"] /= 2
         return
-    if "children: expected 1 or more entries" in message:
+    if "children: Expected 1 or more entries" in message:
         spare = f"spare{len(data['services'])}"
         data["services"][spare] = {"kind": "timeout", "seconds": 1}
         _change(data, path, "", [spare])

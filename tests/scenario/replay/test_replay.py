@@ -110,7 +110,7 @@ def test_learned_model_gives_each_request_its_own_recorded_work(source):
     assert part == whole[whole.index(part[0]) :][:15]
     notes = []
     model.scenario(overrides=[replay(source)], note=notes.append)
-    assert "servers take their times from the steps of their endpoints" in notes[-1]
+    assert "servers use the timings in their endpoint steps" in notes[-1]
 
 
 @pytest.mark.parametrize("form", ["exact", "readable"])
@@ -125,10 +125,10 @@ def test_sweep_scales_and_bootstraps_the_traffic_of_a_learned_model(form):
 def test_requests_to_missing_endpoints_are_left_out_only_on_request():
     writes = len(record(*TWO_ENDPOINTS).frame("request.started").filter(client="app"))
     smaller, notes = "services.api.endpoints={read: db}", []
-    with pytest.raises(InvalidFile, match=r"most to api\.write.*skip_unknown"):
+    with pytest.raises(InvalidFile, match=r"mostly api\.write.*skip_unknown"):
         run(replay(), smaller)
     load_scenario("site.yaml", overrides=[replay(skip_unknown=True), smaller], note=notes.append)
-    assert f"service times for db; {writes} to unknown endpoints are left out" in notes[0]
+    assert f"service times for db; skipped {writes} to unknown endpoints" in notes[0]
     assert len(run(replay(client="app")).frame("request.started")) == writes
 
 
@@ -146,15 +146,15 @@ def test_key_may_be_an_attribute_of_spans(tmp_path):
 @pytest.mark.parametrize(
     ("keys", "text"),
     [
-        ({"recording": None}, "give recording"),
-        ({"recording": "log.cvs"}, "did you mean 'log.csv'"),
+        ({"recording": None}, "'recording' is missing"),
+        ({"recording": "log.cvs"}, "Did you mean 'log.csv'"),
         ({"recording": "."}, "recording"),
-        ({"recording": None, "requests": "{}"}, "damaged"),
-        ({"call": None}, "name the services with call"),
-        ({"through": []}, "leave through out"),
+        ({"recording": None, "requests": "{}"}, "corrupt"),
+        ({"call": None}, "requests with 'call'"),
+        ({"through": []}, "Remove 'through'"),
         ({"client": "ngin"}, "unknown client"),
         ({"key": "operaton"}, "did you mean 'operation'"),
-        ({"from": "2026-04-01"}, "no request is in the period"),
+        ({"from": "2026-04-01"}, "No requests fall within"),
         ({"service_times": {"api": "nginx"}}, "unknown backend"),
         ({"service_times": {"db": "ngin"}}, "did you mean 'nginx'"),
         ({"scale": 1e12}, "max_requests"),

@@ -78,21 +78,21 @@ def test_specs_cover_every_distribution_kind() -> None:
 
 WRONG = [
     ("{kind: gama, mean: 1}", "kind", "did you mean 'gamma'?"),
-    ("{kind: gamma, mean: 1, shape: 0}", "shape", "0.01 or a greater number"),
+    ("{kind: gamma, mean: 1, shape: 0}", "shape", "at least 0.01"),
     ("{kind: weibull, scale: 0, shape: 1}", "scale", "greater than 0"),
-    ("{kind: pareto, smallest: 1, shape: 1}", "shape", "infinite mean; give a shape above 1, or"),
-    ("{kind: pareto, smallest: 1, shape: 2, largest: 1}", "largest", "more than smallest=1"),
+    ("{kind: pareto, smallest: 1, shape: 1}", "shape", "Use a shape greater than 1, or"),
+    ("{kind: pareto, smallest: 1, shape: 2, largest: 1}", "largest", "greater than smallest=1"),
     ("{kind: hyperexponential, parts: [[0, 1]]}", "parts", "all weights are 0"),
     ("{kind: hyperexponential, parts: [[1, 0]]}", "parts[0][1]", "greater than 0"),
     ("{kind: mixture, parts: []}", "parts", "1 or more entries"),
     ("{kind: mixture, parts: [[0, 1]]}", "parts", "all weights are 0"),
     ("{kind: mixture, parts: [[1, {kind: exponential, mean: -1}]]}", "parts[0][1].mean", "than 0"),
     ("{kind: shifted, offset: 1, rest: {kind: constant}}", "rest.value", "is missing"),
-    ("{kind: triangular, low: 1, mode: 3, high: 2}", "low", "give seconds in order of size"),
-    ("{kind: empirical}", "", "give either values or file"),
-    ("{kind: empirical, values: [1], interpolate: true}", "", "needs a sample of 2 or more"),
-    ("{kind: empirical, values: [1], scale: 2}", "", "scale is an option for reading a file"),
-    ("{kind: empirical, values: [1, -1]}", "values[1]", "0 or a greater number"),
+    ("{kind: triangular, low: 1, mode: 3, high: 2}", "low", "low <= mode <= high"),
+    ("{kind: empirical}", "", "Specify exactly one of 'values' and 'file'."),
+    ("{kind: empirical, values: [1], interpolate: true}", "", "at least 2 values"),
+    ("{kind: empirical, values: [1], scale: 2}", "", "'scale' only applies"),
+    ("{kind: empirical, values: [1, -1]}", "values[1]", "at least 0"),
 ]
 
 
@@ -157,9 +157,13 @@ def test_tables_are_read_for_nested_durations_arrivals_and_faults(tmp_path: Path
 @pytest.mark.parametrize(
     ("rows", "options", "says"),
     [
-        ("duration\n0.1\n-1\n", "", "line 3: -1 in 'duration'; durations are 0 or more"),
-        ("durations\n0.1\n", "", "did you mean 'durations'? (set column)"),
-        ("duration\n0.1\n", ", interpolate: true", "needs a sample of 2 or more"),
+        (
+            "duration\n0.1\n-1\n",
+            "",
+            "line 3: Found -1 in 'duration', but durations must not be negative.",
+        ),
+        ("durations\n0.1\n", "", "Did you mean 'durations'? (set column)"),
+        ("duration\n0.1\n", ", interpolate: true", "at least 2 values"),
         ("duration\n", "", "the table has no rows"),
     ],
 )
@@ -178,7 +182,7 @@ def test_table_outside_the_scenario_folder_is_rejected(tmp_path: Path) -> None:
         tmp_path / "in",
         ("{kind: exponential, mean: 0.05}", "{kind: empirical, file: ../times.csv}"),
     )
-    with pytest.raises(InvalidFile, match="lies outside of the scenario's folder"):
+    with pytest.raises(InvalidFile, match="outside the scenario's directory"):
         load_scenario(path)
 
 
@@ -189,12 +193,12 @@ def test_table_values_are_validated_by_the_enclosing_section(tmp_path: Path) -> 
         tmp_path,
         ("{kind: poisson, rate: 40}", f"{{kind: on_off, rate: 1, on: {sample}, off: {sample}}}"),
     )
-    with pytest.raises(InvalidFile, match="all durations are 0 s") as caught:
+    with pytest.raises(InvalidFile, match="All durations are 0 s") as caught:
         load_scenario(path)
     assert "workloads.web.arrivals" in str(caught.value)
 
 
 def test_building_a_distribution_from_an_unread_file_raises_type_error() -> None:
     given = with_service_time({"kind": "empirical", "file": "times.csv"})
-    with pytest.raises(TypeError, match="must be read before"):
+    with pytest.raises(TypeError, match="load_scenario"):
         build(given)

@@ -171,33 +171,31 @@ def test_explicit_interval_is_used(tmp_path: Path) -> None:
 @pytest.mark.parametrize(
     ("rows", "options", "says"),
     [
-        pytest.param(["0,5"], {}, "the times do not determine the length", id="one row"),
-        pytest.param(["0,5", "0,6"], {}, "the times do not determine the length", id="one time"),
+        pytest.param(["0,5"], {}, "Cannot infer the interval", id="one row"),
+        pytest.param(["0,5", "0,6"], {}, "Cannot infer the interval", id="one time"),
         pytest.param(
             ["0,5", "300,5", "600,5", "700,5"],
             {},
-            "line 5: begins 100 s after the row before, whose interval is 300 s long",
+            "line 5: This row starts 100 s after the previous one, but the interval is 300 s",
             id="an overlap",
         ),
         pytest.param(
             ["0,5", "300,5", "300,5"],
             {},
-            "line 4: begins 0 s after the row before",
+            "line 4: This row starts 0 s after the previous one",
             id="a time twice",
         ),
-        pytest.param(
-            ["0,5", "300,5"], {"interval": 301}, "whose interval is 301 s long", id="too long"
-        ),
+        pytest.param(["0,5", "300,5"], {"interval": 301}, "interval is 301 s", id="too long"),
         pytest.param(
             ["300,5", "0,5", "600,5", "650,5"],
             {},
-            "line 5: begins 50 s after the row before",
+            "line 5: This row starts 50 s after the previous one",
             id="an overlap of unsorted rows",
         ),
         pytest.param(
             ["2026-01-01,5", "2026-01-31,5", "2026-03-02,5", "2026-03-31,5"],
             {},
-            "line 5: begins 29 days after the row before, others 30",
+            "line 5: This row starts 29 days after the previous one, but other rows are 30",
             id="other months",
         ),
     ],
@@ -243,20 +241,24 @@ def test_daily_and_monthly_intervals_include_daylight_saving_changes(tmp_path: P
 @pytest.mark.parametrize(
     ("rows", "says"),
     [
-        pytest.param(["0,5", "60,-1"], "line 3: -1 in 'value'; counts are 0", id="negative"),
-        pytest.param(["0,5", "60,"], "line 3: no value in 'value'", id="no count"),
-        pytest.param(["0,5", ",5"], "line 3: no value in 'timestamp'", id="no time"),
+        pytest.param(["0,5", "60,-1"], "line 3: Found -1 in 'value', but counts", id="negative"),
+        pytest.param(["0,5", "60,"], "line 3: missing value in 'value'", id="no count"),
+        pytest.param(["0,5", ",5"], "line 3: missing value in 'timestamp'", id="no time"),
         pytest.param(["0,5", "60,many"], "line 3: 'many' in 'value' is not a number", id="a word"),
         pytest.param(["0,5", "60,inf"], "line 3: inf in 'value'", id="infinite"),
         pytest.param(
-            ["nan,5", "60,5"], "line 2: 'nan' in 'timestamp' is not a date", id="not a number"
+            ["nan,5", "60,5"],
+            "line 2: 'nan' in 'timestamp' is not a valid timestamp",
+            id="not a number",
         ),
         pytest.param(
             ["2026-03-02 00:00,5", "03/02/2026 00:05,5"],
-            "line 3: '03/02/2026 00:05' in 'timestamp' has two meanings",
+            "line 3: '03/02/2026 00:05' in 'timestamp' is ambiguous",
             id="another spelling",
         ),
-        pytest.param(["noon,5"], "line 2: 'noon' in 'timestamp' is not a date-time", id="no date"),
+        pytest.param(
+            ["noon,5"], "line 2: 'noon' in 'timestamp' is not a valid timestamp", id="no date"
+        ),
         pytest.param([], "the table has no rows", id="headings only"),
     ],
 )
@@ -269,12 +271,12 @@ def test_invalid_value_is_reported_with_its_line(
 def test_missing_column_is_reported_with_a_suggestion(tmp_path: Path) -> None:
     path = table(tmp_path, "0,5", columns="timestamps,values")
     assert refusal(path) == (
-        "there is no column 'timestamp'; did you mean 'timestamps'? (set time_column)"
+        "there is no column 'timestamp'. Did you mean 'timestamps'? (set time_column)"
     )
     assert refusal(path, time_column="timestamps") == (
-        "there is no column 'value'; did you mean 'values'? (set count_column)"
+        "there is no column 'value'. Did you mean 'values'? (set count_column)"
     )
-    assert "there are: timestamps, values (set" in refusal(path, time_column="x")
+    assert "timestamps, values (set" in refusal(path, time_column="x")
 
 
 def test_columns_may_have_other_names(tmp_path: Path) -> None:
@@ -301,7 +303,7 @@ def test_summary_of_the_file_has_its_rows_period_and_requests(tmp_path: Path) ->
 
 @pytest.mark.parametrize(
     ("horizon", "covers"),
-    [(600, ""), (3600, "; they cover 600 s of the 3600 s of the run, and no requests arrive")],
+    [(600, ""), (3600, "; the data covers only 600 s of the 3600 s run, and no requests arrive")],
 )
 def test_note_says_if_the_file_covers_only_part_of_the_run(
     tmp_path: Path, horizon: float, covers: str

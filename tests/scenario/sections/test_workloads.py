@@ -188,57 +188,57 @@ def test_trace_replay_sends_requests_with_the_recorded_times_and_keys() -> None:
 WEB = "    arrivals: {kind: poisson, rate: 40}\n    call: [gate, breaker, again, pool, db]\n"
 
 WRONG = [
-    ("kind: opn", "kind", "did you mean 'open'?"),
-    ("kind: opn", "kind", "known: open, closed_loop, paced, sessions, trace_replay"),
-    ("kind: null", "kind", "unknown kind null"),
-    ("arival: 1", "arrivals", "required key 'arrivals' is missing"),
-    ("kind: paced", "connections", "required key 'connections' is missing"),
-    ("{call}, arrivals: {poisson}, user: 3", "user", "unknown key 'user'"),
-    ("{call}, arrivals: {poisson}, max_in_flight: 0", "max_in_flight", "1 or a greater number"),
+    ("kind: opn", "kind", "Did you mean 'open'?"),
+    ("kind: opn", "kind", "Available: open, closed_loop, paced, sessions, trace_replay"),
+    ("kind: null", "kind", "Unknown kind null"),
+    ("arival: 1", "arrivals", "Required key 'arrivals' is missing"),
+    ("kind: paced", "connections", "Required key 'connections' is missing"),
+    ("{call}, arrivals: {poisson}, user: 3", "user", "Unknown key 'user'"),
+    ("{call}, arrivals: {poisson}, max_in_flight: 0", "max_in_flight", "at least 1"),
     ("{call}, kind: closed_loop, think_time: 1", "users", "is missing"),
     ("{call}, kind: closed_loop, users: 1, think_time: 0", "think_time", "greater than 0"),
     (
         "{call}, kind: closed_loop, users: 1, think_time: {{kind: constant, value: 0}}",
         "think_time",
-        "it is always 0, so a request that fails at once is repeated forever",
+        "The think time is always 0, so a request that fails immediately would repeat forever",
     ),
-    ("{call}, kind: closed_loop, users: -1, think_time: 1", "users", "0 or a greater number"),
+    ("{call}, kind: closed_loop, users: -1, think_time: 1", "users", "at least 0"),
     (
         "{call}, kind: closed_loop, users: 1, think_time: 1, stages: [[-1, 2]]",
         "stages[0][0]",
-        "0 or a greater",
+        "at least 0",
     ),
-    ("{call}, kind: paced, connections: 0, arrivals: {poisson}", "connections", "1 or a greater"),
-    ("kind: sessions, arrivals: {poisson}", "", "give either steps, or pages and links"),
+    ("{call}, kind: paced, connections: 0, arrivals: {poisson}", "connections", "at least 1"),
+    ("kind: sessions, arrivals: {poisson}", "", "Specify either 'steps', or 'pages' and 'links'."),
     (
         "kind: sessions, arrivals: {poisson}, steps: [{{page: a, call: [dbb]}}]",
         "steps[0].call[0]",
-        "there is no service 'dbb'; did you mean 'db'?",
+        "Unknown service 'dbb'. Did you mean 'db'?",
     ),
     (
         "kind: sessions, arrivals: {poisson}, pages: {{a: {{call: [pool]}}}}",
         "pages.a.call[0]",
-        "and 'pool' is a connection_manager",
+        "'pool', which is a connection_manager",
     ),
     (
         "kind: sessions, arrivals: {poisson}, steps: [{{page: a, call: [db]}}], start: a",
         "",
-        "start belongs to pages",
+        "'start' requires 'pages'",
     ),
     (
         "kind: sessions, arrivals: {poisson}, pages: {{home: {{{call}}}}}, start: hom",
         "start",
-        "there is no page 'hom'; did you mean 'home'?",
+        "Unknown page 'hom'. Did you mean 'home'?",
     ),
     (
         "kind: sessions, arrivals: {poisson}, pages: {{a: {{{call}}}}}, links: {{b: {{a: 1}}}}",
         "links.b",
-        "there is no page 'b'",
+        "Unknown page 'b'",
     ),
     (
         "kind: sessions, arrivals: {poisson}, pages: {{a: {{{call}}}}}, links: {{a: {{b: 1}}}}",
         "links.a.b",
-        "there is no page 'b'",
+        "Unknown page 'b'",
     ),
     (
         (
@@ -246,32 +246,36 @@ WRONG = [
             "links: {{a: {{a: 0.6, b: 0.5}}}}"
         ),
         "links.a",
-        "the probabilities sum up to 1.1",
+        "at most 1, got 1.1",
     ),
     (
         "kind: sessions, arrivals: {poisson}, pages: {{a: {{{call}}}}}, links: {{a: {{a: 1}}}}",
         "",
-        "sessions never end after ['a']",
+        "['a'] can never end",
     ),
     (
         "kind: sessions, arrivals: {poisson}, steps: [{{page: a, {call}}}], max_failures: null",
         "think_time",
         "would be retried forever",
     ),
-    ("{call}, kind: trace_replay", "", "give either rows or file"),
+    ("{call}, kind: trace_replay", "", "Specify exactly one of 'rows' and 'file'."),
     ("{call}, kind: trace_replay, rows: []", "rows", "1 or more entries"),
-    ("{call}, kind: trace_replay, rows: [[-1, a]]", "rows[0][0]", "0 or a greater"),
+    ("{call}, kind: trace_replay, rows: [[-1, a]]", "rows[0][0]", "at least 0"),
     ("{call}, kind: trace_replay, rows: [[1, a]], repeat: 2", "", "all rows have the same time"),
-    ("{call}, kind: trace_replay, rows: [[1, a], [3, a]], period: 1", "period", "takes 2 s"),
+    (
+        "{call}, kind: trace_replay, rows: [[1, a], [3, a]], period: 1",
+        "period",
+        "trace duration (2 s)",
+    ),
     (
         "{call}, kind: trace_replay, rows: [[1, a]], key_column: k",
         "",
-        "is an option for reading a file",
+        "only applies when reading a file",
     ),
     (
         "{call}, kind: trace_replay, rows: [[1, a]], keys: {{kind: uniform, count: 2}}",
         "",
-        "keys and the rows both define the keys",
+        "already contain keys",
     ),
 ]
 
@@ -298,32 +302,32 @@ WRONG_ARRIVALS = [
     ("{kind: staircase, rates: [0, 0], interval: 1}", "rates", "rates are all 0"),
     ("{kind: staircase, rates: [], interval: 1}", "rates", "1 or more entries"),
     ("{kind: spikes, rate: 0, peaks: []}", "", "rates are all 0"),
-    ("{kind: spikes, rate: 1, peaks: [[1, 3, 9], [3, 1, 9]]}", "", "spike at 3 s begins before"),
+    ("{kind: spikes, rate: 1, peaks: [[1, 3, 9], [3, 1, 9]]}", "", "spike at 3 s starts before"),
     (
         "{kind: sinusoidal, mean_rate: 1, amplitude: 2, period: 1}",
         "amplitude",
-        "no rate is below 0",
+        "make the rate negative",
     ),
-    ("{kind: diurnal, low: 3, high: 2}", "low", "exchange them"),
+    ("{kind: diurnal, low: 3, high: 2}", "low", "Swap"),
     ("{kind: on_off, rate: 0, on: 1, off: 1}", "rate", "greater than 0"),
     ("{kind: on_off, rate: 1, on: 0, off: 1}", "on", "greater than 0"),
-    ("{kind: switching, rates: [1, 2], stays: [1]}", "", "1 stays for 2 rates; give one each"),
+    ("{kind: switching, rates: [1, 2], stays: [1]}", "", "1 stays for 2 rates"),
     ("{kind: switching, rates: [0], stays: [1]}", "rates", "rates are all 0"),
     (
         "{kind: switching, rates: [1], stays: [{kind: constant, value: 0}]}",
         "",
-        "all durations are 0 s",
+        "All durations are 0 s",
     ),
-    ("{kind: bootstrap}", "", "give exactly one of gaps, times and file"),
-    ("{kind: bootstrap, gaps: [0]}", "", "no gap above 0"),
-    ("{kind: bootstrap, times: [3, 2]}", "", "the times decrease"),
-    ("{kind: bootstrap, gaps: [1, 2], block: 3}", "", "a block of 3 is longer"),
+    ("{kind: bootstrap}", "", "Specify exactly one of 'gaps', 'times' and 'file'."),
+    ("{kind: bootstrap, gaps: [0]}", "", "no positive gaps"),
+    ("{kind: bootstrap, times: [3, 2]}", "", "ascending order"),
+    ("{kind: bootstrap, gaps: [1, 2], block: 3}", "", "Use a smaller block"),
     (
         "{kind: bootstrap, gaps: [1, 2], column: x}",
         "",
-        "column is an option for reading a file",
+        "'column' only applies",
     ),
-    ("{kind: bootstrp, gaps: [1, 2]}", "kind", "did you mean 'bootstrap'?"),
+    ("{kind: bootstrp, gaps: [1, 2]}", "kind", "Did you mean 'bootstrap'?"),
 ]
 
 
@@ -353,7 +357,7 @@ def test_trace_can_be_read_from_a_table(tmp_path: Path) -> None:
     assert found.rows == [(4, "7"), (0, "8")]
     found = load_scenario(with_web(tmp_path, web.format("null"))).workloads["web"]
     assert found.rows == [(4, None), (0, None)]
-    with pytest.raises(InvalidFile, match=r"no column 'itm'; did you mean 'item'\? \(set key_co"):
+    with pytest.raises(InvalidFile, match=r"no column 'itm'\. Did you mean 'item'\? \(set key_co"):
         load_scenario(with_web(tmp_path, web.format("itm")))
 
 
@@ -373,7 +377,7 @@ def test_bootstrap_arrivals_can_be_read_from_a_table(tmp_path: Path) -> None:
     assert (found.arrivals.times, found.arrivals.block) == ([0, 1, 5], 2)
     found = load_scenario(with_web(tmp_path, web.format(", holds: gaps"))).workloads["web"]
     assert found.arrivals.gaps == [0.5, 1, 2]
-    with pytest.raises(InvalidFile, match="a block of 3 is longer"):
+    with pytest.raises(InvalidFile, match="Use a smaller block"):
         load_scenario(with_web(tmp_path, web.format(", block: 3")))
 
 
@@ -385,5 +389,5 @@ def test_bootstrap_arrivals_can_be_read_from_a_table(tmp_path: Path) -> None:
     ],
 )
 def test_building_a_workload_from_an_unread_file_raises_type_error(web: dict[str, Any]) -> None:
-    with pytest.raises(TypeError, match="must be read before"):
+    with pytest.raises(TypeError, match="load_scenario"):
         build(scenario(workloads={"web": web}))

@@ -115,9 +115,9 @@ def test_a_recorded_hold_of_a_missing_pool_is_refused(system, tmp_path):
     ("steps", "message"),
     [
         ("{hold: pol, steps: 1}", r"pool or lock 'pol'.*pool"),
-        ("{hold: limit, steps: 1}", "a step holds connection_manager, .* 'limit' is a timeout"),
-        ("{steps: 1, handover: 1}", "handover is the time in which a pool passes on a place"),
-        ("{hold: pool, call: db}", "hold needs the steps during which 'pool' is held"),
+        ("{hold: limit, steps: 1}", "'limit', which is a timeout.*connection_manager"),
+        ("{steps: 1, handover: 1}", "Add 'hold'"),
+        ("{hold: pool, call: db}", "steps to run while 'pool' is held"),
     ],
 )
 def test_an_invalid_hold_is_refused(system, steps, message):
@@ -141,10 +141,10 @@ def test_the_wait_for_a_pool_is_that_of_erlang_c(system):
 def test_more_load_than_the_cores_can_serve_is_warned_of(system, keys, times):
     scenario = load_scenario(system("1", keys=keys, arrivals="{kind: poisson, rate: 10}"))
     (warning,) = scenario_warnings(scenario)
-    assert f"the load is {times} times its capacity" in warning
+    assert f"load is {times} times its capacity" in warning
 
 
 def test_a_loss_of_unlimited_workers_is_warned_of(system):
     loss = "faults: [{kind: capacity_loss, service: api, share: 0.5, start: 0}]"
     (warning,) = scenario_warnings(load_scenario(system("1", more=loss)))
-    assert "has no effect, because 'api' has no limit of workers" in warning
+    assert "has no effect, because 'api' has unlimited workers" in warning

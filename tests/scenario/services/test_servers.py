@@ -83,19 +83,19 @@ def test_deadline_of_a_request_is_passed_on(system):
     ("steps", "more", "message"),
     [
         ("[1, leaf.on]", "", r"get\[1\].*leaf.one"),
-        ("leaf", "", "write one of leaf.one, leaf.two"),
-        ("{call: [leaf.one, leaf.two]}", "", r"call\[0\].*a call goes through"),
+        ("leaf", "", "one of: leaf.one, leaf.two"),
+        ("{call: [leaf.one, leaf.two]}", "", r"call\[0\].*cannot pass through"),
         ("{chance: 0.5}", "", "does nothing"),
-        ("{work: 1, call: leaf.one}", "", "has work and call"),
-        ("[{work: 1, chance: 2}]", "", r"get\[0\].chance: expected 1 or"),
-        ("{choose: [{weight: 0, steps: 1}]}", "", "all weights are 0"),
-        ("b.get", server("api.get", "b"), r"never end \(b.get -> api.get -> b.get\)"),
-        ("{call: api, chance: 0.5, fan_out: 2}", "", "never end"),
-        ("x.get", "x: {kind: load_balancer, hosts: [api]}", "never end"),
+        ("{work: 1, call: leaf.one}", "", "got work and call"),
+        ("[{work: 1, chance: 2}]", "", r"get\[0\].chance: Expected at most 1"),
+        ("{choose: [{weight: 0, steps: 1}]}", "", "All weights are 0"),
+        ("b.get", server("api.get", "b"), r"recursion \(b.get -> api.get -> b.get\)"),
+        ("{call: api, chance: 0.5, fan_out: 2}", "", "recursion"),
+        ("x.get", "x: {kind: load_balancer, hosts: [api]}", "recursion"),
         ("x", "x: {kind: load_balancer, hosts: [api, leaf]}", "no endpoint in common"),
         ("1", "x: {kind: fallback, ask: leaf}", "several endpoints"),
-        ("1", "x: {kind: supervisor, children: [leaf.one]}", "give the service 'leaf'"),
-        ("1", server(1, "leaf.one"), "name of two things"),
+        ("1", "x: {kind: supervisor, children: [leaf.one]}", "Use 'leaf'"),
+        ("1", server(1, "leaf.one"), "is ambiguous"),
     ],
 )
 def test_mistakes_are_refused(system, steps, more, message):
@@ -111,7 +111,7 @@ def test_recursion_that_ends_may_be_deeper_than_the_stack(system):
 def test_overload_of_a_callee_causes_a_warning(system):
     path = system(server("{call: db.get, repeat: 3}"), server(4, "db", 2), load=rate(1))
     (warning,) = scenario_warnings(load_scenario(path))
-    assert warning.startswith("services.db.get: the load is 6 times its capacity")
+    assert warning.startswith("services.db.get: The load is 6 times its capacity")
 
 
 def test_estimate_counts_fan_out_and_recursion(system):
@@ -147,5 +147,5 @@ def test_stratified_draws_have_their_exact_shares_in_a_random_order(system):
     api = served.filter(service_id="api")
     assert (len(served) - len(api), len(api.filter(outcome="error"))) == (100, 40)
     assert [(api["work"] > limit).sum() for limit in (0, 1, 5)] == [200, 100, 20]
-    with pytest.raises(InvalidFile, match="no such endpoint; remove"):
+    with pytest.raises(InvalidFile, match="in 'stratify'"):
         load_scenario(path, overrides=["services.api.stratify={put: 200}"])

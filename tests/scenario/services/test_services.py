@@ -533,11 +533,11 @@ REFUSED = [
     ("backend, service_time: 1, warm_up: {seconds: 1, factor: 0}", "warm_up.factor", "than 0"),
     ("event_loop, steps: []", "steps", "1 or more entries"),
     ("event_loop, steps: [{cpu: 1, io: 2}]", "steps[0]", "one of 'cpu' and 'io'"),
-    ("event_loop, steps: [{}]", "steps[0]", "write {cpu: 0.01} or {io: 0.1}"),
+    ("event_loop, steps: [{}]", "steps[0]", "{cpu: 0.01} or {io: 0.1}"),
     ("retry, retry_on: [TimeOut]", "retry_on[0]", "'TimedOut'?"),
     ("hedge, delay: 1, non_fatal: []", "non_fatal", "1 or more entries"),
     ("connection_manager", "size", "Required key 'size' is missing"),
-    ("connection_manager, preset: hikaricp, max_overflow: 1", "", "give a larger size"),
+    ("connection_manager, preset: hikaricp, max_overflow: 1", "", "increase 'size'"),
     ("connection_manager, size: 3, min_idle: 1, connect_time: 1", "", "opened_by: pool"),
     ("connection_manager, size: 3, min_idle: 1, connect_failure: 1", "", "opened_by: pool"),
     ("circuit_breaker, preset: poly", "preset", "'polly'?"),
@@ -545,7 +545,7 @@ REFUSED = [
     (
         "circuit_breaker, use_retry_after: true, reset_backoff: {kind: fixed, seconds: 1}",
         "",
-        "leave one out",
+        "Remove one",
     ),
     (
         "supervisor, children: [{service: db, significant: true}]",
@@ -568,7 +568,7 @@ REFUSED = [
     (
         "health_monitor, watch: [db, {service: pool, depends_on: [dbb]}]",
         "watch[1].depends_on[0]",
-        "did you mean 'db'?",
+        "Did you mean 'db'?",
     ),
     (
         "health_monitor, watch: [{service: pool, depends_on: [zebra]}]",
@@ -584,24 +584,24 @@ REFUSED = [
     ),
     ("consumer, queue: pool, call: [db]", "queue", "from a queue, but 'pool' is a"),
     ("consumer, queue: q, call: [db]", "queue", "Unknown service 'q'"),
-    ("consumer, queue: pool, call: [dbb]", "call[0]", "did you mean 'db'?"),
-    ("resource_manager, limits: {a: 1, b: 2}", "", "add `resource`: a, b"),
-    ("resource_manager, limits: {seats: 1}, resource: seat", "", "did you mean 'seats'?"),
-    ("resource_manager, limits: {seats: 1}, resource: cups", "", "there are: seats"),
+    ("consumer, queue: pool, call: [dbb]", "call[0]", "Did you mean 'db'?"),
+    ("resource_manager, limits: {a: 1, b: 2}", "", "one of: a, b"),
+    ("resource_manager, limits: {seats: 1}, resource: seat", "", "Did you mean 'seats'?"),
+    ("resource_manager, limits: {seats: 1}, resource: cups", "", "Available: seats"),
     ("resource_manager, limits: {seats: 0}", "limits.seats", "at least 1"),
     (
         "resource_manager, limits: {a: 1}, wait: false, timeout: 1",
         "",
-        "timeout has no effect with wait: false",
+        "'timeout' has no effect with 'wait: false'",
     ),
     (
         "rate_limiter, limit: {kind: token_bucket, rate: 1, capacity: 2}, amount: 3",
         "",
         "amount is 3, but token_bucket grants at most 2 at once",
     ),
-    ("load_shedder, max_concurrent: 1, thresholds: {one: 1}", "thresholds.one", "a whole number"),
+    ("load_shedder, max_concurrent: 1, thresholds: {one: 1}", "thresholds.one", "an integer"),
     ("load_shedder, max_concurrent: 1, thresholds: {1: -1}", "thresholds.1", "at least 0"),
-    ("adaptive_limiter, limit: {kind: aimd, least: 5, most: 4}", "limit.least", "exchange them"),
+    ("adaptive_limiter, limit: {kind: aimd, least: 5, most: 4}", "limit.least", "Swap"),
     (
         "adaptive_limiter, limit: {kind: windowed, inner: {kind: vega}}",
         "limit.inner.kind",
@@ -655,6 +655,6 @@ def test_autoscaler_rejects_replicas_without_a_concurrency_limit(tmp_path: Path)
 
 def test_invalid_workload_priority_and_deadline_are_rejected(tmp_path: Path) -> None:
     (found,) = wrong(tmp_path, ("node: edge", "priority: high"))
-    assert (found.path, "a whole number" in found.message) == ("workloads.web.priority", True)
+    assert (found.path, "an integer" in found.message) == ("workloads.web.priority", True)
     (found,) = wrong(tmp_path, ("node: edge", "deadline: 0"))
     assert found.path == "workloads.web.deadline"

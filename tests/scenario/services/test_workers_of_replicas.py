@@ -25,12 +25,12 @@ def replica_set(tmp_path):
     ("each", "total", "expected"), [(3, 9, (3, 3)), (3, 3, (1, 3)), ("null", 8, (2, 4))]
 )
 def test_workers_are_those_of_all_replicas_together(replica_set, each, total, expected):
-    with pytest.warns(UserWarning, match="gives replicas: {} with {} each".format(*expected)):
+    with pytest.warns(UserWarning, match="'replicas: {}' with {} each".format(*expected)):
         api = replica_set(each, total)
     assert (api.replicas, api.backend.workers) == expected
 
 
 @pytest.mark.parametrize(("each", "total"), [(3, 7), (3, 0), (3, "many"), ("null", 7), (1, "true")])
 def test_other_numbers_are_refused_with_the_keys_to_use(replica_set, each, total):
-    with pytest.raises(InvalidFile, match=r"set replicas, or backend\.workers"):
+    with pytest.raises(InvalidFile, match=r"'replicas', or set backend\.workers"):
         replica_set(each, total)
