@@ -323,7 +323,7 @@ def _check_endings(scene, endings):
     return sum(item["count"].value for item in listed)
 
 
-def _check_among(scene, applies, *, count, failed, also, others):
+def _check_among(scene, applies, *, count, failed, also, others, **_):
     bad, good = ([s for s in _ended(scene) if s.ok == is_ok] for is_ok in (False, True))
     failed.equals(len(bad))
     count.equals(sum(map(applies, bad)))
