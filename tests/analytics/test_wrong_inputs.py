@@ -19,7 +19,7 @@ BUDGET = pl.DataFrame({"time": [1.0, 2.0], "failed": [0, 1], "left": [1.0, 0.5]}
         (charts.assessment, "result of alerting.assess"),
         (charts.alert_settings, "result of alerting.assess"),
         (charts.investigation, "result of analytics.investigate"),
-        (charts.comparison, "the runs by their names"),
+        (charts.comparison, "dict of named runs"),
     ],
 )
 def test_chart_of_a_result_names_the_function_that_gives_it(chart, remedy):
@@ -46,7 +46,7 @@ def test_each_of_several_error_budgets_is_checked():
 )
 def test_analysis_of_values_asks_for_one_column(function):
     for given in CALLS.drop("outcome"), CALLS.lazy(), pd.DataFrame(), {"a": 1}, "runs/a":
-        with pytest.raises((TypeError, ValueError), match="give one column of numbers"):
+        with pytest.raises((TypeError, ValueError), match="single numeric column"):
             function(given)
 
 
@@ -57,7 +57,7 @@ def test_frame_with_one_column_stands_for_its_values():
 
 @pytest.mark.parametrize("function", [analytics.investigate, charts.waterfall, views.explore])
 def test_events_are_not_calls(function):
-    with pytest.raises(TypeError, match="events, not calls; give the recording itself"):
+    with pytest.raises(TypeError, match=r"events, not calls.* the recording itself"):
         function(bank().events)
 
 
