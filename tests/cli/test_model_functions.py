@@ -51,7 +51,7 @@ def test_command_takes_a_function_or_its_run(folder, command, model):
         (f"{SHOP} --until 6 --set rates=1", "Invalid argument for"),
         (SHOP, "--until 5m"),
         ("monday", "--model FILE.py:shop"),
-        ("monday --model shop_file.py", "as in model.py:shop"),
+        ("monday --model shop_file.py", "such as model.py:shop"),
         ("tills", "contains a sweep"),
     ],
 )
