@@ -32,8 +32,8 @@ if TYPE_CHECKING:
     from foundation_lab.telemetry.event import Event
 
 FROM_PUBLISHING: Final = (
-    "Jobs are timed from publishing to their end. For a server that is called in the background, "
-    "failed jobs count too, and a delay before the call does not."
+    "Jobs are timed from publishing to completion. For a server called in the background, this "
+    "includes failed jobs but excludes any delay before the call."
 )
 
 _OF_QUEUES: Final[dict[type[Event], list[str]]] = {

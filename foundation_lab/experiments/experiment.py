@@ -126,10 +126,12 @@ class Experiment:
         if hasattr(self.executor, "get_executor"):  # a client of Dask
             self.executor = cast("Any", self.executor).get_executor(pure=False)
         if self.executor is not None and not hasattr(self.executor, "submit"):
-            raise TypeError(f"executor={self.executor!r}; give a concurrent.futures.Executor")
+            raise TypeError(
+                f"executor must be a concurrent.futures.Executor, got {self.executor!r}."
+            )
         self.workers = whole_or_none("workers", self.workers, 0)
         if self.keep not in {None, "events", "aggregates"}:
-            raise ValueError(f"keep={self.keep!r}; give 'events' or 'aggregates'")
+            raise ValueError(f"keep={self.keep!r} is invalid. Expected 'events' or 'aggregates'.")
         self.source = source_of(self.given, self.overrides, self.until, keep=self.keep)
         self.name = self.source.name
         self.limits: Sequence[Limit] = ()
@@ -143,7 +145,10 @@ class Experiment:
         self._function = self.source.function
         self._warm_up = None if self.warm_up is None else seconds(self.warm_up, "warm_up")
         if self._warm_up is not None and not 0 <= self._warm_up < math.inf:
-            raise ValueError(f"warm_up={self.warm_up!r}; give a time from 0, such as '30s'")
+            raise ValueError(
+                f"warm_up={self.warm_up!r} is invalid. Expected a non-negative duration, such as "
+                "'30s'."
+            )
         self._warm_up = self._warm_up or None
         self._runs_users_code = self._function is not None or self.measure is not None
         self._package = package_of(self._function or self.measure)
@@ -173,7 +178,7 @@ class Experiment:
     def add(self, setting: Setting) -> Runs:
         """Check a setting and return its runs, of which there are none yet."""
         if "seed" in setting:
-            raise ValueError("the seed cannot be varied like a setting; give seeds instead")
+            raise ValueError("The seed cannot be varied like a parameter. Pass seeds= instead.")
         needs_events = self.measure is not None or self._warm_up is not None
         model = self.source.model(setting, needs_events=needs_events)
         journeys = self._journeys_of(model)
@@ -312,30 +317,30 @@ class Experiment:
     def _warn_of_shared_state(self) -> None:
         if self._changed_variables and self._done > 1:
             message = (
-                f"{self.name} changes {first_few(sorted(self._changed_variables), 3)}, which the "
-                "runs on one worker share. Unless each run resets that state, the results can "
-                "depend on scheduling; create it inside the function"
+                f"{self.name} changes {first_few(sorted(self._changed_variables), 3)}, which all "
+                "runs on a worker share. Unless each run resets this state, results can depend on "
+                "scheduling. Create it inside the function."
             )
             warn_without_failing(printable(message), RuntimeWarning)
 
     def _warn_of_collisions(self) -> None:
         outcomes = (outcome for runs in self._entries for outcome in runs.finished)
         if found := dict.fromkeys(text for each in outcomes for text in collisions(each)):
-            warn(printable(f"{' '.join(found)} Choose another name to tell them apart."))
+            warn(printable(f"{' '.join(found)} Use a different name to avoid the conflict."))
 
     def _warn_of_same_runs(self) -> None:
         repeated = [runs for runs in self._entries if len(runs.finished) > 1]
         if not repeated or not all(runs.are_all_the_same for runs in repeated):
             return
         remedy = (
-            "If the model sets a seed of its own, as in random.seed(42), remove it or use the "
-            "argument `seed`"
+            "If the model hard-codes a seed, as in random.seed(42), remove it or use the `seed` "
+            "argument"
         )
         if not repeated[0].model.takes_seed:
-            remedy = "Give it a parameter `seed`, and pass that on as in Simulation(seed=seed)"
+            remedy = "Add a `seed` parameter and pass it on, as in Simulation(seed=seed)"
         message = (
-            f"all seeds gave the same run of {self.name}, so the intervals have no width. "
-            f"{remedy}; if it is not random, give seeds=1"
+            f"All seeds gave the same run of {self.name}, so the confidence intervals have "
+            f"zero width. {remedy}. If the model has no randomness, pass seeds=1."
         )
         warn(printable(message), SameRuns)
 
@@ -350,7 +355,9 @@ class Experiment:
         taken = {*getattr(model, "clients", ()), *model.layout.consumers}
         wanted = wanted_for(self._named_metrics, taken, is_asked=self.journeys)
         if wanted and self.keep == "aggregates":
-            raise ValueError("journeys need the events of a run; leave out keep='aggregates'")
+            raise ValueError(
+                "Measuring journeys requires individual events. Remove keep='aggregates'."
+            )
         return wanted
 
     def _reads_events(self, model: Model) -> bool:
@@ -413,7 +420,7 @@ class Experiment:
 
     def _count_refusal(self, refusal: store.Refusal) -> None:
         if refusal.is_unchecked and not any(each.is_unchecked for each in self._refusals):
-            message = f"the runs in {self.out} are made again, because {refusal.reason}"
+            message = f"The runs saved in {self.out} will be rerun, because {refusal.reason}."
             warnings.warn(printable(message), RuntimeWarning, stacklevel=1)
         self._refusals[refusal] += 1
 
@@ -449,7 +456,11 @@ class Experiment:
             folder.write_table(self.results.frame)
             folder.write_results(saved.encoded(self.results))
         except DiskFull as error:
-            warnings.warn(f"{error}; the runs are saved", TableNotWritten, stacklevel=1)
+            warnings.warn(
+                f"{str(error).removesuffix('.')}. The individual runs were saved.",
+                TableNotWritten,
+                stacklevel=1,
+            )
 
 
 def next_seeds(runs: Runs, count: int, skip: int = 0) -> list[int]:

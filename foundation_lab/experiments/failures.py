@@ -83,7 +83,7 @@ def warn_of_failure(name: str, setting: Setting, seed: int, outcome: Outcome) ->
     file, number = outcome.line or (name, 0)
     if code := linecache.getline(file, number).strip():
         message += f"\n    {code}"
-    message += "\nA run that fails has no figures, so no estimate includes it."
+    message += "\nFailed runs are excluded from all estimates."
     # Unlike `warn`, this also shows the warning if an earlier experiment gave the same one.
     warnings.warn_explicit(printable(message), ModelFailed, file, number)
 
@@ -110,11 +110,11 @@ def shortfall(all_runs: Sequence[Runs], consequence: str | None = None) -> str:
         lack = f"{len(failed):,} {of_all} failed"
         lack += f" and {not_made:,} did not finish" if not_made else ""
     rest = planned - len(failed) - not_made
-    basis = f"the figures rest on the other {rest:,}" if rest else "there are no figures"
+    basis = f"the results are based on the other {rest:,}" if rest else "there are no results"
     text = f"{lack}, so {consequence or basis}."
     if failed:
         setting, seed, outcome = failed[0]
-        text += f" The first error, with {_run_text(setting, seed)}: {_error_text(outcome)}"
+        text += f" First error ({_run_text(setting, seed)}): {_error_text(outcome)}"
     return printable(text if text.endswith((".", "?")) else f"{text}.")
 
 

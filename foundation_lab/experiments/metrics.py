@@ -235,7 +235,7 @@ def _unknown_metric(name: str, outcomes: Sequence[Outcome]) -> UnknownName:
             f"Unknown metric {name!r}. Name one of the declared entities: {choices}."
         )
     if remedy := _remedy_for_journeys(name, outcomes):
-        return UnknownName(f"unknown metric {name!r}: {remedy}")
+        return UnknownName(f"Unknown metric {name!r}. {remedy}")
     known = _numeric_names(outcomes)
     streams = dict.fromkeys(stream for each in outcomes for stream in each.streams)
     known += [vocabulary.join(stream, "error_rate") for stream in streams]
@@ -245,15 +245,15 @@ def _unknown_metric(name: str, outcomes: Sequence[Outcome]) -> UnknownName:
         event, _, field = event.rpartition(".")
     if event:
         return UnknownName(
-            f"unknown metric {name!r}: the events {event!r} are only counted. To make a metric of "
-            f"a field, run the experiment with measure=lambda run: "
+            f"Unknown metric {name!r}: only a count is available for {event!r} events. To measure "
+            "a field, run the experiment with measure=lambda run: "
             f"{{{field!r}: run.frame({event!r})[{field!r}].mean()}}"
         )
     if _are_simulations(outcomes) and (hint := vocabulary.suggestion_for(name)):
         return UnknownName(f"Unknown metric {name!r}. {hint}")
     if nearest(name, known) or not _are_simulations(outcomes):
         return error
-    return UnknownName(f"{error}. In Python, measure= adds metrics of your own")
+    return UnknownName(f"{error}. In Python, pass measure= to add custom metrics.")
 
 
 def _unmeasured(name: str, outcomes: Sequence[Outcome]) -> UnknownName | None:
@@ -288,17 +288,17 @@ def _remedy_for_journeys(name: str, outcomes: Sequence[Outcome]) -> str | None:
     if measured := names_of_journeys(outcomes):
         prefixed = f"{measured[0]}.{name}"
         is_known = prefixed.rpartition(".")[0] in measured
-        return f"for the end-to-end figure, write {prefixed!r}" if is_known else None
+        return f"For the end-to-end metric, use {prefixed!r}." if is_known else None
     if journeys.wanted_for([name], is_asked=False):
         return (
-            f"these runs did not measure journeys. Pass {journeys.OPTION}; the model must keep "
-            "its events"
+            f"These runs did not measure journeys. Pass {journeys.OPTION}, and make sure the model "
+            "keeps its events."
         )
     whose = name.rpartition(".")[0]
     if any(is_simpy_model(each.events) for each in outcomes) and not _is_in_use(whose, outcomes):
         return (
-            f"for an entity's time in the system, write '{JOURNEYS.name}.{name}'; a sweep that "
-            f"does not name it in its metrics or limits needs {journeys.OPTION}"
+            f"For an entity's time in the system, use '{JOURNEYS.name}.{name}'. Include it in the "
+            f"sweep's metrics or limits, or pass {journeys.OPTION}."
         )
     return None
 
@@ -414,7 +414,10 @@ def note_on_limits(limits: Sequence[Limit], outcomes: Sequence[Outcome]) -> str 
 def note_on_work(outcomes: Sequence[Outcome]) -> str | None:
     """Return which work the metrics describe, unless that is the requests that users wait for."""
     if queues := queues_behind_publishers(outcomes):
-        return f"the requests only publish, so see the messages in {queues[0]}.p99 and the like"
+        return (
+            "the requests only publish messages; for processing latency, see metrics such as "
+            f"{queues[0]}.p99"
+        )
     kinds = dict.fromkeys(each.work for each in outcomes if each.work)
     described = " or ".join(f"{kind.plural}, timed {kind.timed}" for kind in kinds)
     return f"the metrics describe {described}" if kinds else None
@@ -504,7 +507,7 @@ def _unknown_of_service(name: str, outcomes: Sequence[Outcome]) -> UnknownName |
     resource, _, figure = name.rpartition(".")
     of_resource = [each for each in known if each.rpartition(".")[0] == resource]
     if of_resource and figure in OF_SERVICES:
-        return UnknownName(f"the metric {name!r} needs the times of events; give keep='events'")
+        return UnknownName(f"The metric {name!r} needs individual events. Use keep='events'.")
     if vocabulary.suggestion_for(name):
         return None
     if similar := of_resource or [each for each in known if _last_key(each) == figure]:

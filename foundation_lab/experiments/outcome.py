@@ -316,13 +316,19 @@ def collisions(outcome: Outcome) -> Iterator[str]:
     """Yield a sentence on each measured value that has the name of something else."""
     for name in outcome.measured:
         if name.startswith(RESULT) and (column := name.removeprefix(RESULT)) in RUN_COLUMNS:
-            yield f"The measured {column!r} is called {name!r}: each run has its own {column}."
+            yield (
+                f"The custom metric {column!r} was renamed to {name!r}, because that column name "
+                "is reserved."
+            )
         elif BUILT_IN + name in outcome.figures:
-            yield f"The measured {name!r} replaces the built-in one, now {BUILT_IN + name!r}."
+            yield (
+                f"The custom metric {name!r} replaces the built-in one, which is now "
+                f"{BUILT_IN + name!r}."
+            )
         elif name in outcome.samples and f"{name}.{LATENCY}" in outcome.samples:
             yield (
-                f"The measured list {name!r} has the name of a client, so '{name}.p99' and the "
-                "like describe that client's latency."
+                f"The custom metric {name!r} has the same name as a client, so metrics such as "
+                f"'{name}.p99' refer to that client's latency."
             )
 
 
@@ -343,15 +349,18 @@ def lists_in(result: object) -> dict[str, Floats]:
 def with_warm_up(result: Any, warm_up: float) -> Recording:
     """Return a copy of a recording whose figures count from a time on."""
     if isinstance(result, Aggregates):
-        raise UnusableModel("warm_up needs the times of events; let the model have keep='events'")
+        raise UnusableModel("warm_up needs individual events. Use keep='events' in the model.")
     if not isinstance(result, Recording):
         raise UnusableModel(
-            "warm_up cannot act on the numbers that a function returns; return the simulation, or "
-            "leave out the early values inside the function"
+            "Cannot apply warm_up to numbers returned by a function. Return the simulation, or "
+            "drop the early values inside the function."
         )
     if warm_up >= result.facts.until:
         end = f"{result.facts.until:g}"
-        raise UnusableModel(f"warm_up={warm_up:g} leaves nothing of a run that ends at {end}")
+        raise UnusableModel(
+            f"warm_up={warm_up:g} covers the entire run, which ends at {end}. Use a shorter "
+            "warm-up or a longer run."
+        )
     warmed = copy(result)
     warmed.facts = msgspec.structs.replace(result.facts, warm_up=warm_up)
     return warmed
@@ -400,7 +409,9 @@ def _add(outcome: Outcome, result: Any) -> None:
     elif isinstance(result, Recording):
         _add_recording(outcome, result)
     elif result is None:
-        raise TypeError("the function returned nothing; return a number, a dict or the simulation")
+        raise TypeError(
+            "The model function returned nothing. Return a number, a dict or the simulation."
+        )
     else:
         for name, value in _by_name(result).items():
             heading = RESULT + name if name in RUN_COLUMNS else str(name)
@@ -473,11 +484,11 @@ def _add_value(outcome: Outcome, name: str, value: Any) -> None:
         key = RESULT + name if is_taken else name
         outcome.samples[key] = msgspec.structs.replace(Sample.of(values), left_out=left_out)
     else:
-        message = f"the result {name!r} is a {type(value).__name__}"
-        remedy = "return a number, a flag, a text or a list of numbers"
+        message = f"The result {name!r} has unsupported type {type(value).__name__}"
+        remedy = "Return a number, a boolean, a string or a list of numbers"
         if about_of(value) is not None:
-            remedy += ", or give the results of the sweep to the analysis"
-        raise TypeError(f"{message}; {remedy}")
+            remedy += ", or pass the sweep's results to the analysis"
+        raise TypeError(f"{message}. {remedy}.")
 
 
 def _add_aggregates(outcome: Outcome, aggregates: Aggregates) -> None:
@@ -616,8 +627,8 @@ def _prefix_of_journeys(outcome: Outcome) -> str:
 def _add_journeys(outcome: Outcome, result: Any) -> None:
     if not isinstance(result, Recording):
         raise UnusableModel(
-            "journeys need the events of a run; let the function return a simulation with "
-            "keep='events', or its recording"
+            "Measuring journeys requires individual events. Return a simulation with "
+            "keep='events', or its recording."
         )
     prefix = _prefix_of_journeys(outcome)
     account = requests.Account(Work(JOURNEYS, result), result.facts.warm_up)

@@ -122,8 +122,8 @@ def on_idle_workers(metrics: Iterable[str], runs: Sequence[Mapping[str, Any]]) -
         if figure in _OF_IDLE_WORKERS and waiters_at(store, runs) is ITEMS:
             cautions.append(
                 Note(
-                    f"{code(metric)} describes the processes that wait for an item of {store}, "
-                    "which are idle workers, because this store is read as a queue",
+                    f"{store} is treated as a queue, so {code(metric)} describes idle workers "
+                    "waiting for an item",
                     f"for its items, use {store}.mean_item_wait or {store}.items_left.",
                 )
             )
@@ -153,8 +153,8 @@ def overload_cautions(settings: Mapping[str, Sequence[Mapping[str, Any]]]) -> li
             subject, served = waiters.words
             cautions.append(
                 Note(
-                    f"Of the {subject} {resource}, only {listed} were {served}; the others gave up "
-                    "or still wait, and are missing from its waiting times",
+                    f"Only {listed} of the {subject} {resource} were {served}; the rest gave up "
+                    "or are still waiting, and are excluded from its wait times",
                     f"set a limit on {resource}.{waiters.share}, too.",
                 )
             )

@@ -446,20 +446,25 @@ class Results:
             ValueError: If `q` is out of range, or the runs returned only scalars.
         """
         if not 0 <= q <= 1:
-            raise ValueError(f"q={q!r} is outside 0 to 1; write the 99th percentile as 0.99")
+            raise ValueError(
+                f"q must be between 0 and 1, got {q!r}. For the 99th percentile, use 0.99."
+            )
         samples = {
             sample.removesuffix(f".{LATENCY}"): sample
             for outcome in self._outcomes
             for sample in outcome.samples
         }
         if not samples:
-            raise ValueError("no run has values for a percentile; return a simulation or a list")
+            raise ValueError(
+                "No run has samples to compute a percentile from. Return a simulation or a list of "
+                "numbers from the model function."
+            )
         default = next(iter(samples)) if len(samples) == 1 else LATENCY
         chosen = of or default
         if of is not None and RESULT + of in samples.values():
             samples[of] = RESULT + of
         if chosen not in samples and chosen == JOURNEYS.name:
-            raise UnknownName(f"these runs did not measure journeys; pass {OPTION}")
+            raise UnknownName(f"These runs did not measure journeys. Pass {OPTION}.")
         if chosen not in samples:
             raise UnknownName.among("client or list", chosen, samples)
         prefix = "" if chosen == LATENCY else f"{chosen}."
@@ -478,7 +483,9 @@ class Results:
             EventsNotKept: If the runs kept only aggregates.
         """
         if any(each.clients and not each.windows for each in self._outcomes):
-            raise EventsNotKept("requests over time need events; give the sweep keep='events'")
+            raise EventsNotKept(
+                "over_time() needs individual events. Pass keep='events' to the sweep."
+            )
         places, rows = [], []
         for place, seed, outcome in self._rows:
             for client, windows in outcome.windows.items():
@@ -575,18 +582,22 @@ class Results:
         """
         if isinstance(row, pl.DataFrame):
             if row.height != 1:
-                raise ValueError(f"the frame has {row.height} rows; give one")
+                raise ValueError(
+                    f"Expected a dataframe with one row, got {row.height} rows. Filter it to a "
+                    "single run."
+                )
             row = row.row(0, named=True)
         position = _position("row", self._as_shown(row), self.frame.to_dicts())
         place, seed, outcome = self._rows[position]
         again = self.runs[place].model.run(seed, events=True)
         if not isinstance(again, Recording):
-            message = f"{self.name} returns no recording; return a simulation that keeps events"
+            message = f"{self.name} returns no recording. Return a simulation with keep='events'."
             raise EventsNotKept(message)
         if outcome.digest is not None and not has_digest(again, outcome.digest):
             raise InvalidRecording(
-                f"the run of {self.labels[place]} with seed {seed} has another digest now: it was "
-                "interrupted, or the model has changed or depends on more than its seed"
+                f"Cannot reproduce the run with {self.labels[place]} and seed {seed}: the rerun "
+                "has a different digest. Either it was interrupted, or the model has changed or is "
+                "not deterministic."
             )
         return again
 
@@ -600,7 +611,9 @@ class Results:
         """
         target = expanded(folder)
         if (target / store.TABLE).exists() and not force:
-            raise FileExistsError(f"{target} has results already; give force=True to replace them")
+            raise FileExistsError(
+                f"{target} already contains results. Pass force=True to overwrite them."
+            )
         with store.opened(target) as opened:
             opened.write_table(self.frame)
             opened.write_results(saved.encoded(self))
@@ -890,7 +903,7 @@ def _position(argument: str, wanted: int | Setting, rows: Sequence[Setting]) -> 
         found = [at for at in range(count) if wanted in (at, at - count)]
     if len(found) != 1:
         raise ValueError(
-            f"{argument}={wanted!r} selects {len(found)} of {count}; give a position from 0, or a "
-            "dict of values that only one has"
+            f"{argument}={wanted!r} matches {len(found)} of {count} entries, but must match "
+            "exactly one. Pass a zero-based index, or a dict of values that identifies one entry."
         )
     return found[0]

@@ -39,8 +39,8 @@ _MOST_SCENARIO_BYTES: Final = 20_000_000
 """Scenarios include their tables, and are not saved if together they exceed this size. A report
 needs them only for units and for the changes of variants, which is not worth a larger file."""
 
-_WITHOUT_EVENTS: Final = "saved results hold no events and never run code"
-_OLD_FORMAT_NOTE: Final = "an earlier version saved them, without limits and ranges of forecasts"
+_WITHOUT_EVENTS: Final = "Saved results do not include events or code"
+_OLD_FORMAT_NOTE: Final = "saved by an earlier version, without limits or forecast ranges"
 
 
 class SavedSetting(msgspec.Struct, omit_defaults=True):
@@ -105,8 +105,8 @@ class SavedModel:
     def run(self, seed: int, *, events: bool = False) -> Any:
         """Repeat a run, or raise `InvalidRecording` with a remedy."""
         if self.call is None:
-            remedy = "give lab.run the model, with the seed and the values of this row"
-            raise InvalidRecording(f"{_WITHOUT_EVENTS}; {remedy}")
+            remedy = "Call lab.run with the model and this row's seed and parameters."
+            raise InvalidRecording(f"{_WITHOUT_EVENTS}. {remedy}")
         return self.restored().run(seed, events=events)
 
     def restored(self) -> Model:
@@ -117,12 +117,12 @@ class SavedModel:
         if self.call is not None and self.function is not None:
             return source_of_call(self.call, self.function, {}).model({})
         if self.call is not None:
-            remedy = f"open them with lab.load(folder, model={self.call.identifier})"
-            raise InvalidRecording(f"{_WITHOUT_EVENTS}; {remedy}")
+            remedy = f"Load them with lab.load(folder, model={self.call.identifier})."
+            raise InvalidRecording(f"{_WITHOUT_EVENTS}. {remedy}")
         if self.json is None:
             raise InvalidRecording(
-                "these saved results hold neither events nor their model; call lab.sweep again "
-                "with out=folder, which reuses the runs that it can"
+                "These saved results include neither events nor the model. Call lab.sweep again "
+                "with out=folder; it reuses saved runs where possible."
             )
         return ScenarioModel(self.json, "events", 0, [], self.layout, None)
 
@@ -168,7 +168,9 @@ def encoded(results: Results) -> bytes:
 def read(folder: Path) -> SavedResults:
     """Return the last results in a folder, and write nothing; see `Results.load`."""
     if not is_experiment(folder):
-        raise InvalidFile(f"{folder}: no saved sweep; give the folder that out= or save() wrote")
+        raise InvalidFile(
+            f"{folder}: no saved sweep found. Pass a folder written by out= or save()."
+        )
     if not (folder / store.RESULTS).is_file():
         return _rebuilt(folder)
     return _decoded(folder / store.RESULTS)
@@ -184,11 +186,16 @@ def _decoded(file: Path) -> SavedResults:
     try:
         match content := json.loads(file.read_bytes()):
             case {"format_version": int(number)} if number > FORMAT_VERSION:
-                problem = f"format_version is {number}; upgrade foundation-lab to read it"
+                problem = (
+                    f"format_version {number} is not supported. Upgrade foundation-lab to read it."
+                )
             case _:
                 return msgspec.convert(content, SavedResults)
     except (ValueError, RecursionError, msgspec.ValidationError) as error:
-        problem = f"not readable ({error}); copy it again, or repeat the sweep with this folder"
+        problem = (
+            f"the file is not readable ({error}). Restore it from a copy, or rerun the sweep with "
+            "the same output folder."
+        )
     raise InvalidFile(f"{file}: {problem}")
 
 
@@ -199,21 +206,21 @@ def _rebuilt(folder: Path) -> SavedResults:
         names = table.columns[: table.get_column_index("seed")]
     except (OSError, pl.exceptions.PolarsError):
         raise InvalidFile(
-            f"{folder}: no sweep has ended here; start it again with this folder, and it continues"
+            f"{folder}: the sweep has not finished. Rerun it with the same output folder to resume."
         ) from None
     candidates = defaultdict(list)
     for run in store.runs_in(folder):
         candidates[run.seed, run.outcome.digest, run.outcome.error].append(run.outcome)
 
-    remedy = f"polars.read_parquet gives the stored values, from {folder / store.TABLE}"
+    remedy = f"To see the stored values, load {folder / store.TABLE} with polars.read_parquet."
     masks, all_runs = Masks(lambda *_: remedy), dict[str, SavedSetting]()
     for row in table.iter_rows(named=True):
         stored = reversed(candidates[row["seed"], row["digest"], row["error"]])
         outcome = next((each for each in stored if _has_figures(row, each)), None)
         if outcome is None:
             raise InvalidFile(
-                f"{folder}: {RUNS} has no readable run for a row with seed {row['seed']}; "
-                f"polars.read_parquet gives the figures of all runs in {store.TABLE}"
+                f"{folder}: {RUNS} has no readable entry for a run with seed {row['seed']}. To get "
+                f"the metrics for all runs, load {store.TABLE} with polars.read_parquet."
             )
         setting = masks.shown({name.removeprefix("setting."): row[name] for name in names})
         runs = all_runs.setdefault(repr(setting), SavedSetting(dict(setting), [], []))

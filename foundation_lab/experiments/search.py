@@ -144,7 +144,7 @@ class Found:
         """Caveats that apply to this result, as shown in a notebook and by `print`."""
         clauses = []
         if self._failed:
-            consequence = "their values count as misses, although they may be enough"
+            consequence = "their values count as misses, although they might meet the limits"
             clauses.append(shortfall(self.results.runs, consequence))
         if self.results.interrupted:
             clauses.append("the search was interrupted")
@@ -155,9 +155,9 @@ class Found:
             ]:
                 clauses.append(f"{words}: {', '.join(map(self._text, values))}")
         if NO_VALUE in self.steps["verdict"]:
-            clauses.append("some runs gave no value, which counts as a miss")
+            clauses.append("some runs produced no value, which counts as a miss")
         if self._has_overload:
-            clauses.append("a value counts as a miss if most requests of a run were not granted")
+            clauses.append("a value counts as a miss if most requests in a run were not granted")
         elif objection := self._objection:
             clauses.append(objection)
         return [*(printable(sentence(text)) for text in clauses), *self._cautions_on_answer()]
@@ -179,7 +179,9 @@ class Found:
         cautions: list[str] = []
         trust = self._trust()
         if self._skipped_first and not self:
-            advice = "if earlier values are better, as lower loads are, reverse their order."
+            advice = (
+                "if earlier values perform better (lower loads, for example), reverse their order."
+            )
             cautions.append(Note(f"{code(self._skipped_first)} was not tried", advice))
         if self._judged is not None:
             runs = self._judged.finished
@@ -228,14 +230,14 @@ class Found:
 
 def _range_text(name: str, faster: Any, slower: Any) -> str:
     if faster is None:
-        return "No value is enough, even if the services are as fast as the model's error allows."
+        return "No value meets the limits, even at the optimistic end of the forecast range."
     if slower is None:
         values = f"{as_text(faster)} to beyond the last value"
     elif faster == slower:
         values = f"still {as_text(faster)}"
     else:
         values = f"{as_text(faster)} to {as_text(slower)}"
-    return f"Allowing for the error of the model, the answer for {name} is {values}."
+    return f"Allowing for model error, the answer for {name} is {values}."
 
 
 @explains_options(Experiment)
@@ -294,7 +296,7 @@ def find(
     experiment = Experiment(model, **options)
     experiment.set_limits(_by_metric(metric, at_most), _by_metric(metric, at_least))
     if not experiment.limits:
-        raise ValueError("find needs a limit, such as at_most={'p99': '200ms'}")
+        raise ValueError("find() needs a limit. Pass one such as at_most={'p99': '200ms'}.")
     search = _Search(
         experiment,
         name,

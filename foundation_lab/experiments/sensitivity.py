@@ -89,7 +89,7 @@ def sensitivity(
     """
     bounds = {name: _range(name, ends) for name, ends in ranges.items()}
     if not bounds:
-        raise ValueError("ranges is empty; give at least one, such as {'size': (1, 8)}")
+        raise ValueError("ranges is empty. Pass at least one range, such as {'size': (1, 8)}.")
     count = whole("trajectories", trajectories, intervals.LEAST_RUNS)
     require_few_enough(count * (len(bounds) + 1))
     experiment = Experiment(model, **options)
@@ -109,7 +109,7 @@ def sensitivity(
     if results.interrupted:
         raise KeyboardInterrupt
     if "complete" not in results.frame["status"]:
-        raise SimulationFailed(f"all runs failed, the first with {results.frame['error'][0]}")
+        raise SimulationFailed(f"All runs failed. First error: {results.frame['error'][0]}")
     for message in _left_out(results):
         warn(printable(message), RunsFailed)
     rows = []
@@ -125,7 +125,7 @@ def _range(name: str, ends: Any) -> Range:
     match numbers:
         case [int() | float() as low, int() | float() as high] if -np.inf < low < high < np.inf:
             return low, high
-    raise ValueError(f"the range of {name} is {ends!r}; give the lowest and the highest number")
+    raise ValueError(f"The range for {name} must be two finite numbers, low < high, got {ends!r}.")
 
 
 def _trajectories(names: list[str], count: int) -> Any:
@@ -157,7 +157,7 @@ def _left_out(results: Results) -> list[str]:
     def report(runs: list[str], fault: str) -> None:
         if runs:
             share = f"{len(runs)} of {len(results)} runs"
-            messages.append(f"{share} {fault} and are left out, the first with {runs[0]}")
+            messages.append(f"{share} {fault} and are excluded; the first was {runs[0]}")
 
     failed = []
     for label, runs in labelled:
@@ -165,7 +165,7 @@ def _left_out(results: Results) -> list[str]:
     report(failed, "failed")
     for metric in results.metrics():
         without_value = [label for label, runs in labelled if metric.missing(runs.finished)]
-        report(without_value, f"have no value of {metric.name}")
+        report(without_value, f"have no value for {metric.name}")
     return messages
 
 

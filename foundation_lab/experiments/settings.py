@@ -64,7 +64,10 @@ def grid(vary: Vary) -> list[Setting]:
     require_few_enough(len(settings))
     if not all(isinstance(each, Mapping) for each in settings):
         shown = noted("vary", vary)
-        raise TypeError(f"vary={shown}; give names with their values, such as {{'size': [1, 2]}}")
+        raise TypeError(
+            f"vary={shown} is invalid. Pass a dict of parameter names and values, such as "
+            "{'size': [1, 2]}."
+        )
     return [{name: scalar(value) for name, value in each.items()} for each in settings]
 
 
@@ -72,13 +75,13 @@ def require_few_enough(settings: int, seeds: int = 1) -> None:
     """Raise `ValueError` if an experiment has too many settings or runs."""
     if settings > MOST_SETTINGS:
         raise ValueError(
-            f"{settings:,} settings are more than the limit of {MOST_SETTINGS:,}; give fewer "
-            "values, or let sensitivity show which keys matter"
+            f"{settings:,} settings exceed the limit of {MOST_SETTINGS:,}. Use fewer values, or "
+            "run a sensitivity analysis to find the parameters that matter."
         )
     if settings * seeds > MOST_RUNS:
         raise ValueError(
-            f"{settings * seeds:,} runs are more than the limit of {MOST_RUNS:,}; give fewer "
-            "seeds or values"
+            f"{settings * seeds:,} runs exceed the limit of {MOST_RUNS:,}. Use fewer seeds or "
+            "values."
         )
 
 
@@ -91,19 +94,19 @@ def listed(name: str, values: Iterable[Any]) -> list[Any]:
     """
     is_single = isinstance(values, str | Mapping) or not isinstance(values, Iterable)
     if is_single or isinstance(values, set | frozenset):
-        raise TypeError(f"{name}={noted(name, values)}; give a list of values")
+        raise TypeError(f"{name}={noted(name, values)} is invalid. Expected a list of values.")
     given = list(islice(values, MOST_RUNS + 1))
     if len(given) > MOST_RUNS:
-        raise ValueError(f"{name} has more values than the limit of {MOST_RUNS:,}; give fewer")
+        raise ValueError(f"{name} exceeds the limit of {MOST_RUNS:,} values. Use fewer values.")
     if not given:
-        raise ValueError(f"{name} has no values; give at least one")
+        raise ValueError(f"{name} has no values. Specify at least one.")
     found = [scalar(each) for each in given]
     seen = set()
     for value in found:
         if isinstance(value, int | float | str | None):
             if value in seen:
                 shown = noted(name, value)
-                raise ValueError(f"{name} has the value {shown} twice; give each value once")
+                raise ValueError(f"{name} contains the value {shown} twice. Remove the duplicate.")
             seen.add(value)
     return found
 
@@ -168,16 +171,16 @@ class Masks:
     def _warn_once(self, name: str, value: Any, text: str) -> None:
         remedy, self._remedy = self._remedy, None
         if remedy is not None:
-            hidden = f"a value of {name} is taken for a secret, so results show it as {text}"
+            hidden = f"A value of {name} looks like a secret, so results show it as {text}"
             warn_without_failing(printable(f"{hidden}. {remedy(name, value)}"))
 
 
 def how_to_show(name: str, value: Any) -> str:
     """Return what to do so that a varied value stays readable."""
-    with_labels = "vary labels, and look the secrets up inside the model"
+    with_labels = "vary a label instead, and look up the secret inside the model."
     is_due_to_name = not (secrets_in(None, value) or secrets_in(None, as_text(value)))
     if is_due_to_name:
-        return f"If it is no secret, give {name} another name to keep it; otherwise {with_labels}"
+        return f"If it is not a secret, rename {name}. Otherwise, {with_labels}"
     return f"To keep the settings readable, {with_labels}"
 
 

@@ -208,15 +208,20 @@ def sweep(
 
 def _checked(seeds: int | Iterable[int], precision: float | None) -> int | list[int]:
     if precision is not None and not 0 < precision < 1:
-        raise ValueError(f"precision={precision!r} is not between 0 and 1; write 5 % as 0.05")
+        raise ValueError(
+            f"precision must be between 0 and 1 (exclusive), got {precision!r}. For 5 %, use 0.05."
+        )
     if not isinstance(seeds, Iterable):
         return whole("seeds", seeds)
     if precision is not None:
-        raise ValueError("precision chooses the seeds; give seeds as the number to begin with")
+        raise ValueError(
+            "precision cannot be combined with a list of seeds. Pass the initial number of seeds "
+            "instead, such as seeds=10."
+        )
     given = listed("seeds", seeds)
     for seed in given:
         if type(seed) is not int or seed not in INT64:
-            raise ValueError(f"{seed!r} is not a seed; give whole numbers that fit into 64 bits")
+            raise ValueError(f"Invalid seed {seed!r}. Seeds must be 64-bit integers.")
     return given
 
 

@@ -89,9 +89,11 @@ def export(
     """
     recording = opened(recording)
     if format not in FORMATS:
-        raise ValueError(f"format={format!r} is unknown; choose one of {', '.join(FORMATS)}")
+        raise ValueError(f"Unknown format {format!r}. Available: {', '.join(FORMATS)}.")
     if start is not None and format != "otlp":
-        raise ValueError(f"start applies only to the format otlp, not to {format}")
+        raise ValueError(
+            f"start applies only to the otlp format, not {format}. Omit it, or export as otlp."
+        )
     write = _WRITERS[format] if start is None else partial(_write_otlp, start=start)
     with reserved(folder, export_of(recording.counts), force=force) as output:
         with output.written() as aside:

@@ -39,7 +39,7 @@ def for_imports(tables: Iterable[Table], summary: Summary) -> list[Table]:
             shown.append(_of_receivers(table))
         elif table.name == "durations":
             durations = _in_words(_with_models_once(table), summary)
-            shown.append(durations._replace(note="Failed calls count, too."))
+            shown.append(durations._replace(note="Includes failed calls."))
         else:
             shown.append(_in_words(table, summary) if table.name == "errors" else table)
     return with_known_outcomes(shown, summary)

@@ -186,7 +186,10 @@ def _quick_findings(recording: Recording) -> list[str]:
         are_known = not recording.facts.unknown_outcomes
         parts.append(_figures(lazy_summary(recording), has_outcomes=are_known))
     call = "lab.investigate(recording)" if recording.facts.files else "lab.report(run, path)"
-    hint = f"With {len(recording):,} events, the answer takes a while: `{call}` gives it."
+    hint = (
+        f"The analysis was skipped because this recording has {len(recording):,} events. Run "
+        f"`{call}` to see it."
+    )
     return [*parts, markup.small_print(hint)]
 
 

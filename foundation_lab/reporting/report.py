@@ -183,7 +183,9 @@ def write_report(
     """
     target = expanded(path)
     if target.is_dir():
-        raise IsADirectoryError(f"{target} is a folder; give a file such as {target}/report.html")
+        raise IsADirectoryError(
+            f"{target} is a folder. Specify a file, such as {target}/report.html."
+        )
     from foundation_lab.reporting.documents.sections import Sections
     from foundation_lab.reporting.views.view import workbook_of
 
@@ -200,7 +202,7 @@ def write_report(
             return target
         view = _view_of(recording, title)
         if unused := [name for name, value in for_page.items() if value not in (None, (), [])]:
-            raise ValueError(f"{unused[0]} applies only to the report of a recording; leave it out")
+            raise ValueError(f"{unused[0]} applies only to reports on a recording. Omit it.")
         write_page(
             output, partial(_page_of, view, own), lambda: workbook_of(view, *own.for_workbook())
         )
@@ -371,10 +373,11 @@ def _view_of(subject: object, title: str | None) -> View:
     elif hasattr(subject, "runs") and hasattr(subject, "_view"):
         view = subject._view(is_report=True)
     if not isinstance(view, View):
-        hint = "; give its .recording" if hasattr(subject, "recording") else ""
+        hint = "Pass its .recording instead." if hasattr(subject, "recording") else ""
         raise TypeError(
-            "a report is about a recording, a sweep, a lab analysis or what_changed, not about "
-            f"this {type(subject).__name__}{hint or '; other results go into sections=[...]'}"
+            f"Cannot create a report from an object of type {type(subject).__name__}. Expected a "
+            "recording, a sweep, a lab analysis or a what_changed result. "
+            f"{hint or 'Pass other results in sections=[...].'}"
         )
     return view if title is None else replace(view, title=title)
 

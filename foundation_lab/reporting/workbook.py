@@ -147,9 +147,10 @@ def _write_text(sheet: Any, row: int, place: int, text: str, style: Any) -> None
     units = text.encode("utf-16-le")  # Excel counts these, so an emoji has the length 2
     if len(units) > 2 * _LONGEST_CELL:
         problem = (
-            f"a text on the sheet {sheet.name!r} was cut to Excel's {_LONGEST_CELL:,} characters"
+            f"A cell on sheet {sheet.name!r} was truncated to Excel's limit of {_LONGEST_CELL:,} "
+            "characters"
         )
-        warn(f"{problem}; to keep all of it, write the table as CSV or Parquet", UserWarning)
+        warn(f"{problem}. To keep the full text, write the table as CSV or Parquet.", UserWarning)
         text = units[: 2 * _LONGEST_CELL].decode("utf-16-le", errors="ignore")
     if text.startswith("<r>") and text.endswith("</r>"):
         # XlsxWriter would take this for its own XML, but it escapes the pieces of a rich text.

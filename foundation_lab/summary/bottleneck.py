@@ -81,8 +81,12 @@ def evidence(summary: Summary, staff: Mapping[str, Staff] = _NO_STAFF) -> list[t
         if busiest is not first and first.utilisation is not None:  # otherwise it may be busier
             lines.append(("Busiest", f"{_use(busiest, staff)}."))
     if backlogs := [each.resource for each in served if _has_backlog(each)]:
-        text = f"The waits at {', '.join(backlogs[:3])} leave out many requests that still wait"
-        lines.append(("Backlog", f"{text}, so they are too low. The model may be overloaded."))
+        text = (
+            f"Wait times at {', '.join(backlogs[:3])} exclude many requests that are still waiting"
+        )
+        lines.append(
+            ("Backlog", f"{text}, so they are underestimated. The model may be overloaded.")
+        )
     lines += _on_roles(summary)
     lines.append(("Basis", basis(summary)))
     return lines + [("Note", f"{note}.") for note in summary.imported]
@@ -122,7 +126,7 @@ def basis(summary: Summary) -> str:
     run = summary.run
     warm_up = "" if run.warm_up is None else f", after a warm-up until {number_text(run.warm_up)}"
     return (
-        f"The figures come from one run{warm_up}; lab.sweep gives intervals over several runs. "
+        f"These results come from one run{warm_up}; use lab.sweep for confidence intervals. "
         f"{OWN_UNIT}"
     )
 
@@ -197,12 +201,12 @@ def _on_roles(summary: Summary) -> list[tuple[str, str]]:
     stores = [each for each in summary.model_resources if each.kind == "store"]
     roles = [f"{store.resource} is {_ROLES[store.role]}" for store in stores if store.role]
     if not roles:
-        remedy = "record the model again for the waits of their items"
-        return [("Stores", f"The waits are those of gets; {remedy}.")] if stores else []
+        remedy = "record the model again to see how long items waited"
+        return [("Stores", f"Wait times refer to get() calls; {remedy}.")] if stores else []
     text = ", ".join(roles[:_MOST_STORES])
     if others := len(roles[_MOST_STORES:]):
         text += f", and {others:,} more are in the table of stores"
-    return [("Stores", f"{text}. To choose another role, set the store's attribute role.")]
+    return [("Stores", f"{text}. To override this, set the store's role attribute.")]
 
 
 def _reservation(summary: Summary) -> list[str]:

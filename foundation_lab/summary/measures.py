@@ -274,7 +274,7 @@ class _Measure(NamedTuple):
 
     def __call__(self) -> Any:
         """Refuse to create a summary without this field."""
-        raise TypeError("a field of the summary is missing; give all of them")
+        raise TypeError("A summary field is missing. All fields are required.")
 
 
 def _measure(

@@ -24,7 +24,7 @@ from foundation_lab.telemetry import events
 from foundation_lab.telemetry.call_parts import OUTCOMES
 from foundation_lab.telemetry.pattern import StoredName
 
-ONLY_SUCCESSFUL = "Latencies are those of successful requests."
+ONLY_SUCCESSFUL = "Latency excludes failed requests."
 
 
 class Client(msgspec.Struct, frozen=True):

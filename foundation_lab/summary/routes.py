@@ -37,9 +37,10 @@ class Route(msgspec.Struct, frozen=True):
         "Routes",
         "route, service, requests, errors = failed, error rate = failed_share, "
         f"{percentile_columns('latency')}, share of all time = time_share",
-        note="Routes with a large share of the time or of the errors come first. "
-        "A route's time includes that of the routes that it calls. "
-        "Percentiles are those of successful requests.",
+        note=(
+            "Routes that account for the most time or errors are listed first. A route's time "
+            "includes the routes that it calls. Percentiles exclude failed requests."
+        ),
     )
 
     route: str

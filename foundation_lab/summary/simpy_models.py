@@ -42,8 +42,10 @@ class ModelResource(msgspec.Struct, frozen=True):
         "Resources of the model",
         "resource, kind, capacity, requests, utilisation, mean_level, mean_queue, max_queue, "
         "mean_wait, p95_wait, mean_hold, withdrawn, preempted, still_waiting",
-        note=f"{OWN_UNIT} Waiting times are those of granted requests, or of the gets of a store "
-        "or container. At a store that is a queue, these are the waits of idle workers.",
+        note=(
+            f"{OWN_UNIT} Wait times cover granted requests, or get() calls on a store or "
+            "container. For a store used as a queue, they measure worker idle time."
+        ),
     )
 
     resource: str
@@ -97,9 +99,9 @@ class ModelStore(ModelResource, frozen=True):
         "Stores of the model",
         "store = resource, role, pool_size, utilisation, items, mean_item_wait, p95_item_wait, "
         "items_left",
-        note="The items of a pool are borrowed and put back, those of a queue are jobs that wait "
-        "for a worker, and those of a stock are goods. To choose another role, set the store's "
-        'attribute role in the model, as in store.role = "stock".',
+        note="A pool holds items that are borrowed and returned, a queue holds jobs waiting "
+        "for a worker, and a stock holds goods. To override a store's role, set it in the model, "
+        'as in store.role = "stock".',
     )
 
 

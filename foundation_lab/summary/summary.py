@@ -108,7 +108,7 @@ class Timing(msgspec.Struct, frozen=True):
         "Durations by service",
         "service, event, count = duration.count, mean = duration.mean, "
         f"{percentile_columns('duration')}, max = duration.max",
-        note="Each row counts all events of its name, whatever the outcome of the call.",
+        note="Each row counts all events with that name, regardless of outcome.",
     )
 
     service: str

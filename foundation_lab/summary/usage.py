@@ -22,8 +22,10 @@ class ServiceUsage(msgspec.Struct, frozen=True):
         "Utilisation and queues",
         "resource, kind, capacity, requests, utilisation, mean_queue, max_queue, mean_wait, "
         "p95_wait, gave up = withdrawn, rejected, still_waiting",
-        note="Waiting times are those of the requests that got a slot. Utilisation and queues "
-        "also include requests that were abandoned or had not ended.",
+        note=(
+            "Wait times cover only requests that got a slot. Utilisation and queue lengths also "
+            "include abandoned and unfinished requests."
+        ),
     )
 
     resource: str

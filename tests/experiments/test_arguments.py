@@ -101,7 +101,7 @@ def test_experiment_runs_with_its_keys_and_shows_none(tmp_path):
         return {"length": len(api_key) + seed / 1000}
 
     keys = [KEY, KEY * 2]
-    with pytest.warns(UserWarning, match="give api_key another name to keep it") as warned:
+    with pytest.warns(UserWarning, match="rename api_key") as warned:
         results = sweep_here(model, {"api_key": keys}, seeds=1, out=tmp_path)
     assert len(warned) == 1
     expected = [("***", len(KEY)), ("*** (2)", 2 * len(KEY))]
@@ -110,7 +110,7 @@ def test_experiment_runs_with_its_keys_and_shows_none(tmp_path):
     lab.report(results, tmp_path / "page.html")
     assert [each for each in tmp_path.iterdir() if KEY.encode() in each.read_bytes()] == []
 
-    with pytest.warns(UserWarning, match="taken for a secret"):
+    with pytest.warns(UserWarning, match="looks like a secret"):
         found = lab.find(model, "api_key", keys, at_least={"length": 30}, workers=0)
     assert found.value == keys[1]
     assert KEY not in repr(found) + found._repr_html_() + repr(results.runs)
@@ -192,7 +192,7 @@ def test_error_loses_a_secret_that_is_escaped_or_part_of_an_argument(argument, q
 
 
 def test_warning_does_not_recommend_another_name_for_a_key_of_a_known_form():
-    with pytest.warns(UserWarning, match="To keep the settings readable, vary labels"):
+    with pytest.warns(UserWarning, match="To keep the settings readable, vary a label"):
         sweep_here(lambda seed, provider: seed, {"provider": [f"sk-{KEY}"]}, seeds=1)
 
 
@@ -213,7 +213,7 @@ def test_switches_and_members_of_an_enum_are_no_secrets():
     )
     assert [text.removeprefix("kinds.") for text in shown] == ["none", "Disabled", "jwt", "opaque"]
     for secret in ("none4me", enum.StrEnum("keys", {"live": "hunter22"}).live):
-        with pytest.warns(UserWarning, match="taken for a secret"):
+        with pytest.warns(UserWarning, match="looks like a secret"):
             hidden = lab.sweep(model, {"auth_token": [secret]}, seeds=2, workers=0)
         assert secret not in hidden.frame["auth_token"][0]
 
@@ -223,4 +223,4 @@ def test_a_sweep_over_secrets_runs_although_warnings_are_errors():
     with warnings.catch_warnings(record=True, action="error") as shown:
         results = lab.sweep(lambda seed, password: len(password), passwords, seeds=1, workers=0)
     assert results.frame["value"].to_list() == [13, 14]
-    assert ["taken for a secret" in str(warning.message) for warning in shown] == [True]
+    assert ["looks like a secret" in str(warning.message) for warning in shown] == [True]

@@ -34,7 +34,7 @@ def test_sweep_shows_intervals_and_resumes_with_the_table_of_python(run, tmp_pat
     again = run(f"{command} --json")
     expected = sweep_here(shop(tmp_path), {SLOTS: [1, 2]}, variants=True, seeds=range(4))
     assert json.loads(again.stdout)["digest"] == expected.digest
-    assert f"{Path('runs/shop-sweep')}; 16 were there already" in again.stderr
+    assert f"{Path('runs/shop-sweep')} (16 reused)" in again.stderr
 
 
 def test_compare_has_intervals_only_with_several_seeds(run, tmp_path):
@@ -95,12 +95,12 @@ def test_exit_code_says_how_runs_ended(run, monkeypatch, command, error, code, t
 @pytest.mark.parametrize(
     ("command", "text"),
     [
-        (f"sweep --vary {SLOTS}", "needs a name, = and a value"),
+        (f"sweep --vary {SLOTS}", "NAME=VALUE"),
         (f"sweep --vary {SLOTS}=1 --vary {SLOTS}=2", "twice"),
         ("sweep --vary horizon=0.5..2", "needs a step"),
         ("sweep --vary horizon={", "'{'"),
         ("sweep --precision 5", "0.05"),
-        ("sweep --variant faling", "did you mean 'failing'"),
+        ("sweep --variant faling", "Did you mean 'failing'"),
         ("sweep --scheduler 127.0.0.1:0", "extra 'cluster'"),
         (f"find {SLOTS}=1..3", "--at-most"),
     ],
@@ -113,7 +113,7 @@ def test_wrong_usage_is_refused_and_writes_nothing(run, tmp_path, monkeypatch, c
 
 @pytest.mark.parametrize(
     ("vary", "text"),
-    [(f"{SLOTS}: [1, 0]", "not 0"), ("horizon: [1, 1]", "twice"), ("seed: [1]", "sweep.seeds")],
+    [(f"{SLOTS}: [1, 0]", "got 0"), ("horizon: [1, 1]", "twice"), ("seed: [1]", "sweep.seeds")],
 )
 def test_validate_names_the_line_of_a_wrong_sweep(run, vary, text):
     assert re.search(
@@ -130,7 +130,7 @@ def test_results_are_printed_if_their_table_does_not_fit_on_the_disk(run, monkey
     monkeypatch.setattr(pl.DataFrame, "write_parquet", fill_disk)
     done = run("sweep --seeds 2")
     assert (done.returncode, "2 runs of 1 setting" in done.stdout) == (2, True)
-    assert re.search("error: the disk of .* is full", done.stderr)
+    assert re.search("error: .* the disk .* is full", done.stderr)
 
 
 def test_table_shows_runs_without_a_value_and_why_runs_are_repeated(run):

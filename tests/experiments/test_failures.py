@@ -91,7 +91,7 @@ def test_each_sweep_warns_again():
 
 
 def test_warning_shows_no_secret():
-    with pytest.warns(UserWarning, match="taken for a secret|failed") as warned:
+    with pytest.warns(UserWarning, match="looks like a secret|failed") as warned:
         sweep_here(wait, {"servers": [2], "password": ["hunter2"]}, seeds=2)
     assert ModelFailed in {warning.category for warning in warned}
     assert not any("hunter2" in str(warning.message) for warning in warned)
@@ -101,8 +101,8 @@ def test_warning_shows_no_secret():
 def test_shortfall_counts_the_runs_and_names_the_first_error():
     assert sweep_here(wait, {"servers": [1]}).shortfall == ""
     assert sweep_here(wait, {"servers": [1, 2]}, seeds=4).shortfall == (
-        "2 of 8 runs failed, so the figures rest on the other 6. The first error, with servers=2 "
-        f"and seed 1: AttributeError: 'int' object has no attribute 'label' {PLACE}."
+        "2 of 8 runs failed, so the results are based on the other 6. First error (servers=2 "
+        f"and seed 1): AttributeError: 'int' object has no attribute 'label' {PLACE}."
     )
 
 
@@ -128,14 +128,14 @@ def test_shortfall_tells_failed_runs_from_those_that_did_not_finish():
     def text(*outcomes, **setting):
         return shortfall([Runs(setting, None, [0, 1, 2], dict(enumerate(outcomes)))])
 
-    assert text(Outcome()) == "2 of 3 runs did not finish, so the figures rest on the other 1."
+    assert text(Outcome()) == "2 of 3 runs did not finish, so the results are based on the other 1."
     assert text(Outcome("Why?\nBecause"), Outcome("Later")) == (
-        "2 of 3 runs failed and 1 did not finish, so there are no figures. The first error, with "
-        "seed 0: Why?"
+        "2 of 3 runs failed and 1 did not finish, so there are no results. First error "
+        "(seed 0): Why?"
     )
     assert text(Outcome("Broken"), plan="a", limit=None, sizes=[1, 2]) == (
-        "1 of 3 runs failed and 2 did not finish, so there are no figures. The first error, with "
-        "plan=a, limit=null, sizes=[1, 2] and seed 0: Broken."
+        "1 of 3 runs failed and 2 did not finish, so there are no results. First error "
+        "(plan=a, limit=null, sizes=[1, 2] and seed 0): Broken."
     )
 
 

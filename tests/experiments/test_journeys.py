@@ -205,7 +205,7 @@ def test_limit_does_not_pass_on_the_few_journeys_that_left_a_queue(shop, metric,
     overload = {WORKERS: workers}
     verdicts = lab.gate(shop(), seeds=2, at_most={metric: "1h"}, overrides=overload, **HERE)
     assert [each.verdict for each in verdicts.objectives] == ["no verdict"]
-    assert any("journeys of web" in caution for caution in verdicts.cautions)
+    assert any("`web` journeys" in caution for caution in verdicts.cautions)
 
 
 def test_backlog_concerns_only_the_latencies_that_it_can_change(shop):

@@ -105,7 +105,7 @@ def test_limit_includes_its_value_apart_from_rounding():
     values = [None, -math.inf, 0.29, 0.7 - 0.4, 0.1 + 0.2, 0.31, math.inf]
     assert [value for value in values if upper.allows(value)] == values[1:5]
     assert [value for value in values if lower.allows(value)] == values[3:]
-    with pytest.raises(ValueError, match="not a limit"):
+    with pytest.raises(ValueError, match="not a valid limit"):
         limits_of({"p99": math.inf}, None)
 
 

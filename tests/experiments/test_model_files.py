@@ -89,7 +89,7 @@ def test_import_within_a_function_works_or_warns(tmp_path):
     [
         ("\ndef shop(:", r"SyntaxError: .*shop_file.py, line 2"),
         ("\nimport lost_neighbour", r"No module named 'lost_neighbour' \(shop_file.py, line 2\)"),
-        ("raise SystemExit", "put its main program below"),
+        ("raise SystemExit", "main code under"),
         ("shop = 3", "shop is of type int"),
         ("def clinic(): pass", "clinic"),
     ],

@@ -191,10 +191,10 @@ def test_simulation_that_has_not_run_is_never_a_result(model):
 @pytest.mark.parametrize(
     ("model", "reason"),
     [
-        (partial(library, initial_time=100), "begins at t=100 s"),
-        (lambda seed: lab.run(library(seed), until=1), "runs its simulation itself, to t=1"),
-        (finished, "runs its simulation itself, to t=3"),
-        (lambda seed: 0.5, "returns a float"),
+        (partial(library, initial_time=100), "starts at t=100 s"),
+        (lambda seed: lab.run(library(seed), until=1), "already ran its simulation to t=1"),
+        (finished, "already ran its simulation to t=3"),
+        (lambda seed: 0.5, "returns a value of type float"),
     ],
 )
 def test_end_that_cannot_act_is_refused(model, reason):
@@ -219,7 +219,7 @@ def test_misspelt_parameter_is_refused_with_the_right_name():
 
 
 def test_misspelt_parameter_among_further_keywords_gives_a_warning():
-    with pytest.warns(UserWarning, match="did you mean 'concurrency'"):
+    with pytest.warns(UserWarning, match="Did you mean 'concurrency'"):
         lab.run(lambda concurrency=1, **_: library(), until=1, overrides={"concurency": 2})
 
 
@@ -227,7 +227,7 @@ def test_function_without_a_seed_keeps_its_defaults_and_says_that_seeds_cannot_a
     assert lab.run(without_seed, until=3).digest == by_hand()
     with pytest.raises(ValueError, match="no parameter `seed`"):
         lab.run(without_seed, until=3, seed=2)
-    with pytest.warns(SameRuns, match="Give it a parameter `seed`"):
+    with pytest.warns(SameRuns, match="Add a `seed` parameter"):
         results = sweep_here(without_seed, seeds=2, until=3)
     assert set(results.frame["digest"]) == {by_hand()}
 
@@ -299,7 +299,7 @@ def test_global_generators_start_from_the_seed_that_the_function_has():
 
 def test_a_bare_sweep_gives_the_seed_to_the_first_parameter_and_warns_of_a_lost_default():
     assert seen(lambda note: lambda n: note(n), sweep_here, seeds=2) == [(0,), (1,)]  # noqa: PLW0108
-    with pytest.warns(UserWarning, match="size gets the seed in place of its default 5"):
+    with pytest.warns(UserWarning, match="passed as size, replacing its default 5"):
         assert seen(lambda note: lambda size=5: note(size), sweep_here, seeds=1) == [(0,)]
 
 
@@ -341,20 +341,20 @@ def test_function_may_return_the_one_run_that_it_has_recorded():
     ("call", "reason"),
     [
         (lambda: lab.run(lambda: None, until=1), "returned nothing, so there is no recording"),
-        (lambda: lab.run(lambda: 0.5), "returned a float, so there is no recording"),
-        (lambda: lab.run(environment), "returned a SimPy environment; give until="),
-        (lambda: lab.run(lambda: environment(until=3), until=2), "itself, to t=3"),
+        (lambda: lab.run(lambda: 0.5), "type float, so there is no recording"),
+        (lambda: lab.run(environment), "returned a SimPy environment. Pass until="),
+        (lambda: lab.run(lambda: environment(until=3), until=2), "its simulation to t=3"),
         (lambda: lab.run(lambda: recorded(2)), "ran 2 environments"),
-        (lambda: lab.run(library, until=1, variant="x"), "variant='x' is an option for a scenario"),
-        (lambda: lab.run(library, until=1, overrides="rate"), "'rate' is not an override"),
+        (lambda: lab.run(library, until=1, variant="x"), "variant='x' applies only to scenarios"),
+        (lambda: lab.run(library, until=1, overrides="rate"), "Invalid override 'rate'"),
         (lambda: lab.run(lambda size: 1), "missing a required argument: 'size'"),
-        (lambda: lab.gate(library, variant="x"), "only scenarios have variants"),
-        (lambda: sweep_here(library, keep="events"), "set it inside the function"),
-        (lambda: sweep_here("first_run", keep="all"), "give 'events' or 'aggregates'"),
+        (lambda: lab.gate(library, variant="x"), "Only scenarios have variants"),
+        (lambda: sweep_here(library, keep="events"), "Set it inside the function"),
+        (lambda: sweep_here("first_run", keep="all"), "Expected 'events' or 'aggregates'"),
         (lambda: sweep_here("model.py"), "model.py is a script"),
-        (lambda: sweep_here(library()), "give the function that builds it, without calling it"),
+        (lambda: sweep_here(library()), "Pass the function that builds it, without calling it"),
         (lambda: sweep_here(environment()), "build and run the SimPy model inside"),
-        (lambda: sweep_here(3), "give a simulation, a function, a scenario"),
+        (lambda: sweep_here(3), "Pass a simulation, a function, a recording"),
     ],
     ids=count(),
 )
@@ -445,12 +445,12 @@ def test_typo_among_further_keywords_is_matched_with_the_nearest_parameter():
     def model(note):
         return lambda seed=1, connections=1, connection=1, **_: note()
 
-    with pytest.warns(UserWarning, match="did you mean 'connections'"):
+    with pytest.warns(UserWarning, match="Did you mean 'connections'"):
         seen(model, overrides={"connectionss": 2})
 
 
 def test_two_seeds_that_give_the_same_run_are_enough_for_a_warning():
-    with pytest.warns(SameRuns, match="If the model sets a seed of its own"):
+    with pytest.warns(SameRuns, match="If the model hard-codes a seed"):
         sweep_here(lambda seed: 0.5, seeds=2)
     assert len(sweep_here(lambda seed: 0.5, seeds=1)) == 1
 

@@ -165,9 +165,11 @@ def centre(seed, agents):
 def test_search_does_not_take_callers_who_hang_up_for_short_waits():
     found = lab.find(centre, "agents", [1, 4], "agent.mean_wait", at_most=4, workers=0)
     assert found.value == 4
-    assert "a miss if most requests of a run were not granted" in found.cautions[0]
-    assert re.search(r"only 6\d.* % \(agents=4\) were granted; the others gave up", str(found))
-    assert "were granted; the others gave up" in found._repr_html_()
+    assert "a miss if most requests in a run were not granted" in found.cautions[0]
+    assert re.search(
+        r"Only 6\d.* % \(agents=4\) of the requests for agent were granted", str(found)
+    )
+    assert "were granted; the rest gave up" in found._repr_html_()
 
 
 def test_gate_fails_on_waits_of_a_minority():
@@ -186,8 +188,8 @@ def test_sweep_names_the_settings_in_which_many_were_not_served():
     results = lab.sweep(centre, {"agents": [1, 10]}, seeds=2, at_most=limits, workers=0)
     assert results.frame["met"].to_list() == [False, False, True, True]
     (caution,) = results.cautions
-    assert re.fullmatch(r"Of the requests for agent, only [\d.]+ % \(agents=1\) were .*", caution)
+    assert re.fullmatch(r"Only [\d.]+ % \(agents=1\) of the requests for agent were .*", caution)
     assert caution in str(results)
-    assert "the others gave up" in results._repr_html_()
+    assert "the rest gave up" in results._repr_html_()
     low, high = results.summary("agent.granted_share")["estimate"]
     assert (low, high) == pytest.approx((0.2, 1), abs=0.1)

@@ -33,7 +33,7 @@ def test_results_keep_their_scenarios_but_run_none(tmp_path):
     assert loaded.parameters == {"services.db.concurrency": [1, 4]}
     assert [each.is_unchanged for each in loaded.runs] == [False, True]
     assert loaded.runs[0].model.json == results.runs[0].model.json
-    with pytest.raises(InvalidRecording, match=r"give lab\.run the model"):
+    with pytest.raises(InvalidRecording, match=r"Call lab\.run with the model"):
         loaded.recording(0)
 
 
@@ -47,7 +47,7 @@ def test_folder_of_an_earlier_version_gets_a_note_and_needs_a_run_for_each_row(t
     (tmp_path / "last_results.json").unlink()
     assert "version" in repr(Results.load(tmp_path))
     results.frame.with_columns(seed=7).write_parquet(tmp_path / "results.parquet")
-    with pytest.raises(InvalidFile, match=r"no readable run .* seed 7"):
+    with pytest.raises(InvalidFile, match=r"no readable entry .* seed 7"):
         Results.load(tmp_path)
 
 

@@ -88,7 +88,7 @@ def test_run_without_a_value_rejects_its_setting(nothing):
     found = find(model, "hosts", range(1, 9), "value", at_most=20)
     assert found.value == 5
     assert found.steps.filter(value=4)["verdict"].item() == "no value"
-    assert found.cautions == ["Some runs gave no value, which counts as a miss."]
+    assert found.cautions == ["Some runs produced no value, which counts as a miss."]
 
 
 @with_failing_runs

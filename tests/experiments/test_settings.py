@@ -26,9 +26,9 @@ def test_last_name_changes_fastest_and_numbers_of_numpy_become_plain():
     [
         ({"vary": dict.fromkeys("abc", range(1000))}, "1,000,000,000 settings"),
         ({"vary": [{}] * 100_001}, "100,001 settings"),
-        ({"vary": {"a": count()}}, "a has more values"),
+        ({"vary": {"a": count()}}, "a exceeds the limit"),
         ({"seeds": 10**9}, "1,000,000,000 runs"),
-        ({"seeds": range(10**12)}, "seeds has more values"),
+        ({"seeds": range(10**12)}, "seeds exceeds the limit"),
         ({"vary": {"a": range(1001)}, "seeds": range(1000)}, "1,001,000 runs"),
     ],
 )

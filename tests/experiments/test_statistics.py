@@ -192,7 +192,7 @@ def test_sensitivity_reports_why_it_has_no_result(monkeypatch):
 
 def test_sensitivity_warns_of_runs_without_a_value():
     pytest.importorskip("SALib")
-    with pytest.warns(UserWarning, match=r"\d+ of 20 runs have no value of wait .* a=0$"):
+    with pytest.warns(UserWarning, match=r"\d+ of 20 runs have no value for wait .* a=0$"):
         sensitivity(lambda seed, a: {"wait": a or math.nan, "cost": a}, {"a": (0, 3)})
 
 

@@ -137,7 +137,7 @@ def test_columns_are_typed_and_names_do_not_collide():
         return {"error": 0.5, "mean": len(items), "ok": np.True_, "took": timedelta(0, 2)}
 
     objects = {"f": noisy, "o": object(), "p": Path("a"), "s": {"b", "a"}, "t": timedelta(0, 1)}
-    with pytest.warns(UserWarning, match="The measured 'error' is called 'result.error'"):
+    with pytest.warns(UserWarning, match="'error' was renamed to 'result.error'"):
         frame = sweep_here(model, [{"mean": 0.1, "items": [], **objects}], seeds=2).frame
     assert frame.row(1)[:7] == (0.1, "[]", "noisy", "<object object>", "a", '["a", "b"]', "1.0")
     assert (frame.columns[0], frame["mean"].to_list()) == ("setting.mean", [1, 1])
@@ -171,32 +171,32 @@ def test_plot_shows_the_summary_and_keeps_text_as_text():
 
 def test_recording_of_a_model_that_ignores_its_seed_is_refused():
     seeds = count()
-    with pytest.raises(InvalidRecording, match="another digest"):
+    with pytest.raises(InvalidRecording, match="different digest"):
         sweep_here(lambda seed: queue(next(seeds), keep="events"), seeds=1).recording(0)
 
 
 @pytest.mark.parametrize(
     ("arguments", "text"),
     [
-        ({"vary": {"shift": 1}}, "give a list"),
+        ({"vary": {"shift": 1}}, "Expected a list"),
         ({"vary": {"shift": []}}, "no values"),
-        ({"vary": {"shift": {1, 2}}}, "give a list"),
-        ({"vary": {"shift": "12"}}, "give a list"),
-        ({"seeds": [2**63]}, "not a seed"),
-        ({"vary": [{}, 1]}, "names with their values"),
+        ({"vary": {"shift": {1, 2}}}, "Expected a list"),
+        ({"vary": {"shift": "12"}}, "Expected a list"),
+        ({"seeds": [2**63]}, "Invalid seed"),
+        ({"vary": [{}, 1]}, "names and values"),
         ({"vary": {"shfit": [1]}}, "did you mean 'shift'"),
-        ({"vary": {"seed": [1]}}, "give seeds"),
+        ({"vary": {"seed": [1]}}, "Pass seeds="),
         ({"seeds": [1, 1]}, "twice"),
-        ({"seeds": [0.5]}, "not a seed"),
-        ({"seeds": 0}, "from 1"),
-        ({"seeds": [1], "precision": 0.1}, "number to begin with"),
+        ({"seeds": [0.5]}, "Invalid seed"),
+        ({"seeds": 0}, ">= 1"),
+        ({"seeds": [1], "precision": 0.1}, "initial number of seeds"),
         ({"precision": 5}, "0.05"),
-        ({"variants": True}, "only scenarios"),
+        ({"variants": True}, "Only scenarios"),
         ({"until": 5}, "inside the function"),
         ({"executor": "dask"}, "Executor"),
         ({"metrics": "valeu", "progress": pytest.fail}, "did you mean 'value'"),
-        ({"at_most": 0.2}, "name the metric"),
-        ({"at_most": {"value": "9 %"}}, "not a limit"),
+        ({"at_most": 0.2}, "must map metric names"),
+        ({"at_most": {"value": "9 %"}}, "not a valid limit"),
     ],
 )
 def test_wrong_arguments_are_refused(arguments, text):
@@ -220,8 +220,8 @@ def test_mistakes_in_a_scenario_sweep_are_reported_before_the_first_run(tmp_path
         (queue, lambda r: r.percentile(99), "0.99"),
         (queue, lambda r: r.plot(x="size"), "unknown varied name"),
         (queue, lambda r: r.recording(r.frame), "2 rows"),
-        (queue, lambda r: r.recording(2), "selects 0 of 2"),
-        (queue, lambda r: r.recording(0), "keeps events"),
+        (queue, lambda r: r.recording(2), "matches 0 of 2"),
+        (queue, lambda r: r.recording(0), "returns no recording"),
         (queue, lambda r: r.over_time(), "keep='events'"),
         (noisy, lambda r: r.percentile(), "a simulation or a list"),
         (lambda seed: {"wait": waits(seed, 9)}, lambda r: r.percentile(of="wiat"), "'wait'"),
@@ -268,7 +268,7 @@ def test_objective_with_either_end_of_a_period_keeps_events(tmp_path, period):
 
 def test_setting_with_too_many_requests_is_refused_before_the_first_run(tmp_path):
     vary = {"workloads.web.arrivals.rate": [1, 999]}
-    with pytest.raises(InvalidFile, match="set max_requests"):
+    with pytest.raises(InvalidFile, match="raise max_requests"):
         sweep_here(shop(tmp_path, "max_requests: 100"), vary, progress=pytest.fail)
 
 

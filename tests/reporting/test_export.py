@@ -147,7 +147,7 @@ def test_error_names_the_missing_extra(
 def test_error_for_an_unknown_format_lists_all_formats(
     recording: Recording, tmp_path: Path
 ) -> None:
-    with pytest.raises(ValueError, match=r"format='xml' .* parquet, csv, xlsx, json"):
+    with pytest.raises(ValueError, match=r"format 'xml'.* parquet, csv, xlsx, json"):
         export(recording, tmp_path / "out", "xml")  # type: ignore[arg-type]
 
 

@@ -66,7 +66,7 @@ def test_work_that_hangs_is_no_success():
     assert row["overdue"] == summarise(run).requests.overdue > 90
     assert row["success"] == pytest.approx(summarise(run).requests.success)
     assert run.errors.is_empty()
-    assert "never ended" in run.errors._repr_html_()
+    assert "never finished" in run.errors._repr_html_()
 
 
 def test_errors_count_each_failed_request_once_by_its_origin():

@@ -259,7 +259,7 @@ def test_report_overwrites_only_earlier_reports(tmp_path: Path) -> None:
     with pytest.raises(FileExistsError, match=r"report\.html is not a report, so it will not be"):
         write_report(recording, target)
     assert target.read_text() == "<html>my own page"
-    with pytest.raises(IsADirectoryError, match=r"give a file such as .*/report\.html"):
+    with pytest.raises(IsADirectoryError, match=r"a file, such as .*/report\.html"):
         write_report(recording, tmp_path)
 
 

@@ -45,7 +45,7 @@ def test_numbers_and_dates_beyond_excel_become_text():
 
 def test_text_is_cut_to_the_length_that_excel_counts():
     assert read_back("a" * 32_767) == ["a" * 32_767]
-    with pytest.warns(UserWarning, match="was cut to Excel's 32,767 characters"):
+    with pytest.warns(UserWarning, match="truncated to Excel's limit of 32,767 characters"):
         assert read_back("😀" * 16_384) == ["😀" * 16_383]
 
 

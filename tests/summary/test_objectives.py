@@ -136,8 +136,8 @@ def test_period_needs_events(path: Path) -> None:
 @pytest.mark.parametrize(
     ("keys", "message"),
     [
-        ("metric: success, at_least: 200ms", "'200ms' is not a limit for success"),
-        ("metric: p99, at_most: 1, from: 9, until: 3", "from 9 s until 3 s is empty"),
+        ("metric: success, at_least: 200ms", "'200ms' is not a valid limit for success"),
+        ("metric: p99, at_most: 1, from: 9, until: 3", "must be later than 'from'"),
     ],
 )
 def test_meaningless_objective_is_refused(path: Path, keys: str, message: str) -> None:
@@ -197,7 +197,7 @@ def test_aggregates_of_format_1_have_a_latency_only_without_failures(
     content = json.loads(file.read_text())
     del content["successful"], content["successful_digest"]
     file.write_text(json.dumps(content))
-    with pytest.raises(InvalidRecording, match="changed after it was saved"):
+    with pytest.raises(InvalidRecording, match="modified after it was saved"):
         Aggregates.load(file)
     file.write_text(json.dumps(content | {"format_version": 1}))
     summary = summarise_aggregates(Aggregates.load(Aggregates.load(file).save(file, force=True)))

@@ -204,8 +204,8 @@ def _places(before: Results, after: Results | None) -> list[tuple[int, int]]:
     if after is None:
         if len(before.runs) == 1:
             raise ValueError(
-                "the sweep has only one setting, so there is nothing to compare; give a second "
-                "sweep, or vary a parameter, as in lab.sweep(model, {'workers': [2, 4]})"
+                "The sweep has only one setting, so there is nothing to compare. Pass a second "
+                "sweep, or vary a parameter, as in lab.sweep(model, {'workers': [2, 4]})."
             )
         return [(0, place) for place in range(1, len(before.runs))]
     if len(before.runs) == 1:
@@ -213,8 +213,9 @@ def _places(before: Results, after: Results | None) -> list[tuple[int, int]]:
     old, new = ([runs.setting for runs in side.runs] for side in (before, after))
     if len(old) != len(new) or any(setting not in old for setting in new):
         raise ValueError(
-            "the two sweeps have different settings; give both the same ones, or only one to the "
-            "first. what_changed(results) compares the settings of one sweep"
+            "The two sweeps have different settings. Use the same settings for both, or a single "
+            "setting for the first. To compare settings within one sweep, call "
+            "what_changed(results)."
         )
     return [(old.index(setting), place) for place, setting in enumerate(new)]
 
@@ -251,8 +252,8 @@ def _on_missing(streams: Sequence[tuple[_Stream | None, _Stream | None]]) -> str
     if not (before and after):
         return f"there are no {words} {'before' if after else 'after'} the change to compare with"
     return (
-        f"there are {words} {result_frames.in_seeds(before, len(streams))} before, "
-        f"and in {after:,} after; only seeds that have them on both sides are compared"
+        f"{words} occur {result_frames.in_seeds(before, len(streams))} before the change and in "
+        f"{after:,} after it; only seeds that have them on both sides are compared"
     )
 
 

@@ -298,7 +298,10 @@ def _judged(detection: _Detection, key: tuple[Any, ...], by_seed: dict[int, _OfR
 
     failed = fmean(own.failed for own in searched.values())
     if not rows and is_large_change_of_share(0.0, failed):
-        cautions.append(f"{share_text(failed)} of the {part.words} failed, at no particular time")
+        cautions.append(
+            f"{share_text(failed)} of the {part.words} failed, with no consistent timing across "
+            "seeds"
+        )
     drifting = sum(_drifts(own.levels) for own in searched.values())
     if not rows and drifting >= NEARLY_ALL * seeds:
         cautions.append(
@@ -312,9 +315,9 @@ def _on_missing_work(runs: Sequence[_Searched], seeds: int) -> Iterator[str]:
     """Yield the reasons why a search of the work that ended cannot show that nothing is there."""
     words = runs[0].part.words
     if hanging := sum(run.part.overdue > 0 for run in runs):
-        yield f"some {words} never ended {result_frames.in_seeds(hanging, seeds)}"
+        yield f"some {words} never finished {result_frames.in_seeds(hanging, seeds)}"
     if not any(run.is_judged for run in runs):
-        yield Note(f"there are too few {words} to see what is usual", "make the runs longer")
+        yield Note(f"there are too few {words} to establish a baseline", "use longer runs")
 
 
 def _drifts(levels: mean_curves.Course) -> bool:

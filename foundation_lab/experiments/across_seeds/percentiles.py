@@ -90,11 +90,11 @@ def percentiles(
     ends = [f"{name}_{end}" for name in names for end in ("low", "high")]
     schema = result_frames.key_schema(subject.groups, keys) | {"count": pl.Int64}
     schema |= dict.fromkeys(["mean", "min", "max", *names, *ends], pl.Float64) | {"seeds": pl.Int64}
-    notes = [f"the intervals have a confidence of {share_text(confidence)}"]
+    notes = [f"{share_text(confidence)} confidence intervals"]
     if lacks_interval:
         notes.append(
-            f"a percentile has none unless two seeds have values and {intervals.LEAST_BEYOND} "
-            "values lie beyond it"
+            f"an interval requires data from at least two seeds and {intervals.LEAST_BEYOND} "
+            "samples beyond the percentile"
         )
     cautions = list(results.cautions)
     if failing:

@@ -89,16 +89,16 @@ def repeat(results: Results, examine: Callable[[Run], Found]) -> Repeats[Found]:
                 refused.append((_run_text(results, place, seed), answer))
     cautions = [results.shortfall.removesuffix(".")] if results.shortfall else []
     if not answers:
-        raise ValueError(f"the sweep has no run to analyse. {results.shortfall}".strip())
+        raise ValueError(f"The sweep has no completed runs to analyse. {results.shortfall}".strip())
     if refused:
         run, first = refused[0]
         if not any(by_setting):
             error = getattr(first, "raised", None) or RuntimeError(first.error)
-            error.add_note(f"This concerns {run}; no other run could be analysed either.")
+            error.add_note(f"Raised while analysing {run}. No other run could be analysed either.")
             raise error
         cautions.append(
-            f"{len(refused):,} of {count_text(len(answers), 'run')} could not be analysed; "
-            f"the first error, in {run}: {first.error}"
+            f"{len(refused):,} of {count_text(len(answers), 'run')} could not be analysed; the "
+            f"first error was in {run}: {first.error}"
         )
     return Repeats(results, by_setting, tuple(map(printable, cautions)))
 
@@ -173,9 +173,9 @@ class _Answer(Outcome):
 
 
 _CHANGED: Final = (
-    "the analysis repeats the runs of the sweep, and got another run than before: the model has "
-    "changed since, or depends on more than its seed. Make the sweep again; to compare values, "
-    "pass them as arguments, as in lab.sweep(model, {'rate': [1, 2]})"
+    "Cannot reproduce the sweep's runs for this analysis: the model has changed since the sweep, "
+    "or is not deterministic. Run the sweep again. To compare parameter values, pass them as "
+    "arguments, as in lab.sweep(model, {'rate': [1, 2]})."
 )
 
 
@@ -206,12 +206,12 @@ def _made_again(model: Model, seed: int, expected: Outcome, warm_up: float | Non
     except Exception as error:  # noqa: BLE001  (the same run was complete in the sweep)
         text = str(failure(error).error)
         text = model.source.redacted(text) if isinstance(model, FunctionModel) else text
-        raise InvalidRecording(printable(f"{_CHANGED}. It now fails with {text}")) from None
+        raise InvalidRecording(printable(f"{_CHANGED} The model now fails with {text}")) from None
     result = result.result if isinstance(result, WithDefects) else result
     if isinstance(result, Aggregates):
         raise EventsNotKept(
-            "an analysis needs events, but the model's simulation keeps aggregates only; create it "
-            "with keep='events', or see results.summary()"
+            "This analysis needs events, but the simulation keeps aggregates only. Create it with "
+            "keep='events', or use results.summary()."
         )
     if isinstance(result, Recording):
         if expected.digest is None or not has_digest(result, expected.digest):
@@ -221,8 +221,8 @@ def _made_again(model: Model, seed: int, expected: Outcome, warm_up: float | Non
     lists = lists_in(result)
     if not lists:
         raise EventsNotKept(
-            "an analysis needs events, but the model returns single numbers; return the simulation "
-            "or lists of numbers, or see results.summary()"
+            "This analysis needs events, but the model returns only scalars. Return the simulation "
+            "or lists of numbers, or use results.summary()."
         )
     for name, values in lists.items():
         known = values[~np.isnan(values)]

@@ -91,7 +91,7 @@ def in_seeds(count: int, seeds: int) -> str:
 def first_of(clauses: Sequence[str], noun: str) -> tuple[str, ...]:
     """Return the first few clauses for a caption, and one that counts the others."""
     others = len(clauses) - MOST_NAMED
-    rest = [f"that leaves out {count_text(others, f'further {noun}')}"] if others > 0 else []
+    rest = [f"{count_text(others, f'more {noun}')} not shown"] if others > 0 else []
     return (*clauses[:MOST_NAMED], *rest)
 
 
@@ -109,7 +109,7 @@ def cautions_on_runs(repeats: Repeats[Any]) -> list[str]:
     results = repeats.results
     cautions = [*repeats.cautions, *map(printable_note, bad_news(results._by_label))]
     if any(0 < len(by_seed) < LEAST_RUNS for by_seed in repeats.by_setting):
-        cautions.append(Note("one seed cannot speak for the system", "pass `seeds=10`"))
+        cautions.append(Note("one seed may not be representative", "pass `seeds=10`"))
     elif all(runs.are_all_the_same for runs in results.runs):
-        cautions.append("all seeds gave the same run, so they add nothing to it")
+        cautions.append("all seeds produced the same run, so the extra seeds add no information")
     return cautions

@@ -91,8 +91,8 @@ class Work(NamedTuple):
         """Return the work itself; raise `ValueError` if its values have only an order."""
         if not self.subject.has_times:
             raise ValueError(
-                "this analysis needs times; let the model return its simulation, or also a list "
-                "'time' with the time of each value"
+                "This analysis needs timestamps. Return the simulation from the model function, or "
+                "include a list named 'time' with a timestamp for each value."
             )
         return self
 
@@ -180,7 +180,9 @@ def _of_rows(
 def _of_lists(lists: pl.DataFrame, column: str | None, by: list[str], time: str) -> Work:
     """Return each list that a model function returned as a stream."""
     if by:
-        raise ValueError(f"by={by[0]!r} needs events; let the model return its simulation")
+        raise ValueError(
+            f"by={by[0]!r} needs events. Return the simulation from the model function."
+        )
     if column in lists.columns or column not in _DEFAULT_COLUMNS:
         require_numbers(lists, "column", str(column))
         names = [str(column)]

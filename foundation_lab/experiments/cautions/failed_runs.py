@@ -8,11 +8,11 @@ from operator import attrgetter
 
 from foundation_lab.experiments.cautions.listing import Settings, by_work, in_runs, listed, work_in
 from foundation_lab.experiments.outcome import Outcome
-from foundation_lab.formatting import count_text, share_text
+from foundation_lab.formatting import count_text, number_text, share_text
 from foundation_lab.presentation.prose import Note
 from foundation_lab.recording.schema import Caution
 from foundation_lab.recording.work.estimates import caution_on
-from foundation_lab.summary.judge import NOTABLE_SHARE, TOO_LONG, is_more_than, stood_still
+from foundation_lab.summary.judge import NOTABLE_SHARE, TOO_LONG, is_more_than
 from foundation_lab.summary.requests import Client
 from foundation_lab.telemetry.events.coordination import PeerEndedAgain
 
@@ -39,7 +39,7 @@ def bad_news(settings: Settings) -> list[str]:
     sentences += _on_standstills(settings)
     if where := _where(settings, _ended_twice):
         sentences.append(
-            f"Sessions ended twice, in different ways, {where}; only the first end counts."
+            f"Sessions ended twice with different outcomes {where}; only the first outcome counts."
         )
     return [*sentences, *on_implausible_runs(settings)]
 
@@ -82,24 +82,24 @@ def on_open_work(settings: Settings) -> Iterator[str]:
         shares = _shares(by_setting, _left_open, is_grave=lambda run: run.overdue > 0)
         if shares and not has_overdue:
             yield (
-                f"Of the {subject}, {listed(shares, settings)} were cut off by the end of the run. "
-                "The success rate and the latencies leave them out."
+                f"{listed(shares, settings)} of the {subject} were cut off by the end of the run. "
+                "They are excluded from the success rate and latency."
             )
         elif shares:
             yield (
-                f"Of the {subject}, {listed(shares, settings)} never ended. The latencies leave "
-                "them out, and those long overdue count as failures."
+                f"{listed(shares, settings)} of the {subject} never finished. They are excluded "
+                "from latency, and stuck ones count as failures."
             )
         if shares := _shares(by_setting, attrgetter("late")):
             yield (
-                f"Of the {subject}, {listed(shares, settings)} were unusually slow, and succeeded "
-                "only after the end of the run. The latencies count their whole durations."
+                f"{listed(shares, settings)} of the {subject} were unusually slow and succeeded "
+                "only after the end of the run. Latency includes their full durations."
             )
         if shares := _shares(by_setting, attrgetter("too_long"), lambda run: run.too_long > 0):
             yield Note(
-                f"Of the {subject}, {listed(shares, settings)} {TOO_LONG}. "
-                "The success rate and the latencies leave them out",
-                "make the run longer.",
+                f"{listed(shares, settings)} of the {subject} {TOO_LONG}. They are excluded from "
+                "the success rate and latency",
+                "use a longer run.",
             )
 
 
@@ -141,9 +141,9 @@ def _on_standstills(settings: Settings) -> Iterator[str]:
             for label, runs in by_setting.items()
         }
         if every := [time for own in times.values() for time in own]:
-            first, last = stood_still(min(every)), stood_still(max(every))
+            first, last = number_text(min(every)), number_text(max(every))
             where = in_runs({label: len(own) for label, own in times.items()}, settings)
-            yield f"The {subject} {first}{' or later' * (first != last)} {where}."
+            yield f"The {subject} stalled at {first} s{' or later' * (first != last)} {where}."
 
 
 def _where(settings: Settings, applies: Callable[[Outcome], bool]) -> str:

@@ -7,6 +7,7 @@ from collections.abc import Mapping, Sequence
 from typing import Final, TypeAlias
 
 from foundation_lab.experiments.outcome import Outcome
+from foundation_lab.presentation.prose import code
 from foundation_lab.recording.work.kinds import JOURNEYS, MESSAGES, words_for
 from foundation_lab.summary.requests import Client
 
@@ -18,15 +19,16 @@ _MOST_LISTED: Final = 5
 
 
 def work_in(outcome: Outcome) -> dict[str, Client]:
-    """Return all work of a run by the words for it, such as ``requests of web``."""
-    found = {f"requests of {each.name}": each for each in outcome.clients}
+    """Return all work of a run by the words for it, such as "`web` requests"."""
+    found = {f"{code(each.name)} requests": each for each in outcome.clients}
     found |= {kind.plural: work for kind, work in outcome.kinds}
     if outcome.consumers and outcome.work != MESSAGES:
         noun = MESSAGES.plural if found.pop(MESSAGES.plural, None) else "jobs"
-        found |= {f"{noun} of {each.name}": each for each in outcome.consumers}
+        found |= {f"{code(each.name)} {noun}": each for each in outcome.consumers}
     for each in outcome.journeys[1:]:
         client = each.name.removeprefix(f"{outcome.journeys[0].name}.")
-        found[words_for(JOURNEYS, client)] = each
+        is_unnamed = words_for(JOURNEYS, client) == JOURNEYS.plural
+        found[JOURNEYS.plural if is_unnamed else f"{code(client)} {JOURNEYS.plural}"] = each
     return found
 
 

@@ -40,13 +40,13 @@ def cautions(settings: Settings, *, only_overload: bool = False) -> Iterator[str
 
     for resource, shares in saturated.items():
         yield (
-            f"The utilisation of {resource} was {listed(shares, settings)}. So near saturation, a "
-            "queue settles slowly or never, and longer runs may give far higher latencies."
+            f"The utilisation of {resource} was {listed(shares, settings)}. Near saturation, a "
+            "queue settles slowly, if at all, so longer runs may show much higher latency."
         )
     if growing:
         yield (
-            f"A backlog was still growing or had not cleared at the end "
-            f"{in_runs(growing, settings)}, so longer runs may give higher latencies."
+            "A backlog was still growing or had not cleared at the end "
+            f"{in_runs(growing, settings)}, so longer runs may show higher latency."
         )
     if short and not only_overload:
         # A leak, a rush hour and a slowly settling queue all look like this within one run.

@@ -81,7 +81,7 @@ def chart_of_columns(
     if results.shortfall:
         title = f"Only {completed_runs(results)} · {title}"
     if not shown:
-        return empty_chart(title, results.shortfall or "No run is complete.")
+        return empty_chart(title, results.shortfall or "No runs completed.")
 
     if is_forest:
         chart = forest_chart(results, list(map(Column.against_baseline, shown)), title, options)

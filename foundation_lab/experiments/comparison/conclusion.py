@@ -151,7 +151,7 @@ def metric_words(metric: Metric) -> str:
 
 def _problem(results: Results) -> str:
     if results.shortfall:
-        return f"the sweep is incomplete: {completed_runs(results)} gave results"
+        return f"the sweep is incomplete: {completed_runs(results)} produced results"
     return worst_problem(results._outcomes)
 
 
@@ -225,7 +225,9 @@ def _cell(column: Judged, place: int, text: _EstimateText | None) -> str:
 def _footer(results: Results, columns: Sequence[Judged], *, cli: bool) -> Iterator[str]:
     yield results._scope
     if len(results.runs) > MOST_ROWS:
-        yield Note(f"the first {MOST_ROWS} settings are shown", "`results.summary()` has all")
+        yield Note(
+            f"the first {MOST_ROWS} settings are shown", "see `results.summary()` for the rest"
+        )
     if all(runs.are_all_the_same for runs in results.runs):
         yield SAME_RUNS
     elif all(len(runs.outcomes) <= 1 for runs in results.runs):

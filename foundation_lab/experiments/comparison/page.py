@@ -187,9 +187,9 @@ def _method(results: Results, *, has_rows: bool) -> str:
     if all(len(runs.outcomes) <= 1 or runs.are_all_the_same for runs in results.runs):
         return f"{start} A difference is marked if it is {LARGE_DIFFERENCE}."
     if has_rows and not results.trusts:
-        start += " Below a value in a row is its range over the seeds."
+        start += " The range across seeds is shown below each value."
     return (
-        f"{start} Marked differences are significant at 95 %, allowing for the number of "
+        f"{start} Marked differences are significant at the 95 % level, corrected for multiple "
         "comparisons; more seeds can reveal smaller differences."
     )
 

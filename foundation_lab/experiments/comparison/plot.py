@@ -184,7 +184,7 @@ def notes_on_runs(results: Results, panels: Sequence[Estimates], confidence: flo
         notes.append(f"{count_text(failed, 'run')} failed")
     seeds = max(len(runs.seeds) for runs in results.runs)
     if seeds == 1:
-        return [*notes, "one run for each setting, so there are no intervals"]
+        return [*notes, "one run per setting, so there are no intervals"]
     notes.append(f"estimates from {seeds:,} seeds, with {100 * confidence:g} % intervals")
     if any(panel.shows_runs for panel in panels):
         notes.append("small points are single runs")

@@ -163,7 +163,7 @@ class Sliders:
         if any(len(runs.outcomes) > 1 for runs in self._results.runs):
             notes.append("Brackets and vertical lines show 95 % confidence intervals.")
         if self._results.clients and not any(outcome.windows for outcome in every_run):
-            notes.append('For requests over time, give the sweep keep="events".')
+            notes.append('To see requests over time, pass keep="events" to the sweep.')
         if self._left_out:
             others = count_text(self._left_out, "further metric")
             notes.append(f'Not shown here: {others}; choose with view("NAME") or --metric.')

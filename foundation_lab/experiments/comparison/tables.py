@@ -38,7 +38,7 @@ if TYPE_CHECKING:
 KIND_OF_UNIT: Final = {"s": "seconds", "%": "share", "": "number"}
 """How a frame displays the values of a metric, by `Metric.unit`."""
 
-_BRACKETS: Final = "The brackets hold 95 % confidence intervals."
+_BRACKETS: Final = "Brackets show 95 % confidence intervals."
 _MARKED_BY_TEST: Final = "A * marks a significant difference from the first row (Holm-corrected)."
 _MARKED_BY_SIZE: Final = f"A * marks a value that differs from the first row by {LARGE_DIFFERENCE}."
 
@@ -79,8 +79,8 @@ def _details(results: Results, names: Sequence[str] = ()) -> Tables:
         )
     if summary["missing"].sum():
         notes.append(
-            "The column 'no value' counts the runs that gave no value, or a list with NaN. The "
-            "estimates use the remaining values."
+            "The column 'no value' counts the runs that returned no value, or a list containing "
+            "NaN. The estimates use the remaining values."
         )
     if any(metric.name.rpartition(".")[0] in results.consumers for metric in metrics):
         notes.append(FROM_PUBLISHING)
@@ -131,7 +131,7 @@ def of_search(found: Found, *, cli: bool = False) -> Card:
     option = "--max-runs" if cli else "max_runs"
     footer = [
         f"{count_text(len(results), 'run')}, assuming that later values are never worse",
-        Note("", f"a larger `{option}` may decide the close cases") if found.too_close else "",
+        Note("", f"a larger `{option}` may resolve the close cases") if found.too_close else "",
         *results.notes,
         meaning(results.runs[0].basis) if results.trusts else "",
     ]
@@ -155,10 +155,10 @@ def of_effects(effects: pl.DataFrame) -> Tables:
     ]
     notes = [
         (
-            "The effect is the mean size of the change over a setting's range, with its 95 % "
-            "interval."
+            "The effect is the mean absolute change over a parameter's range, with its 95 % "
+            "confidence interval."
         ),
-        "Latencies are in seconds, shares from 0 to 1.",
+        "Latencies are in seconds, and fractions range from 0 to 1.",
     ]
     return Tables(tables, notes=notes)
 

@@ -46,7 +46,7 @@ LARGE_DIFFERENCE: Final = (
 NEEDS_SEEDS: Final = "needs more seeds"
 """The label of a difference that is not marked, although it `excludes_zero`."""
 
-SAME_RUNS: Final = "All seeds gave the same run, so there is no test of significance."
+SAME_RUNS: Final = "All seeds produced the same run, so significance cannot be tested."
 
 _LEAST_SHARE_OF_A_TIME: Final = 0.001
 """A smaller change of a latency or a wait does not show in its three digits, and is no news."""

@@ -39,8 +39,8 @@ def meaning(basis: Basis | None) -> str:
     """Return a sentence that says what the ranges of a model include."""
     faster, slower = (abs(100 * factor - 100) for factor in work_factors(basis))
     return (
-        "Ranges allow for the error of the model: they cover services whose own work is from "
-        f"{faster:.0f} % faster to {slower:.0f} % slower."
+        f"Ranges allow for model error: they cover processing times from {faster:.0f} % faster to "
+        f"{slower:.0f} % slower."
     )
 
 

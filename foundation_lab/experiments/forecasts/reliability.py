@@ -43,8 +43,8 @@ _MOST_NAMED: Final = 4
 """The settings that a caution names; it counts the others."""
 
 COLLAPSE_MEANS: Final = (
-    f"A run has collapsed if over {share_text(_COLLAPSE)} of its requests or jobs failed or were "
-    "left waiting. The additional runs for the range count, too."
+    f"A run counts as collapsed if over {share_text(_COLLAPSE)} of its requests or jobs failed or "
+    "were left waiting. This includes the extra runs for the forecast range."
 )
 
 _FAR_BUSIER_CAUTION: Final = (

@@ -39,6 +39,7 @@ from foundation_lab.experiments.settings import SEEDS, VARIANT, Overrides, liste
 from foundation_lab.experiments.sweep import sweep
 from foundation_lab.formatting import count_text, first_few
 from foundation_lab.presentation.card import Card
+from foundation_lab.presentation.prose import plain
 from foundation_lab.presentation.table import TextTable
 from foundation_lab.presentation.titled_tables import Table, Tables
 from foundation_lab.recording.aggregates.intervals import wilson
@@ -46,6 +47,7 @@ from foundation_lab.recording.objectives import names
 from foundation_lab.recording.work.kinds import JOURNEYS
 from foundation_lab.summary.judge import TOO_LONG, Reading, objection
 from foundation_lab.summary.requests import ONLY_SUCCESSFUL
+from foundation_lab.summary.slos.table import label_of
 
 _MOST_SEEDS: Final = 5
 """The seeds that are named in a cell or a sentence; one is enough to repeat a run."""
@@ -125,7 +127,10 @@ def gate(
     """
     for name in ("vary", "variants"):
         if name in options:
-            raise TypeError(f"a gate runs one setting; replace {name} by overrides or variant")
+            raise TypeError(
+                f"A gate runs one setting, so it does not accept {name}=. Use overrides= or "
+                "variant= instead."
+            )
     if not isinstance(each, bool):
         raise TypeError(f"each={each!r} is not a boolean. Pass each=True to check every client.")
     setting = {} if variant is None else {VARIANT: variant}
@@ -182,8 +187,10 @@ def _require_valid_shares(limits: Sequence[Limit]) -> None:
     for limit in limits:
         metric, value = limit.metric, limit.value
         if value > 1:
-            remedy = f"write {value / 100:g} or {value:g}%"
-            raise ValueError(f"{value:g} is not a limit for {metric}, a share; {remedy}")
+            remedy = f"Did you mean {value / 100:g} or {value:g}%?"
+            raise ValueError(
+                f"The limit for {metric} must be between 0 and 1, got {value:g}. {remedy}"
+            )
 
 
 def _require_valid_error_rates(limits: Sequence[Limit], runs: Sequence[Outcome]) -> None:
@@ -373,7 +380,7 @@ class Verdicts:
         """Return the result formatted for a terminal or notebook, with one row per objective."""
         rows = (
             {
-                "objective": each.name,
+                "objective": self._label(each),
                 "verdict": each.verdict,
                 "runs met": f"{len(each.observations) - len(each.misses)} "
                 f"of {len(each.observations)}",
@@ -403,7 +410,7 @@ class Verdicts:
             missed = first_few(each.misses, _MOST_SEEDS)
             noun = "seed" if len(each.misses) == 1 else "seeds"
             seeds = f" (not met with {noun} {missed})" if each.misses else ""
-            lines.append(f"{each.name}: {each.verdict}, {each.observed}{seeds}")
+            lines.append(f"{self._label(each)}: {each.verdict}, {each.observed}{seeds}")
         return printable("\n".join([*lines, *self.errors, *self.notes]))
 
     def _repr_html_(self) -> str:
@@ -418,6 +425,12 @@ class Verdicts:
         (runs,) = self.results.runs
         ended = (seed for seed in runs.seeds if seed in runs.outcomes)
         return {seed: runs.outcomes[seed] for seed in ended if not runs.outcomes[seed].error}
+
+    def _label(self, objective: Objective) -> str:
+        """Return an objective as reports word it. Its `name` is stable, because JUnit uses it."""
+        declared = (each for run in self._complete.values() for each in run.verdicts)
+        verdict = next((each for each in declared if each.objective == objective.name), None)
+        return objective.name if verdict is None else plain(label_of(verdict))
 
     def _declared(self) -> list[Objective]:
         """Match objectives across runs by their text, since each seed may declare other ones."""

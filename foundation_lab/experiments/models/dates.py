@@ -58,9 +58,9 @@ def compare_with_earlier_run(model: FunctionSource, digest: str) -> None:
     if earlier.digest != digest and not earlier.has_warned:
         earlier.has_warned = True
         warn(
-            f"{model.name} reads the date, and gave other events with the same seed, because this "
-            "run started at a later date. Fix the date with Simulation(start=datetime("
-            "2030, 1, 1, tzinfo=UTC)), and create caches and rate limiters inside the function",
+            f"{model.name} reads the date, so this run produced different events from an earlier "
+            "run with the same seed. Pin the date with Simulation(start=datetime(2030, 1, 1, "
+            "tzinfo=UTC)), and create caches and rate limiters inside the function.",
             RuntimeWarning,
         )
 

@@ -35,7 +35,7 @@ _REFERENCE: Final = re.compile(r"(.+\.py)::?([^:/\\]*)", re.IGNORECASE)
 """Two colons are accepted because pytest writes them."""
 
 _SYS_EXIT_REASON: Final = (
-    'it calls sys.exit; put its main program below `if __name__ == "__main__":`'
+    'it calls sys.exit(). Move the script\'s main code under `if __name__ == "__main__":`'
 )
 
 
@@ -78,7 +78,10 @@ def function_at(reference: Reference) -> Callable[..., Any]:
     """
     file = expanded(reference.file).resolve()
     if not file.is_file():
-        raise InvalidFile(f"{reference.file}: no such file; give its path, as in dir/model.py:shop")
+        raise InvalidFile(
+            f"{reference.file}: no such file. Specify the path and the function, as in "
+            "dir/model.py:shop."
+        )
     try:
         with turn():  # the import changes `sys.path` and `sys.modules`
             if file not in _IMPORTS or not _IMPORTS[file].is_current():
@@ -96,8 +99,8 @@ def function_at(reference: Reference) -> Callable[..., Any]:
         raise InvalidFile(f"{reference.file}: {unknown}") from None
     if not callable(function):
         raise InvalidFile(
-            f"{reference.file}: {reference.name} is of type {type(function).__name__}; name the "
-            "function that builds the simulation"
+            f"{reference.file}: {reference.name} is of type {type(function).__name__}, not a "
+            "function. Specify the function that builds the simulation."
         )
     return function
 
@@ -176,8 +179,9 @@ def _warn_of_late_imports(sources: dict[Path, bytes], taken: set[str]) -> None:
         if taken and file.suffix == ".py":
             for name in sorted(taken.intersection(_late_imports(source))):
                 warn(
-                    f"{file.name} imports {name} inside a function, and may get an earlier or "
-                    "another module of that name; move the import to the top, or restart Python"
+                    f"{file.name} imports {name} inside a function, which may load a stale or "
+                    "unrelated module with that name. Move the import to the top of the file, or "
+                    "restart Python."
                 )
 
 

@@ -121,7 +121,10 @@ class FunctionSource:
     ) -> FunctionSource:
         """Return the model with further changes, which replace earlier ones of the same name."""
         if keep is not None:
-            raise ValueError("keep changes a scenario; set it inside the function")
+            raise ValueError(
+                "keep= applies only to scenarios. Set it inside the function, as in "
+                "Simulation(keep=...)."
+            )
         changes, end = parameters.arguments_in(overrides), self.until if until is None else until
         is_shadowed = "until" in changes and self._takes_until
         warn_of_ignored_overrides(changes, seed=seed, until=end if is_shadowed else None)
@@ -139,7 +142,8 @@ class FunctionSource:
     def variants(self) -> NoReturn:
         """Raise `ValueError`, because a function has no variants."""
         raise ValueError(
-            "only scenarios have variants; give vary or overrides to change a function's arguments"
+            "Only scenarios have variants. Use vary= or overrides= to change a function's "
+            "arguments."
         )
 
     def declared_for(self, setting: Setting) -> None:
@@ -176,7 +180,10 @@ class FunctionSource:
         """Make one run in this process; `lab.run` describes the options."""
         for name, value in {"variant": variant, **options}.items():
             if value:
-                message = f"{name}={value!r} is an option for a scenario; set this in {self.name}"
+                message = (
+                    f"{name}={value!r} applies only to scenarios. Configure this inside "
+                    f"{self.name} instead."
+                )
                 raise ValueError(message)
         source = self if notify is None else replace(self, notify=notify)
         with turn():  # another run may change the variables that the definition covers
@@ -204,7 +211,7 @@ class FunctionSource:
         """
         purpose: Purpose = "repeat" if is_muted or prepare is not None else "reproduction"
         if prepare is not None and self.obstacle is not None:
-            raise ValueError(f"the run cannot be changed, because {self.obstacle}")
+            raise ValueError(f"The run cannot be changed, because {self.obstacle}.")
         # The events at the last instant belong to a run that was cut short.
         end = None if self.cut_short_at is None else after(self.cut_short_at)
         source = self._as_defined_now()
@@ -264,8 +271,8 @@ class FunctionSource:
     def _require_seed(self, sim: Simulation) -> None:
         if self.passing is None and self.seed not in {None, sim.seed}:
             raise ValueError(
-                f"seed={self.seed} cannot act, because {self.name} has no parameter `seed`; add "
-                "one, and pass it on as in Simulation(seed=seed)"
+                f"Cannot apply seed={self.seed}, because {self.name} has no parameter `seed`. Add "
+                "one and pass it on, as in Simulation(seed=seed)."
             )
 
     # -- Running what it returns ---------------------------------------------------------------
@@ -361,8 +368,8 @@ class FunctionSource:
             complete(sim, end, **watching)
         elif not sim._runs:
             raise UnusableModel(
-                f"the simulation of {self.name} begins at t={sim.now:g} s, so it cannot run "
-                f"until={end:g}; give a later time"
+                f"The simulation in {self.name} starts at t={sim.now:g} s, so it cannot run "
+                f"until={end:g}. Pass a later time."
             )
         else:
             self._require_end_at(sim.now)
@@ -386,8 +393,8 @@ class FunctionSource:
         """Return the result of a function that has run its model itself."""
         if isinstance(returned, simpy.Environment):
             raise TypeError(
-                "the function returned a SimPy environment; give until= to have it run, or create "
-                "and run it within `with lab.record() as runs`, and return runs[0]"
+                "The model function returned a SimPy environment. Pass until= to run it, or create "
+                "and run it inside `with lab.record() as runs` and return runs[0]."
             )
         if isinstance(returned, Recordings):
             returned = self._only(returned)
@@ -398,8 +405,9 @@ class FunctionSource:
             return returned
         if not is_run:
             raise UnusableModel(
-                f"until cannot act, because {self.name} returns a {type(returned).__name__}; set "
-                "the end inside the function, or return a simulation that has not run"
+                f"Cannot apply until=, because {self.name} returns a value of type "
+                f"{type(returned).__name__}. Set the end time inside the function, or return the "
+                "simulation without running it."
             )
         self._require_end_at(returned.facts.until)
         return returned
@@ -407,7 +415,10 @@ class FunctionSource:
     def _only(self, recordings: Recordings) -> Recording:
         if len(recordings) != 1:
             count = len(recordings)
-            raise TypeError(f"the function ran {count} environments; return one, such as runs[0]")
+            raise TypeError(
+                f"The model function ran {count} environments. Return a single recording, such as "
+                "runs[0]."
+            )
         recording: Recording = recordings[0]
         return recording
 
@@ -415,28 +426,30 @@ class FunctionSource:
         if isinstance(result, WithDefects):
             result = result.result
         if not isinstance(result, Recording | Aggregates):
-            returned = "nothing" if result is None else f"a {type(result).__name__}"
+            returned = "nothing" if result is None else f"a value of type {type(result).__name__}"
             raise TypeError(
-                f"{self.name} returned {returned}, so there is no recording; return the "
-                "simulation. To collect numbers from many runs, call lab.sweep"
+                f"{self.name} returned {returned}, so there is no recording. Return the "
+                "simulation, or use lab.sweep to collect numbers from multiple runs."
             )
         if keep == "events" and isinstance(result, Aggregates):
             raise EventsNotKept(
-                f"the simulation of {self.name} keeps aggregates only, so a run has no recording; "
-                "call lab.aggregate or give --keep aggregates, or create it with keep='events'"
+                f"The simulation in {self.name} keeps aggregates only, so there is no recording. "
+                "Use lab.aggregate (--keep aggregates on the command line), or create the "
+                "simulation with keep='events'."
             )
 
     def _require_end_at(self, time: float) -> None:
         if self.until is not None and (passed(time, self.until) or passed(self.until, time)):
             raise UnusableModel(
-                f"until={self.until:g} cannot act, because {self.name} runs its simulation itself, "
-                f"to t={time:g}; leave until out, or return the simulation before it has run"
+                f"Cannot apply until={self.until:g}, because {self.name} already ran its "
+                f"simulation to t={time:g}. Omit until=, or return the simulation without running "
+                "it."
             )
 
     def _refuse_unrun(self) -> NoReturn:
         raise UnusableModel(
-            f"the simulation of {self.name} has not run, so it has no result; return the "
-            "simulation itself and say when it ends, as in until='5m' or --until 5m"
+            f"The simulation in {self.name} has not run, so it has no result. Return the "
+            "simulation itself and pass an end time, such as until='5m' or --until 5m."
         )
 
     def _with_call(self, facts: Facts) -> Facts:

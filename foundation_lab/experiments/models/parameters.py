@@ -50,7 +50,10 @@ def arguments_in(overrides: Overrides) -> dict[str, Any]:
 
         name, equals, value = str(text).partition("=")
         if not equals:
-            raise ValueError(f"{text!r} is not an override; write one as in {{'concurrency': 8}}")
+            raise ValueError(
+                f"Invalid override {text!r}. Use a string such as 'concurrency=8', or a dict such "
+                "as {'concurrency': 8}."
+            )
         node = parsed(value, f"the override of {name}")
         arguments[name.strip()] = None if node is None else node.plain()
     return arguments
@@ -75,8 +78,9 @@ def seed_passing(function: Callable[..., Any], arguments: Setting, *, guesses: b
         is_seed = "seed" in first.name.lower().split("_") or first.name in _OTHER_NAMES_OF_SEEDS
         if guesses and not is_seed and first.default is not Parameter.empty:
             warn(
-                f"{name_of(function)} has no parameter `seed`, so {first.name} gets the seed in "
-                f"place of its default {noted(first.name, first.default)}; add a parameter `seed`"
+                f"{name_of(function)} has no parameter `seed`, so the seed is passed as "
+                f"{first.name}, replacing its default {noted(first.name, first.default)}. Add a "
+                "`seed` parameter."
             )
         if is_seed or guesses:
             return "position"
@@ -100,9 +104,12 @@ def require_fit(function: Callable[..., Any], arguments: Setting, passing: Passi
     for name in (str(each) for each in arguments if each not in known):
         if not _takes_any_keyword(signature.parameters):
             error = UnknownParameter.among("parameter", name, known)
-            raise UnknownParameter(f"{owner} does not accept this argument: {error}")
+            raise UnknownParameter(f"Invalid argument for {owner}(): {error}")
         if near := get_close_matches(name, unused, 1, _SIMILARITY_OF_TYPOS):
-            warn(f"{owner} gets {name!r} among its further keywords; did you mean {near[0]!r}?")
+            warn(
+                f"{owner} has no parameter {name!r}, so the value is passed in **kwargs. Did you "
+                f"mean {near[0]!r}?"
+            )
     for name in ("sim", "env"):
         is_missing = name in unused and signature.parameters[name].default is Parameter.empty
         if is_missing and passing != "position":
@@ -115,8 +122,9 @@ def require_fit(function: Callable[..., Any], arguments: Setting, passing: Passi
         call(signature.bind, 0, passing, arguments)
     except TypeError as error:
         raise TypeError(
-            f"{owner} cannot be called: {error}. Give each parameter a default or a value, as in "
-            "overrides={'size': 8} or --set size=8, and name the one for the seed `seed`"
+            f"Cannot call {owner}(): {error}. Add a default, or pass a value, as in "
+            "overrides={'size': 8} or --set size=8. The parameter that receives the seed should be "
+            "named `seed`."
         ) from None
 
 

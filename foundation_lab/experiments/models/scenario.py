@@ -128,8 +128,8 @@ class ScenarioSource:
         scenario = self._of_one_run(variant)
         if keep == "events" and scenario.keep != "events":
             raise EventsNotKept(
-                f"scenario {scenario.name!r} keeps {scenario.keep} only, so a run has no "
-                "recording; call lab.aggregate, or set keep='events'"
+                f"Scenario {scenario.name!r} keeps {scenario.keep} only, so there is no recording. "
+                "Use lab.aggregate, or set keep='events'."
             )
         refuse_excessive_load(scenario)
         scenario = with_what_ifs(scenario)  # one that was built in Python still has that section

@@ -125,7 +125,9 @@ def source_of(
         )
     is_learned = callable(getattr(given, "scenario", None))  # its class is slow to load
     if not (is_learned or isinstance(given, str | PathLike | Scenario)):
-        raise TypeError(f"a {type(given).__name__} cannot be run here; {_remedy(given)}")
+        raise TypeError(
+            f"Cannot use an object of type {type(given).__name__} as a model here. {_remedy(given)}"
+        )
     return ScenarioSource(given, overrides, end, keep, seed)  # type: ignore[arg-type]
 
 
@@ -137,12 +139,12 @@ def resolved(given: Runnable) -> Runnable:
         return function_at(reference)
     if str(given).endswith(".py"):
         raise ValueError(
-            f"{given} is a script; name the model function in it, as in {given}:shop. In Python, a "
-            f"function can also run it: lab.sweep(lambda seed: lab.run({str(given)!r}, seed=seed))"
+            f"{given} is a script. Specify its model function, as in {given}:shop. In Python, you "
+            f"can also wrap the script: lab.sweep(lambda seed: lab.run({str(given)!r}, seed=seed))"
         )
     module, colon, name = str(given).rpartition(":")
     if colon and expanded(f"{module}.py").is_file():
-        raise ValueError(f"{given}: name the file with its ending, as in {module}.py:{name}")
+        raise ValueError(f"{given}: the file extension is missing. Use {module}.py:{name}.")
     from foundation_lab.scenario.shipped import scenario_file, shipped_function
 
     if place := shipped_function(given):
@@ -155,10 +157,10 @@ def function_of(model: ModelFunction) -> Callable[..., Any]:
     if reference := reference_in(model):
         return function_at(reference)
     if not callable(model):
-        given = model if isinstance(model, str | PathLike) else f"a {type(model).__name__}"
+        given = model if isinstance(model, str | PathLike) else type(model).__name__
         raise TypeError(
-            f"the model is {given}; give a function without calling it, or its file and its name, "
-            "as in model.py:shop"
+            f"Expected a model function, got {given}. Pass the function without calling it, or a "
+            "reference such as model.py:shop."
         )
     return model
 
@@ -168,8 +170,8 @@ def with_function(run: Any, model: ModelFunction, overrides: Overrides = ()) -> 
     is_model = reference_in(run) or not isinstance(run, str | PathLike | Recording)
     if is_model:
         raise TypeError(
-            "the second argument, model, supplies the function of a saved run. Give the end as "
-            "until=..., and parameters as in overrides={'model': value}"
+            "The second argument, model, is only for supplying a saved run's function. Pass the "
+            "end time as until=..., and parameters as overrides={'model': value}."
         )
     return stored.joined(opened(run), function_of(model), arguments_in(overrides))
 
@@ -193,9 +195,9 @@ def warn_of_edits(model: Repeatable) -> None:
     """Warn if the model of a recording is no longer the one that made it."""
     if edits := model.edits():
         warn(
-            f"the model has changed since this recording was made: {', '.join(edits)}. The new run "
-            "includes that edit, so the two runs differ by more than you asked for; undo the edit, "
-            "or run the function again and replay that run"
+            f"The model has changed since this recording was made: {', '.join(edits)}. The new run "
+            "includes that edit in addition to the changes you requested. Undo the edit, or run "
+            "the function again and replay that run."
         )
 
 
@@ -216,12 +218,12 @@ def _remedy(given: object) -> str:
     """Return what to do with something that is not a model."""
     if isinstance(given, Simulation):
         return (
-            "give the function that builds it, without calling it. For its aggregates, build it "
-            "with keep='aggregates', call sim.run(until=...), and read sim.aggregates"
+            "Pass the function that builds it, without calling it. To get aggregates directly, "
+            "create it with keep='aggregates', call sim.run(until=...), and read sim.aggregates."
         )
     if isinstance(given, simpy.Environment):
         return (
-            "give the function that builds it, or build and run the SimPy model inside "
-            "'with lab.record() as runs:'"
+            "Pass the function that builds it, or build and run the SimPy model inside 'with "
+            "lab.record() as runs:'."
         )
-    return "give a simulation, a function, a scenario, the path or name of one, or a recording"
+    return "Pass a simulation, a function, a recording, or a scenario (an object, path or name)."

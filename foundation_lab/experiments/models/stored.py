@@ -80,11 +80,9 @@ def lacks_function(facts: Facts, call: FunctionCall) -> InvalidRecording:
     """Return the error for a stored run that is to be repeated without its function."""
     name = call.identifier
     message = (
-        f"recording {facts.name!r} was made by the function {call.name}, but holds only its name "
-        "and arguments, because a recording never runs code. Supply the function: "
-        f"lab.load(folder, model={name}) returns a run that can be repeated, and lab.run, "
-        f"lab.reproduce and lab.impact take model={name} themselves. On the command line, add "
-        f"--model FILE.py:{name}"
+        f"Recording {facts.name!r} was made by the function {call.name}, but recordings do not "
+        f"store code. Load it with lab.load(folder, model={name}), or pass model={name} to "
+        f"lab.run, lab.reproduce or lab.impact. On the command line, add --model FILE.py:{name}"
     )
     return InvalidRecording(printable(message))
 
@@ -93,9 +91,10 @@ def _call_of(facts: Facts) -> FunctionCall:
     if facts.function is not None:
         return facts.function
     if facts.files or facts.scenario is not None:
-        origin = "was imported from files" if facts.files else "holds its scenario"
+        origin = "was imported from files" if facts.files else "was created from a scenario"
         raise InvalidRecording(
-            f"recording {facts.name!r} {origin}, and no function made it; leave the model out"
+            f"Recording {facts.name!r} {origin}, so it has no model function. Omit the model "
+            "argument."
         )
     return FunctionCall(facts.name, seed=facts.seed, until=facts.until)  # it was run by hand
 
@@ -104,7 +103,7 @@ def _lacks_arguments(call: FunctionCall, names: list[str]) -> str:
     shown = ", ".join(f"{name}={call.arguments[name]}" for name in names)
     keywords = ", ".join(f"{name}=..." for name in names)
     return (
-        f"the run was made with {shown}, but secrets, objects and large values are not stored. "
-        f"Supply what is missing, as in model=functools.partial({call.identifier}, {keywords}), or "
-        f"with --set {names[0]}=VALUE on the command line"
+        f"The run used {shown}, but secrets, objects and large values are not stored. Pass the "
+        f"missing values, as in model=functools.partial({call.identifier}, {keywords}), or with "
+        f"--set {names[0]}=VALUE on the command line."
     )

@@ -47,9 +47,8 @@ def model_for_counterfactuals(run: Recording) -> Repeatable:
     model = repeatable(run)
     if model.obstacle is not None:
         raise InvalidRecording(
-            f"recording {run.facts.name!r} cannot be repeated without a fault, because "
-            f"{model.obstacle}; return the simulation before it runs, and give "
-            "lab.run(your_function, until=...)"
+            f"Cannot rerun {run.facts.name!r} without its faults, because {model.obstacle}. Return "
+            "the simulation without running it, and call lab.run(your_function, until=...)."
         )
     return model
 
@@ -103,7 +102,7 @@ def _repeat(
     left_out = tuple(filter(simulations[0].faults.is_left_out, plans))
     if begun := sorted(set(left_out) & set(fault_spans(repeat)["plan"])):
         raise InvalidRecording(
-            f"the fault {begun[0]} cannot be left out, because it began before the simulation ran; "
-            "begin it in a process"
+            f"Cannot rerun without the fault {begun[0]}, because it began before the simulation "
+            "ran. Start the fault from a process."
         )
     return repeat, left_out

@@ -66,15 +66,14 @@ def impact(
     run = opened(run) if model is None else with_function(run, model)
     if not isinstance(run, Recording):
         raise TypeError(
-            f"impact measures the faults of a run, not of a {type(run).__name__}; "
-            "give lab.impact(lab.run(...))"
+            f"impact() expects a recording, got {type(run).__name__}. Use lab.impact(lab.run(...))."
         )
     if work is not None:
         work = work_named(run, work).kind.name  # refuses an unknown name
         if work in DERIVED:
             raise ValueError(
-                f"impact cannot measure {work} on their own. Omit `work`, and they get a row "
-                "wherever they show harm that the other streams do not."
+                f"impact() cannot measure {work} separately. Omit `work`; they are included "
+                "automatically if they show degradation that the other streams do not."
             )
     model_for_counterfactuals(run)  # refuses a run that cannot be repeated
     measured = FaultEffects(run, work)
@@ -91,8 +90,8 @@ def impact(
         each.ledger.kinds for each in (*counterfactuals, without_any)
     ):
         raise ValueError(
-            f"{run.facts.name} has no requests, messages or sessions on which a fault could show; "
-            "add a Workload, or emit an event of your own with a duration"
+            f"{run.facts.name} has no requests, messages or sessions for a fault to affect. Add a "
+            "Workload, or emit a custom event with a duration."
         )
 
     episodes = tuple(measured.jointly(without_any))
@@ -100,14 +99,14 @@ def impact(
     caution = ""
     if edits := max((each.edits for each in (*counterfactuals, without_any)), key=len):
         caution = (
-            f"{', '.join(edits)} changed after the run, so these figures may include that edit."
+            f"{', '.join(edits)} changed after the run, so these results may reflect that edit."
         )
-        warn(f"{caution} Run the model again, and measure the new run", UserWarning)
+        warn(f"{caution} Run the model again, and measure the new run.", UserWarning)
     elif not all(each.is_deterministic for each in effects):
-        caution = "The model is not deterministic, so these figures include chance."
+        caution = "The model is not deterministic, so these results include random variation."
         warn(
-            f"{run.facts.name} is not deterministic: its repeat differs before the fault begins. "
-            "Draw random numbers from sim.stream(name), and create all state in the function",
+            f"{run.facts.name} is not deterministic: a rerun diverged before the fault began. "
+            "Draw random numbers from sim.stream(name), and create all state inside the function.",
             UserWarning,
         )
     return Impact(run, effects, episodes, caution)

@@ -323,7 +323,9 @@ class _Hasher:
 
     def _unreadable(self, value: Any) -> None:
         kind = type(value).__name__
-        self._unchecked(f"holds a {kind}, whose state cannot be read; create it in the function")
+        self._unchecked(
+            f"contains a {kind}, whose state cannot be inspected; create it inside the function"
+        )
 
     def _unchecked(self, reason: str) -> None:
         self._graph.found.unchecked.append(f"{self._label} {reason}")
@@ -365,7 +367,9 @@ class _Hasher:
         if parts is not None:
             return parts
         if type(value).__name__ == "LazyFrame":
-            self._unchecked("holds a LazyFrame, which may read files later; collect it")
+            self._unchecked(
+                "contains a LazyFrame, which may read files later; call .collect() on it first"
+            )
         parts = _parts_by_pickle(value)
         if self._graph.is_own(type(value).__module__):  # the class may pickle less than it holds
             parts += [type(value), getattr(value, "__dict__", None)]

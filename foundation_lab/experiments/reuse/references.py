@@ -81,13 +81,13 @@ class Uses:
         """Return its actions whose results cannot be checked later, each with a remedy."""
         builtins = set(self.variables) - self._namespace.keys()
         reasons = [
-            f"calls {name}, so the code that it uses is unknown; name that code"
+            f"calls {name}, so its dependencies cannot be tracked; reference the code directly"
             for name in sorted(builtins & _CODE_AT_RUN_TIME)
         ]
         if self._chooses_modules():
-            reasons.append("chooses modules while it runs; use import statements")
+            reasons.append("imports modules dynamically; use import statements")
         if "__subclasses__" in self._names:
-            reasons.append("looks up subclasses while it runs; name them in a list")
+            reasons.append("looks up subclasses dynamically; list them explicitly")
         modules = self._imports + [_module_of(value) for value in self._values]
         routines = filter(inspect.isroutine, self._values)  # from 3.14 on, also a nameless partial
         renamed = {getattr(routine, "__name__", "") for routine in routines}
@@ -135,7 +135,7 @@ def compiled_reading(modules: list[str], functions: set[str]) -> list[str]:
     """Return a reason with a remedy for each function of these modules that reads files unseen."""
     packages = {module.partition(".")[0] for module in modules}
     return [
-        f"reads with {name} of {package}; read the data before the sweep"
+        f"reads data with {name} from {package}; load the data before the sweep"
         for package, readers in _COMPILED_READERS.items()
         if package in packages
         for name in sorted(functions - _READERS_OF_PATHLIB)

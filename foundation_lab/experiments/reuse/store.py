@@ -226,8 +226,8 @@ def _json_or_none(text: bytes) -> object:
 def _require_known_format(header: bytes, path: Path) -> None:
     match _json_or_none(header):
         case {"format_version": int(number)} if number > FOLDER_FORMAT:
-            message = f"{path}:1: this version of foundation-lab cannot read its format"
-            raise InvalidFile(f"{message}; upgrade foundation-lab, or give another folder")
+            message = f"{path}:1: this file was written by a newer version of foundation-lab"
+            raise InvalidFile(f"{message}. Upgrade foundation-lab, or use a different folder.")
 
 
 def _objection_to_runs(path: Path) -> str | None:

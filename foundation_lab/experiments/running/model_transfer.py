@@ -104,7 +104,7 @@ class Shipment:
     def run(self, seed: int) -> Finished | Mismatch:
         """Make a run in a worker, with the caller's values."""
         if self.product != product_digest():
-            return Mismatch("have another version of foundation-lab")
+            return Mismatch("have a different version of foundation-lab")
         visit = _visit(self.experiment)
         copied_caches.clear()
         with ExitStack() as stack:
@@ -120,11 +120,13 @@ class Shipment:
                 return Mismatch(f"cannot load the model ({type(error).__name__}: {error})")
             stack.enter_context(_variables_with(values))
             if different := self._different(visit, values):
-                return Mismatch(f"have another version of {_listing(different)}", different)
+                return Mismatch(f"have a different version of {_listing(different)}", different)
             with worker_warnings.collected() as warnings:
                 finished = watched_run(function, seed, visit.watch if self.watches_inputs else None)
             if different := self._different_caches(visit):
-                return Mismatch(f"get other results of {_listing(different)} than its cache holds")
+                return Mismatch(
+                    f"get results from {_listing(different)} that differ from its cached values"
+                )
             now = math.inf if self.may_be_last else time.process_time()
             due = [each for each in visit.unchanged if visit.next_check.get(each, 0) <= now]
             is_checked = len(due) == len(visit.unchanged)

@@ -111,8 +111,8 @@ class Job:
             return pickled(self.run)
         except Exception as error:  # any exception of the user's objects
             raise TypeError(
-                f"the function cannot be sent to a worker ({error}); create such objects inside "
-                "the function, or give workers=0 to run it in this process"
+                f"The function cannot be sent to a worker ({error}). Create unpicklable objects "
+                "inside the function, or pass workers=0 to run it in this process."
             ) from error
 
 
@@ -290,7 +290,7 @@ class Pool:
             future = self._done.get(timeout=POLL_SECONDS)
         except Empty:
             if _is_closed_client(self._executor):
-                self._leave_executor("the connection to Dask's scheduler is closed")
+                self._leave_executor("The connection to Dask's scheduler is closed")
             return
         submission = self._running.pop(future, None)
         if submission is None:  # its executor was left, and the task is made elsewhere
@@ -337,8 +337,8 @@ class Pool:
         if different := [each.subject for each in new if each.differs_here()]:
             listing = first_few(different, 1)
             _warn(
-                f"the executor's workers read another version of {listing} than this process "
-                "has, so their results may differ; restart or update them, or give no executor"
+                f"The executor's workers read a different version of {listing} than this process, "
+                "so their results may differ. Restart or update them, or omit executor=."
             )
 
     def _after_error(self, error: Exception, submission: _Submission) -> Finished | None:
@@ -350,7 +350,7 @@ class Pool:
         elif is_broken or _is_closed_client(submission.executor):
             self._waiting.append(task)
             cause = str(error) or type(error).__name__
-            self._leave_executor(f"the executor is broken ({cause})")
+            self._leave_executor(f"The executor is broken ({cause})")
             return None
         task.tries += 1
         if task.tries < (TRIES_ON_DASK if is_killed else TRIES):
@@ -366,12 +366,12 @@ class Pool:
             self._variables_to_send |= mismatch.variables
             self._values = None
         elif submission.executor is self._users_executor:
-            self._leave_executor(f"the executor's workers {mismatch.reason}")
+            self._leave_executor(f"The executor's workers {mismatch.reason}")
         elif self._workers != 0:
             self._workers = 0
             _warn(
-                f"the workers {mismatch.reason}, so the remaining runs use this process, one at a "
-                "time. If a file has changed since it was imported, restart Python"
+                f"The workers {mismatch.reason}, so the remaining runs will execute sequentially "
+                "in this process. If a file has changed since it was imported, restart Python."
             )
 
     def _leave_executor(self, reason: str) -> None:
@@ -385,7 +385,7 @@ class Pool:
             self._waiting.append(self._running.pop(future).task)
             with suppress(Exception):  # a closed client of Dask raises
                 future.cancel()
-        _warn(f"{reason}; the remaining runs use local workers")
+        _warn(f"{reason}. The remaining runs will use local workers.")
 
 
 def _warn(message: str) -> None:

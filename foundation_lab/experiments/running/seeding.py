@@ -47,8 +47,8 @@ def _entropy_of_numpy(streams: Streams) -> AbstractContextManager[None]:
     if hasattr(np.random.bit_generator, "randbits"):  # not a public name
         return replaced(np.random.bit_generator, "randbits", streams.entropy)
     warn_without_failing(
-        f"with numpy {np.__version__}, a generator without a seed differs from run to run. If the "
-        "model creates one, pass it the seed: numpy.random.default_rng(seed)",
+        f"With numpy {np.__version__}, unseeded generators are not reproducible. If the model "
+        "creates one, pass it the seed: numpy.random.default_rng(seed)",
         RuntimeWarning,
     )
     return nullcontext()

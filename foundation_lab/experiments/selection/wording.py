@@ -95,7 +95,9 @@ def _next_steps(ranking: Ranking) -> Iterator[str]:
             "unless the estimates move apart"
         )
     if seeds == 1 and ranking.contenders:
-        yield Note("one seed gives no confidence intervals", f"pass `seeds={SEEDS}` to the sweep")
+        yield Note(
+            "confidence intervals need more than one seed", f"pass `seeds={SEEDS}` to the sweep"
+        )
 
 
 def _table(ranking: Ranking) -> TextTable:
@@ -135,7 +137,7 @@ def _cautions(ranking: Ranking) -> Iterator[str]:
         limit = code(f"at_least={ {eligibility.success.name: 0.99} }")
         yield Note(
             f"failures may make {_names(ranking, failing)} look better",
-            f"pass the success rate that you need to `best`, such as {limit}",
+            f"pass a minimum success rate to `best`, such as {limit}",
         )
     yield from _on_limits(ranking)
     yield results.shortfall
@@ -144,7 +146,7 @@ def _cautions(ranking: Ranking) -> Iterator[str]:
     yield from sample_size.on_missing_intervals(candidates, [metric])
     yield from sample_size.on_clustered_tails(candidates, [metric])
     if all(runs.are_all_the_same for runs in results.runs):
-        yield "all seeds gave the same run, so the ranking does not allow for randomness"
+        yield "all seeds produced the same run, so the ranking does not account for randomness"
     else:
         yield from sample_size.on_few_seeds(candidates, metric)
 

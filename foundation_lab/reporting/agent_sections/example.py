@@ -55,7 +55,7 @@ def example_of(recording: Recording) -> Example | None:
     noun, text = noun_for([session["protocol"]]), found.outcome
     if (shown := sum(row.messages for row in rows)) < total:
         call = f"charts.sequence_diagram(recording, request={session['session_id']!r})"
-        text += f" These are {shown:,} of its {total:,} messages; {call} draws the others, too."
+        text += f" Showing {shown:,} of its {total:,} messages; use {call} to see the rest."
     which = role_of(recording, found).lower()
     return Example(f"Messages of {which} {noun}", f'<div class="part">{picture(chart)}</div>', text)
 

@@ -111,7 +111,7 @@ def reasons(recording: Recording, summary: Summary) -> list[tuple[str, str]]:
     if role == "The slowest":
         return lines if summary.requests.started else [*lines, (f"Slowest {noun}", example.text)]
     if recording.sessions["error"].count():
-        lines.insert(0, (f"Failed {noun}s", _failures(recording)))
+        lines.insert(0, (f"Failed {noun}s", _failures(recording, noun)))
     return [*lines, (f"{role} {noun}", example.text)]
 
 
@@ -183,7 +183,7 @@ def ended_twice(recording: Recording) -> list[str]:
     return [f"{count_text(count, 'session')} ended twice, in different ways"] if count else []
 
 
-def _failures(recording: Recording) -> str:
+def _failures(recording: Recording, noun: str) -> str:
     """Count the errors, and compare the obstacles of failed sessions with those of the others."""
     ended = sessions_of(recording).ended
     ended = ended.with_columns(
@@ -199,9 +199,10 @@ def _failures(recording: Recording) -> str:
         ("lacked_agents", "An agent was down"),
     ):
         if count := int(failed[column].sum()):
-            sentence = f"{text} in {count:,} of the {len(failed):,} that failed"
+            sentence = f"{text} in {count:,} of {count_text(len(failed), f'failed {noun}')}"
             if len(completed):
-                sentence += f", and in {completed[column].sum():,} of the {len(completed):,} others"
+                others = count_text(len(completed), f"successful {noun}")
+                sentence += f", and in {completed[column].sum():,} of {others}"
             sentences.append(sentence)
     return without_secrets(" ".join(f"{each}." for each in sentences))
 

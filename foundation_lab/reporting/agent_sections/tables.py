@@ -42,7 +42,7 @@ _OF_SESSIONS: Final = ("sessions led", "invited", "answered in time", "p50 until
 
 _LOST_AND_LATE: Final = (
     "A message is lost if the network or an absent agent dropped it, and late if its session had "
-    "ended. A vote ends as soon as it has a majority, so late votes are usual."
+    "ended. A vote ends as soon as it has a majority, so late votes are normal."
 )
 
 

@@ -13,11 +13,11 @@ _NEEDS: Final = {
     ),
     **dict.fromkeys(("splom", "parcoords", "pointcloud", "heatmapgl"), "WebGL"),
     **{
-        trace + base: "WebGL and a map from the network"
+        trace + base: "WebGL and online map data"
         for trace in ("scatter", "choropleth", "density")
         for base in ("map", "mapbox")
     },
-    **dict.fromkeys(("scattergeo", "choropleth"), "a map from the network"),
+    **dict.fromkeys(("scattergeo", "choropleth"), "online map data"),
 }
 
 
@@ -37,4 +37,4 @@ def without_webgl(figure: Any) -> Any:
 def obstacle(figure: Any) -> str | None:
     """Return why a report cannot show a figure; ``None`` if it can."""
     kind = next((trace.type for trace in figure.data if trace.type in _NEEDS), None)
-    return kind and f"a chart of type {kind} needs {_NEEDS[kind]}, which a report does not use"
+    return kind and f"Charts of type {kind} need {_NEEDS[kind]}, which reports do not support"

@@ -146,8 +146,8 @@ class Sections:
         from foundation_lab.reporting.plotly.figure import Figure, chart_of
 
         if problem := obstacle(figure):
-            warn(f"{problem}; give IPython.display.Image(figure.to_image()) instead", UserWarning)
-            return f"<p>A figure is missing here: {problem}.</p>"
+            warn(f"{problem}. Pass IPython.display.Image(figure.to_image()) instead.", UserWarning)
+            return f"<p>Figure omitted. {problem}.</p>"
         is_ours, figure = isinstance(figure, Figure), without_webgl(figure)
         try:
             return picture(chart_of(figure)) if is_ours else Figure(figure).svg()
@@ -160,7 +160,9 @@ class Sections:
 def _flattened(given: Any) -> Iterator[Any]:
     """Yield the items in order, and an empty `Section` for each heading."""
     if given is None:
-        raise TypeError("a section is None; give the figure or table itself, without .show()")
+        raise TypeError(
+            "A report section is None. Pass the figure or table itself, without calling .show()."
+        )
     if isinstance(given, Mapping):
         for title, content in given.items():
             yield Section(str(title))
@@ -205,8 +207,8 @@ def _from_markdown(text: str, references: Mapping[str, Any]) -> str:
     page: str = _markdown().render(text, {"references": dict(references)})
     for address in re.findall(r'<img src="(?!data:)([^"]*)"', page):
         message = (
-            f"a report loads no other files, so it lacks the image {html.unescape(address)}; "
-            "give IPython.display.Image(path) as a section"
+            f"The image {html.unescape(address)} was omitted, because reports do not load external "
+            "files. Pass IPython.display.Image(path) as a section instead."
         )
         warn(message, UserWarning)
     return inert(page, "")
@@ -260,7 +262,11 @@ def _in_cells(item: Any, title: str) -> tuple[str, list[Table]]:
 
 
 def _in_one_cell(page: str) -> str:
-    note = "\n(A figure, which the report has as .html or .pdf.)" if "<img" in page else ""
+    note = (
+        "\n(Figure omitted. Save the report as .html or .pdf to include it.)"
+        if "<img" in page
+        else ""
+    )
     return (_visible_text(page) + note).strip()
 
 
@@ -297,7 +303,8 @@ def _as_in_notebook(item: Any, scope: str) -> str:
             return shown
         name = type(item).__name__
         message = (
-            f"a report runs no scripts of others, which this {name} needs; give an image of it"
+            f"This {name} requires third-party scripts, which reports do not run. Pass an image of "
+            "it instead."
         )
         warn(message, UserWarning)
     return f"<pre>{html.escape(repr(item))}</pre>"

@@ -206,8 +206,8 @@ def _require_fitting_axes(mark: Mark, panel: Panel) -> None:
         first = next((each for each in values if each is not None), None)
         if isinstance(first, str) and axis.scale in {"linear", "log"}:
             raise ValueError(
-                f"the mark {mark.name!r} has the name {str(first)!r} on an axis of numbers; "
-                f'use Axis({axis.title!r}, scale="category")'
+                f"The mark {mark.name!r} has the categorical value {str(first)!r} on a numeric "
+                f"axis. Use Axis({axis.title!r}, scale='category')."
             )
 
 

@@ -41,7 +41,7 @@ def thinned(mark: Mark, most: int, *, by_time: bool) -> tuple[Mark, str]:
     match mark:
         case Line() if len(mark.x) > most:
             kept = _line_shape(mark, most, by_time=by_time)
-            return _selected(mark, kept), f"downsampled to {most:,} points a line"
+            return _selected(mark, kept), f"downsampled to {most:,} points per line"
         case Points() if len(mark.x) > most:
             kept = _point_shape(mark, most)
             return _selected(mark, kept), f"{len(kept):,} of {len(mark.x):,} points ({mark.name})"

@@ -99,8 +99,8 @@ class Timeline:
         if not width > 0 or self.span / width > MAX_WINDOWS:
             least = nice_width(self.span, MAX_WINDOWS)
             raise ValueError(
-                f"window={width!r} does not divide {self.span:g} s into 1 to {MAX_WINDOWS} "
-                f"windows; give at least {least:g}"
+                f"window={width!r} must divide {self.span:g} s into 1 to {MAX_WINDOWS} windows. "
+                f"Use at least {least:g}."
             )
         return width
 
@@ -178,7 +178,7 @@ def _zone(dates: pl.Series) -> str | None:
 def _instant(start: str | None) -> datetime:
     if start is None:
         raise ValueError(
-            "wall_clock=True needs a recording with a wall-clock start; "
-            "give Simulation(start=...), or leave wall_clock out"
+            "wall_clock=True needs a recording with a wall-clock start. Use Simulation(start=...), "
+            "or omit wall_clock."
         )
     return datetime.fromisoformat(start)

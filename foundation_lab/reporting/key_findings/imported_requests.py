@@ -78,10 +78,10 @@ def reasons(evidence: Evidence) -> list[Line]:
         lines += _slow_in_period(evidence)
     share = f"one request in {evidence.weight:,}"
     if scope := evidence.found.scope:
-        exact = f" All requests are counted, but the calls between services come from {share}."
+        exact = f" All requests are counted, but calls between services are estimated from {share}."
         lines.append(("Sample", scope + exact * (evidence.weight > 1)))
     elif evidence.weight > 1:
-        lines.append(("Sample", f"The calls between services come from {share}."))
+        lines.append(("Sample", f"Calls between services are estimated from {share}."))
     return lines
 
 

@@ -122,7 +122,7 @@ def reasons(evidence: Evidence, summary: Summary) -> list[Line]:
         lines.append(("Bottleneck", f"{narrowest}."))
     if evidence.weight > 1:
         share = f"one request in {evidence.weight:,}"
-        lines.append(("Sample", f"The calls between services come from {share}."))
+        lines.append(("Sample", f"Calls between services are estimated from {share}."))
     return lines
 
 

@@ -56,7 +56,9 @@ class Figure(go.Figure):  # type: ignore[misc]
         try:
             bundle["image/svg+xml"] = self.svg()
         except Exception as error:  # noqa: BLE001  (users can add anything; plotly still shows it)
-            warnings.warn(f"exported notebooks will lack this figure: {error}", stacklevel=2)
+            warnings.warn(
+                f"This figure will be missing from exported notebooks: {error}", stacklevel=2
+            )
         display.display(bundle, raw=True)
         display.display({"text/html": notebook_style(), "text/plain": ""}, raw=True)
 

@@ -242,11 +242,11 @@ def _require_drawable(trace: Attributes) -> None:
     if trace.get("line", {}).get("shape", "linear") not in {"linear", "spline", "hv"}:
         raise _refusal(f"lines of shape {trace['line']['shape']}")
     if not isinstance(trace.get("marker", {}).get("color", ""), str):
-        raise _refusal("traces with a colour for each point")
+        raise _refusal("traces with per-point colours")
 
 
 def _refusal(what: str) -> ValueError:
-    return ValueError(f"{what} cannot be drawn; use write_image")
+    return ValueError(f"Cannot render {what} as SVG. Use write_image() instead.")
 
 
 def _pair(trace: Attributes) -> tuple[str, str]:

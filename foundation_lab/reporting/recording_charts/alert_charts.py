@@ -237,12 +237,12 @@ def error_budget(budgets: Any) -> Chart:
 
 def _budget(argument: str, given: object) -> pl.DataFrame:
     """Return a budget as a frame of polars; raise a `TypeError` for anything else."""
-    remedy = "give the result of alerting.error_budget(recording.samples(), ...)"
+    remedy = "Pass the result of alerting.error_budget(recording.samples(), ...)."
     if not is_frame(given):
-        raise TypeError(f"{argument} is a {type(given).__name__}; {remedy}")
+        raise TypeError(f"{argument} must be a dataframe, got {type(given).__name__}. {remedy}")
     rows = to_polars(given)
     if len(rows) and not {"left", "failed"} <= set(rows.columns):
-        raise TypeError(f"{argument} lacks the column 'left' or 'failed'; {remedy}")
+        raise TypeError(f"{argument} must have the columns 'left' and 'failed'. {remedy}")
     return rows
 
 

@@ -68,12 +68,12 @@ def comparison(
     window = either(window=window, width=width)
     if is_frame(recordings) or not hasattr(recordings, "items"):
         raise TypeError(
-            f"recordings is a {type(recordings).__name__}; give the runs by their names, such as "
-            "{'before': first, 'after': second}"
+            f"recordings must be a dict of named runs, got {type(recordings).__name__}. Pass one "
+            "such as {'before': first, 'after': second}."
         )
     recordings = {name: as_recording(each) for name, each in recordings.items()}
     if not 1 <= len(recordings) <= MAX_RUNS:
-        raise ValueError(f"{len(recordings)} recordings; give 1 to {MAX_RUNS}")
+        raise ValueError(f"Expected 1 to {MAX_RUNS} recordings, got {len(recordings)}.")
     finished = {name: finished_by(each, client) for name, each in recordings.items()}
     if all(frame.is_empty() for frame in finished.values()):
         return empty_chart(title, "No request finished in these recordings.")

@@ -252,7 +252,7 @@ def event_rates(
     title = "Events by family"
     counts = recording.counts
     if not counts:
-        return empty_chart(title, "There is no event in this recording.")
+        return empty_chart(title, "There are no events in this recording.")
     families: dict[str, list[str]] = {}
     for event in counts:
         families.setdefault(event.removeprefix("foundation.").rsplit(".", 1)[0], []).append(event)

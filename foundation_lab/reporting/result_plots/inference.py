@@ -102,7 +102,7 @@ def measures(rows: pl.DataFrame, about: About) -> list[str]:
 def require_measures(rows: pl.DataFrame, columns: Sequence[str]) -> None:
     """Raise a `ValueError` unless there are columns to draw, and the frame has them."""
     if not columns:
-        raise ValueError(f"the frame has no column with numbers; it has {rows.columns}")
+        raise ValueError(f"The dataframe has no numeric columns to plot. Columns: {rows.columns}.")
     known = set(rows.columns)
     for column in columns:
         if column not in known:
@@ -118,10 +118,14 @@ def value_column(rows: pl.DataFrame, time: str, given: str | None) -> str:
     numeric = [name for name in measures_of(rows) if name not in {time, *_RESULTS}]
     if given is not None:
         if given not in rows.columns:
-            raise ValueError(f"column={given!r} is not a column of the frame; it has {numeric}")
+            raise ValueError(
+                f"column={given!r} is not in the dataframe. Numeric columns: {numeric}."
+            )
         return given
     usual = [name for name in _USUAL_NAMES if name in numeric]
     if not usual and len(numeric) != 1:
-        message = f"the frame has several columns with numbers; give column=, one of {numeric}"
+        message = (
+            f"The dataframe has several numeric columns. Pass column= to select one of {numeric}."
+        )
         raise ValueError(message)
     return (usual or numeric)[0]

@@ -33,7 +33,7 @@ def without_doubtful_rate(rows: pl.DataFrame, column: str | None) -> tuple[pl.Da
 
     if RUN in names and rows[RUN].n_unique() > 1:  # each run has its own last window
         runs = [without_doubtful_rate(own, column) for own in rows.partition_by(RUN)]
-        note = "the count of a last window that may be incomplete is not drawn"
+        note = "the last window may be incomplete, so its count is not drawn"
         return pl.concat(own for own, _ in runs), [note] if any(own for _, own in runs) else []
 
     start = "start" if is_tumbling else "time"

@@ -46,7 +46,7 @@ def time_series(rows: pl.DataFrame, about: About) -> Chart:
     if shown.is_empty():
         shown = rows
     elif zeros := rows["series"].n_unique() - shown["series"].n_unique():
-        notes.append(f"not drawn: {zeros:,} series without a value other than 0")
+        notes.append(f"not drawn: {zeros:,} all-zero series")
     names = _largest_lines(shown, heading)
     if len(names) < shown[_LINE].n_unique():
         notes.append(f"{len(names)} of {shown[_LINE].n_unique():,} {line}s")

@@ -174,7 +174,7 @@ def plot(
 
 def _of_request(recording: object, request: str) -> Chart:
     if not isinstance(recording, Recording):
-        raise TypeError(f"request={request!r} needs a recording, not {type(recording).__name__}")
+        raise TypeError(f"request={request!r} needs a recording, got {type(recording).__name__}.")
     has_messages = events.coordination.MessageSent.event_name in recording.counts
     if has_messages and request not in recording.calls["correlation_id"]:
         return chart_of_request(recording, request)
@@ -214,8 +214,12 @@ def _of_anything(
         chart = _of_frame(rows, about, series, column, time)
     else:
         refuse_several(result)
-        remedy = "call its method plot()" if hasattr(result, "plot") else "show it as it is"
-        raise TypeError(f"{type(result).__name__} is not a frame, and has no figure; {remedy}")
+        remedy = (
+            "Call its .plot() method instead."
+            if hasattr(result, "plot")
+            else "Pass a dataframe, or display the object directly."
+        )
+        raise TypeError(f"Cannot plot an object of type {type(result).__name__}. {remedy}")
     notes = (*about.cautions, sample or "", about.rows, about.scope, *chart.notes)
     chart = _with_headline(replace(chart, notes=notes), about)
     return replace(chart, title=plain(chart.title))
@@ -236,7 +240,7 @@ def _with_headline(chart: Chart, about: About) -> Chart:
 def _of_run(run: Recording, series: Any, by: Sequence[str], *, is_whole: bool) -> tuple[Any, About]:
     """Return the rows that a figure shows of a run; the run itself stands for its main work."""
     if isinstance(series, Recording):
-        warn("only the first run is drawn; for both, give {'before': first, 'after': second}")
+        warn("Only the first run is drawn. To plot both, pass {'before': first, 'after': second}.")
     if isinstance(series, str):
         return stream_plots.series_named(run, series, by)
     if holds_series(run):
@@ -263,8 +267,8 @@ def _of_runs(
         return plot(stacked(runs), column=column, time=time)
     if any(about and about.analysis != "calls" for about in map(about_of, runs.values())):
         raise TypeError(
-            "these results have no common figure; draw them one by one, or give the dict of runs "
-            f"to one of {', '.join(TAKE_RUNS)}"
+            "These results cannot be combined in one plot. Plot them separately, or pass the dict "
+            f"of runs to one of {', '.join(TAKE_RUNS)}."
         )
     if runs and all(map(_has_mainly_requests, runs.values())) and column is None and by is None:
         return uncovered(comparison({str(name): run for name, run in runs.items()}))
@@ -327,7 +331,7 @@ def _require_one_figure(rows: pl.DataFrame, about: About, column: str | None) ->
     """Refuse to draw a whole table of a run, which has a dozen figures."""
     if about.analysis == TABLE_OF_A_RUN and column is None:
         example = "count" if "count" in rows.columns else rows.columns[-1]
-        raise ValueError(f"this table has many figures; choose one, as in column={example!r}")
+        raise ValueError(f"This table has several metrics. Select one, such as column={example!r}.")
 
 
 def _is_table_of_groups(rows: pl.DataFrame, about: About) -> bool:
@@ -387,7 +391,7 @@ def _of_trend(result: Trend, about: About, series: Any, column: str | None, time
     about = replace(about, series=_dated(about.series, about))
     about = _on_series(about, series, about.time if time == "time" else time, "time")
     if about.series is None:
-        raise ValueError("a trend is drawn on its series; give it: charts.plot(trend, series)")
+        raise ValueError("Plotting a trend requires its series. Use charts.plot(trend, series).")
     known = about.column if about.column in about.series.columns else None
     column = inference.value_column(about.series, "time", column or known)
     return series_plots.trend(result, about.series, replace(about, column=column))

@@ -181,7 +181,10 @@ def _strongest_by_chance(pairs: pl.DataFrame, about: About) -> Chart:
     """Return the strongest of some pairs of which none is significant."""
     known = pairs.drop_nulls("correlation")
     if known.is_empty():
-        reason = About(lead=about.lead[:1]).caption or "No pair has enough values that vary."
+        reason = (
+            About(lead=about.lead[:1]).caption
+            or "No pair of series has enough variation to correlate."
+        )
         return empty_chart("Correlations", reason)
     shown = known.sort(pl.col("correlation").abs(), descending=True, maintain_order=True).head(
         _MOST_BY_CHANCE

@@ -175,7 +175,7 @@ class _Map:
         canvas = Canvas("Services", x, y, most_points=None)
         canvas.notes.append("calls, share of errors and median duration")
         if self._is_crowded:
-            canvas.notes.append("point at a dot for its figures")
+            canvas.notes.append("hover over a dot for its metrics")
 
         # Lines share the last pixels before a service, where those with errors must lie on top.
         for arrow in sorted(self._arrows, key=lambda each: self._arrows[each]["errors"]):

@@ -42,7 +42,9 @@ def shade(heat: Heat, step: float) -> str:
     """
     stops = [channels(colour) for _, colour in heat.colours]
     if None in stops:
-        raise ValueError("colour scales with names of colours cannot be drawn; use write_image")
+        raise ValueError(
+            "Cannot render colour scales with named colours as SVG. Use write_image() instead."
+        )
     shares = [share for share, _ in heat.colours]
     red, green, blue, opacity = (
         np.interp(step / STEPS, shares, each) for each in np.array(stops).T

@@ -106,8 +106,8 @@ def filters_of(recording: Recording, requests: pl.DataFrame) -> Filters:
     ]:
         named = ", ".join(hidden[:_NAMED]) + (" and others" if hidden[_NAMED:] else "")
         notes.append(
-            f"There is no filter for {named}, whose values may be private; to get one, import with "
-            "keep_fields."
+            f"There is no filter for {named}, whose values may be private. To enable one, import "
+            "with keep_fields."
         )
     if is_small:
         ranked.insert(0, _of_callees(recording, rows, weights))
@@ -118,8 +118,8 @@ def filters_of(recording: Recording, requests: pl.DataFrame) -> Filters:
     candidates = [each for each in chain.from_iterable(zip_longest(*ranked)) if each is not None]
     if len(candidates) > MOST_FILTERS:
         notes.append(
-            f"The filters are the {MOST_FILTERS} most important of {len(candidates):,} values; "
-            "for others, edit the line of Python."
+            f"Filters are shown for the top {MOST_FILTERS} of {len(candidates):,} values. For the "
+            "others, edit the Python snippet."
         )
 
     groups = list(dict.fromkeys([*_OWN_COLUMNS, None, *columns]))

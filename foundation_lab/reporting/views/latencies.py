@@ -119,7 +119,9 @@ def explore(recording: Calls | str | Path, requests: int = EXAMPLES) -> View:
     is_given_as_frame = is_frame(recording)
     recording = as_recording(opened(recording))
     if not isinstance(requests, Integral) or requests < 1:
-        raise ValueError(f"requests={requests!r}: give a whole number from 1 on, such as 100")
+        raise ValueError(
+            f"requests={requests!r} is invalid. Expected an integer >= 1, such as 100."
+        )
     rows = analytics.requests(recording.calls)
     if rows.is_empty():
         return explore_of(recording, rows, [])

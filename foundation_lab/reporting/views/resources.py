@@ -82,7 +82,7 @@ def resources_of(recording: Recording, summary: Summary, most: int = MOST_RESOUR
     grid = "grid-template-columns:fit-content(22%) 1fr 1fr fit-content(24%);margin-top:0"
     notes = [OWN_UNIT, f"All queues have the scale 0 to {longest:,}."]
     if band:
-        notes.append("The figures leave out the shaded warm-up.")
+        notes.append("Statistics exclude the shaded warm-up.")
     if hidden := len(summary.model_resources) - len(shown):
         notes.append(f"Not shown: {count_text(hidden, 'resource')} with shorter queues.")
     body = (

@@ -149,7 +149,7 @@ def playback(recording: Recording | str | Path, at: Moment | None = None) -> Vie
     begin, end = recording._extent
     if not begin <= time <= end:
         whole = recording.clock.period(begin, end)
-        raise ValueError(f"at={at!r} is outside the recording; give a time from {whole}")
+        raise ValueError(f"at={at!r} is outside the recording. Pass a time from {whole}.")
     return playback_of(recording, recording.calls, period=(time, time))
 
 
@@ -174,7 +174,7 @@ def playback_of(
     if len(sessions):
         calls = pl.concat([calls.select(sessions.columns), sessions])
     if calls.is_empty():
-        return View(title, "<p>No call of a service ended in this recording.</p>", MESSAGE_HEIGHT)
+        return View(title, "<p>No service calls ended in this recording.</p>", MESSAGE_HEIGHT)
 
     windows = _windows(recording, calls)
     faults = windows.faults(recording)
@@ -408,7 +408,9 @@ def _note(found: Activity, shown: _Shown, windows: Windows) -> str:
             f"a line is dashed if over {100 * _FAILING:g} % of them fail."
         )
     if any(service.kind == AGENTS for service in found.services):
-        note += " The calls of agents are their sessions, and their messages outside of sessions."
+        note += (
+            " For agents, each session counts as a call, as does each message outside a session."
+        )
     total = found.total - sum(service.balancer is not None for service in found.services)
     if len(shown.boxes) < total:
         note += f" The map has the {len(shown.boxes)} most affected of {total:,} services"
@@ -417,7 +419,7 @@ def _note(found: Activity, shown: _Shown, windows: Windows) -> str:
         note += "."
     if any(map(_ends_with_a_queue, found.services)):
         note += (
-            " Near the end, queues look too short, because calls that had not ended are missing."
+            " Queue lengths near the end are underestimated, because unfinished calls are missing."
         )
     return note
 
@@ -425,7 +427,7 @@ def _note(found: Activity, shown: _Shown, windows: Windows) -> str:
 def _sample_note(recording: Recording, weight: int) -> str:
     note = f" Estimated from one request in {weight:,}." if weight > 1 else ""
     if sample := sample_text(recording.facts):
-        note += f" Rates and calls in progress are those of {sample}."
+        note += f" Rates and calls in progress are based on {sample}."
     return note
 
 

@@ -266,8 +266,8 @@ def require_recording(recording: object) -> None:
     """Raise a `TypeError` unless the argument is a recording."""
     if not hasattr(recording, "open_requests"):
         raise TypeError(
-            f"recording is a {type(recording).__name__}; give the result of lab.run, "
-            "formats.read or Recording.load, or sim.recording"
+            f"Expected a recording, got {type(recording).__name__}. Pass sim.recording, or the "
+            "result of lab.run, formats.read or Recording.load."
         )
 
 

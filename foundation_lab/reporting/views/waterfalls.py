@@ -147,7 +147,7 @@ class Waterfalls:
 
         note = ""
         if lacking := len(example.calls) - len(calls):
-            note = f"This page lacks {count_text(lacking, 'shorter call')}; see recording.calls."
+            note = f"{count_text(lacking, 'shorter call')} not shown; see recording.calls."
         return Waterfall(calls, *timeline.axis(), note)
 
     def html(self, waterfall: Waterfall) -> str:

@@ -53,7 +53,7 @@ class Backend(ServiceSummary, frozen=True):
         "{served} served, {failed} of them failed, {rejected} rejected, {abandoned} abandoned, "
         "wait p99 {wait.p99}, {mean_busy} busy on average",
         kind="backend",
-        note="A slot is also busy while it works on a request that the caller then abandons.",
+        note="Busy time includes work on requests that the caller later abandoned.",
     )
 
     served: int = count(e.backend.Served)
@@ -117,7 +117,7 @@ class EventLoop(ServiceSummary, frozen=True):
         "{served} served, {failed} of them failed, {rejected} rejected, lag p99 {lag.p99}, "
         "{mean_busy} busy on average",
         kind="event_loop",
-        note="Abandoned requests record no CPU time, so a loop that has some was busier than this.",
+        note="Abandoned requests record no CPU time, so a loop that has any was busier than shown.",
     )
 
     served: int = count(e.event_loop.Served)
@@ -154,8 +154,10 @@ class Server(ServiceSummary, frozen=True):
         "duration p99 {duration.p99}, [all workers busy for {all_busy}], "
         "[{waiting} waiting for {waits_for}]",
         kind="server",
-        note="Own work and waiting are shares of the time in which all workers were busy. If that "
-        "never happened, they are shares of the workers' whole busy time.",
+        note=(
+            "Own work and waiting are fractions of the time when all workers were busy or, if that "
+            "never happened, of total busy time."
+        ),
     )
 
     requests: int = count(e.server.Finished)

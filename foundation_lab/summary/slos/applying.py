@@ -45,7 +45,7 @@ def _time(run: Recording, moment: Moment | None, argument: str) -> float | None:
     time = run.clock.seconds(moment, argument)
     if is_simpy_model(run.counts) and names.has_unit(moment):
         raise ValueError(
-            f"{argument}={moment!r} has a unit, but a SimPy model does not state its unit of time. "
-            "Pass a plain number in the model's unit."
+            f"{argument}={moment!r} has a unit, but SimPy model time is unitless. Pass a plain "
+            "number in the model's unit."
         )
     return time

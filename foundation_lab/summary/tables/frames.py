@@ -144,10 +144,10 @@ def _works(recording: Recording) -> list[tuple[Work, dict[str, str]]]:
 
 def _errors(recording: Recording) -> Table:
     rows: list[tuple[Any, ...]] = []
-    notes = ["The share is that of all ended work of the stream."]
+    notes = ["Shares are relative to all finished work in the stream."]
     for work, names in _works(recording):
         if overdue := work.overdue_text:
-            notes.append(f"Beside these, {overdue} never ended.")
+            notes.append(f"In addition, {overdue} never finished.")
         if work.timings["outcome"].eq_missing("ok").all():
             continue
         ended = recording.work(work.kind.name)
@@ -173,6 +173,9 @@ def _errors(recording: Recording) -> Table:
             .sort("count", descending=True, maintain_order=True)
             .rows()
         )
-    notes.append("A failed call that its request survived, as by a retry, is only in run.calls.")
+    notes.append(
+        "Failed calls that did not fail their request (after a retry, for example) appear only in "
+        "run.calls."
+    )
     columns = tuple(Column(*column) for column in _ERRORS.items())
     return Table("errors", "Failures by origin", columns, tuple(rows), " ".join(notes))

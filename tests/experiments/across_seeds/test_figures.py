@@ -81,7 +81,7 @@ def test_equal_runs_prove_no_trend():
         results = sweep_here(lambda: {"time": range(100), "wait": noise}, seeds=3)
     found = analytics.trend(results)
     assert found["direction"][0] == "none"
-    assert "All seeds gave the same run" in str(found)
+    assert "All seeds produced the same run" in str(found)
 
 
 def test_simpy_model_has_its_slope_in_its_own_unit():

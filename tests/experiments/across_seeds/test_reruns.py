@@ -94,7 +94,7 @@ def test_model_that_has_changed_since_is_refused(returns_lists):
 
 
 @pytest.mark.parametrize(
-    ("model", "remedy"), [(queue, "keep='events'"), (lambda seed: seed, "return the simulation")]
+    ("model", "remedy"), [(queue, "keep='events'"), (lambda seed: seed, "Return the simulation")]
 )
 def test_model_without_events_names_a_remedy(model, remedy):
     with pytest.raises(EventsNotKept, match=remedy):
@@ -106,29 +106,29 @@ def test_failed_runs_are_stated():
         results = listed(lambda seed, _: 1 / (seed != 2), count=20, seeds=4)
     found = analytics.percentiles(results)
     assert found.select("seeds", "count").row(0) == (3, 60)
-    assert "1 of 4 runs failed, so the figures rest on the other 3" in str(found)
+    assert "1 of 4 runs failed, so the results are based on the other 3" in str(found)
     with pytest.warns(ModelFailed):
         results = listed(lambda *_: 1 / 0, seeds=2)
-    with pytest.raises(ValueError, match=r"no run to analyse.*ZeroDivisionError"):
+    with pytest.raises(ValueError, match=r"no completed runs to analyse.*ZeroDivisionError"):
         analytics.percentiles(results)
 
 
 def test_run_that_cannot_be_analysed_is_stated_and_a_wrong_column_is_an_error():
     results = sweep_here(lambda seed: {"wait" if seed else "delay": np.arange(9) + seed}, seeds=3)
     assert "1 of 3 runs could not be analysed" in str(analytics.percentiles(results, "wait"))
-    with pytest.raises(ValueError, match="did you mean 'delay'"):
+    with pytest.raises(ValueError, match="Did you mean 'delay'"):
         analytics.percentiles(results, "delays")
     with pytest.raises(ValueError, match="needs times"):
         analytics.trend(results)
 
 
 def test_one_seed_gets_a_caution():
-    assert "One seed cannot speak for the system" in caption(analytics.trend(listed(seeds=1)))
+    assert "One seed may not be representative" in caption(analytics.trend(listed(seeds=1)))
 
 
 def test_trend_is_a_measure_and_a_table_names_the_other_way():
     results = sweep_here(shop, seeds=2, until=1, measure=analytics.trend)
     slope = analytics.trend(results.recording(1)).slope_per_second
     assert results.frame["slope_per_second"][1] == slope
-    with pytest.warns(ModelFailed, match="give the results of the sweep to the analysis"):
+    with pytest.warns(ModelFailed, match="pass the sweep's results to the analysis"):
         sweep_here(shop, seeds=1, until=1, measure=analytics.time_series)

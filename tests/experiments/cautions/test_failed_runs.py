@@ -75,8 +75,8 @@ def test_overdue_work_fails_and_work_that_the_end_cuts_off_does_not(model, plura
     assert stuck == pytest.approx(0.18, abs=0.02)
     standstill, caution, *estimates = results.cautions
     assert len(estimates) == (keep == "aggregates")  # these also count the last, healthy piece
-    assert standstill == f"The {plural} stood still from 1 s in 2 of 2 runs (hang=10)."
-    assert caution.startswith(f"Of the {plural}, 82.5 % (hang=8), 100 % (hang=10) never ended.")
+    assert standstill == f"The {plural} stalled at 1 s in 2 of 2 runs (hang=10)."
+    assert caution.startswith(f"82.5 % (hang=8), 100 % (hang=10) of the {plural} never finished.")
 
 
 @KEEP
@@ -86,7 +86,7 @@ def test_gate_passes_only_if_the_work_ends(model, limits, keep):
     assert gate(model, keep, limits)
     stuck = gate(model, keep, limits, hang=3)
     assert not stuck
-    assert "never ended" in str(stuck)
+    assert "never finished" in str(stuck)
 
 
 @KEEP
@@ -112,7 +112,7 @@ def test_find_rejects_a_latency_of_the_work_that_ended_and_says_why():
 @KEEP
 def test_verdict_begins_with_sessions_that_ended_twice(keep, tmp_path):
     results = sweep(sessions, keep, {"twice": [False, True]})
-    sentence = "Sessions ended twice, in different ways, in 2 of 2 runs (twice=true)"
+    sentence = "Sessions ended twice with different outcomes in 2 of 2 runs (twice=true)"
     assert results.cautions[0].startswith(sentence)
     lab.report(results, tmp_path / "sweep.html")
     page = (tmp_path / "sweep.html").read_text(encoding="utf-8")
@@ -125,7 +125,10 @@ def test_limit_on_requests_that_only_publish_points_to_the_messages(keep):
     def notes(metric):
         return str(gate(messages, keep, {"at_most": {metric: 20}}, has_client=True))
 
-    assert "The requests only publish, so see the messages in jobs.p99" in notes("p99")
+    assert (
+        "The requests only publish messages; for processing latency, see metrics such as jobs.p99"
+        in notes("p99")
+    )
     assert "only publish" not in notes("jobs.p99")
 
 
@@ -146,7 +149,9 @@ def test_backlog_of_a_queue_meets_no_limit_even_without_a_consumer(keep):
 def test_find_on_requests_that_only_publish_points_to_the_messages():
     options = {"overrides": {"has_client": True}, "max_runs": 40, "workers": 0}
     found = lab.find(messages, "keep", ["aggregates"], "p99", at_most=1, **options)
-    assert "only publish, so see the messages in jobs.p99" in str(found)
+    assert "only publish messages; for processing latency, see metrics such as jobs.p99" in str(
+        found
+    )
 
 
 # -- Several kinds of work ------------------------------------------------------------------------
@@ -196,7 +201,7 @@ def test_client_with_the_name_of_a_kind_keeps_its_metrics():
 
 def test_caution_lists_the_first_settings():
     results = sweep(requests, "aggregates", {"hang": [1, 2, 3, 4, 5, 6]})
-    assert "(hang=5), ... never ended" in results.cautions[-1]
+    assert "(hang=5), ... of the " in results.cautions[-1]
 
 
 def users(seed, hang_from=FOREVER, *, has_others=False):
@@ -222,15 +227,15 @@ def test_low_latency_before_a_standstill_is_not_better():
     results = lab.sweep(users, {"hang_from": [FOREVER, 10]}, until=40, seeds=3, workers=0)
     view = results.view()
     assert results.headline == "Work stalled in 3 of 6 runs."
-    assert "stood still from 10" in view.opening.sentence
+    assert "stalled at 10" in view.opening.sentence
     assert "better" not in str(results)
 
 
-@pytest.mark.parametrize(("overdue", "words"), [(0, "were cut off"), (1, "never ended")])
+@pytest.mark.parametrize(("overdue", "words"), [(0, "were cut off"), (1, "never finished")])
 def test_open_work_is_only_cut_off_unless_some_is_overdue(overdue, words):
     web = made_up.client(ok=300, in_flight=100, overdue=overdue)
     (sentence,) = on_open_work({"baseline": [Outcome(clients=(web,))]})
-    assert f"25 % {words}" in sentence
+    assert f"25 % of the `web` requests {words}" in sentence
 
 
 def test_first_defect_is_bad_news_of_its_setting():

@@ -15,8 +15,8 @@ KINDS = ((MESSAGES, client("messages")),)
 @pytest.mark.parametrize(
     ("fields", "words"),
     [
-        ({}, "jobs of mail"),
-        ({"kinds": KINDS}, "messages of mail"),
+        ({}, "`mail` jobs"),
+        ({"kinds": KINDS}, "`mail` messages"),
         ({"kinds": KINDS, "work": MESSAGES}, "messages"),
     ],
 )

@@ -114,8 +114,8 @@ def test_objectives_and_stored_runs_respect_the_warm_up(tmp_path):
 @pytest.mark.parametrize(
     ("options", "remedy"),
     [
-        ({"warm_up": 10}, "leaves nothing"),
-        ({"warm_up": -1}, "from 0"),
+        ({"warm_up": 10}, "covers the entire run"),
+        ({"warm_up": -1}, "non-negative"),
         ({"warm_up": 1, "overrides": {"keep": "aggregates"}}, "keep='events'"),
     ],
 )
@@ -167,7 +167,7 @@ def test_short_runs_are_mentioned_if_they_are_half_of_all(seeds, count):
 
 
 def test_warm_up_of_a_function_that_returns_numbers_is_refused():
-    with pytest.raises(ValueError, match="return the simulation"):
+    with pytest.raises(ValueError, match="Return the simulation"):
         lab.sweep(lambda seed: seed, seeds=1, warm_up=0.5, workers=0)
 
 

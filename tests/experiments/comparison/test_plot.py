@@ -110,7 +110,9 @@ def test_verdict_and_plot_begin_with_the_runs_that_failed():
 
 def test_measured_name_replaces_ours_everywhere_with_a_warning():
     ours = sweep(store)
-    with pytest.warns(UserWarning, match=r"'p99' replaces the built-in one, now 'builtin\.p99'"):
+    with pytest.warns(
+        UserWarning, match=r"'p99' replaces the built-in one, which is now 'builtin\.p99'"
+    ):
         results = sweep(store, measure=lambda run: {"p99": 98.0, "success": 0.0})
     assert results.frame["p99"][0] == results.summary("p99")["estimate"][0] == 98
     assert results.summary("builtin.p99")["estimate"][0] == ours.summary("p99")["estimate"][0]
@@ -171,9 +173,7 @@ def test_panels_become_lower_if_there_are_several():
 
 
 def test_notes_count_the_seeds_and_the_runs_without_a_value():
-    assert list(chart_of(costs(1, 2)).notes) == [
-        "one run for each setting, so there are no intervals"
-    ]
+    assert list(chart_of(costs(1, 2)).notes) == ["one run per setting, so there are no intervals"]
     chart = chart_of(over_n([measured(a=1), measured(a=None)], [measured(a=2), Outcome("Broken")]))
     assert (chart.title, list(chart.notes), chart.panels[0].heading) == (
         "Only 3 of 4 runs · shop: a by n",
@@ -358,7 +358,7 @@ def test_page_compares_with_the_chosen_baseline():
 
 
 def test_measured_list_with_the_name_of_a_client_is_explained():
-    with pytest.warns(UserWarning, match="The measured list 'web' has the name of a client"):
+    with pytest.warns(UserWarning, match="'web' has the same name as a client"):
         results = sweep(store, seeds=1, measure=lambda run: {"web": [7.0]})
     assert results.summary("web")["estimate"][0] == 7
 

@@ -264,7 +264,7 @@ def test_compare_prints_them_too(model, seeds, tmp_path, monkeypatch):
     [
         (23, 20, (19, 22), "is 19 to 22."),
         (21, 20, (19, None), "is 19 to beyond the last value."),
-        (18, None, (None, None), "No value is enough"),
+        (18, None, (None, None), "No value meets the limits"),
     ],
 )
 def test_find_answers_with_a_range(model, last, value, ends, text):

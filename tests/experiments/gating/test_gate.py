@@ -152,7 +152,7 @@ def test_command_can_be_repeated_and_replaces_its_summaries(run, tmp_path):
     assert "`shop` passed: 1 objective met in 2 runs." in (tmp_path / "gate.md").read_text()
     done = run(f"{files} --variant failing --seed 3")
     assert done.returncode == 1
-    assert re.search(r"success of web at least 90 % +missed +0 of 2 .* % +3, 4", done.stdout)
+    assert re.search(r"web success rate at least 90 % +missed +0 of 2 .* % +3, 4", done.stdout)
     assert "`shop (failing)` failed" in (tmp_path / "gate.md").read_text()
     assert ET.parse(tmp_path / "reports/gate.xml").getroot().get("failures") == "1"
     assert not (tmp_path / "runs").exists()
@@ -163,8 +163,8 @@ def test_command_can_be_repeated_and_replaces_its_summaries(run, tmp_path):
     [
         ("", "", "nothing to check"),
         ("--at-most p9=1", "", "did you mean"),
-        ("--junit shop.yaml", SUCCESS, "is not the summary of a gate"),
-        ("--junit a --markdown a", SUCCESS, "its own file"),
+        ("--junit shop.yaml", SUCCESS, "is not a gate summary"),
+        ("--junit a --markdown a", SUCCESS, "a different file"),
     ],
 )
 def test_wrong_usage_is_refused(run, options, more, text):
@@ -214,10 +214,10 @@ def test_limit_of_a_share_may_be_a_percentage():
 
     assert gate(half, seeds=1, at_least={"success": "50%"})
     assert not gate(half, seeds=1, at_least={"success": "50.1 %"})
-    with pytest.raises(ValueError, match="'5%' is not a limit for p99"):
+    with pytest.raises(ValueError, match="'5%' is not a valid limit for p99"):
         gate("first_run", at_most={"p99": "5%"})
 
 
 def test_limit_that_no_share_can_reach_is_refused():
-    with pytest.raises(ValueError, match=r"99 is not a limit for success, a share; write 0\.99 or"):
+    with pytest.raises(ValueError, match=r"success .* got 99\. Did you mean 0\.99 or"):
         gate("first_run", at_least={"success": 99})

@@ -244,9 +244,9 @@ def test_impact_needs_a_run_with_work():
 
     with pytest.raises(ValueError, match="has no requests, messages or sessions"):
         impact_of(idle)
-    with pytest.raises(TypeError, match="not of a function"):
+    with pytest.raises(TypeError, match="got function"):
         lab.impact(idle)
-    with pytest.raises(InvalidRecording, match="cannot be repeated without a fault"):
+    with pytest.raises(InvalidRecording, match="without its faults, because"):
         impact_of(lambda: lab.run(shop()(), until=1), until=1)
 
 

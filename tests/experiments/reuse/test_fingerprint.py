@@ -165,15 +165,18 @@ def test_digest_does_not_depend_on_whether_a_module_was_imported_before(module):
 @pytest.mark.parametrize(
     ("code", "reason"),
     [
-        ("X = (n for n in [1])\ndef model(): X", "shop_model.X holds a generator"),
-        ("import polars\nX = polars.LazyFrame()\ndef model(): X", "holds a LazyFrame"),
-        ("class P:\n    __class__ = property(abs)\nX = P()\ndef model(): X", "cannot be read"),
+        ("X = (n for n in [1])\ndef model(): X", "shop_model.X contains a generator"),
+        ("import polars\nX = polars.LazyFrame()\ndef model(): X", "contains a LazyFrame"),
+        ("class P:\n    __class__ = property(abs)\nX = P()\ndef model(): X", "cannot be inspected"),
         ("def model(): globals()['X']", "shop_model.model calls globals"),
-        ("import importlib\ndef model(): importlib.import_module('x')", "chooses modules"),
-        ("import sys\ndef model(): sys.modules['x']", "chooses modules"),
-        ("import polars as pl\ndef model(): pl.read_csv('x')", "read_csv of polars"),
-        ("from polars import scan_csv as s\ndef model(): s('x')", "scan_csv of polars"),
-        ("def model():\n    import pyarrow.parquet as pq; pq.read_table('x')", "of pyarrow"),
+        (
+            "import importlib\ndef model(): importlib.import_module('x')",
+            "imports modules dynamically",
+        ),
+        ("import sys\ndef model(): sys.modules['x']", "imports modules dynamically"),
+        ("import polars as pl\ndef model(): pl.read_csv('x')", "read_csv from polars"),
+        ("from polars import scan_csv as s\ndef model(): s('x')", "scan_csv from polars"),
+        ("def model():\n    import pyarrow.parquet as pq; pq.read_table('x')", "from pyarrow"),
     ],
 )
 def test_what_cannot_be_checked_is_named(module, code, reason):

@@ -256,10 +256,10 @@ def test_replayed_file_is_an_input_although_an_earlier_run_has_read_it():
 @pytest.mark.parametrize(
     ("code", "reason"),
     [
-        ("load = partial(pl.read_csv, 'a.csv')", "read_csv of polars"),
-        ("def load(read=pl.scan_csv): read('a.csv')", "scan_csv of polars"),
-        ("def outer(pl): return lambda: pl.read_csv('a.csv')\nload = outer(pl)", "read_csv of"),
-        ("def load(): import pandas; pandas.read_parquet('a')", "read_parquet of pandas"),
+        ("load = partial(pl.read_csv, 'a.csv')", "read_csv from polars"),
+        ("def load(read=pl.scan_csv): read('a.csv')", "scan_csv from polars"),
+        ("def outer(pl): return lambda: pl.read_csv('a.csv')\nload = outer(pl)", "read_csv from"),
+        ("def load(): import pandas; pandas.read_parquet('a')", "read_parquet from pandas"),
         ("def load(): return dict.__subclasses__()", "subclasses"),
     ],
 )

@@ -34,4 +34,4 @@ def test_inner_functions_and_classes_count():
 
 def test_reader_counts_only_together_with_its_package():
     assert uses_of("import pandas; pandas.read_csv('x')").unchecked() == []
-    assert "read_csv of polars" in uses_of("import polars; polars.read_csv('x')").unchecked()[0]
+    assert "read_csv from polars" in uses_of("import polars; polars.read_csv('x')").unchecked()[0]

@@ -45,20 +45,20 @@ def test_run_of_a_torn_line_is_repeated(tmp_path):
         results = sweep_here(queue, seeds=3, out=tmp_path)
         assert (results.resumed, results.digest) == (resumed, whole.digest)
     file.write_text(file.read_text().replace('"format_version": 1', '"format_version": 2'))
-    with pytest.raises(InvalidFile, match="upgrade"):
+    with pytest.raises(InvalidFile, match="Upgrade"):
         sweep_here(queue, out=tmp_path)
 
 
 @pytest.mark.parametrize("name", ["runs.jsonl", "results.parquet"])
 def test_files_of_the_user_are_not_changed(tmp_path, name):
     (tmp_path / name).write_text("mine")
-    with pytest.raises(FileExistsError, match="another folder"):
+    with pytest.raises(FileExistsError, match="different folder"):
         sweep_here(queue, out=tmp_path)
     assert [each.read_text() for each in tmp_path.iterdir()] == ["mine"]
 
 
 def test_folder_serves_one_experiment_at_a_time(tmp_path):
-    with pytest.raises(FileExistsError, match="another process"):
+    with pytest.raises(FileExistsError, match="Another process"):
         sweep_here(queue, out=tmp_path, progress=lambda *_: sweep_here(queue, out=tmp_path))
 
 
@@ -162,15 +162,15 @@ def test_last_line_of_a_run_counts(tmp_path):
 def test_model_that_cannot_be_checked_is_never_reused(tmp_path):
     numbers = (n for n in range(9))
     first = sweep_here(lambda seed: next(numbers), seeds=2, out=tmp_path)
-    assert "cannot be reused, because the model holds a generator" in repr(first)
-    with pytest.warns(RuntimeWarning, match="made again, because .* generator") as warned:
+    assert "cannot be reused, because the model contains a generator" in repr(first)
+    with pytest.warns(RuntimeWarning, match="will be rerun, because .* generator") as warned:
         again = sweep_here(lambda seed: next(numbers), seeds=2, out=tmp_path)
     assert (again.frame["value"].to_list(), len(warned), len(again.notes)) == ([2, 3], 1, 1)
 
 
 def test_results_are_returned_if_their_table_does_not_fit_on_the_disk(tmp_path, monkeypatch):
     monkeypatch.setattr(pl.DataFrame, "write_parquet", fill_disk)
-    with pytest.warns(RuntimeWarning, match="is full: .*results.parquet.* the runs are saved"):
+    with pytest.warns(RuntimeWarning, match="results.parquet.* is full.* runs were saved"):
         assert len(sweep_here(abs, seeds=2, out=tmp_path)) == 2
 
 
@@ -183,7 +183,7 @@ def test_full_disk_is_named_when_a_run_is_saved(tmp_path, monkeypatch):
         return original(Path("/dev/full") if "a" in mode else path, mode, *arguments, **options)
 
     monkeypatch.setattr(Path, "open", appending_fails)
-    with pytest.raises(OSError, match=r"the disk of .* is full: .*runs.jsonl"):
+    with pytest.raises(OSError, match=r"runs.jsonl.*: the disk .* is full"):
         sweep_here(abs, seeds=2, out=tmp_path)
 
 

@@ -79,7 +79,7 @@ def test_local_workers_replace_a_broken_executor(serial):
         def submit(self, *_):
             raise BrokenProcessPool("a worker died")
 
-    with pytest.warns(RuntimeWarning, match="remaining runs use local workers"):
+    with pytest.warns(RuntimeWarning, match="remaining runs will use local workers"):
         assert lab.sweep(queue, **PLAN, executor=Broken(), workers=1).digest == serial.digest
 
 

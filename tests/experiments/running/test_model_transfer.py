@@ -154,8 +154,8 @@ def test_functions_of_random_stay_those_of_the_process(module):
 @pytest.mark.parametrize(
     ("before", "after", "reason"),
     [
-        ("return 100", "return 200", "another version of shop_model.cost;"),
-        ("return 10\n", "return 20\n", "another version of shop_model.Customer.patience;"),
+        ("return 100", "return 200", r"different version of shop_model.cost\. "),
+        ("return 10\n", "return 20\n", r"different version of shop_model.Customer.patience\. "),
         ("def model", "def renamed", r"cannot load the model \(AttributeError"),
     ],
 )
@@ -183,7 +183,7 @@ def test_worker_with_another_foundation_lab_makes_no_run():
             future.set_result(function(parcel._replace(shipment=pickle.dumps(shipment)), seed))
             return future
 
-    with pytest.warns(RuntimeWarning, match="another version of foundation-lab"):
+    with pytest.warns(RuntimeWarning, match="different version of foundation-lab"):
         assert values(abs, executor=Outdated()) == [0, 1]
 
 
@@ -284,5 +284,5 @@ def test_cached_function_runs_in_workers_unless_its_result_was_edited(
     result = names["config"]("shop")
     assert rates() == [1, 1]
     result["rate"] = 9
-    with pytest.warns(RuntimeWarning, match="other results of .*config .* this process"):
+    with pytest.warns(RuntimeWarning, match="results from .*config .* this process"):
         assert rates() == [9, 9]

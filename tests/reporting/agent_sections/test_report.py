@@ -36,7 +36,7 @@ def test_the_report_opens_with_the_failed_votes_their_period_and_their_cause(out
     text = words(page)
     assert re.search(r"20 majority_vote votes failed during the .* \(299–399 s\)", text)
     assert "sessions of agents failed" not in text
-    assert "20 found no majority. An agent was down in 20 of the 20 that failed, and in 0" in text
+    assert "20 found no majority. An agent was down in 20 of 20 failed votes, and in 0" in text
     assert "Down: chen (crashed at 299 s), dora" in text
     assert "Votes completed 100 of 120" in text
     headings = re.findall(r"<h2>(.*?)</h2>", page)

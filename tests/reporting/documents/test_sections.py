@@ -94,7 +94,7 @@ def test_markup_in_text_and_frames_stays_text(make):
 
 def test_link_cannot_run_a_script_and_a_missing_image_is_reported():
     assert not shown("[x](javascript:alert(1))").select("a")
-    with pytest.warns(UserWarning, match=r"lacks the image plot\.png"):
+    with pytest.warns(UserWarning, match=r"plot\.png was omitted"):
         assert not shown("![plot](plot.png)").select("img[src]")
 
 
@@ -132,12 +132,12 @@ def test_only_a_figure_that_we_cannot_draw_brings_the_script_of_plotly():
 
 
 def test_object_that_needs_a_script_is_reported():
-    with pytest.warns(UserWarning, match="runs no scripts"):
+    with pytest.warns(UserWarning, match="third-party scripts"):
         shown(HTML('<div id="chart"></div><script>draw()</script>'))
 
 
 def test_none_is_refused_before_a_file_is_written(run, tmp_path):
-    with pytest.raises(TypeError, match=r"without \.show"):
+    with pytest.raises(TypeError, match=r"without calling \.show"):
         write_report(run, tmp_path / "r.html", sections=["text", None])
     assert not list(tmp_path.iterdir())
 
@@ -187,8 +187,8 @@ def test_chart_for_webgl_with_a_colour_for_each_point_is_left_to_plotly_as_svg()
 
 @pytest.mark.parametrize("trace", [go.Scatter3d(), go.Choropleth()], ids=lambda each: each.type)
 def test_chart_that_cannot_be_shown_gives_a_warning_and_a_note(trace):
-    with pytest.warns(UserWarning, match=f"type {trace.type} needs .*Image"):
-        assert "A figure is missing here" in shown(go.Figure(trace)).text
+    with pytest.warns(UserWarning, match=f"type {trace.type} need .*Image"):
+        assert "Figure omitted" in shown(go.Figure(trace)).text
 
 
 def test_reference_link_finds_its_definition_anywhere_and_prefers_that_of_its_text():

@@ -92,9 +92,9 @@ def test_comparison_opens_in_plain_words(run, tmp_path):
 
 
 def test_other_subjects_and_options_without_effect_are_refused(sweep, tmp_path):
-    with pytest.raises(TypeError, match="not about this DataFrame; other results go into sections"):
+    with pytest.raises(TypeError, match=r"type DataFrame.* other results in sections"):
         write_report(pl.DataFrame(), tmp_path / "r.html")
-    with pytest.raises(ValueError, match="wall_clock applies only to the report of a recording"):
+    with pytest.raises(ValueError, match="wall_clock applies only to reports on a recording"):
         write_report(sweep, tmp_path / "r.html", wall_clock=False)
 
 
@@ -175,10 +175,10 @@ def test_browser_is_found_at_its_usual_place(monkeypatch, tmp_path, platform, pr
 @pytest.mark.parametrize(
     ("name", "found", "remedy"),
     [
-        ("r.pdf", [], "no Chrome, Edge or Chromium was found; install one"),
+        ("r.pdf", [], "no Chrome, Edge or Chromium installation was found. Install"),
         ("r.pdf", ["missing-browser"], "missing-browser could not be started"),
-        ("r.xlsx", [], "a workbook needs .*excel"),
-        ("r.md", [], r"let its name end in \.html, \.pdf or \.xlsx"),
+        ("r.xlsx", [], "Excel output requires .*excel"),
+        ("r.md", [], r"ends in \.html, \.pdf or \.xlsx"),
     ],
 )
 def test_format_that_cannot_be_written_gives_html_and_a_remedy(
@@ -219,7 +219,9 @@ def test_command_writes_a_workbook_and_warns_of_an_unknown_ending(run, tmp_path)
     assert [each.exit_code for each in results.values()] == [0, 0]
     assert next(iter(sheets(tmp_path / "r.xlsx"))) == "answer"
     assert results["r.xlsx"].stderr == ""
-    assert results["r.docx"].stderr.startswith(f"warning: {tmp_path / 'r.docx'} holds HTML")
+    assert results["r.docx"].stderr.startswith(
+        f"warning: {tmp_path / 'r.docx'} was written as HTML"
+    )
 
 
 def test_sweep_of_two_parameters_opens_with_its_extremes_and_its_plot(tmp_path):
@@ -244,7 +246,7 @@ def test_values_of_a_table_reach_the_workbook_unchanged(sweep, tmp_path):
 
 def test_text_that_is_too_long_for_a_cell_gives_a_warning(sweep, tmp_path):
     own = pl.DataFrame({"text": ["x" * 40_000]})
-    with pytest.warns(UserWarning, match="sheet 'Mine' was cut"):
+    with pytest.warns(UserWarning, match="sheet 'Mine' was truncated"):
         write_report(sweep, tmp_path / "r.xlsx", sections={"Mine": own})
 
 
@@ -274,5 +276,5 @@ def test_pdf_of_a_browser_that_stays_is_used_and_outlasts_a_failed_print(
     assert printed.startswith(b"%PDF-1.4 printed")
 
     program.unlink()
-    with pytest.warns(WrittenAsHtml, match="still holds the earlier PDF"):
+    with pytest.warns(WrittenAsHtml, match="still contains the previous PDF"):
         assert write_report(sweep, path).read_bytes() == printed

@@ -34,7 +34,7 @@ def test_points_keep_their_peak_and_each_its_own_text_size_and_interval():
 
 def test_line_keeps_its_peak_and_its_gap():
     line, note = added(Line("m", X, np.where((X > 600) & (X < 700), np.nan, PEAK)))
-    assert (note, np.nanmax(line.y)) == ("downsampled to 50 points a line", 99)
+    assert (note, np.nanmax(line.y)) == ("downsampled to 50 points per line", 99)
     assert line.x[np.isnan(line.y)].tolist() == [601]
 
 
@@ -78,7 +78,7 @@ def test_durations_keep_their_fractions_of_a_second():
 def test_names_need_an_axis_of_categories(mark, axis):
     canvas = Canvas("Title", Axis("x"), Axis("y"))
     canvas.add(mark)
-    with pytest.raises(ValueError, match=rf"""'db' .* use Axis\('{axis}', scale="category"\)"""):
+    with pytest.raises(ValueError, match=rf"""'db' .* Use Axis\('{axis}', scale='category'\)"""):
         canvas.finish()
     canvas.set_axes(0, **{axis: Axis(scale="category")})
     assert len(canvas.finish().marks) == 1

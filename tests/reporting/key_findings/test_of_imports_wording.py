@@ -93,10 +93,10 @@ def test_sample_is_described_once(told):
         return told({"weight": weight}, scope=scope)[1].get("Sample")
 
     assert (sample(1), sample(1, "Some were searched.")) == (None, "Some were searched.")
-    assert sample(2) == "The calls between services come from one request in 2."
+    assert sample(2) == "Calls between services are estimated from one request in 2."
     assert sample(2, "Some were searched.") == (
-        "Some were searched. All requests are counted, but the calls between services come from "
-        "one request in 2."
+        "Some were searched. All requests are counted, but calls between services are estimated "
+        "from one request in 2."
     )
 
 

@@ -248,7 +248,7 @@ def test_a_long_run_is_explained_without_computing_all_its_calls(monkeypatch):
     )
     assert known.examples[0].spent == slowest
     page = render(long, evidence=known)
-    assert "come from one request in 3." in page
+    assert "estimated from one request in 3." in page
     assert "Estimated from one request in 3." in page
     assert long._calls is None
 

@@ -65,7 +65,7 @@ def test_plain_plotly_traces_get_the_defaults_of_plotly():
     [{"stackgroup": "one"}, {"fill": "toself"}, {"line_shape": "vh"}, {"marker_color": [1, 2]}],
 )
 def test_trace_that_a_picture_would_show_wrongly_is_refused(options):
-    with pytest.raises(ValueError, match="cannot be drawn; use write_image"):
+    with pytest.raises(ValueError, match="Use write_image"):
         Figure().add_scatter(x=[1, 2], y=[1, 2], **options).svg()
 
 
@@ -97,6 +97,6 @@ def test_notebook_gets_the_interactive_figure_its_picture_and_its_theme(outputs)
 
 
 def test_figure_that_cannot_be_drawn_is_still_shown(outputs):
-    with pytest.warns(UserWarning, match="exported notebooks will lack this figure: .* pie"):
+    with pytest.warns(UserWarning, match="missing from exported notebooks: .* pie"):
         Figure().add_pie(values=[1, 2]).show()
     assert list(outputs[0]) == ["application/vnd.plotly.v1+json"]

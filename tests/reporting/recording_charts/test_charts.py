@@ -52,7 +52,7 @@ def test_every_chart_supports_wall_clock_time(with_all: Recording, name: str) ->
 
 def test_wall_clock_time_needs_a_start() -> None:
     recording = play([(1.0, e.request.Finished("web", "ok", None, 0.5))], until=2.0)
-    with pytest.raises(ValueError, match=r"give Simulation\(start=...\)"):
+    with pytest.raises(ValueError, match=r"Use Simulation\(start=...\)"):
         charts.latency(recording, wall_clock=True)
 
 
@@ -118,7 +118,7 @@ def test_throughput_chart_has_one_colour_per_outcome(shop: Recording) -> None:
 def test_too_narrow_window_is_rejected_with_the_minimum(
     shop: Recording,
 ) -> None:
-    with pytest.raises(ValueError, match=r"window=0\.5 .* give at least 5"):
+    with pytest.raises(ValueError, match=r"window=0\.5 .* Use at least 5"):
         charts.throughput(shop, width=0.5)
     with pytest.raises(ValueError, match=r"window=0 "):
         charts.latency(shop, width=0)
@@ -189,7 +189,7 @@ def test_subtitle_mentions_downsampling(shop: Recording) -> None:
     in_use = next(trace for trace in figure.data if trace.name == "in use")
     assert len(in_use.x) == 1_673
     assert max(in_use.y) == 10
-    assert "downsampled to 2,000 points a line" in figure.layout.title.subtitle.text
+    assert "downsampled to 2,000 points per line" in figure.layout.title.subtitle.text
 
 
 def test_small_event_families_share_a_line() -> None:

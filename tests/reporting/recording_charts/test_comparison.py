@@ -53,7 +53,7 @@ def test_comparison_without_requests_shows_a_message() -> None:
 
 @pytest.mark.parametrize("number", [0, 11])
 def test_comparison_rejects_no_runs_and_too_many_runs(number: int) -> None:
-    with pytest.raises(ValueError, match=f"{number} recordings; give 1 to 10"):
+    with pytest.raises(ValueError, match=f"1 to 10 recordings, got {number}"):
         charts.comparison({f"run {k}": FAST for k in range(number)})
 
 

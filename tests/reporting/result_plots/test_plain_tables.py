@@ -46,7 +46,7 @@ def test_result_without_groups_has_one_bar_in_the_panel_of_the_chosen_column():
 
 
 def test_unknown_column_is_refused():
-    with pytest.raises(ValueError, match="column='slow' is not a column"):
+    with pytest.raises(ValueError, match="column='slow' is not in the dataframe"):
         plot(speed(CALLS), column="slow")
 
 

@@ -115,7 +115,7 @@ def test_series_with_dates_as_text_is_drawn():
 
 def test_text_that_is_no_date_is_refused():
     series = pl.DataFrame({"time": ["2026-03-02", "later"], "value": [1, 2]})
-    with pytest.raises(ValueError, match="'time' holds 'later', which is not a date"):
+    with pytest.raises(ValueError, match="'later' in column 'time' as a date"):
         charts.plot(series)
 
 
@@ -235,11 +235,11 @@ def test_difference_of_a_quantile_is_drawn_with_its_interval(calls):
 
 def test_column_must_be_given_where_there_are_several():
     scores = analytics.anomaly_scores(LOAD, "cpu", time="timestamp")
-    with pytest.raises(ValueError, match=r"give column=, one of \['cpu', 'disk'\]"):
+    with pytest.raises(ValueError, match=r"column= to select one of \['cpu', 'disk'\]"):
         charts.plot(scores.clone())
-    with pytest.raises(ValueError, match="column='gpu' is not a column"):
+    with pytest.raises(ValueError, match="column='gpu' is not in the dataframe"):
         charts.plot(LOAD, column="gpu")
-    with pytest.raises(ValueError, match="give it: charts"):
+    with pytest.raises(ValueError, match="Use charts"):
         charts.plot(replace(analytics.trend(LOAD, "cpu", time="timestamp")))
 
 

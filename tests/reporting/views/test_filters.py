@@ -72,7 +72,7 @@ def test_kinds_of_filter_take_turns_and_a_note_counts_the_rest(monkeypatch, reco
     monkeypatch.setattr(filters, "MOST_FILTERS", 3)
     found = offered(recording)
     assert [each.value for each in found.offered] == ["GET /items/{id}", "pay", "eu"]
-    assert "the 3 most important of 5 values" in found.note
+    assert "the top 3 of 5 values" in found.note
 
 
 def test_many_requests_have_fewer_kinds_of_filter_and_say_so(monkeypatch, recording):

@@ -183,7 +183,7 @@ def test_even_the_slowest_request_loses_calls_if_the_list_does_not_fit_otherwise
     large = example(*(call(n, 18, 19, operation=f"query {n}") for n in range(1, 600)))
     html, data, _ = listing([large], WINDOWS, 30_000)
     assert output_bytes(html, data) <= 30_000
-    assert "This page lacks 280 shorter calls" in html
+    assert "280 shorter calls not shown" in html
 
 
 @pytest.mark.parametrize(

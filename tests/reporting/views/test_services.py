@@ -269,7 +269,7 @@ def test_only_the_30_busiest_arrows_are_drawn(play):
 )
 def test_queue_at_the_end_gets_a_note(play, kind, last, warns):
     view = play(service(waiting=[0] * 17 + last, kind=kind))
-    assert ("Near the end" in view.body) == warns
+    assert ("near the end" in view.body) == warns
 
 
 @pytest.mark.parametrize(

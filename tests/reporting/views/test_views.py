@@ -169,11 +169,11 @@ def test_save_replaces_only_saved_views(tmp_path):
 
 
 def test_wrong_arguments_are_refused_with_a_remedy():
-    with pytest.raises(TypeError, match="is a DataFrame; give the result of"):
+    with pytest.raises(TypeError, match="Expected a recording, got DataFrame"):
         views.playback(burst().calls)
-    with pytest.raises(ValueError, match="requests=0: give a whole number"):
+    with pytest.raises(ValueError, match="requests=0 is invalid"):
         views.explore(burst(), requests=0)
-    with pytest.raises(ValueError, match="give a time from 0 s to 20 s"):
+    with pytest.raises(ValueError, match="Pass a time from 0 s to 20 s"):
         views.playback(burst(), at=21)
 
 
