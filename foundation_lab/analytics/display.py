@@ -225,15 +225,15 @@ def conclusion(result: object) -> Conclusion:
     about = about_of(result)
     if about is None:
         raise ValueError(
-            f"this {type(result).__name__} has no conclusion; give the result of an analysis such "
-            "as analytics.anomalies, before it is filtered, changed or saved"
+            f"This {type(result).__name__} has no conclusion. Pass the original result of an "
+            "analysis such as analytics.anomalies, not a filtered, modified or reloaded copy."
         )
     outcome = None if about.outcome is None else about.outcome.value
     return Conclusion(outcome, tuple(map(sentence, about.cautions)), about.caption)
 
 
 class Redirecting:
-    """The base of results that refuse an unknown attribute, such as `plot`, with what works."""
+    """The base class of results that suggest an alternative for an unknown attribute."""
 
     __slots__ = ()
 

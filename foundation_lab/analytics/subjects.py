@@ -16,6 +16,7 @@ from typing import TYPE_CHECKING, Any, Final, cast
 import polars as pl
 
 from foundation_lab.analytics.display import Result, about_of, described
+from foundation_lab.analytics.tabular import Tabular, frame_hint
 from foundation_lab.errors import warn
 from foundation_lab.formatting import count_text
 from foundation_lab.presentation.prose import Note, code
@@ -55,7 +56,7 @@ TAKE_SWEEPS: Final = (
 )  # fmt: skip
 """The analyses that take the results of a sweep."""
 
-_NOT_OF_REQUESTS: Final = "so the figures are not those of the requests"
+_NOT_OF_REQUESTS: Final = "so the results are not per-request metrics"
 
 _ONLY_THESE_ROWS: Final = "only the dataframe's rows were examined, not unfinished requests"
 
@@ -64,20 +65,21 @@ _LEVELS: Final = frozenset({"kind", "operation"})
 
 _ELSEWHERE: Final = {
     "foundation.simpy.resource": (
-        "analytics.resource_usage(recording) gives the waits and the utilisation of its resources, "
-        f"stores and containers; to measure an entity, {HOW_TO_DECLARE}"
+        "use analytics.resource_usage(recording) for the waiting times and utilisation of "
+        f"resources, stores and containers; to measure an entity, {HOW_TO_DECLARE}"
     ),
-    "foundation.model.call": "recording.work('model_calls') has the calls of its language models",
+    "foundation.model.call": "use recording.work('model_calls') for language model calls",
     "foundation.mabeam.coordination.message_sent": (
-        "analytics.messages(recording) gives the messages of its agents"
+        "use analytics.messages(recording) for agent messages"
     ),
     SAMPLE: (
-        "analytics.time_series(recording) gives its metrics, with the columns 'series' and "
-        "'value', and recording.frame('metric.sample') their samples"
+        "use analytics.time_series(recording) for metrics (in the columns 'series' and 'value'), "
+        "or recording.frame('metric.sample') for raw samples"
     ),
     "log.record": (
-        "analytics.investigate(recording) finds new errors in its log messages, and "
-        "analytics.tumbling(recording.frame('log.record'), by='level') counts them over time"
+        "use analytics.investigate(recording) to find new errors in the logs, or "
+        "analytics.tumbling(recording.frame('log.record'), by='level') to count log messages over "
+        "time"
     ),
 }
 """Where the data of a recording without calls are, by an event that it has."""
@@ -121,8 +123,8 @@ class NestedCalls(Note):
     __slots__ = ()
 
     IN_RUNS: Final = Note(
-        f"these are all calls, also the nested ones, {_NOT_OF_REQUESTS}",
-        "give {name: run.requests for name, run in runs.items()}",
+        f"these are all calls, including nested ones, {_NOT_OF_REQUESTS}",
+        "pass {name: run.requests for name, run in runs.items()}",
     )
 
 
@@ -196,20 +198,25 @@ def require_calls(source: object) -> None:
 
 
 def refuse_several(source: object) -> None:
-    """Raise a `TypeError` for the results of a sweep, and for several recordings."""
+    """Raise a `TypeError` for several recordings, or for the result of a sweep or an analysis."""
+    if isinstance(source, Tabular):
+        raise TypeError(
+            f"Expected data to analyse, got an analysis result ({type(source).__name__}). Pass the "
+            f"original run, or the result's dataframe. {frame_hint(source)}"
+        )
     runs = list(source.values()) if isinstance(source, Mapping) else source
     if isinstance(runs, list | tuple) and runs and isinstance(runs[0], Recording):
         key = next(iter(source)) if isinstance(source, Mapping) else 0
         raise TypeError(
-            f"these are several recordings; give one, such as runs[{key!r}]. To compare them, give "
-            "a dict such as {'before': first, 'after': second} to lab.plot, or to one of "
-            f"{', '.join(TAKE_RUNS)}"
+            f"Expected a single recording, got several. Select one, such as runs[{key!r}]. To "
+            "compare them, pass a dict such as {'before': first, 'after': second} to lab.plot or "
+            f"to one of: {', '.join(TAKE_RUNS)}."
         )
     if callable(getattr(type(source), "recording", None)):
         raise TypeError(
-            "these are the results of many runs; results.summary() compares them, and "
-            "results.recording(0) gives one run to analyse. These analyses answer across seeds: "
-            f"{', '.join(TAKE_SWEEPS)}"
+            "Expected a single run, got the results of many runs. Use results.summary() to "
+            "compare them, or results.recording(0) to select one. These analyses accept a sweep: "
+            f"{', '.join(TAKE_SWEEPS)}."
         )
 
 
@@ -221,7 +228,7 @@ def lack_of_calls(source: object) -> str | None:
     remedies = [text for event, text in _ELSEWHERE.items() if event in counts]
     if counts and not remedies:
         event = max(counts, key=counts.__getitem__).removeprefix(f"{NAMESPACE}.")
-        remedies = [f"give the frame of one of its events, such as recording.frame({event!r})"]
+        remedies = [f"pass an event table instead, such as recording.frame({event!r})"]
     return Note("this recording has no calls that have ended", "; ".join(remedies))
 
 
@@ -232,11 +239,11 @@ def lack_of_trees(source: object) -> str | None:
     kind = kinds.kind_of_rows(rows_of(source))
     if kind is None:
         return None
-    what = "sessions of agents" if kind.name == kinds.SESSIONS.name else kind.plural
+    what = "agent sessions" if kind.name == kinds.SESSIONS.name else kind.plural
     remedy = _INSTEAD_OF_TREES.get(
         kind.name, "recording.work() and analytics.percentiles(recording)"
     )
-    return Note(f"this recording has {what}, but no calls of services", f"see {remedy}")
+    return Note(f"this recording has {what}, but no service calls", f"see {remedy}")
 
 
 def warn_of_rows(source: object, groups: Sequence[str] = ()) -> tuple[str, ...]:
@@ -259,7 +266,7 @@ def mixes_requests(recording: Recording, groups: Sequence[str]) -> bool:
 def note_on_overdue(source: object) -> list[str]:
     """Return a note on the overdue work that is missing from a recording's ended work."""
     overdue = _overdue_in(source) if isinstance(source, Recording) else overdue_beside(source)
-    return [f"this leaves out overdue work: {overdue} that never ended"] if overdue else []
+    return [f"stuck work is excluded: {overdue} that never ended"] if overdue else []
 
 
 def with_scope(result: Result, source: object) -> Result:
@@ -337,7 +344,7 @@ def warn_of_metrics(rows: pl.DataFrame, groups: Sequence[str]) -> tuple[str, ...
     if (count := rows["metric"].n_unique()) <= 1:
         return ()
     note = Note(
-        f"these are the samples of {count:,} metrics", "filter by metric, or give by='metric'"
+        f"these are the samples of {count:,} metrics", "filter by metric, or pass by='metric'"
     )
     warn(note)
     return (note,)
@@ -431,18 +438,18 @@ def _mixture(recording: Recording, groups: Sequence[str]) -> str | None:
     calls = recording.calls
     inner = _inner_spans(calls)
     if mixes_requests(recording, groups):
-        what = "nested calls of" if calls["parent"].count() else "spans of consumers and of"
+        what = "nested calls from" if calls["parent"].count() else "spans from consumers and"
         rows = "analytics.incoming(recording) and " if inner else ""
         return NestedCalls(
             f"these are {len(calls):,} {what} {count_text(len(recording._requests), 'request')}, "
             f"{_NOT_OF_REQUESTS}",
-            f"give recording.requests, or analyse each service with {rows}by='service'",
+            f"pass recording.requests, or analyse each service with {rows}by='service'",
         )
     if not inner:
         return None
     return Note(
-        f"{inner:,} of these {len(calls):,} calls are inner or outgoing spans of their services",
-        "for the calls that each service received, give analytics.incoming(recording)",
+        f"{inner:,} of these {len(calls):,} calls are internal or outgoing spans",
+        "for the calls that each service received, pass analytics.incoming(recording)",
     )
 
 

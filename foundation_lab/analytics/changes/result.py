@@ -15,7 +15,8 @@ from foundation_lab.analytics.changes.search import LEAST_RATIO
 from foundation_lab.analytics.changes.settings import Replay
 from foundation_lab.analytics.changes.stream_table import SCHEMA, Statement
 from foundation_lab.analytics.changes.verdict import verdict
-from foundation_lab.analytics.display import About, Redirecting
+from foundation_lab.analytics.display import About
+from foundation_lab.analytics.tabular import Tabular
 from foundation_lab.formatting import count_text, duration_text, printable, share_text
 from foundation_lab.presentation.card import Card
 from foundation_lab.presentation.values import COUNT, PER_SECOND, SECONDS, SHARE, TEXT, Formatter
@@ -198,7 +199,7 @@ class OfStreams(NamedTuple):
 
 
 @dataclass(frozen=True, repr=False)
-class Changes(Redirecting):
+class Changes(Tabular):
     """Result of `what_changed`; `lab.plot` draws it.
 
     Simulations and sweeps print as a `headline` and a table; other input as its `sentences`.
@@ -217,6 +218,8 @@ class Changes(Redirecting):
         across_seeds: For sweeps: what the answer rests on, its outcome and its cautions.
         of_streams: For two simulations: the data of the plot.
     """
+
+    _FRAMES = ("table", "streams")
 
     findings: tuple[Change, ...]
     undecided: tuple[Change, ...]

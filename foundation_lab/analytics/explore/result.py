@@ -6,7 +6,7 @@ from collections.abc import Sequence
 from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, NamedTuple
 
-from foundation_lab.analytics.display import Redirecting
+from foundation_lab.analytics.tabular import Tabular
 from foundation_lab.presentation.prose import sentence
 
 if TYPE_CHECKING:
@@ -56,7 +56,7 @@ class PlotData(NamedTuple):
 
 
 @dataclass(frozen=True, eq=False, repr=False)
-class Analysis(Redirecting):
+class Analysis(Tabular):
     """The result of `lab.percentiles`, `trends`, `correlations`, `anomalies` or `breakdown`.
 
     It displays as a headline and a table, both in a notebook and with `print`. Use `frame` or
