@@ -24,12 +24,12 @@ _ATTRIBUTES = ("route", "node")
 _ELSEWHERE: Final = {
     **dict.fromkeys(
         ("period", "phase", "fault", "stream"),
-        "run.periods has the figures of each stream before, during and after each fault",
+        "See run.periods for each stream's metrics before, during and after each fault.",
     ),
-    **dict.fromkeys(ROOT_COLUMNS, "run.requests and run.errors have it"),
+    **dict.fromkeys(ROOT_COLUMNS, "Use run.requests or run.errors, which have this column."),
     "wait": (
-        "run.work('messages') has the waits in message queues, and analytics.resource_usage(run) "
-        "those for workers and connections"
+        "Use run.work('messages') for message queue waits, or analytics.resource_usage(run) for "
+        "worker and connection waits."
     ),
 }
 """Where the columns are that users expect in the calls or the work of a recording."""
@@ -37,12 +37,12 @@ _ELSEWHERE: Final = {
 _TABLES: Final = {
     "calls": "a recording, or rows of recording.calls",
     "events": "a recording, or rows of recording.events",
-    "left": "rows of a recording's calls or events",
-    "right": "rows of a recording's calls or events",
+    "left": "rows of recording.calls or recording.events",
+    "right": "rows of recording.calls or recording.events",
     "messages": "a recording with agents, or rows of analytics.messages(recording)",
     "pools": "the result of worker_pools",
-    "recording": "the recording of a run, or its frame 'simpy.resource'",
-    "struck": "a recording, or its frame 'fault.struck'",
+    "recording": "a recording, or recording.frame('simpy.resource')",
+    "struck": "a recording, or recording.frame('fault.struck')",
 }
 """The arguments that are tables with fixed columns, and where such a table comes from."""
 
@@ -55,8 +55,8 @@ def warn_of_mixed_events(frame: pl.DataFrame, column: str) -> None:
     if len(measured) > 1:
         names = ", ".join(str(name).removeprefix("foundation.") for name in measured[:3])
         message = (
-            f"column {column!r} mixes the values of {len(measured)} events ({names}, ...); "
-            "take the rows of one event, such as recording.frame('request.finished')"
+            f"Column {column!r} mixes the values of {len(measured)} event types ({names}, ...). "
+            "Select a single event type, such as recording.frame('request.finished')."
         )
         warn(message)
 
@@ -65,16 +65,18 @@ def require_columns(frame: pl.DataFrame, argument: str, names: Iterable[str]) ->
     """Raise ValueError unless all names are columns of the frame; list the nearest names."""
     for name in names:
         if name not in frame.columns and argument in _TABLES:
-            raise ValueError(f"{argument} has no column {name!r}; give {_TABLES[argument]}")
+            raise ValueError(
+                f"The {argument!r} argument has no column {name!r}. Pass {_TABLES[argument]}."
+            )
         if name not in frame.columns:
             hint = _other_columns(frame, argument, name)
             if name in _ATTRIBUTES and {"sequence", "operation"} <= set(frame.columns):
-                hint = "recording.with_attributes() has the requests with this column"
+                hint = "Use recording.with_attributes() to add this column to the requests."
             if name in _ELSEWHERE and {"sequence", "outcome"} <= set(frame.columns):
                 hint = _ELSEWHERE[name]
             if name in {"agent", "agent_id"} and "sequence" in frame.columns:
                 hint = _of_agents(frame.columns) or hint
-            raise ValueError(f"{argument}={name!r} is not a column of the frame; {hint}")
+            raise ValueError(f"{argument}={name!r} is not a column in the dataframe. {hint}")
 
 
 def _other_columns(frame: pl.DataFrame, argument: str, name: str) -> str:
@@ -86,25 +88,25 @@ def _other_columns(frame: pl.DataFrame, argument: str, name: str) -> str:
     if argument in {"column", "by"} and any(dtype.is_temporal() for dtype in frame.dtypes):
         own = [column for column in own if column != "time"] or own
     near = difflib.get_close_matches(name, own, n=3)
-    return f"did you mean {_listed(near)}" if near else f"it has {_listed(own)}"
+    return f"Did you mean {_listed(near)}?" if near else f"Available columns: {_listed(own)}."
 
 
 def _of_agents(columns: Collection[str]) -> str | None:
     """Return how to tell agents apart in rows of a recording that have no column for them."""
     if "agent_id" in columns:
-        return "the agent is in the column 'agent_id'"
+        return "Use the 'agent_id' column."
     if {"from", "to"} <= set(columns):
-        return "give 'from' for the sender of a message, or 'to' for its receiver"
+        return "Use 'from' for the sender or 'to' for the receiver."
     if "session_id" in columns:
         return (
-            "a session has many agents, and 'service' is the one that began it. For each agent, "
-            "call analytics.agent_activity(recording), or analyse "
-            "recording.work('agent_messages') with by='to'"
+            "A session involves several agents, and 'service' is the one that started it. For "
+            "per-agent results, call analytics.agent_activity(recording), or analyse "
+            "recording.work('agent_messages') with by='to'."
         )
     if "parent" in columns:
         return (
-            "an agent of a trace is a 'service'. For calls of language models by agent, call "
-            "analytics.model_usage(recording)"
+            "In traces, agent names are in the 'service' column. For language model calls per "
+            "agent, use analytics.model_usage(recording)."
         )
     return None
 
@@ -115,7 +117,7 @@ def require_numbers(frame: pl.DataFrame, argument: str, name: str, given: object
     dtype = frame.schema[name]
     if not (dtype.is_numeric() or dtype == pl.Null):
         remedy = _conversion(frame[name], given)
-        raise ValueError(f"{argument}={name!r} holds {dtype}, not numbers; {remedy}")
+        raise ValueError(f"{argument}={name!r} must be numeric, got {dtype}. {remedy}")
 
 
 def _conversion(values: pl.Series, given: object) -> str:
@@ -125,17 +127,17 @@ def _conversion(values: pl.Series, given: object) -> str:
     """
     code = _pandas_code(values, given) if is_pandas(given) else _polars_code(values)
     if values.dtype in (pl.Duration, pl.Time):
-        return f"convert it to seconds with {code}"
+        return f"Convert it to seconds with {code}"
     if values.dtype.is_temporal():
-        return f"convert it to seconds since 1970 with {code}"
+        return f"Convert it to seconds since 1970 with {code}"
     if values.dtype in (pl.Categorical, pl.Enum):
         values = values.cast(pl.String)
     if values.dtype not in (pl.String, pl.Boolean):
-        return "choose a numeric column"
+        return "Choose a numeric column."
     unread = values.filter(values.cast(pl.Float64, strict=False).is_null()).drop_nulls()
     if len(unread):
-        return f"{unread[0]!r} is not a number, so correct such values or choose a numeric column"
-    return f"choose a numeric column or cast it with {code}"
+        return f"{unread[0]!r} is not a number. Fix the invalid values, or choose a numeric column."
+    return f"Choose a numeric column, or cast it with {code}"
 
 
 def _polars_code(values: pl.Series) -> str:
@@ -165,7 +167,9 @@ def _pandas_code(values: pl.Series, given: object) -> str:
 def require_finite_times(times: pl.Series, name: str = "time") -> None:
     """Raise ValueError if one of the times, in seconds, is null, NaN or infinite."""
     if times.null_count() or not times.cast(pl.Float64).is_finite().all():
-        raise ValueError(f"column {name!r} holds null, NaN or infinity; drop those rows first")
+        raise ValueError(
+            f"Column {name!r} contains null, NaN or infinite values. Drop those rows first."
+        )
 
 
 def require_unused_names(frame: pl.DataFrame, names: Iterable[str], given: object = None) -> None:
@@ -173,9 +177,7 @@ def require_unused_names(frame: pl.DataFrame, names: Iterable[str], given: objec
     for name in names:
         if name in frame.columns:
             remedy = _renaming(name, given)
-            raise ValueError(
-                f"the frame has a column {name!r}, the name of a result column; {remedy}"
-            )
+            raise ValueError(f"The input column {name!r} conflicts with a result column. {remedy}")
 
 
 def window_length(window: float | str | timedelta | None) -> float:
@@ -186,7 +188,7 @@ def window_length(window: float | str | timedelta | None) -> float:
         ValueError: It is not a length of time above 0.
     """
     if window is None:
-        raise TypeError("give the length of a window, such as window='1m'")
+        raise TypeError("window is required. Pass a duration, such as window='1m'.")
     return positive_seconds("window", window)
 
 
@@ -199,7 +201,9 @@ def require_positive(argument: str, value: float) -> float:
     """Return the value as a number of Python; raise ValueError unless it is finite and above 0."""
     number = _number(value)
     if not (number > 0 and math.isfinite(number)):
-        raise ValueError(f"{argument}={value!r} must be finite and above 0; give for example 10.0")
+        raise ValueError(
+            f"{argument}={value!r} is invalid. Expected a finite number > 0, such as 10.0."
+        )
     return number
 
 
@@ -207,7 +211,7 @@ def require_not_negative(argument: str, value: float) -> float:
     """Return the value as a number of Python; raise ValueError if it is below 0 or not finite."""
     number = _number(value)
     if not (number >= 0 and math.isfinite(number)):
-        raise ValueError(f"{argument}={value!r} must be finite and at least 0; give 0 or more")
+        raise ValueError(f"{argument}={value!r} is invalid. Expected a finite number >= 0.")
     return number
 
 
@@ -215,7 +219,7 @@ def require_count(argument: str, value: int, least: int) -> int:
     """Return the value as an `int`; raise ValueError unless it is whole and at least `least`."""
     number = as_whole_number(value)
     if number is None or number < least:
-        raise ValueError(f"{argument}={value!r} must be a whole number; give {least} or more")
+        raise ValueError(f"{argument}={value!r} is invalid. Expected an integer >= {least}.")
     return number
 
 
@@ -223,7 +227,9 @@ def require_confidence(value: float) -> float:
     """Return the value as a number of Python; raise ValueError unless it is between 0 and 1."""
     number = _number(value)
     if not 0 < number < 1:
-        raise ValueError(f"confidence={value!r} must lie between 0 and 1; give for example 0.95")
+        raise ValueError(
+            f"confidence={value!r} is invalid. Expected a number > 0 and < 1, such as 0.95."
+        )
     return number
 
 
@@ -249,20 +255,20 @@ def group_columns(
     for name in names:
         if name in reserved:
             raise ValueError(
-                f"by={name!r} has the name of a result column; {_renaming(name, given)}"
+                f"by={name!r} conflicts with a result column. {_renaming(name, given)}"
             )
     if len(set(names)) < len(names):
-        raise ValueError(f"by={names!r} names a column twice; name each one once")
+        raise ValueError(f"by={names!r} contains duplicates. List each column only once.")
     return names
 
 
 def _renaming(name: str, given: object) -> str:
     names = f"{{{name!r}: {'my_' + name!r}}}"
     if name == series_name(given):
-        return f"rename it first with series.rename({'my_' + name!r})"
+        return f"Rename it first with series.rename({'my_' + name!r})"
     if name in index_columns(given):
-        return f"rename it first with frame.rename_axis(index={names})"
-    return f"rename it first with frame.rename({'columns=' if is_pandas(given) else ''}{names})"
+        return f"Rename it first with frame.rename_axis(index={names})"
+    return f"Rename it first with frame.rename({'columns=' if is_pandas(given) else ''}{names})"
 
 
 def _listed(names: Iterable[str]) -> str:

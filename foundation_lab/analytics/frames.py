@@ -102,15 +102,15 @@ def require_recording(recording: object) -> None:
     refuse_several(recording)
     if not isinstance(recording, Recording):
         raise TypeError(
-            f"recording is a {type(recording).__name__}, but the events of a recording are "
-            "needed; give the recording itself, such as the result of lab.run or formats.read"
+            f"Expected a Recording, got {type(recording).__name__}. This function reads events, "
+            "so pass the recording itself, such as the result of lab.run or formats.read."
         )
 
 
 def require_result(argument: str, value: object, cls: type, function: str) -> None:
     """Raise a `TypeError` unless an argument is of the class that a function returns."""
     if not isinstance(value, cls):
-        raise TypeError(f"{argument} is a {type(value).__name__}; give the result of {function}")
+        raise TypeError(f"{argument} must be the result of {function}, got {type(value).__name__}.")
 
 
 def values_of(
@@ -190,8 +190,8 @@ def seconds_in(
         return source.clock.seconds(moment, argument)
     if (start := dataframes.start_of(source)) is None and wall_time(moment) is not None:
         raise ValueError(
-            f"{argument}={moment!r} needs a frame with dates; "
-            "give seconds, or convert the frame with recording.dated"
+            f"{argument}={moment!r} requires a dataframe with dates. Pass a time in seconds, or "
+            "convert the dataframe with recording.dated."
         )
     return Clock.of(start, cast("float", times.max() or 0.0)).seconds(moment, argument)
 
@@ -481,8 +481,8 @@ def time_column(rows: pl.DataFrame, time: str, given: object = None) -> pl.Serie
     time = default_time(rows, given) if time == "time" else dataframes.column_name(time)
     if time == "time" and time not in rows.columns and dataframes.is_pandas(given):
         raise ValueError(
-            f"time='time' is not a column of the frame, which has {rows.columns}, and its index "
-            "has no times; name a column, or for an index of seconds, give .rename_axis('time')"
+            "The dataframe has no 'time' column or time index. Pass time= with one of "
+            f"{rows.columns}. If the index is in seconds, call .rename_axis('time') first."
         )
     require_columns(rows, "time", [time])
     return _parsed(rows[time])
@@ -518,7 +518,10 @@ def series_as_durations(calls: Any) -> Any:
     if name is None or name == "outcome":
         return calls
     if _SMALLER_UNIT.search(name) and dataframes.to_polars(calls.head(1))[name].dtype.is_numeric():
-        raise ValueError(f"the series {name!r} is not in seconds; convert it, and rename it")
+        raise ValueError(
+            f"The series name {name!r} indicates a unit other than seconds. Convert the values to "
+            "seconds, and rename the series."
+        )
     return calls.rename("duration")
 
 
@@ -587,8 +590,9 @@ def _on_scale_of(times: pl.Series, other: pl.Series) -> pl.Series:
     zone, other_zone = (getattr(each.dtype, "time_zone", None) for each in (times, other))
     if times.dtype.base_type() != other.dtype.base_type() or (zone is None) != (other_zone is None):
         raise ValueError(
-            f"column {times.name!r} holds {times.dtype} and {other.name!r} holds {other.dtype}; "
-            "give both as seconds, or both as dates with a zone or without one"
+            f"Columns {times.name!r} ({times.dtype}) and {other.name!r} ({other.dtype}) have "
+            "incompatible types. Convert both to seconds, to timezone-aware datetimes or to naive "
+            "datetimes."
         )
     return other if zone is None else other.dt.convert_time_zone(zone)
 
@@ -620,18 +624,21 @@ def as_floats(argument: str, values: Any) -> NDArray[np.float64]:
         ValueError: The values are dates or text, or a frame with several columns.
         TypeError: They are something else, such as a recording.
     """
-    remedy = "give one column of numbers, such as recording.requests['duration']"
+    remedy = "Pass a single numeric column, such as recording.requests['duration']."
     refuse_several(values)
     if dataframes.is_frame(values):
         rows = dataframes.to_polars(values)
         own = [name for name in rows.columns if name not in dataframes.index_columns(values)]
         if len(own) != 1:
-            raise ValueError(f"{argument} is a frame with {len(own)} columns; {remedy}")
+            raise ValueError(
+                f"{argument} must be one-dimensional, got a dataframe with {len(own)} columns. "
+                f"{remedy}"
+            )
         values = rows[own[0]].to_numpy()
     array = np.asarray(values)
     first = array.flat[0] if array.size else None
     if array.dtype.kind == "M" or isinstance(first, datetime):
-        raise ValueError(f"{argument} holds dates; give numbers or durations")
+        raise ValueError(f"{argument} must contain numbers or durations, got dates.")
     if array.dtype.kind == "m":
         return np.asarray(array / np.timedelta64(1, "s"))
     if array.dtype == object and any(isinstance(each, timedelta) for each in array.flat):
@@ -640,7 +647,7 @@ def as_floats(argument: str, values: Any) -> NDArray[np.float64]:
         return array.astype(np.float64, copy=False)
     except (TypeError, ValueError) as error:
         kind = "text" if isinstance(first, str) else f"a {type(first).__name__}"
-        raise type(error)(f"{argument} holds {kind}; {remedy}") from None
+        raise type(error)(f"{argument} must be numeric, got {kind}. {remedy}") from None
 
 
 def _value_name(rows: pl.DataFrame, given: object, column: str) -> str:

@@ -97,7 +97,7 @@ def for_each_run(
             try:
                 results[name] = analysis(run, *arguments, **keywords)
             except ValueError as error:
-                error.add_note(f"This concerns the run {name!r}.")
+                error.add_note(f"Raised while analysing the run {name!r}.")
                 raise
         warned[name] = caught
     for category in dict.fromkeys(each.category for own in warned.values() for each in own):
@@ -137,12 +137,15 @@ def require_runs(runs: Mapping[Any, Any]) -> None:
     """Raise an error unless a dict has recordings or frames as its values."""
     example = "{'before': first, 'after': second}"
     if not runs:
-        raise ValueError(f"the dict is empty; give runs by their names, such as {example}")
+        raise ValueError(
+            f"The dict is empty. Pass a dict that maps names to runs, such as {example}."
+        )
     for name, run in runs.items():
         if not (isinstance(run, Recording) or dataframes.is_frame(run)):
             raise TypeError(
-                f"the dict is not a frame, and its entry {name!r} is a {type(run).__name__}; "
-                f"give a frame of polars or pandas, or runs by their names, such as {example}"
+                f"Dict entry {name!r} must be a recording or a dataframe, got "
+                f"{type(run).__name__}. Pass a polars or pandas DataFrame, or a dict of runs such "
+                f"as {example}."
             )
         if not isinstance(run, Recording):
             _require_no_run_column(name, dataframes.to_polars(run.head(0)).columns)
@@ -150,7 +153,9 @@ def require_runs(runs: Mapping[Any, Any]) -> None:
 
 def _require_no_run_column(name: object, columns: Sequence[str]) -> None:
     if RUN in columns:
-        raise ValueError(f"the run {name!r} already has a column {RUN!r}; rename that column")
+        raise ValueError(
+            f"The run {name!r} already has a column named {RUN!r}. Rename that column."
+        )
 
 
 def _without_run(by: Any) -> list[Any]:
@@ -165,13 +170,13 @@ def _require_alike(abouts: Mapping[Any, About]) -> None:
         pair = f"the runs {first_name!r} and {name!r}"
         if other.in_model_time != first.in_model_time:
             raise ValueError(
-                f"only one of {pair} has its times in seconds, since a SimPy model has its own "
-                "unit; analyse them one by one"
+                f"Cannot combine {pair}: one is in seconds, and the other is in a SimPy model's "
+                "time unit. Analyse them separately."
             )
         if (other.analysis, other.column) != (first.analysis, first.column):
             raise ValueError(
-                f"{pair} give different kinds of results, {first.title!r} and {other.title!r}; "
-                "give the same kind of rows for each run"
+                f"Cannot combine {pair}: they produce different kinds of results ({first.title!r} "
+                f"and {other.title!r}). Pass the same kind of data for each run."
             )
 
 
@@ -180,7 +185,10 @@ def key_column(names: Sequence[Any]) -> pl.Series:
     are_numbers = all(isinstance(name, Real) for name in names)
     keys = pl.Series(RUN, names if are_numbers else list(map(str, names)), strict=False)
     if keys.n_unique() < len(keys):
-        raise ValueError(f"two of the runs {names} have the same name as text; rename one")
+        raise ValueError(
+            f"The run names {names} are not unique when converted to strings. Rename the "
+            "duplicates."
+        )
     return keys
 
 
@@ -194,8 +202,8 @@ def _stack(keys: pl.Series, frames: Iterable[pl.DataFrame]) -> pl.DataFrame:
             first = types.setdefault(column, dtype)
             if _time_scale(dtype) != _time_scale(first):  # polars would turn dates into numbers
                 raise ValueError(
-                    f"column {column!r} holds {dtype} in the run {key!r}, and {first} in an "
-                    "earlier one; give the times of all runs in the same form"
+                    f"Column {column!r} has type {dtype} in the run {key!r}, but {first} in an "
+                    "earlier run. Use the same time type in all runs."
                 )
         named.append(rows.with_columns(pl.lit(key, keys.dtype).alias(RUN)))
     return pl.concat(named, how="diagonal_relaxed").select(RUN, pl.exclude(RUN))
@@ -225,7 +233,7 @@ def _merged(abouts: Mapping[Any, About], keys: pl.Series) -> About:
     rows = first_few((f"{name} ({about.rows})" for name, about in abouts.items()), _MOST_DESCRIBED)
     notes = _attributed({name: about.notes for name, about in abouts.items()}, _MOST_DESCRIBED)
     if len(abouts) > _MOST_DESCRIBED:
-        notes.append(f"notes on single runs are given only for the first {_MOST_DESCRIBED}")
+        notes.append(f"notes are shown only for the first {_MOST_DESCRIBED} runs")
     return replace(
         first,
         title=f"{' / '.join(titles)} in {count_text(len(every), 'run')}",

@@ -115,8 +115,8 @@ def _qualified(result: Any, source: object, time: str | None) -> Any:
 def _refuse_sweep(source: object, only: Mapping[str, Any]) -> None:
     if isinstance(source, Sweep):
         raise TypeError(
-            f"{next(iter(only))}= selects the rows of one run; give results.recording(0), or "
-            "leave it out for the answer across seeds"
+            f"{next(iter(only))}= applies only to a single run, not a sweep. Pass "
+            "results.recording(0), or omit the argument to analyse all seeds."
         )
 
 
@@ -163,11 +163,13 @@ def _filtered(frame: Any, is_kept: pl.Series) -> Any:
 def _has_value(rows: pl.DataFrame, name: str, value: str) -> pl.Series:
     """Return which rows have a client or an outcome; a client without any is a misspelt one."""
     if name not in rows.columns:
-        raise ValueError(f"{name}={value!r} needs a column {name!r}, which these rows do not have")
+        raise ValueError(
+            f"Cannot filter by {name}={value!r}, because the data has no column {name!r}."
+        )
     values = rows[name].cast(pl.String)
     if name == "client" and value not in values:
         error = UnknownName.among(name, value, values.drop_nulls().unique().sort())
-        error.add_note(f"For a queue or a protocol, give run.work({value!r}).")
+        error.add_note(f"To select a queue or a protocol, pass run.work({value!r}).")
         raise error
     return values.eq_missing(value)
 

@@ -25,15 +25,17 @@ def cautions_on_columns(frame: Any, time: str | None, *, are_all_used: bool) -> 
     rows = dataframes.to_polars(frame.head(_SAMPLE))
     cautions: list[str] = []
     if time and (_resolution(rows, name := time_name(rows, time)) or 1) > 1:
-        statement = f"{code(name)} was read as seconds, but looks like finer Unix timestamps"
+        statement = (
+            f"{code(name)} was read as seconds, but looks like Unix timestamps in a smaller unit"
+        )
         cautions.append(Note(statement, "convert it to dates"))
     if time and _is_ambiguous(rows, name := time_name(rows, time)):
         whole = dataframes.to_polars(frame)  # a later row may settle the order
         if _is_ambiguous(whole, name):
             cautions.append(on_date_order(whole[name], "df", is_pandas=dataframes.is_pandas(frame)))
     if are_all_used and (names := measurements_as_text(rows)):
-        statement = f"text is not analysed as numbers: {first_few(map(code, names), 3)}"
-        cautions.append(Note(statement, "convert it, or use `lab.read`"))
+        statement = f"numbers stored as text were not analysed: {first_few(map(code, names), 3)}"
+        cautions.append(Note(statement, "convert them, or use `lab.read`"))
     return cautions
 
 

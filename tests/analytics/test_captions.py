@@ -26,7 +26,7 @@ def test_a_client_is_not_correlated_with_what_it_calls():
 def test_with_a_window_the_client_stays_and_the_caption_says_what_it_is():
     pairs = analytics.correlations(kinds.nested(), "duration", by="service", window="2s")
     assert "readers" in names(pairs)
-    assert "repeat the durations of what they call: readers" in caption(pairs)
+    assert "mirror the latency of the services that they call: readers" in caption(pairs)
 
 
 @pytest.mark.parametrize(

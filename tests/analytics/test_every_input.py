@@ -87,24 +87,27 @@ def refusal(kind, name, by):
     if kind in ELSEWHERE and name in OF_SERIES and not by:
         return None
     of_pandas = {
-        **dict.fromkeys(OF_VALUES, "give one column"),
-        **dict.fromkeys(["causes", "effects", "journeys"], "give a recording, or rows of"),
-        **dict.fromkeys(["known_messages", "messages", "model_usage"], "give the recording itself"),
-        "worker_pools": "give the recording itself",
-        "agent_activity": "give a recording with agents",
-        "resource_usage": "give the recording of a run",
+        **dict.fromkeys(OF_VALUES, "single numeric column"),
+        **dict.fromkeys(["causes", "effects", "journeys"], "Pass a recording, or rows of"),
+        **dict.fromkeys(["known_messages", "messages", "model_usage"], "the recording itself"),
+        "worker_pools": "the recording itself",
+        "agent_activity": "Pass a recording with agents",
+        "resource_usage": "Pass a recording, or",
     }
     need_work = CHOOSING | OF_VALUES | NEED_CALLS | {"time_series"}
     without_calls = dict.fromkeys(need_work, ELSEWHERE.get(kind))
     if name == "critical_path" and kind in WITHOUT_TREES:
         return WITHOUT_TREES[kind]
-    too_short = {"quantile_difference": "use a longer run"}
+    too_short = {"quantile_difference": "Use a longer run"}
     own = {
         **dict.fromkeys(["agents", "own_protocol", "simpy_model"], too_short),
         "pandas": of_pandas,
         **dict.fromkeys(ELSEWHERE, without_calls),
     }
-    always = {"best_lag": "result of lag_correlation", "confidence_interval": "give one column"}
+    always = {
+        "best_lag": "result of lag_correlation",
+        "confidence_interval": "single numeric column",
+    }
     if kind == "sweep":
         return None if name in TAKE_SWEEPS else r"results.recording\(0\)"
     return (always | own.get(kind, {})).get(name)
@@ -120,9 +123,9 @@ def warning(kind, name, by):
     if (kind, name) == ("broker", "critical_path"):
         return "only publish messages"
     if kind in {"nested", "traces"} and name in OF_ALL_CALLS and not by:
-        return "give recording.requests"
+        return "pass recording.requests"
     if kind == "traces" and name in OF_ALL_CALLS - {"red_metrics"}:
-        return "give analytics.incoming"
+        return "pass analytics.incoming"
     return None
 
 

@@ -68,7 +68,7 @@ def test_other_frames_print_as_their_library_prints_them(library):
     result = result_of(library)
     for other in (result.head(1), pickle.loads(pickle.dumps(result))):
         assert SAID not in str(other)
-        with pytest.raises(ValueError, match="has no conclusion; give the result of an analysis"):
+        with pytest.raises(ValueError, match=r"has no conclusion.* result of an analysis"):
             analytics.conclusion(other)
 
 

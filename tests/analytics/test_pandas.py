@@ -283,7 +283,7 @@ def test_a_recording_and_its_calls_for_pandas_give_the_same_values(name):
 
 @pytest.mark.parametrize("name", OF_EVENTS)
 def test_a_function_of_events_asks_for_the_recording(name):
-    with pytest.raises(TypeError, match=r"is a DataFrame.*give the recording itself"):
+    with pytest.raises(TypeError, match=r"got DataFrame.*the recording itself"):
         PUBLIC[name](pd.DataFrame({"time": [1.0]}), *OF_EVENTS[name])
 
 
@@ -341,7 +341,7 @@ def test_bins_and_lists_of_timedeltas_are_seconds():
     edges = pd.to_timedelta([0, 5, 10], unit="s")
     for bins in (edges, list(edges), edges.to_series(), [timedelta(seconds=s) for s in (0, 5, 10)]):
         assert analytics.histogram(STEP, "cpu", bins=bins)["count"].to_list() == [30, 30]
-    with pytest.raises(ValueError, match="holds dates"):
+    with pytest.raises(ValueError, match="got dates"):
         analytics.warm_up(START + edges)
 
 
@@ -359,7 +359,7 @@ def test_columns_may_have_numbers_as_names():
 
 def test_dates_beside_seconds_are_refused():
     mixed = recording().dated(calls(), "time")
-    with pytest.raises(ValueError, match=r"'time' holds Datetime.* and 'start' holds Float64"):
+    with pytest.raises(ValueError, match=r"'time' .Datetime.* and 'start' .Float64"):
         analytics.self_times(mixed)
 
 
@@ -410,15 +410,15 @@ def test_investigate_gives_the_same_answer_for_the_frame():
     [
         ({"time": [1.0], "duration": [1.0], "status": [500]}, "'status' but no column 'outcome'"),
         ({"time": [1.0], "latency_ms": [1.0]}, "'latency_ms' but no column 'duration'"),
-        ({"time": [1.0], "duration": [1.0], "outcome": [200]}, "outcome '200' is none of"),
-        ({"start": [1.0], "time": [2.0], "duration": [1000.0]}, "not the seconds from 'start'"),
-        ({"time": [1_772_445_600_000], "duration": [1.0]}, "1772445599999, not seconds"),
+        ({"time": [1.0], "duration": [1.0], "outcome": [200]}, "Unknown outcome '200'"),
+        ({"start": [1.0], "time": [2.0], "duration": [1000.0]}, "not match the time from 'start'"),
+        ({"time": [1_772_445_600_000], "duration": [1.0]}, "1772445599999, which is too large"),
         (
             {"time": [1.0, 2.0], "sequence": [1, 1], "parent": None, "outcome": "ok"},
-            "'sequence' is not unique",
+            "'sequence' contains duplicates",
         ),
-        ({"time": [START, pd.NaT]}, "holds null"),
-        ({"time": [1.0], "p99": [2.0]}, "neither 'duration' nor 'outcome'"),
+        ({"time": [START, pd.NaT]}, "contains null"),
+        ({"time": [1.0], "p99": [2.0]}, "'duration' or 'outcome'"),
     ],
 )
 def test_calls_that_would_be_misread_are_refused(columns, message):
@@ -429,7 +429,7 @@ def test_calls_that_would_be_misread_are_refused(columns, message):
 @pytest.mark.parametrize("function", [analytics.investigate, charts.throughput, views.explore])
 def test_windows_of_a_resampled_frame_do_not_count_as_calls(function):
     means = recording().to_pandas("requests").resample("1s")["duration"].mean()
-    with pytest.raises(TypeError, match="windows, not calls; give the frame before"):
+    with pytest.raises(TypeError, match=r"one row per call.* before resample"):
         function(means)
 
 
@@ -465,7 +465,7 @@ def test_a_series_of_calls_holds_seconds_unless_its_name_says_otherwise():
     series = pd.Series([0.25] * 3, pd.date_range(START, periods=3), name="latency")
     assert analytics.investigate(series).during.p50 == 0.25
     assert analytics.what_changed(series, series).requests == (3, 3)
-    with pytest.raises(ValueError, match="'latency_ms' is not in seconds"):
+    with pytest.raises(ValueError, match=r"'latency_ms' .* other than seconds"):
         analytics.investigate(series.rename("latency_ms"))
 
 

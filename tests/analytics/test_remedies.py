@@ -70,13 +70,13 @@ def test_advised_renaming_is_written_for_pandas():
 
 def test_a_series_without_times_is_not_taken_for_one_value_per_second():
     series = pd.Series(range(20), name="depth")
-    code = remedy(lambda: analytics.trend(series), r"give (\.rename_axis.*)")
+    code = remedy(lambda: analytics.trend(series), r"call (\.rename_axis\S*)")
     assert analytics.trend(eval(f"series{code}")).slope_per_second == 1
 
 
 @pytest.mark.parametrize("value", ["250ms", [1.0]])
 def test_cast_that_would_fail_is_not_advised(value):
-    with pytest.raises(ValueError, match=r"choose a numeric column$"):
+    with pytest.raises(ValueError, match=r"[Cc]hoose a numeric column.$"):
         analytics.percentiles(pl.DataFrame({"duration": [value]}))
 
 
@@ -106,7 +106,7 @@ def test_advised_name_is_free():
     ids=itertools.count(),
 )
 def test_advised_value_is_accepted(analysis, wrong):
-    value = remedy(lambda: analysis(wrong), r"('\w+'|\d[\d.e-]*)(?: or more)?$")
+    value = remedy(lambda: analysis(wrong), r"('\w+'|\d[\d.e-]*?)\)?[.?]?$")
     assert analysis(ast.literal_eval(value)).columns
 
 

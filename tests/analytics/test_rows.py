@@ -65,7 +65,7 @@ def test_durations_are_measures_unless_they_are_bounds():
 
 def test_only_groups_that_mix_metrics_are_warned_of():
     samples = pl.DataFrame({"sequence": [1, 2], "metric": ["a", "b"], "labels": "", "value": 1})
-    note = "these are the samples of 2 metrics; filter by metric, or give by='metric'"
+    note = "these are the samples of 2 metrics; filter by metric, or pass by='metric'"
     with pytest.warns(UserWarning, match=note) as caught:
         assert subjects.warn_of_metrics(samples, ["labels"]) == (note,)
     assert caught[0].filename == __file__
@@ -79,18 +79,18 @@ def test_recording_without_calls_names_its_most_frequent_event():
     for name in ("shop.opened", "shop.sold", "shop.sold", "shop.closed"):
         sim.telemetry.emit(name)
     assert subjects.lack_of_calls(sim.recording) == (
-        f"{lack}; give the frame of one of its events, such as recording.frame('shop.sold')"
+        f"{lack}; pass an event table instead, such as recording.frame('shop.sold')"
     )
 
 
 def test_recording_with_logs_is_given_only_their_remedy():
     sim = Simulation()
     sim.telemetry.emit("log.record")
-    assert subjects.lack_of_calls(sim.recording).endswith("counts them over time")
+    assert subjects.lack_of_calls(sim.recording).endswith("count log messages over time")
 
 
 def test_list_is_refused_only_if_it_has_recordings():
-    with pytest.raises(TypeError, match="several recordings"):
+    with pytest.raises(TypeError, match="single recording, got several"):
         subjects.refuse_several([Simulation().recording])
     assert subjects.refuse_several([]) is subjects.refuse_several([1.0]) is None
 

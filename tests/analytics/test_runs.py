@@ -129,7 +129,7 @@ def test_nested_calls_give_one_warning_whose_remedy_works(runs):
     (warning,) = caught
     assert warning.filename == __file__
     assert "late" in about_of(found).lead[0]
-    remedy = eval(str(warning.message).partition("; give ")[2], {"runs": runs})
+    remedy = eval(str(warning.message).partition("; pass ")[2], {"runs": runs})
     assert analytics.percentiles(remedy)["min"].min() >= 1
 
 
@@ -151,21 +151,21 @@ def test_runs_that_do_not_fit_into_one_frame_are_refused(runs, requests):
     dated = SERIES.with_columns(pl.from_epoch("time"))
     for given, reason in (
         ({}, "is empty"),
-        ({1: SERIES, "1": SERIES}, "same name"),
-        ({"value": [1, 2]}, "not a frame"),
-        ({"a": SERIES, "b": dated}, "in the same form"),
+        ({1: SERIES, "1": SERIES}, "not unique"),
+        ({"value": [1, 2]}, "or a dataframe, got list"),
+        ({"a": SERIES, "b": dated}, "same time type"),
         (requests | {"b": SERIES}, "different kinds"),
-        (runs | {"b": kinds.simpy_model()}, "own unit"),
-        (list(runs.values()), "give a dict"),
+        (runs | {"b": kinds.simpy_model()}, "time unit"),
+        (list(runs.values()), "pass a dict"),
     ):
         with pytest.raises((TypeError, ValueError), match=reason):
             analytics.tumbling(given, column="value")
-    with pytest.raises(ValueError, match="already has a column 'run'"):
+    with pytest.raises(ValueError, match="column named 'run'"):
         analytics.cdf({"a": SERIES.with_columns(run=1)}, "value", by="run")
     for function in (analytics.histogram, analytics.compare, summarise):
-        with pytest.raises(TypeError, match=r"give one, such as runs\['late'\]"):
+        with pytest.raises(TypeError, match=r"one, such as runs\['late'\]"):
             function(runs)
-    with pytest.raises(ValueError, match="filter by run"):
+    with pytest.raises(ValueError, match="Filter by run"):
         analytics.best_lag(analytics.lag_correlation(requests, **OPTIONS["lag_correlation"]))
 
 
@@ -310,7 +310,7 @@ def test_each_run_has_a_distribution_for_each_group():
 
 def test_runs_need_distinct_names_and_results_of_one_kind():
     rows = pl.DataFrame({"duration": [1.0, 2.0], "size": 3})
-    with pytest.raises(ValueError, match="same name"):
+    with pytest.raises(ValueError, match="not unique"):
         analytics.percentiles({1: rows, "1": rows})
     with pytest.raises(ValueError, match="different kinds of results"):
         stacked({name: analytics.percentiles(rows, name) for name in rows.columns})

@@ -162,7 +162,7 @@ def test_released_words_mean_the_same_as_the_common_ones():
     path = analytics.critical_path(run, request=request)
     assert_same(path, analytics.critical_path(run, correlation_id=request))
     assert path["duration"].sum() == pytest.approx(run.requests["duration"][5])
-    with pytest.raises(TypeError, match="width is the older name of window"):
+    with pytest.raises(TypeError, match="width is an older name for window"):
         analytics.tumbling(run.requests, 5, width=5)
 
 

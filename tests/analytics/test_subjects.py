@@ -44,8 +44,8 @@ def test_part_of_a_request_that_has_not_ended_is_no_request():
 
 def test_nested_calls_keep_their_figures_and_warn_at_the_line_of_the_call():
     recording = kinds.nested()
-    counts = f"{len(recording.calls):,} nested calls of {len(recording.requests)} requests"
-    with pytest.warns(UserWarning, match=f"{counts}.*give recording.requests") as caught:
+    counts = f"{len(recording.calls):,} nested calls from {len(recording.requests)} requests"
+    with pytest.warns(UserWarning, match=f"{counts}.*pass recording.requests") as caught:
         found = analytics.percentiles(recording)
     assert [each.filename for each in caught] == [__file__]
     assert found["p50"][0] == pytest.approx(np.median(recording.calls["duration"]))
@@ -147,7 +147,7 @@ def test_correlations_of_a_recording_begin_with_those_of_durations_between_servi
 
 
 def test_correlations_of_counts_say_so():
-    with pytest.warns(UserWarning, match="numbers of calls.*column='duration'"):
+    with pytest.warns(UserWarning, match=r"call counts.*column='duration'"):
         found = analytics.correlations(kinds.nested(), by="service", window=2)
     assert found.filter(first="index", second="api")["correlation"][0] > 0.8
     assert "Correlations of counts by service" in found._repr_html_()
@@ -207,7 +207,7 @@ def test_every_analysis_refuses_an_unknown_keyword_with_those_that_it_takes():
     ("kind", "hint"),
     [
         ("agents", "agent_activity"),
-        ("language_model", "column 'agent_id'"),
+        ("language_model", "'agent_id' column"),
         ("traces", "model_usage"),
     ],
 )
@@ -220,17 +220,17 @@ def test_changes_of_a_broker_are_those_of_its_messages_also_by_service():
     recording = kinds.broker()
     found = analytics.what_changed(recording, recording, by="service")
     assert "416 messages before" in found.sentences[-1]
-    with pytest.raises(ValueError, match="one side has messages, the other requests"):
+    with pytest.raises(ValueError, match="messages with requests"):
         analytics.what_changed(recording, kinds.nested())
 
 
 def test_analysis_of_trees_names_what_shows_the_time_of_other_work():
     assert subjects.lack_of_trees(kinds.own_events()) == (
-        "this recording has shop.order.packed events, but no calls of services; see "
+        "this recording has shop.order.packed events, but no service calls; see "
         "recording.work() and analytics.percentiles(recording)"
     )
     assert subjects.lack_of_trees(kinds.agents()) == (
-        "this recording has sessions of agents, but no calls of services; see "
+        "this recording has agent sessions, but no service calls; see "
         "recording.sessions, analytics.agent_activity(recording) and "
         "analytics.messages(recording)"
     )
@@ -277,12 +277,13 @@ def test_broker_stands_for_its_messages_unless_they_lack_what_is_asked():
 def test_rates_of_other_work_say_what_counts_as_a_failure():
     assert (
         about_of(analytics.red_metrics(kinds.own_events(), window=1000)).notes[-1]
-        == "an own event has failed only if its field error or outcome says so"
+        == "a custom event counts as failed only if its `error` or `outcome` field "
+        "indicates a failure"
     )
     assert about_of(analytics.red_metrics(kinds.language_model(), window=1000)).notes == (
         "model calls are timed from request to last token",
-        "the rows end 3.32 min into the last window, so its rate is too low",
-        "durations are those of the successful model calls",
+        "the rows end 3.32 min into the last window, so its rate is underestimated",
+        "durations cover only successful model calls",
     )
 
 
@@ -310,18 +311,18 @@ def test_empty_results_of_trees_say_why_in_their_captions():
         path = about_of(analytics.critical_path(kinds.broker()))
     assert "The requests only publish messages" in path.caption
     assert list(path.seconds) == ["duration"]
-    with pytest.warns(UserWarning, match="no calls of services"):
+    with pytest.warns(UserWarning, match="no service calls"):
         calls = about_of(analytics.incoming(kinds.agents()))
-    assert "This recording has sessions of agents, but no calls" in calls.caption
+    assert "This recording has agent sessions, but no service calls" in calls.caption
     assert about_of(analytics.incoming(kinds.nested())).notes == ()
 
 
 def test_groups_by_agent_of_messages_are_refused_with_sender_and_receiver():
-    with pytest.raises(ValueError, match="give 'from' for the sender of a message, or 'to'"):
+    with pytest.raises(ValueError, match="'from' for the sender or 'to'"):
         analytics.percentiles(
             kinds.agents().frame("mabeam.coordination.message_handled"), by="agent"
         )
-    with pytest.raises(ValueError, match="not a column of the frame; did you mean 'parent'"):
+    with pytest.raises(ValueError, match=r"not a column .* Did you mean 'parent'"):
         analytics.percentiles(pl.DataFrame({"duration": [1], "parent": 0}), by="agent")
 
 

@@ -188,7 +188,10 @@ def critical_path(
         warn(_ONLY_PUBLISHING)
         about = replace(about, notes=(_ONLY_PUBLISHING,))
     elif steps.is_empty() and rows["outcome"][0] != "ok":
-        about = replace(about, notes=("it failed without waiting; analytics.causes says why",))
+        about = replace(
+            about,
+            notes=(("the request failed without waiting; use analytics.causes to find out why"),),
+        )
     elif _begins_sessions(calls, rows):
         about = replace(about, notes=(f"{_SESSIONS_ARE_OWN_TIME}; charts.waterfall shows it",))
     return described(path, about)
@@ -213,7 +216,10 @@ def request_calls(calls: pl.DataFrame, correlation_id: str | None) -> pl.DataFra
     elif (roots := requests(calls)).is_empty():
         roots = calls.filter(is_outermost)
     if roots.is_empty():
-        message = f"correlation_id={correlation_id!r} has no calls; give a value of the column"
+        message = (
+            f"No calls found for correlation_id={correlation_id!r}. Pass a value from the "
+            "'correlation_id' column."
+        )
         raise ValueError(message)
     root = roots.slice(roots["duration"].arg_max() or 0, 1)
     request = root["correlation_id"][0]
@@ -302,7 +308,7 @@ def service_map(calls: Rows[Frame], pools: Any = None) -> Frame:
         busy = pools.select("utilisation", service=pl.format("server:{}", "service"))
         result = result.join(busy, on="service", how="left")
     lack = lack_of_trees(calls) or lack_of_calls(calls)
-    notes = (lack or "durations are those of the successful calls", *note_on_overdue(calls))
+    notes = (lack or "latency excludes failures", *note_on_overdue(calls))
     about = About("service_map", "Which service calls which", rows_text(rows, ["kind"]))
     if isinstance(calls, Recording) and not is_traced and not rows.is_empty():
         about = replace(about, parts=_as_drawn(calls, rows, result))
@@ -454,11 +460,13 @@ def _only_calls(calls: Rows[Frame]) -> Rows[Frame]:
     return cast("Frame", cast("Recording", calls).calls)
 
 
-_SESSIONS_ARE_OWN_TIME: Final = "the wait for a session of agents counts as the caller's own time"
+_SESSIONS_ARE_OWN_TIME: Final = (
+    "time spent waiting for an agent session counts as the caller's own time"
+)
 
 _ONLY_PUBLISHING: Final = (
-    "the requests only publish messages, and wait for nothing; recording.work() has the time of "
-    "each message, and analytics.service_map(recording) that of the consumers"
+    "the requests only publish messages and never wait; use recording.work() for message latency, "
+    "or analytics.service_map(recording) for consumer latency"
 )
 _STEP = ("start", "time", "duration", "kind", "service", "outcome", "sequence", "operation")
 

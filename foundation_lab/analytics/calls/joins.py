@@ -73,7 +73,7 @@ def correlate(left: Rows[Frame], right: Any, suffix: str = "_right", how: How = 
     require_columns(rows, "left", [_KEY])
     require_columns(others, "right", [_KEY])
     if how not in get_args(How):
-        raise ValueError(f"how={how!r} is unknown; give one of {', '.join(get_args(How))}")
+        raise ValueError(f"how={how!r} is invalid. Expected one of: {', '.join(get_args(How))}.")
     if how in ("semi", "anti"):
         return back(rows.join(others, on=_KEY, how=how, maintain_order="left"))
     _require_distinct(rows, others, suffix)
@@ -217,7 +217,10 @@ def causes(
     if isinstance(request, str):
         return cast("Frame", _causes_of_work(events, request))
     if is_frame(request) or isinstance(request, dict):
-        raise TypeError("give one value, not rows: a session_id, a correlation_id or a sequence")
+        raise TypeError(
+            f"request must be a single ID, got {type(request).__name__}. Pass a session_id, a "
+            "correlation_id or a sequence number."
+        )
     rows, back = as_polars(events_of(events))
     cause_of = _cause_of(rows, request)
     chain: list[int] = []
@@ -263,8 +266,8 @@ def effects(events: Rows[Frame], sequence: int) -> Frame:
 
 def _about_events(title: str, events: pl.DataFrame) -> About:
     note = (
-        "the cause of an event is mostly the step before it in the same process, so it need not "
-        "be the reason"
+        "an event's recorded cause is usually the previous step in the same process, which may "
+        "not be the root cause"
     )
     notes = (note,) if len(events) > 1 else ()
     about = About("causes", title, count_text(len(events), "event"), notes=notes)
@@ -294,8 +297,9 @@ def _account_of(recording: Recording, name: str) -> Account:
     if nearest(name, sessions):
         raise UnknownName.among("session", name, sessions)
     raise UnknownName(
-        f"unknown session or request {name!r}; give a whole correlation_id of recording.requests "
-        "or a session_id of recording.sessions, or for other work its sequence as a number"
+        f"Unknown session or request {name!r}. Pass a full correlation_id from "
+        "recording.requests, a session_id from recording.sessions, or an integer sequence number "
+        "for other work."
     )
 
 
@@ -325,9 +329,9 @@ def _notes_on_session(source: object, chain: pl.DataFrame) -> tuple[str, ...]:
     earlier = (chain["event"] == coordination.Started.event_name).sum() - 1
     if earlier > 0:
         notes.append(
-            f"this chain runs through {count_text(int(earlier), 'earlier session')}, which only "
-            f"came before in the same process; causes(recording, {name}) gives the lost and late "
-            "messages and the agents that were down"
+            f"this chain runs through {count_text(int(earlier), 'earlier session')} that merely "
+            f"ran in the same process; use causes(recording, {name}) to see lost messages, late "
+            "messages and agents that were down"
         )
         warn(notes[-1])
     return tuple(notes)
@@ -342,7 +346,7 @@ def _cause_of(events: pl.DataFrame, sequence: int) -> dict[int, int | None]:
     cause_of: dict[int, int | None] = dict(known.iter_rows())
     if sequence not in cause_of:
         raise ValueError(
-            f"sequence={sequence!r} is not an event of the frame; choose one of its values"
+            f"No event found for sequence={sequence!r}. Pass a value from the 'sequence' column."
         )
     return cause_of
 
@@ -353,6 +357,6 @@ def _require_distinct(left: pl.DataFrame, right: pl.DataFrame, suffix: str) -> N
     for name in shared:
         if f"{name}{suffix}" in taken:
             raise ValueError(
-                f"suffix={suffix!r} would make a second column {name + suffix!r}; "
-                "choose another suffix"
+                f"suffix={suffix!r} would create a duplicate column {name + suffix!r}. Use a "
+                "different suffix."
             )

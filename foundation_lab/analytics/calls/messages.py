@@ -155,7 +155,10 @@ def select_messages(
         names = [agent] if isinstance(agent, str) else list(agent)
         known = {*frame["from"].unique(), *frame["to"].unique()}
         if not known.issuperset(names):
-            message = f"agent={agent!r}; give agents with messages, such as {sorted(known)[:10]}"
+            message = (
+                f"No messages found for agent={agent!r}. Agents with messages include "
+                f"{sorted(known)[:10]}."
+            )
             raise ValueError(message)
         wanted &= pl.col("from").is_in(names) | pl.col("to").is_in(names)
     if request is not None:
@@ -241,7 +244,10 @@ def known_messages(recording: Recording, agent: str, sequence: int | str) -> pl.
     if isinstance(sequence, str):
         found = frame.filter(message_id=sequence)["sequence"]
         if found.is_empty():
-            message = f"sequence={sequence!r}; give the number of an event or the id of a message"
+            message = (
+                f"No message found for sequence={sequence!r}. Pass an event's sequence number or "
+                "a message_id."
+            )
             raise ValueError(message)
         sequence = int(found[0])
     (trigger,) = leading_messages(recording, [sequence])
@@ -297,7 +303,10 @@ def _of_request(frame: pl.DataFrame, request: str) -> pl.Expr:
     has_id = pl.any_horizontal(pl.col("session_id", "correlation_id") == request)
     wanted = has_id | pl.col("message_id").is_in(list(chain))
     if frame.filter(wanted).is_empty():
-        message = f"request={request!r}; give the correlation_id, session_id or id of a message"
+        message = (
+            f"No messages found for request={request!r}. Pass a correlation_id, session_id or "
+            "message_id."
+        )
         raise ValueError(message)
     return wanted
 

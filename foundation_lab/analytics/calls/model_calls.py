@@ -17,7 +17,9 @@ from foundation_lab.recording.overview import warn_of_sample
 from foundation_lab.recording.recording import Recording
 from foundation_lab.telemetry.pattern import StoredName
 
-_PRICES: Final = 'give dollars per million input and output tokens, such as {"small": (0.15, 0.6)}'
+_PRICES: Final = (
+    'Pass prices in dollars per million input and output tokens, such as {"small": (0.15, 0.6)}.'
+)
 
 
 @explains_keywords
@@ -111,7 +113,7 @@ def _known_sum(values: pl.Expr) -> pl.Expr:
 def _cost(prices: Mapping[str, tuple[float, float]]) -> pl.Expr:
     """Return the cost of each call by the prices of its model, or else the recorded one."""
     if not isinstance(prices, Mapping):
-        raise TypeError(f"prices={prices!r}; {_PRICES}")
+        raise TypeError(f"prices={prices!r} is invalid. {_PRICES}")
     costs = []
     for model, pair in prices.items():
         try:
@@ -119,7 +121,7 @@ def _cost(prices: Mapping[str, tuple[float, float]]) -> pl.Expr:
         except (TypeError, ValueError):
             of_input = of_output = math.nan
         if isinstance(pair, str) or not (0 <= of_input < math.inf and 0 <= of_output < math.inf):
-            raise ValueError(f"prices[{model!r}]={pair!r}; {_PRICES}")
+            raise ValueError(f"prices[{model!r}]={pair!r} is invalid. {_PRICES}")
         dollars = pl.col("prompt_tokens") * of_input + pl.col("completion_tokens") * of_output
         costs.append(pl.when(pl.col("model") == model).then(dollars / 1_000_000))
     return pl.coalesce(*costs, "cost")

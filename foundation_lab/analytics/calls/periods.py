@@ -34,8 +34,8 @@ _STATISTIC: Final = re.compile(
 """The usual names of aggregates, and the columns of ``agg`` in pandas, which have two levels."""
 
 _REMEDY: Final = (
-    "give the frame before resample or group_by, or pass this one to charts.plot or "
-    "analytics.change_points"
+    "use the original dataframe from before resample or group_by, or pass this one to charts.plot "
+    "or analytics.change_points"
 )
 
 
@@ -50,14 +50,20 @@ def require_one_row_per_call(calls: Any) -> None:
     statistic = next(filter(_STATISTIC.search, rows.columns), None)
     has_only_statistics = statistic is not None and not {"duration", "outcome"} & {*rows.columns}
     if dataframes.is_resampled(calls) or _has_mean_ids(rows) or (step and has_only_statistics):
-        raise TypeError(f"the rows of a resampled frame are windows, not calls; {_REMEDY}")
+        raise TypeError(f"Expected one row per call, got a resampled dataframe. Either {_REMEDY}.")
     if step is None:
         return
-    message = f"the frame has a row every {step:g} s, and each row counts as one call"
+    message = (
+        f"The frame has a row every {step:g} s and may be aggregated, but each row is counted as "
+        "one call"
+    )
     if statistic is not None:
-        remedy = f"If its column {statistic!r} describes periods, {_REMEDY}"
+        remedy = f"If the column {statistic!r} is an aggregate, {_REMEDY}."
     elif "outcome" not in rows.columns and _has_aggregated_durations(rows, calls, step):
-        remedy = f"If the rows are periods, {_REMEDY}; if they are calls, add a column 'outcome'"
+        remedy = (
+            f"If the rows are aggregates, {_REMEDY}. If they are individual calls, add an "
+            "'outcome' column."
+        )
     else:
         return
     warn(f"{message}. {remedy}")

@@ -31,7 +31,9 @@ UNNAMED_SERVICE: Final = "calls"
 
 _REQUEST, _CALL = "foundation.request.finished", "call.finished"
 _FILES: Final = ("dataframe",)
-_OTHER_HEADINGS: Final = "formats.read_calls(frame) reads other headings, units and statuses"
+_OTHER_HEADINGS: Final = (
+    "Use formats.read_calls(frame) to convert column names, units and status codes."
+)
 
 _LIKE_OUTCOME: Final = re.compile(r"(?i)status|code|error|fail|success|result|^ok$")
 _LIKE_DURATION: Final = re.compile(r"(?i)duration|latency|elapsed|took|_time$|_[mun]?s$")
@@ -62,8 +64,8 @@ def as_recording(calls: Calls) -> Recording:
     refuse_several(calls)
     if not dataframes.is_frame(calls):
         raise TypeError(
-            f"a {type(calls).__name__} has no calls; give a recording, such as the result of "
-            "lab.run or formats.read, or a frame of calls"
+            f"Expected a recording or a dataframe of calls, got {type(calls).__name__}. Use "
+            "lab.run or formats.read to get a recording."
         )
     require_one_row_per_call(calls)
     first = dataframes.to_polars(calls.head(1))
@@ -71,8 +73,8 @@ def as_recording(calls: Calls) -> Recording:
         return Recording([], Facts(name="calls", files=_FILES))
     if set(first.columns) == set(SPINE):
         raise TypeError(
-            "the rows of this frame are events, not calls; give the recording itself, or "
-            "recording.calls"
+            "This dataframe contains events, not calls. Pass the recording itself, or "
+            "recording.calls."
         )
     rows, start = _in_seconds(calls)
     _require_outcomes(rows)
@@ -92,7 +94,10 @@ def _in_seconds(calls: Calls) -> tuple[pl.DataFrame, datetime | None]:
     if timed.origin is not None or first < _EPOCH:
         return rows, timed.origin
     if first >= _NO_SECONDS:
-        raise ValueError(f"column {timed.name!r} holds {first:.0f}, not seconds; {_OTHER_HEADINGS}")
+        raise ValueError(
+            f"Column {timed.name!r} contains {first:.0f}, which is too large for a time in "
+            f"seconds. {_OTHER_HEADINGS}"
+        )
     origin = date_of(int(first))
     return rows.with_columns(pl.col("start", "time") - int(first)), origin
 
@@ -114,10 +119,13 @@ def _with_start_and_end(rows: pl.DataFrame, time: str) -> pl.DataFrame:
     if "duration" not in rows.columns and not calls["duration"].count():
         _refuse_other_heading(rows, "duration", _LIKE_DURATION)
         if "outcome" not in rows.columns:
-            raise ValueError(f"the frame has neither 'duration' nor 'outcome'; {_OTHER_HEADINGS}")
+            raise ValueError(
+                f"The dataframe needs a 'duration' or 'outcome' column. {_OTHER_HEADINGS}"
+            )
     if not durations_fit(calls):
         raise ValueError(
-            f"column 'duration' is not the seconds from 'start' to the end; {_OTHER_HEADINGS}"
+            "Column 'duration' does not match the time from 'start' to the end of each call, in "
+            f"seconds. {_OTHER_HEADINGS}"
         )
     return calls
 
@@ -132,13 +140,16 @@ def _require_outcomes(rows: pl.DataFrame) -> None:
     is_recorded = {"sequence", "parent"} <= set(rows.columns)  # own services have own outcomes
     if unknown and not is_recorded:
         raise ValueError(
-            f"the outcome {unknown[0]!r} is none of {', '.join(OUTCOMES)}; {_OTHER_HEADINGS}"
+            f"Unknown outcome {unknown[0]!r}. Expected one of: {', '.join(OUTCOMES)}. "
+            f"{_OTHER_HEADINGS}"
         )
 
 
 def _refuse_other_heading(rows: pl.DataFrame, missing: str, similar: re.Pattern[str]) -> None:
     if other := next(filter(similar.search, rows.columns), None):
-        raise ValueError(f"the frame has {other!r} but no column {missing!r}; {_OTHER_HEADINGS}")
+        raise ValueError(
+            f"The dataframe has {other!r} but no column {missing!r}. {_OTHER_HEADINGS}"
+        )
 
 
 def _completed(rows: pl.DataFrame) -> pl.DataFrame:
@@ -146,10 +157,14 @@ def _completed(rows: pl.DataFrame) -> pl.DataFrame:
     if "sequence" not in rows.columns or "parent" not in rows.columns:
         rows = rows.sort("time", maintain_order=True)
         if "parent" in rows.columns and rows["parent"].count():
-            raise ValueError(f"the frame has 'parent' but no column 'sequence'; {_OTHER_HEADINGS}")
+            raise ValueError(
+                f"The dataframe has a 'parent' column but no 'sequence' column. {_OTHER_HEADINGS}"
+            )
         rows = rows.with_columns(sequence=pl.int_range(pl.len()), parent=None)
     elif rows["sequence"].has_nulls() or rows["sequence"].is_duplicated().any():
-        raise ValueError("column 'sequence' is not unique; give the calls of one recording")
+        raise ValueError(
+            "Column 'sequence' contains duplicates or nulls. Pass calls from a single recording."
+        )
     operation = next((name for name in (*OPERATIONS, "route") if name in rows.columns), None)
     defaults = {"service": UNNAMED_SERVICE, "kind": "client", "outcome": "ok"}
     absent = {name: pl.lit(defaults.get(name)) for name in (*SCHEMA, "node") if name not in rows}

@@ -143,8 +143,8 @@ def what_changed(
         return across_seeds
     if after is None or isinstance(before, Sweep) or isinstance(after, Sweep):
         raise TypeError(
-            "what_changed compares two recordings or frames, two sweeps, or the settings of one "
-            "sweep; results.recording(0) gives one run of a sweep"
+            "what_changed requires two recordings or dataframes, two sweeps, or one sweep with "
+            "several settings. To get a single run from a sweep, use results.recording(0)."
         )
     if _is_whole_run(before) and _is_whole_run(after):
         return _of_runs(before, after, by, wanted, confidence)
@@ -203,7 +203,9 @@ def _on_other_work(before: object, after: object) -> list[str]:
 def _measures(given: str | Sequence[str]) -> list[Measure]:
     names = [given] if isinstance(given, str) else list(given)
     if not names or not set(names) <= set(MEASURES):
-        raise ValueError(f"measures={given!r} must be one or more of {', '.join(MEASURES)}")
+        raise ValueError(
+            f"measures={given!r} is invalid. Expected one or more of: {', '.join(MEASURES)}."
+        )
     return [measure for measure in MEASURES if measure in names]
 
 

@@ -137,10 +137,10 @@ def populations_of(
     first, second = _rows(before, "before", by), _rows(after, "after", by)
     kinds = [kind_of_rows(each) or REQUESTS for each in (first, second)]
     if kinds[BEFORE].name != kinds[AFTER].name:
-        one, other = (kind.name.replace("sessions", "sessions of agents") for kind in kinds)
+        one, other = (kind.name.replace("sessions", "agent sessions") for kind in kinds)
         raise ValueError(
-            f"one side has {one}, the other {other}; give two of a kind, such as "
-            f"recording.work({kinds[BEFORE].name!r}) of both"
+            f"Cannot compare {one} with {other}. Pass the same kind of work for both sides, such "
+            f"as recording.work({kinds[BEFORE].name!r})."
         )
     side = np.repeat([BEFORE, AFTER], [len(first), len(second)])
     rows = _with_routes(pl.concat([first, second], how="diagonal_relaxed"), side)
@@ -202,12 +202,12 @@ def _rows(source: Any, name: str, by: str | Sequence[str] | None) -> pl.DataFram
         rows = pl.DataFrame([each for each in rows.iter_columns() if not each.dtype.is_nested()])
     if rows.is_empty():
         raise ValueError(
-            ": ".join(filter(None, [f"{name} has no requests", lack_of_calls(source)]))
+            ": ".join(filter(None, [f"The {name!r} side has no requests", lack_of_calls(source)]))
         )
     if not {"duration", "outcome"} & set(rows.columns):
         raise ValueError(
-            f"{name} has neither a column 'duration' nor 'outcome'; rename its columns, or let "
-            "formats.read_calls(frame) find them"
+            f"The {name!r} dataframe needs a 'duration' or 'outcome' column. Rename its columns, "
+            "or use formats.read_calls(frame) to detect them."
         )
     rows = rows.with_columns(pl.col(pl.Categorical, pl.Enum, pl.Boolean).cast(pl.String))
     if "outcome" in rows.columns:
@@ -217,7 +217,10 @@ def _rows(source: Any, name: str, by: str | Sequence[str] | None) -> pl.DataFram
         return rows
     times = _seconds(time_column(rows, "time"))
     if not times.is_finite().fill_null(value=False).all():
-        raise ValueError(f"{name} has rows without a time in {times.name!r}; leave them out")
+        raise ValueError(
+            f"The {name!r} dataframe has missing or infinite times in column {times.name!r}. Drop "
+            "those rows first."
+        )
     rows = rows.with_columns(time=times)
     return rows if times.is_sorted() else rows.sort("time", maintain_order=True)
 
@@ -226,8 +229,9 @@ def _require_outcomes(outcomes: pl.Series, name: str) -> None:
     given = outcomes.drop_nulls().unique(maintain_order=True)
     if unknown := [each for each in given if each not in OUTCOMES]:
         raise ValueError(
-            f"{name} has the outcome {unknown[0]!r}, which is none of {', '.join(OUTCOMES)}; "
-            "formats.read_calls(frame) converts statuses and other words"
+            f"Unknown outcome {unknown[0]!r} in the {name!r} dataframe. Expected one of: "
+            f"{', '.join(OUTCOMES)}. Use formats.read_calls(frame) to convert status codes and "
+            "other labels."
         )
 
 

@@ -43,7 +43,7 @@ def study_of(
             source = Source.of(run, query)
             summary = examine(source)
         except (ValueError, LookupError) as error:
-            error.add_note(f"This concerns the run {name!r}.")
+            error.add_note(f"Raised while analysing the run {name!r}.")
             raise
         variants.append(Variant(index, str(name), f"in run {code(name)}", source.scope, [summary]))
     _require_alike([variant.scope for variant in variants])
@@ -54,18 +54,20 @@ def _require_valid_kind(data: Any, query: Query) -> None:
     if not query.is_request_log:
         return
     if query.kind not in {None, "requests"}:
-        raise ValueError(f'unknown kind {query.kind!r}; pass kind="requests", or omit it')
+        raise ValueError(
+            f'Unknown kind {query.kind!r}. Pass kind="requests", or omit the argument.'
+        )
     runs = data.values() if isinstance(data, Mapping) else [data]
     if any(isinstance(run, Recording | Sweep) for run in runs):
         raise TypeError(
-            "kind= and failed= apply only to dataframes, because a run records its own requests "
-            "and outcomes; omit them, or pass a dataframe such as run.requests"
+            "kind= and failed= apply only to dataframes, because a run already records its "
+            "requests and outcomes. Omit them, or pass a dataframe such as run.requests."
         )
     is_rule = isinstance(query.failed, str | pl.Expr | None) or callable(query.failed)
     if len(runs) > 1 and not is_rule:
         raise TypeError(
-            "one mask cannot mark the failures in several dataframes; pass a column name, a polars "
-            'expression or a function, such as failed=lambda df: df["status"] >= 500'
+            "A single failed= mask cannot be applied to several dataframes. Pass a column name, a "
+            'polars expression or a function, such as failed=lambda df: df["status"] >= 500'
         )
 
 
@@ -73,5 +75,5 @@ def _require_alike(scopes: list[Scope]) -> None:
     kinds = {(scope.keys, scope.write.in_model_time, scope.origin is None) for scope in scopes}
     if len(kinds) > 1:
         raise ValueError(
-            "these runs differ in their columns or time units; analyse each separately"
+            "These runs have different columns or time units. Analyse each one separately."
         )

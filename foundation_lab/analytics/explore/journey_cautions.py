@@ -38,7 +38,10 @@ def cautions_on_journeys(run: Recording, streams: Sequence[Stream]) -> Iterator[
             "publish within `with delivery.context():`",
         )
     if names := _unfollowed_stores(run):
-        yield f"the time that items spend in {first_few(map(code, names), 3)} is in no journey"
+        yield (
+            f"the time that items spend in {first_few(map(code, names), 3)} is not counted in any "
+            "journey"
+        )
     for stream in streams:
         if stream.kind == kinds.PROCESSES and len(stream.pieces) > 1:
             yield from _on_processes(stream)

@@ -143,8 +143,8 @@ def _selected(source: Source) -> Source:
     end = last if query.end is None else min(clock.seconds(query.end, "end"), last)
     if end <= start:
         raise ValueError(
-            f"start={query.start!r}, end={query.end!r} selects nothing; "
-            f"pass an interval within {scope.write.span(first, last)}"
+            f"start={query.start!r}, end={query.end!r} selects nothing. Pass an interval within "
+            f"{scope.write.span(first, last)}."
         )
     found = [subject.between(scope.period, start, end) for subject in found]
     return replace(source, scope=replace(scope, period=(start, end)), subjects=found)
@@ -214,7 +214,7 @@ def _of_run(run: Recording, query: Query) -> Source:
     query = replace(query, streams=with_all_journeys(run, query.streams))
     streams = explored_streams(run, query.streams)
     if not streams and (reasons := list(cautions_on_journeys(run, streams))):
-        raise ValueError(f"this run has no work to analyse: {reasons[0]}")
+        raise ValueError(f"This run has no work to analyse: {reasons[0]}")
     if not streams:
         require_calls(run)
     for name in sorted(set(query.streams) - {stream.name for stream in streams}):
@@ -280,7 +280,9 @@ def _of_services(run: Recording, query: Query) -> list[Subject]:
     else:
         calls = service_calls(run).filter(~has_role("client", run))
         if calls.is_empty():
-            raise ValueError("no call to a service has ended; omit `by` to analyse the streams")
+            raise ValueError(
+                "This run has no completed service calls. Omit `by` to analyse its streams instead."
+            )
     calls = _with_attributes(run, calls, query)
     found = _of_work(calls, query, Label((), "call", has_outcomes=not run.facts.unknown_outcomes))
     return found if run.facts.files else list(map(_without_partial_outcomes, found))

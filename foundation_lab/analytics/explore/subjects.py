@@ -153,6 +153,6 @@ def _require_known_outcomes(outcomes: pl.Series) -> None:
     found = set(outcomes.drop_nulls().unique())
     if "ok" not in found and (unknown := sorted(found - set(OUTCOMES))):
         raise ValueError(
-            f"the column 'outcome' has {first_few(map(repr, unknown), 3)}, but no 'ok'; "
-            "mark successes with 'ok', or remove the column"
+            f"Column 'outcome' contains {first_few(map(repr, unknown), 3)}, but no 'ok'. Mark "
+            "successes with 'ok', or drop the column."
         )

@@ -59,8 +59,8 @@ def event_series(run: Recording, name: str, by: Sequence[str] = ()) -> EventSeri
     known = rows.filter(rows[name].is_finite()).sort("time", maintain_order=True)
     if known.is_empty():
         raise ValueError(
-            f"The field {field!r} of {event!r} contains no numbers. "
-            f"Name a numeric field, and pass `by={field!r}` to group it by this one."
+            f"The field {field!r} of {event!r} contains no numbers. Choose a numeric field. To "
+            f"group by this field, pass `by={field!r}`."
         )
     units = {run.tables[table].units.get(field) for table in _tables(run, event)}
     is_of_span = field == "duration" and "span_id" in events.columns

@@ -78,8 +78,8 @@ class Grid:
         count = max(int((last - first) / length + 1 / 2), 1)
         if count * streams > _MOST_WINDOWS:
             raise ValueError(
-                f"a window of {length:g} gives {count:,} windows; give a longer one, or select a "
-                "period with recording.between(start, end)"
+                f"A window of {length:g} would produce {count:,} windows, which is too many. Use "
+                "a longer window, or select a period with recording.between(start, end)."
             )
         end = last if last > first else first + length
         return cls(np.append(first + length * np.arange(count, dtype=float), end), length)

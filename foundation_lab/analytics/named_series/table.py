@@ -371,8 +371,8 @@ def measures_in(
     names = [name for name in measures_of(timed.rows) if name not in taken]
     if not names:
         raise ValueError(
-            "the frame has no column of numbers beside its times and identifiers; name one with "
-            "column=, or count its rows with analytics.tumbling"
+            "The dataframe has no numeric columns other than times and identifiers. Select a "
+            "column with column=, or count rows with analytics.tumbling."
         )
     return names
 

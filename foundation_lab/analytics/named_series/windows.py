@@ -197,7 +197,7 @@ def _of_first_window(start: float | None, length: float) -> list[str]:
     if start is None or length + start >= _NEARLY_WHOLE * length:
         return []
     covered = share_text(round((length + start) / length, 2))
-    return [f"the rows cover only {covered} of the first window, so its rate is too low"]
+    return [f"the rows cover only {covered} of the first window, so its rate is underestimated"]
 
 
 def _of_last_window(timed: Timed[Any], windows: pl.DataFrame, length: float) -> list[str]:
@@ -211,7 +211,7 @@ def _of_last_window(timed: Timed[Any], windows: pl.DataFrame, length: float) -> 
     if covered + _ROWS_IN_WINDOW * usual_gap >= _NEARLY_WHOLE * length:
         return []
     text = timed.length_text(covered) if timed.about.in_model_time else duration_text(covered)
-    return [f"the rows end {text} into the last window, so its rate is too low"]
+    return [f"the rows end {text} into the last window, so its rate is underestimated"]
 
 
 def _column_or_series(frame: Any, column: str | None) -> str | None:
@@ -312,16 +312,16 @@ def _first_window_start(time: pl.Series, width: float) -> float:
 def _windows(time: pl.Series, width: float, start: float) -> pl.Series:
     """Return the number of the window of each event; it is negative before the start."""
     if not math.isfinite(start):
-        raise ValueError(f"start={start!r} must be finite; give a time in seconds such as 0.0")
+        raise ValueError(
+            f"start={start!r} is invalid. Expected a finite time in seconds, such as 0.0."
+        )
     return window_numbers(time, width, start).cast(pl.Int64).alias("window")
 
 
 def _last_window(windows: pl.Series, width: float, start: float, end: float | None) -> int:
     if end is not None:
         if not start < end < math.inf:
-            raise ValueError(
-                f"end={end!r} must be finite and after start={start!r}; give a later end"
-            )
+            raise ValueError(f"end={end!r} must be finite and after start={start!r}.")
         ends = pl.Series([float(start), float(end)])
         return math.ceil((end - start) / width - tolerance(ends, width)) - 1
     last = windows.max()
@@ -393,7 +393,10 @@ def align(
     end = timed.seconds(end, "end")
     windows = tumbled(known, length, column, by, start=start, end=end, given=frame)
     if (windows[by].cast(pl.String) == "time").any():
-        raise ValueError(f"by={by!r} holds a series called 'time'; rename that series first")
+        raise ValueError(
+            f"by={by!r} contains a series named 'time', which conflicts with the time column. "
+            "Rename that series first."
+        )
     values = windows.select(
         pl.col(by),
         pl.col("start").alias("time"),
@@ -535,9 +538,12 @@ def red_metrics(
     notes = [*warnings, *_of_last_window(timed, ratios, length)]
     if not is_success.all():
         kind = kind_of_rows(calls)
-        notes.append(f"durations are those of the successful {kind.plural if kind else 'calls'}")
+        notes.append(f"durations cover only successful {kind.plural if kind else 'calls'}")
     elif (kind := kind_of_rows(calls)) and kind.name not in KINDS:
-        notes.append("an own event has failed only if its field error or outcome says so")
+        notes.append(
+            "a custom event counts as failed only if its `error` or `outcome` field indicates a "
+            "failure"
+        )
     return timed.noting(*notes).summary(result, "time")
 
 
@@ -553,9 +559,9 @@ def _equal(outcomes: pl.Series, success: Any) -> pl.Series:
     """Return whether each outcome is the one of a success; refuse outcomes of another type."""
     if outcomes.dtype != pl.Null and (outcomes.dtype in _TEXT) != isinstance(success, str):
         raise ValueError(
-            f"success={success!r} cannot be compared with {outcomes.name!r}, which holds "
-            f"{outcomes.dtype}; give the value of a successful call, such as "
-            f"{outcomes.drop_nulls().first()!r}"
+            f"success={success!r} cannot be compared with column {outcomes.name!r} of type "
+            f"{outcomes.dtype}. Pass the value that marks a successful call, such as "
+            f"{outcomes.drop_nulls().first()!r}."
         )
     is_success: pl.Series = outcomes.eq_missing(success)
     return is_success

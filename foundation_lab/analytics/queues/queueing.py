@@ -93,8 +93,8 @@ def erlang_c(offered_load: float, servers: int) -> float:
     servers = require_count("servers", servers, least=1)
     if offered_load >= servers:
         raise ValueError(
-            f"offered_load={offered_load!r} reaches servers={servers!r}, so the queue grows "
-            "without limit; add servers or lower the load"
+            f"offered_load={offered_load!r} must be less than servers={servers!r}, or the queue "
+            "grows without limit. Add servers or reduce the load."
         )
     blocked = erlang_b(offered_load, servers)
     return blocked / (1 - offered_load / servers * (1 - blocked))
@@ -287,8 +287,8 @@ def _load(arrival_rate: float, mean_service: float) -> float:
     load = arrival_rate * mean_service
     if load >= 1:
         raise ValueError(
-            f"arrival_rate={arrival_rate!r} times mean_service={mean_service!r} reaches 1, so the "
-            "queue grows without limit; lower one of them"
+            f"arrival_rate={arrival_rate!r} times mean_service={mean_service!r} must be less than "
+            "1, or the queue grows without limit. Reduce one of them."
         )
     return load
 

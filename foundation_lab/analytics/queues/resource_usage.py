@@ -107,7 +107,7 @@ def resource_usage(
             whole utilisation. Stores and containers have no level by group, and services no rows.
         start: The end of the warm-up; by default the `warm_up` of the recording, if any.
         end: By default the end of the recording, or the last row of a frame.
-        window: A length of time, for the figures over time. There is then a row for each resource
+        window: A duration, to get the metrics over time. There is then a row for each resource
             and window: `time` (its start), `resource`, `kind`, `requests`, `utilisation`,
             `mean_level`, `mean_queue`, the `mean_wait` of the requests granted in it, `role`, and
             the `mean_item_wait` of the items that were taken from a queue in it.
@@ -136,7 +136,7 @@ def resource_usage(
         - `withdrawn`, `preempted`: requests that gave up waiting, or lost their slot
         - `still_waiting`: the queue at the end, also with requests from before `start`
         - `granted_share`: the share of the requests that were granted, on which the waits rest
-        - `rejected`: requests that a service refused on arrival
+        - `rejected`: requests that a service rejected on arrival
         - `waits_for`: the resource that its holders wait for, if that is why it is full; or
           ``busy agents`` or ``other processes``, which have no rows
         - `is_bottleneck`: whether enlarging it should save the most time. The waits that it causes
@@ -191,14 +191,15 @@ def resource_usage(
     changes, back = _changes(recording, groups)
     if not has_first_states(changes):
         raise ValueError(
-            "the events lack the creation of a resource, as those of a part of a run do; give the "
-            "whole recording, and choose the period with start and end"
+            "A resource's creation event is missing, probably because the events cover only part "
+            "of a run. Pass the whole recording, and select the period with start= and end=."
         )
     usage = _in_period(recording, changes, start, end)
     about = _about(usage, groups)
     if groups and (window is not None or (changes.is_empty() and usage.history.resources)):
         raise ValueError(
-            f"by={by!r} works only for SimPy's resources, and without window; leave it out"
+            f"by={by!r} is supported only for SimPy resources, and cannot be combined with "
+            "window=. Omit by=."
         )
     if window is not None:
         rows = _over_time(usage, window)
@@ -308,7 +309,9 @@ def _groups(by: str | Sequence[str]) -> list[str]:
     given = dict.fromkeys([by] if isinstance(by, str) else by)
     groups = [name for name in given if name not in _EACH_ROW]
     if not set(groups) <= set(_GROUPS):
-        raise ValueError(f"by={by!r}; give 'owner' for the kind of process, 'priority', or both")
+        raise ValueError(
+            f"by={by!r} is invalid. Expected 'owner' (the process type), 'priority', or both."
+        )
     return groups
 
 
@@ -317,9 +320,14 @@ def _about(usage: Usage, groups: list[str]) -> About:
     about, resources = About("resource_usage", title, groups=tuple(groups)), usage.history.resources
     recording, count = usage.recording, count_text(len(resources), "resource")
     if not resources:
-        note = "no service has slots, and there are no SimPy resources; lab.record records them"
+        note = (
+            "no capacity-limited services or SimPy resources were recorded; use lab.record to "
+            "record a SimPy model"
+        )
         if recording is not None and recording.facts.files:
-            note = "imported calls do not state capacities or queues; lab.learn estimates them"
+            note = (
+                "imported calls contain no capacity or queue data; use lab.learn to estimate them"
+            )
         return replace(about, notes=(note,))
     if recording is None or _is_in_model_time(recording):
         rows = f"{count} from time {usage.first:,g} to {usage.last:,g}"
@@ -327,7 +335,7 @@ def _about(usage: Usage, groups: list[str]) -> About:
     notes = list(_on_stores(usage))
     if not all(each.is_complete for each in resources):
         notes.append(
-            "this recording lacks the requests that had not ended, so queues may be too short; "
+            "this recording omits unfinished requests, so queue lengths may be underestimated; "
             "run the model again"
         )
     return replace(
@@ -344,11 +352,19 @@ def _on_stores(usage: Usage) -> tuple[str, ...]:
     """Return a note on the figures of stores that are easily misread."""
     stores = [resource for resource in usage.history.resources if resource.kind == "store"]
     if any(store.role == QUEUE for store in stores):
-        return ("the gets of a queue are idle workers, and its jobs wait for mean_item_wait",)
-    if any(store.role is None and not store.lost for store in stores):
-        remedy = "give the recording" if usage.recording is None else "record the model again"
         return (
-            Note("the waits of a store are those of its gets", f"for those of its items, {remedy}"),
+            (
+                "for a queue, pending gets represent idle workers, and mean_item_wait is the jobs' "
+                "waiting time"
+            ),
+        )
+    if any(store.role is None and not store.lost for store in stores):
+        remedy = "pass the recording" if usage.recording is None else "record the model again"
+        return (
+            Note(
+                "a store's waiting times refer to its get requests",
+                f"for item waiting times, {remedy}",
+            ),
         )
     return ()
 
@@ -378,7 +394,9 @@ def _is_in_model_time(source: object) -> bool:
 
 def _require_number(name: str, value: object) -> float:
     if not isinstance(value, Real) or math.isnan(value):
-        raise ValueError(f"{name}={value!r}; give a number in the model's own unit of time")
+        raise ValueError(
+            f"{name}={value!r} is invalid. Expected a number in the model's time unit."
+        )
     return float(value)
 
 
@@ -408,7 +426,8 @@ def _in_period(
     first = usage.first if start is None else max(time_of("start", start), begin)
     if (start, end) != (None, None) and first >= last:
         raise ValueError(
-            f"start={start!r}, end={end!r}: no time is left between {first:g} and {last:g}"
+            f"start={start!r}, end={end!r} selects an empty period ({first:g} to {last:g}). Pass "
+            "an interval within the run."
         )
     return replace(usage, first=float(first), last=float(last))
 
@@ -420,7 +439,10 @@ def _changes(source: Any, groups: list[str]) -> tuple[pl.DataFrame, Callable[[pl
         changes = source.frame(StoredName(EVENT), [name for name in columns if name != "priority"])
         source = _with_priorities(changes, source) if "priority" in groups else changes
     elif isinstance(source, Sequence) and source and isinstance(source[0], Recording):
-        raise TypeError("these are the recordings of all environments; give one, such as runs[0]")
+        raise TypeError(
+            "Expected a single recording, got a sequence of recordings. Select one, such as "
+            "runs[0]."
+        )
     frame, back = as_polars(source)
     require_columns(frame, "recording", columns)
     texts = pl.col("resource", "change", "action").cast(pl.String)
@@ -431,8 +453,8 @@ def _changes(source: Any, groups: list[str]) -> tuple[pl.DataFrame, Callable[[pl
 def _with_priorities(changes: pl.DataFrame, recording: Recording) -> pl.DataFrame:
     if _PRIORITIES not in recording.counts and not changes.is_empty():
         raise ValueError(
-            "by='priority': no request of this recording has a number as its priority. If an "
-            "earlier version recorded the model, run it again"
+            "by='priority' requires requests with numeric priorities, but this recording has "
+            "none. If it was recorded with an earlier version, run the model again."
         )
     given = recording.frame(StoredName(_PRIORITIES), ["request", "priority"])
     priority = pl.col("request").replace_strict(

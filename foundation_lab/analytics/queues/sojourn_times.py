@@ -114,16 +114,16 @@ def littles_law(
     backwards = sojourns.filter(pl.col("end") < pl.col("start"))
     if backwards.height > 0:
         raise ValueError(
-            f"end={backwards['end'][0]!r} lies before start={backwards['start'][0]!r} "
-            f"in {backwards.height} rows; "
-            "swap the columns or correct those rows"
+            f"end={backwards['end'][0]!r} is before start={backwards['start'][0]!r} (affected "
+            f"rows: {backwards.height}). Swap the columns, or correct those rows."
         )
     begin, finish = (
         _horizon(sojourns) if horizon is None else (timed.seconds(e, "horizon") for e in horizon)
     )
     if not -math.inf < begin < finish < math.inf:
         raise ValueError(
-            f"horizon={(begin, finish)!r} is empty or infinite; give a start before a finite end"
+            f"horizon={(begin, finish)!r} is invalid. Expected finite (start, end) times with "
+            "start < end."
         )
 
     in_system = pl.col("end").is_null() | (pl.col("end") > begin)
@@ -142,8 +142,8 @@ def littles_law(
 def _horizon(sojourns: pl.DataFrame) -> tuple[float, float]:
     if sojourns.is_empty() or sojourns["end"].null_count() > 0:
         raise ValueError(
-            "horizon=None needs at least one row, and an end in every row; "
-            "give horizon=(start, end) in seconds"
+            "Cannot infer the horizon, because the dataframe is empty or some rows have no end "
+            "time. Pass horizon=(start, end) in seconds."
         )
     return sojourns.select(pl.col("start").min(), pl.col("end").max()).row(0)
 

@@ -99,8 +99,8 @@ def batch_means(values: Values, batches: int = 20) -> list[float]:
     size = len(series) // batches
     if size == 0:
         raise ValueError(
-            f"values holds {len(series)} numbers for batches={batches!r}; "
-            "give more values or fewer batches"
+            f"Cannot split {len(series)} values into batches={batches!r}. Pass more values, or "
+            "use fewer batches."
         )
     kept = series[len(series) - size * batches :]
     return [float(mean) for mean in kept.reshape(batches, size).mean(axis=1)]
@@ -137,7 +137,7 @@ def confidence_interval(
     confidence = require_confidence(confidence)
     values = finite("means", as_floats("means", means))
     if len(values) < 2:
-        raise ValueError(f"means holds {len(values)} numbers; an interval needs at least 2")
+        raise ValueError(f"A confidence interval requires at least 2 means, got {len(values)}.")
     mean = float(np.mean(values))
     error, degrees = mean_error(values)
     half_width = float(stdtrit(degrees, (1 + confidence) / 2)) * error
@@ -154,7 +154,9 @@ def finite(argument: str, values: Values) -> NDArray[np.float64]:
         values = as_polars(unmixed(values))[0].sort("time")["duration"].drop_nulls()
     array = as_floats(argument, values)
     if not np.isfinite(array).all():
-        raise ValueError(f"{argument} holds null, NaN or infinity; leave those values out")
+        raise ValueError(
+            f"{argument} must not contain null, NaN or infinity. Drop those entries first."
+        )
     return array
 
 
@@ -220,11 +222,11 @@ def run_length(
     confidence = require_confidence(confidence)
     series = finite("values", values)
     if len(series) < 2:
-        raise ValueError(f"values holds {len(series)} numbers; give a pilot run of at least 2")
+        raise ValueError(f"The pilot run must have at least 2 values, got {len(series)}.")
     series = series / magnitude(series)
     mean = float(series.mean())
     if mean == 0:
-        raise ValueError("values have a mean of 0, of which precision cannot be a share")
+        raise ValueError("Relative precision is undefined, because the values have a mean of 0.")
     wanted = precision * abs(mean) / float(ndtri((1 + confidence) / 2))
     return max(1, math.ceil(correlation_time(series) * float(series.var(ddof=1)) / wanted**2))
 
@@ -385,7 +387,9 @@ def steady_state(
     schema: dict[str, Any] = {name: rows.schema[name] for name in groups} | _SCHEMA
     means = pl.DataFrame(found, schema=schema, orient="row")
     if means["is_too_short"].any():
-        timed = timed.noting("where is_too_short is true, the values have not settled; run longer")
+        timed = timed.noting(
+            "where is_too_short is true, the values have not settled; use a longer run"
+        )
     if (means["count"] > CLEARLY_CORRELATED * means["effective"]).any():
         caution = Note(
             statement_of(rests_on_one_run(frame)), f"{next_step(frame)} with `lab.percentiles`"

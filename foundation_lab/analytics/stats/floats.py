@@ -93,7 +93,7 @@ def tick_count(argument: str, length: float) -> int:
     """
     count = round(length * _PER_SECOND)
     if length > 0 and count == 0:
-        raise ValueError(f"{argument}={length!r} is under a nanosecond; give at least 1e-9")
+        raise ValueError(f"{argument}={length!r} is shorter than a nanosecond. Use at least 1e-9.")
     return count
 
 

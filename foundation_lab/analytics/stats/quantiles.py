@@ -48,7 +48,7 @@ def as_quantiles(q: float | NumberList) -> Sequence[float]:
     """
     several: Any = [q] if np.ndim(q) == 0 else q
     if any(isinstance(each, str) for each in several):
-        raise ValueError(f"q={q!r} is not a number; write the 99th percentile as 0.99")
+        raise ValueError(f"q={q!r} is not a number. For the 99th percentile, pass 0.99.")
     return cast("Sequence[float]", several)
 
 
@@ -59,13 +59,15 @@ def quantile_names(q: Sequence[float]) -> list[str]:
         ValueError: `q` is empty, has a duplicate or a value outside 0 to 1.
     """
     if len(q) == 0:
-        raise ValueError(f"q={q!r} is empty; give at least one quantile such as 0.5")
+        raise ValueError(f"q={q!r} is empty. Pass at least one quantile, such as 0.5.")
     for each in q:
         if not 0 <= each <= 1:
-            raise ValueError(f"q={each!r} is outside 0 to 1; write the 99th percentile as 0.99")
+            raise ValueError(
+                f"q={each!r} is not between 0 and 1. For the 99th percentile, pass 0.99."
+            )
     names = [_name(each) for each in q]
     if len(set(names)) < len(names):
-        raise ValueError(f"q={tuple(q)!r} has a duplicate; give each quantile once")
+        raise ValueError(f"q={tuple(q)!r} contains duplicates. List each quantile only once.")
     return names
 
 

@@ -169,7 +169,8 @@ class Usage:
         count = max(math.ceil(round((self.last - self.first) / window, 9)), 1)
         if count * max(len(self.history.resources), 1) > _MOST_WINDOWS:
             raise ValueError(
-                f"a window of {window:g} gives {count:,} rows for each resource; give a longer one"
+                f"A window of {window:g} would produce {count:,} rows per resource, which is too "
+                "many. Use a longer window."
             )
         return np.append(self.first + window * np.arange(count), self.last)
 

@@ -108,7 +108,7 @@ def test_service_map_has_callers_counts_and_errors(calls):
 
 
 def test_unknown_correlation_id_is_rejected(calls):
-    with pytest.raises(ValueError, match="correlation_id='nothing' has no calls"):
+    with pytest.raises(ValueError, match=r"No calls .* correlation_id='nothing'"):
         critical_path(calls, "nothing")
 
 

@@ -63,14 +63,14 @@ def test_semi_and_anti_join_add_no_columns() -> None:
 
 
 def test_unknown_join_type_is_rejected() -> None:
-    with pytest.raises(ValueError, match=r"how='outer' is unknown; give one of inner, left, full"):
+    with pytest.raises(ValueError, match=r"how='outer' .* inner, left, full"):
         correlate(ASKED, ANSWERED, how="outer")  # type: ignore[arg-type]
 
 
 def test_suffix_that_causes_duplicate_columns_is_rejected() -> None:
-    with pytest.raises(ValueError, match=r"suffix='' would make a second column 'time'"):
+    with pytest.raises(ValueError, match=r"suffix='' .* duplicate column 'time'"):
         correlate(ASKED, ANSWERED, suffix="")
-    with pytest.raises(ValueError, match=r"would make a second column 'time_2'"):
+    with pytest.raises(ValueError, match=r".* duplicate column 'time_2'"):
         correlate(ASKED.with_columns(time_2=0.0), ANSWERED, suffix="_2")
 
 
@@ -119,5 +119,5 @@ def test_causes_and_effects_follow_the_chain_of_events():
 
 @pytest.mark.parametrize("analysis", [causes, effects])
 def test_unknown_event_is_refused(analysis):
-    with pytest.raises(ValueError, match="sequence=99 is not an event of the frame"):
+    with pytest.raises(ValueError, match=r"No event .* sequence=99"):
         analysis(EVENTS, 99)

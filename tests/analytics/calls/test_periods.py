@@ -60,13 +60,13 @@ REAL_CALLS = {
 
 @pytest.mark.parametrize("name", PROBABLY_PERIODS)
 def test_probable_periods_give_a_warning(name):
-    with pytest.warns(UserWarning, match=r"a row every \d+ s, and each row counts as one call"):
+    with pytest.warns(UserWarning, match=r"a row every \d+ s.* counted as one call"):
         require_one_row_per_call(PROBABLY_PERIODS[name]())
 
 
 @pytest.mark.parametrize("name", PERIODS)
 def test_periods_are_refused(name):
-    with pytest.raises(TypeError, match="windows, not calls; give the frame before"):
+    with pytest.raises(TypeError, match=r"one row per call.* before resample"):
         require_one_row_per_call(PERIODS[name]())
 
 
@@ -87,5 +87,5 @@ def test_calls_give_no_warning(name):
     ],
 )
 def test_each_function_that_counts_calls_checks_its_frame(function):
-    with pytest.raises(TypeError, match="windows, not calls"):
+    with pytest.raises(TypeError, match="one row per call"):
         function(PERIODS["statistics"]())

@@ -165,7 +165,7 @@ def test_the_id_of_any_row_of_the_requests_is_explained(kind):
     run = kinds.KINDS[kind]()
     caption = about_of(analytics.causes(run, run.requests["correlation_id"][-1])).caption
     assert caption.startswith("The vote" if kind == "agents" else "The request")
-    with pytest.raises(UnknownName, match=r"correlation_id of recording\.requests"):
+    with pytest.raises(UnknownName, match=r"correlation_id from recording\.requests"):
         analytics.causes(run, "nothing")
 
 

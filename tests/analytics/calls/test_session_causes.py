@@ -42,7 +42,7 @@ def test_what_changed_compares_sessions_also_beside_requests():
     assert (finding.slice, finding.ratio) == ("all votes", pytest.approx(5))
     assert analytics.what_changed(near, far).regressions[0].slice == "all votes"
     assert "recording.sessions" in about_of(analytics.percentiles(near, by="service")).caption
-    with pytest.raises(ValueError, match="two of a kind"):
+    with pytest.raises(ValueError, match="same kind of work"):
         analytics.what_changed(near, far.sessions)
 
 

@@ -64,7 +64,7 @@ def test_a_wait_for_a_call_that_hangs_is_not_blamed_on_another_call():
 
 def test_recording_without_servers_has_no_pools_and_a_frame_is_refused():
     assert analytics.worker_pools(Simulation().recording).is_empty()
-    with pytest.raises(TypeError, match="give the recording itself"):
+    with pytest.raises(TypeError, match="the recording itself"):
         analytics.worker_pools(Simulation().recording.calls)
 
 

@@ -225,12 +225,12 @@ def test_values_stay_text_in_html_and_in_terminals():
 @pytest.mark.parametrize(
     ("after", "options", "message"),
     [
-        (AFTER.clear(), {}, "after has no requests"),
-        (AFTER.select("time"), {}, "neither a column 'duration' nor 'outcome'"),
-        (AFTER.with_columns(outcome=200), {}, "the outcome 200"),
-        (AFTER, {"by": "pods"}, "did you mean 'pod'"),
-        (AFTER, {"measures": ["speed"]}, "one or more of latency"),
-        (AFTER, {"confidence": 95}, "between 0 and 1"),
+        (AFTER.clear(), {}, "'after' side has no requests"),
+        (AFTER.select("time"), {}, "'duration' or 'outcome'"),
+        (AFTER.with_columns(outcome=200), {}, "outcome 200"),
+        (AFTER, {"by": "pods"}, "Did you mean 'pod'"),
+        (AFTER, {"measures": ["speed"]}, "one or more of: latency"),
+        (AFTER, {"confidence": 95}, "> 0 and < 1"),
     ],
 )
 def test_unusable_arguments_are_refused(after, options, message):

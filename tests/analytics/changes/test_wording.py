@@ -100,5 +100,5 @@ def test_sessions_are_compared_only_with_sessions_and_named_by_their_protocol():
     found = what_changed(votes, votes)
     assert (found.noun, "session_id" in found.columns) == ("vote", False)
     assert "votes on each side" in found.notes[0]
-    with pytest.raises(ValueError, match="one side has requests, the other sessions"):
+    with pytest.raises(ValueError, match="requests with agent sessions"):
         what_changed(requests, votes)

@@ -128,5 +128,5 @@ def test_rates_of_a_table_without_rows_are_empty() -> None:
 
 def test_error_of_rates_names_the_column_of_the_user() -> None:
     calls = pl.DataFrame({"time": [0.0], "took": ["1 s"], "outcome": ["ok"]})
-    with pytest.raises(ValueError, match="column='took' holds String, not numbers"):
+    with pytest.raises(ValueError, match="column='took' must be numeric, got String"):
         red_metrics(calls, "took")

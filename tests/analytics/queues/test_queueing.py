@@ -78,20 +78,20 @@ def test_queue_without_arrivals_has_no_wait() -> None:
 
 
 def test_overloaded_queue_is_rejected() -> None:
-    with pytest.raises(ValueError, match=r"offered_load=2.0 reaches servers=2"):
+    with pytest.raises(ValueError, match=r"offered_load=2.0 must be less than servers=2"):
         mmc(2.0, 1.0, 2)
 
 
 def test_invalid_rates_and_servers_are_rejected() -> None:
-    with pytest.raises(ValueError, match=r"arrival_rate=-1.0 must be finite and at least 0"):
+    with pytest.raises(ValueError, match=r"arrival_rate=-1.0 .* finite number >= 0"):
         mm1(-1.0, 1.0)
-    with pytest.raises(ValueError, match=r"service_rate=0.0 must be finite and above 0"):
+    with pytest.raises(ValueError, match=r"service_rate=0.0 .* finite number > 0"):
         mm1(1.0, 0.0)
-    with pytest.raises(ValueError, match=r"servers=0 must be a whole number; give 1 or more"):
+    with pytest.raises(ValueError, match=r"servers=0 .* integer >= 1"):
         mmc(1.0, 1.0, 0)
-    with pytest.raises(ValueError, match=r"servers=2.0 must be a whole number"):
+    with pytest.raises(ValueError, match=r"servers=2.0 .* an integer"):
         erlang_b(1.0, 2.0)  # type: ignore[arg-type]
-    with pytest.raises(ValueError, match=r"offered_load=nan must be finite"):
+    with pytest.raises(ValueError, match=r"offered_load=nan .* finite"):
         erlang_c(math.nan, 2)
 
 
@@ -176,11 +176,13 @@ def test_processor_sharing_time_is_proportional_to_the_work() -> None:
 
 
 def test_overload_of_a_single_server_is_rejected() -> None:
-    with pytest.raises(ValueError, match=r"arrival_rate=2.0 times mean_service=0.5 reaches 1"):
+    with pytest.raises(
+        ValueError, match=r"arrival_rate=2.0 times mean_service=0.5 must be less than 1"
+    ):
         mg1(2.0, 0.5, 1.0)
-    with pytest.raises(ValueError, match=r"reaches 1, so the queue grows without limit"):
+    with pytest.raises(ValueError, match=r"less than 1, or the queue grows without limit"):
         priority_waits([0.5, 0.5], 1.0)
-    with pytest.raises(ValueError, match=r"room=1 must be a whole number; give 2 or more"):
+    with pytest.raises(ValueError, match=r"room=1 .* integer >= 2"):
         mmck(1.0, 1.0, 2, 1)
 
 

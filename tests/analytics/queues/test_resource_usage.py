@@ -67,11 +67,11 @@ def test_mistakes_name_their_remedy(tmp_path):
     runs = recorded()
     with pytest.raises(TypeError, match=r"runs\[0\]"):
         analytics.resource_usage(runs)
-    with pytest.raises(ValueError, match="no time is left"):
+    with pytest.raises(ValueError, match="empty period"):
         analytics.resource_usage(runs[0], start=18)
-    with pytest.raises(ValueError, match="give the whole recording"):
+    with pytest.raises(ValueError, match="the whole recording"):
         analytics.resource_usage(lab.load(runs[0].between(2, 9).save(tmp_path / "period")))
-    with pytest.raises(ValueError, match="own unit of time"):
+    with pytest.raises(ValueError, match="model's time unit"):
         analytics.resource_usage(runs[0], start="5m")
 
 
@@ -91,9 +91,9 @@ def test_windows_of_a_model_are_in_its_own_unit_and_have_no_groups():
     (run,) = recorded()
     assert analytics.resource_usage(run, window=8)["utilisation"].to_list() == [1, 0.5, 0]
     assert about_of(analytics.resource_usage(run, by="owner")).groups == ("owner",)
-    with pytest.raises(ValueError, match="own unit of time"):
+    with pytest.raises(ValueError, match="model's time unit"):
         analytics.resource_usage(run, window="8s")
-    with pytest.raises(ValueError, match="without window"):
+    with pytest.raises(ValueError, match="combined with window"):
         analytics.resource_usage(run, window=8, by="owner")
 
 

@@ -60,10 +60,10 @@ def test_empty_system_has_a_mean_number_of_0() -> None:
 
 def test_horizon_is_required_for_open_sojourns_and_empty_frames() -> None:
     for frame in (stays([]), pl.DataFrame({"start": [0.0], "end": [None]})):
-        with pytest.raises(ValueError, match="horizon=None needs at least one row"):
+        with pytest.raises(ValueError, match="infer the horizon"):
             littles_law(frame)
 
 
 def test_empty_horizon_is_rejected() -> None:
-    with pytest.raises(ValueError, match=r"horizon=\(1.0, 1.0\) is empty"):
+    with pytest.raises(ValueError, match=r"horizon=\(1.0, 1.0\) .* start < end"):
         littles_law(stays([(0.0, 2.0)]), horizon=(1.0, 1.0))

@@ -70,10 +70,10 @@ def test_the_interval_of_the_steady_state_holds_the_true_mean():
 @pytest.mark.parametrize(
     ("values", "options", "message"),
     [
-        ([1.0], {}, "give a pilot run of at least 2"),
+        ([1.0], {}, "pilot run .* at least 2"),
         ([1.0, -1.0], {}, "have a mean of 0"),
-        ([1.0, 2.0], {"precision": 0}, "precision=0 must be finite and above 0"),
-        ([1.0, np.nan], {}, "values holds null, NaN or infinity"),
+        ([1.0, 2.0], {"precision": 0}, "precision=0 .* finite number > 0"),
+        ([1.0, np.nan], {}, "values must not contain null, NaN or infinity"),
     ],
 )
 def test_a_length_that_cannot_be_told_is_refused(values, options, message):
@@ -83,7 +83,7 @@ def test_a_length_that_cannot_be_told_is_refused(values, options, message):
 
 def test_group_with_the_name_of_a_needed_column_is_refused():
     run = pl.DataFrame({"time": [0, 1], "duration": [1.0, 2.0], "value": ["a", "b"]})
-    with pytest.raises(ValueError, match="by='value' has the name of a result column"):
+    with pytest.raises(ValueError, match="by='value' conflicts with a result column"):
         steady_state(run, by="value")
 
 
@@ -123,15 +123,15 @@ def test_batch_intervals_cover_the_true_mean_at_the_confidence_level() -> None:
 
 
 def test_too_few_values_are_rejected() -> None:
-    with pytest.raises(ValueError, match=r"values holds 3 numbers for batches=20"):
+    with pytest.raises(ValueError, match=r"3 values into batches=20"):
         batch_means([1.0, 2.0, 3.0])
-    with pytest.raises(ValueError, match=r"means holds 1 numbers; an interval needs at least 2"):
+    with pytest.raises(ValueError, match=r"at least 2 means, got 1"):
         confidence_interval([1.0])
-    with pytest.raises(ValueError, match=r"batches=1 must be a whole number; give 2 or more"):
+    with pytest.raises(ValueError, match=r"batches=1 .* integer >= 2"):
         batch_means([1.0, 2.0], batches=1)
 
 
 @pytest.mark.parametrize("value", [None, math.nan, math.inf])
 def test_values_that_are_not_finite_are_rejected(value: float | None) -> None:
-    with pytest.raises(ValueError, match="values holds null, NaN or infinity"):
+    with pytest.raises(ValueError, match="values must not contain null, NaN or infinity"):
         batch_means(pl.Series([1.0, value]), batches=2)

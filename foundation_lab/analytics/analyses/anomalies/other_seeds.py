@@ -31,20 +31,23 @@ if TYPE_CHECKING:
 def require_reruns(data: Any, seeds: object) -> None:
     """Raise an error unless `seeds` is valid, and every run in `data` can be rerun."""
     if isinstance(seeds, bool) or not isinstance(seeds, Integral):
-        raise TypeError(f"seeds={seeds!r} is not a number of runs. Pass an integer, such as 6.")
+        raise TypeError(f"seeds={seeds!r} is not an integer. Pass the number of runs, such as 6.")
     if int(seeds) < FEWEST_SEEDS:
         raise ValueError(f"seeds={seeds} is too few to compare runs. Pass at least {FEWEST_SEEDS}.")
     if isinstance(data, Sweep):
-        raise TypeError("A sweep already has its seeds. Omit seeds=, or pass it to lab.sweep.")
+        raise TypeError(
+            "seeds= does not apply to sweep results. Omit it, or pass it to lab.sweep instead."
+        )
     for run in _runs_in(data):
         if not isinstance(run, Recording):
             raise TypeError(
-                f"seeds={seeds} reruns a model, but a {type(run).__name__} has none. "
-                "Omit seeds=, or pass the result of lab.run(model)."
+                f"seeds={seeds} requires a model to rerun, got {type(run).__name__}. Omit seeds=, "
+                "or pass the result of lab.run(model)."
             )
         if obstacle := obstacle_to_other_seeds(run):
             raise InvalidRecording(
-                f"seeds={seeds} reruns a model, but the recording {run.facts.name!r} {obstacle}."
+                f"seeds={seeds} requires rerunning the model, but the recording "
+                f"{run.facts.name!r} {obstacle}."
             )
 
 

@@ -27,13 +27,13 @@ TOO_LITTLE_DATA: Final = "too little data to detect anomalies"
 STUCK_WORK_IS_MISSING: Final = "no anomalies in the work that ended, but other work got stuck"
 
 ONLY_SINGLE_VALUES: Final = Note(
-    "these arguments select the search for single values, which misses outages and slow periods",
-    "omit them to find periods, or confirm with `method='values'`",
+    "with these arguments, only individual outliers are detected, not outages or slow periods",
+    "omit them to detect periods, or pass `method='values'` to confirm",
 )
 
 SEED_HAS_NO_EFFECT: Final = Note(
     "another seed produced an identical run, so the result is based on one run",
-    "if the model is random, give it a `seed` parameter and use `Simulation(seed=seed)`",
+    "if the model is random, add a `seed` parameter and use `Simulation(seed=seed)`",
 )
 
 _MOST_NAMED: Final = 3

@@ -62,6 +62,9 @@ def breakdown(
         ('dispatch_jobs', 'waiting')
     """
     if isinstance(run, Aggregates):
-        raise TypeError("a breakdown needs the events of a run; use lab.run, not lab.aggregate")
+        raise TypeError(
+            "A breakdown requires recorded events, which lab.aggregate does not keep. Use lab.run "
+            "instead."
+        )
     examine = partial(stages.examine, names=as_names(stream))
     return stages.conclude(study_of("breakdown", run, Query(start=start, end=end), examine))

@@ -58,7 +58,7 @@ _CAUSES_AND_REMEDIES: Final = {
         "if it does, use `agent.request` and reply from the handler",
     ),
     HELD_REQUEST: (
-        "an agent keeps a request and replies later",
+        "an agent defers its reply to a request",
         "reply from the handler to separate them",
     ),
     UNKNOWN_TIMEOUT: (

@@ -34,7 +34,7 @@ def chosen_streams(run: Recording, names: Sequence[str]) -> list[Stream]:
     if run.facts.is_of_application:
         return _spans_of_application(run, span_tree(run), names)
     if obstacle := obstacle_to_derived_work(run):
-        raise ValueError(f"a breakdown needs journeys, which are unknown: {obstacle}")
+        raise ValueError(f"A breakdown requires journeys, which are not available: {obstacle}")
     names = with_all_journeys(run, names)
     journeys, processes = journey_streams(run), process_streams(run, names)
     known = {name: one for one in (*processes, *journeys) for name in (one.name, one.group)}
@@ -48,15 +48,16 @@ def chosen_streams(run: Recording, names: Sequence[str]) -> list[Stream]:
     wanted = names or ([] if default else list(custom))
     if without_steps := [name for name in wanted if name in custom and name not in known]:
         raise ValueError(
-            f"The stages of {without_steps[0]!r} are unknown. A breakdown needs journeys, or a "
-            "span that one process of a recorded SimPy model runs from start to end. An event "
-            "with a duration does not say where the time was spent."
+            f"The stages of {without_steps[0]!r} are unknown. A breakdown requires journeys, or a "
+            "span that starts and ends in the same SimPy process. An event with a duration does "
+            "not show where the time was spent."
         )
     if not default and not known:
         remedy = f". In a SimPy model, {HOW_TO_DECLARE}" if has_entities(run) else ""
         raise ValueError(
-            "this run has no journeys, which start with a request of a Workload, a message, a "
-            f"session, or a SimPy process of a kind that ends several times{remedy}"
+            "This run has no journeys to break down. A journey starts with a Workload request, a "
+            "message, a session, or a SimPy process whose function runs to completion several "
+            f"times{remedy}."
         )
     for name in names:
         if name not in known:
@@ -75,8 +76,8 @@ def _spans_of_application(
     """Return the named spans, or else the outermost ones."""
     if tree is None:
         raise ValueError(
-            "This saved period may lack the inner spans that started after it. Load the whole "
-            "recording, and pass `start` and `end`."
+            "This recording is an excerpt, so it may be missing inner spans that started later. "
+            "Load the whole recording, and pass `start` and `end`."
         )
     streams = {stream.name: stream for stream in streams_of(run)}
     spans = {name: one for name, one in streams.items() if one.kind.name in tree.callers}

@@ -96,7 +96,7 @@ def examine(source: Source, names: Sequence[str]) -> Summary:
     """Return the stages of the named streams, or of all journeys if `names` is empty."""
     run = source.data
     if not isinstance(run, Recording):
-        raise TypeError("a breakdown needs a run, a dict of runs or a sweep, not a dataframe")
+        raise TypeError("Cannot break down a dataframe. Pass a run, a dict of runs or a sweep.")
     streams = chosen_streams(run, names)
     unfinished = source.scope.unfinished
     if names:

@@ -139,7 +139,7 @@ def of_groups(
         timed = Timed.of(frame, time, usual[0]) if usual else timed
     groups = group_columns(timed.rows, groups)
     if not groups:
-        raise ValueError("by is empty; name a column, or leave it out")
+        raise ValueError("by must not be empty. Pass a column name, or omit the argument.")
     by = groups[0]
     notes: list[str] = []
     relays: list[str] = []
@@ -157,8 +157,8 @@ def of_groups(
     if not timed.column and isinstance(frame, Recording):
         warn(
             Note(
-                "these are correlations of the numbers of calls, which all follow the load",
-                "for those of their durations, give column='duration'",
+                "these are correlations between call counts, which all follow the load",
+                "to correlate latencies instead, pass column='duration'",
             )
         )
     title = "Correlations of mean {}" if timed.column else "Correlations of counts"
@@ -190,11 +190,11 @@ def _set_aside_relays(
     if relays.is_empty():
         return timed, [], []
     names = ", ".join(relays.head(_NAMED)) + ", ..." * (len(relays) > _NAMED)
-    reason = "clients and wrappers repeat the durations of what they call"
+    reason = "clients and wrappers mirror the latency of the services that they call"
     if keeps_all or len(services) - len(relays) < 2:
         return timed, relays.to_list(), [f"{reason}: {names}"]
     others = calls.filter(~pl.col("service").is_in(relays.implode()))
-    return timed.of_rows(others), [], [f"left out: {names}, because {reason}"]
+    return timed.of_rows(others), [], [f"excluded {names}, because {reason}"]
 
 
 def _keep_largest_groups(rows: pl.DataFrame, by: str) -> pl.DataFrame:
@@ -202,8 +202,8 @@ def _keep_largest_groups(rows: pl.DataFrame, by: str) -> pl.DataFrame:
     if len(sizes) <= MOST_GROUPS:
         return rows
     warn(
-        f"by={by!r} has {len(sizes):,} values, too many to compare in pairs; these are the "
-        f"correlations of the {MOST_GROUPS} with the most rows. To choose others, filter the rows"
+        f"by={by!r} has {len(sizes):,} values, too many to compare pairwise. Only the "
+        f"{MOST_GROUPS} largest groups were correlated. Filter the rows to select others."
     )
     largest = sizes.sort("len", descending=True, maintain_order=True).head(MOST_GROUPS)
     return rows.filter(pl.col(by).is_in(largest["group"].implode()))

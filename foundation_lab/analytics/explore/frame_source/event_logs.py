@@ -30,8 +30,8 @@ def require_long_series(rows: pl.DataFrame, keys: Sequence[str]) -> None:
     if not are_snapshots and groups > max(_MOST_SHORT_SERIES, len(rows) / FEWEST_VALUES):
         coarsest = min(keys, key=lambda name: rows[name].n_unique())
         raise ValueError(
-            f"the columns {joined([*map(repr, keys)])} split these {len(rows):,} rows into "
-            f"{groups:,} series, which are too short to analyse; choose the groups yourself, "
+            f"Grouping by {joined([*map(repr, keys)])} splits these {len(rows):,} rows into "
+            f"{groups:,} series, which are too short to analyse. Specify the grouping explicitly, "
             f"such as by={literal(coarsest)}"
         )
 

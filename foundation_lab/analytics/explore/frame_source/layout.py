@@ -27,8 +27,9 @@ def require_split_columns(rows: pl.DataFrame) -> None:
     if separator := re.search(r"[;\t]|(?<=\w)\|(?=\w)", name):
         value = literal(separator[0])
         raise ValueError(
-            f"the dataframe's only column is {name!r:.100}, so its file uses another separator; "
-            f"reload it with sep={value} in pandas or separator={value} in polars"
+            f"The dataframe's only column is {name!r:.100}, so the file was probably read with "
+            f"the wrong separator. Reload it with sep={value} in pandas or separator={value} in "
+            "polars."
         )
 
 

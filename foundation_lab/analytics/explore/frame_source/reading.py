@@ -59,14 +59,14 @@ def read_frame(data: Any, query: Query) -> tuple[Query, Scope, list[Subject]]:
     refuse_several(frame)
     rows = as_polars(frame)[0]
     if rows.is_empty():
-        raise ValueError("the dataframe has no rows")
+        raise ValueError("The dataframe has no rows to analyse.")
     layout.require_split_columns(rows)
     reader = _Reader(frame, query, given=rows, rows=rows)
     try:
         return query, *reader.read()
     except ValueError as error:
         if type(error) is ValueError and (advice := reader.advice()):
-            raise ValueError(f"{error}.\n{advice}") from None
+            raise ValueError(f"{error}\n{advice}") from None
         raise
 
 
@@ -190,14 +190,14 @@ class _Reader:
         ):
             self.time = time
         elif self.query.call.analysis == "correlations" or not (self.is_work or self.query.column):
-            remedy = f"if it is the time, pass {code(f'time={literal(time.name)}')}"
+            remedy = f"if it is the time column, pass {code(f'time={literal(time.name)}')}"
             self.cautions.append(Note(f"{code(time.name)} was analysed as data", remedy))
 
     def _select_requests(self) -> None:
         if names := layout.percentile_columns(self.rows):
             raise ValueError(
-                f'kind="requests" needs one row per request, but the column {names[0]!r} shows '
-                "that these rows are summaries; omit kind= and failed="
+                f'kind="requests" requires one row per request, but the column {names[0]!r} '
+                "indicates that these rows are summaries. Omit kind= and failed=."
             )
         rows = request_logs.flattened(self.rows)
         if self.query.failed is not None:
@@ -206,7 +206,9 @@ class _Reader:
             rows = rows.with_columns(failed.alias(_FAILED))
         self.rows, self.notes = request_logs.only_requests(rows)
         if self.rows.is_empty():
-            raise ValueError("no row is an HTTP or gRPC request; filter the rows to one metric")
+            raise ValueError(
+                "The dataframe contains no HTTP or gRPC requests. Filter the rows to one metric."
+            )
 
     def _parse_numbers(self) -> None:
         query = self.query

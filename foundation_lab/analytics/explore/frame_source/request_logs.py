@@ -140,7 +140,9 @@ def latency_of(rows: pl.DataFrame, frame: object, query: Query) -> Latency:
         return _between(rows, roles["start"], roles["time"], query)
     if len(names) != 1:
         listed = first_few(map(repr, names or rows.columns), 20)
-        raise ValueError(f"cannot tell which column is the latency; pass column=, one of {listed}")
+        raise ValueError(
+            f"Cannot determine the latency column. Pass column= with one of: {listed}."
+        )
     require_columns(rows, "column", names)
     latency = _with_own_unit(rows, rows[names[0]]) or _from_numbers(rows, names[0])
     if query.column is None:
@@ -162,11 +164,17 @@ def _between(rows: pl.DataFrame, start: str, end: str, query: Query) -> Latency:
         parse_times(rows, name, query.call, keeps_scale=False).values for name in (start, end)
     )
     if first.dtype.is_temporal() != last.dtype.is_temporal():
-        raise ValueError(f"only one of {start!r} and {end!r} holds dates; pass column=")
+        raise ValueError(
+            f"Cannot compute latency, because only one of {start!r} and {end!r} contains dates. "
+            "Convert the other, or pass column= to select a latency column."
+        )
     lengths = last - first
     seconds = dataframes.in_seconds(lengths) if lengths.dtype.is_temporal() else lengths
     if (seconds < 0).any():
-        raise ValueError(f"{end!r} is before {start!r} in some rows; drop them, or pass column=")
+        raise ValueError(
+            f"{end!r} is before {start!r} in some rows. Drop those rows, or pass column= to "
+            "select a latency column."
+        )
     note = f"latency is the time from {code(start)} to {code(end)}"
     unfinished = int((first.is_not_null() & last.is_null()).sum())
     caution = f"counted {count_text(unfinished, 'row')} with no {code(end)}, and hence no latency"
@@ -185,7 +193,9 @@ def _with_own_unit(rows: pl.DataFrame, column: pl.Series) -> Latency | None:
     try:
         seconds = read_durations(FrameTable.of(rows), text.drop_nulls())
     except UnreadableCell as error:
-        raise ValueError(f"{error}; correct that value, or drop its row") from None
+        raise ValueError(
+            f"{str(error).removesuffix('.')}. Correct the value, or drop its row."
+        ) from None
     if seconds is None:
         return None
     seconds = with_gaps_of(text, seconds)
@@ -213,7 +223,7 @@ def _on_unknown_unit(name: str) -> str:
     names = joined([code(f"{name}_{unit}") for unit in ("s", "ms", "us", "ns")], " or ")
     return Note(
         f"the unit of {code(name)} is unknown, so latency is shown without one",
-        f"to state it, rename the column to {names}",
+        f"to specify the unit, rename the column to {names}",
     )
 
 
@@ -240,18 +250,18 @@ def failures_in(rows: pl.DataFrame, frame: Any, failed: Any) -> pl.Series:
     else:
         raise TypeError(
             "failed= must be a column name, a boolean Series or array, a polars expression or a "
-            f"function of the dataframe, not {type(failed).__name__}"
+            f"function that takes the dataframe, got {type(failed).__name__}."
         )
     is_binary = mask.dtype.is_numeric() and ((mask == 0) | (mask == 1)).all()
     if mask.dtype != pl.Boolean and not is_binary:
         raise TypeError(
-            f"failed= must be boolean, but holds {mask.dtype}; "
-            'pass a condition, such as failed=df["status"] >= 500'
+            f"failed= must be boolean, got {mask.dtype}. Pass a condition, such as "
+            'failed=df["status"] >= 500'
         )
     if len(mask) != len(rows):
         raise ValueError(
-            f"failed= has {len(mask):,} values, but the dataframe has {len(rows):,} rows; "
-            "compute it from the same dataframe"
+            f"failed= has {len(mask):,} values, but the dataframe has {len(rows):,} rows. Compute "
+            "the mask from the same dataframe."
         )
     return mask.cast(pl.Boolean)
 
@@ -270,6 +280,7 @@ def _aligned(mask: Any, frame: Any) -> Any:
         return mask
     if not (mask.index.is_unique and frame.index.isin(mask.index).all()):
         raise ValueError(
-            "the index of failed= does not match the dataframe; compute it from the same dataframe"
+            "The index of failed= does not match the dataframe's index. Compute the mask from the "
+            "same dataframe."
         )
     return mask.reindex(frame.index)

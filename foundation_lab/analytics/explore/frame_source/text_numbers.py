@@ -31,8 +31,8 @@ def parse_numbers(rows: pl.DataFrame, text: pl.Series) -> pl.Series:
         return text_as_numbers(FrameTable.of(rows), text).alias(text.name)
     except UnreadableCell as error:
         raise ValueError(
-            f"{error}; reload the file with decimal= or thousands= in pandas, or "
-            "decimal_comma=True in polars"
+            f"{str(error).removesuffix('.')}. Reload the file with decimal= or thousands= in "
+            "pandas, or decimal_comma=True in polars."
         ) from None
 
 

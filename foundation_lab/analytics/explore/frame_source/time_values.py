@@ -49,7 +49,9 @@ def parse_times(rows: pl.DataFrame, name: str, call: UserCall, *, keeps_scale: b
     """
     column = rows[name]
     if not (column.drop_nans() if column.dtype.is_float() else column).count():
-        raise ValueError(f"column {name!r} holds only nulls; pass time= to use another")
+        raise ValueError(
+            f"Column {name!r} contains only nulls. Pass time= to select a different time column."
+        )
     try:
         if column.dtype.is_numeric():
             return _from_numbers(column, call, keeps_scale=keeps_scale)
@@ -59,7 +61,9 @@ def parse_times(rows: pl.DataFrame, name: str, call: UserCall, *, keeps_scale: b
         if column.dtype == pl.Time and spans_days:
             return _from_text(rows, column.dt.to_string("%H:%M:%S%.f"), call)
     except UnreadableCell as error:
-        raise ValueError(f"{error}; convert the column to datetimes or seconds first") from None
+        raise ValueError(
+            f"{str(error).removesuffix('.')}. Convert the column to datetimes or seconds first."
+        ) from None
     return ParsedTimes(column)
 
 
@@ -159,7 +163,7 @@ def _on_rounding(stamps: pl.Series) -> tuple[str, ...]:
     ):
         return ()
     statement = f"{code(stamps.name)} seems to be rounded to six digits, which distorts times"
-    return (Note(statement, "load the original file rather than a spreadsheet's copy"),)
+    return (Note(statement, "load the original file rather than a copy saved from a spreadsheet"),)
 
 
 def _on_day_numbers(numbers: pl.Series, call: UserCall) -> str:
@@ -168,5 +172,7 @@ def _on_day_numbers(numbers: pl.Series, call: UserCall) -> str:
         remedy = f"{frame}[{name}] = ({frame}[{name}] - {YEAR_1970}) * {DAY}"
     else:
         remedy = f"{frame} = {frame}.with_columns((pl.col({name}) - {YEAR_1970}) * {DAY})"
-    statement = f"{code(numbers.name)} was read as seconds, but may hold spreadsheet day numbers"
+    statement = (
+        f"{code(numbers.name)} was read as seconds, but may contain spreadsheet serial dates"
+    )
     return Note(statement, f"if so, convert it with {code(remedy)}")

@@ -192,8 +192,8 @@ def anomalies(
         return find_unusual_periods(frame, by, time)
     if method == "periods":
         raise ValueError(
-            "method='periods' needs a recording, or its requests or other work; "
-            "lab.anomalies finds periods in any dataframe"
+            "method='periods' requires a recording, or one of its work tables such as "
+            "recording.requests. For other dataframes, use lab.anomalies."
         )
     rule = Rule.checked(window, threshold, refractory, min_points, min_deviation)
     if column is None and not by and needs_series(frame, "duration", time):
@@ -214,5 +214,7 @@ def selects_values(method: str | None, **options: object) -> bool:
         raise UnknownName.among("method", method, _METHODS)
     given = [name for name, value in options.items() if value != _DEFAULTS.get(name)]
     if method == "periods" and given:
-        raise ValueError(f"{given[0]} applies only to method='values'; omit it to find periods")
+        raise ValueError(
+            f"{given[0]} applies only to method='values'. Omit it to detect anomalous periods."
+        )
     return method == "values" or bool(given)

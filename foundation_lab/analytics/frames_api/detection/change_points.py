@@ -365,7 +365,7 @@ def _concluded(
     if not is_judged:
         lead = ["too little data to detect changes"]
         said.append(
-            Note(f"these rows cannot be judged: it takes {2 * least} values", next_step(source))
+            Note(f"at least {2 * least} values are needed to detect a change", next_step(source))
         )
     elif outcome is Outcome.UNDECIDED:
         lead = [unproven(doubts[0])]
@@ -373,7 +373,11 @@ def _concluded(
     elif outcome is Outcome.NOT_FOUND:
         lead = ["no change of level was found"]
         rises = [own.rise_text(rise, timed) for own in searched if (rise := own.levels.brief)]
-        said += [f"{rise}, which is too brief for a level" for rise in rises[:1] if not cautions]
+        said += [
+            f"{rise}, which is too brief to count as a level shift"
+            for rise in rises[:1]
+            if not cautions
+        ]
     said += cautions
     if sentences and any(own.levels.is_correlated for own in searched):
         said.append(
@@ -381,7 +385,7 @@ def _concluded(
         )
     if drifting := [own.words for own in searched if own.levels.drifts]:
         subject = "the series" if len(searched) == 1 else drifting[0]
-        notes.append(f"{subject} drifts, so only its bends and jumps count")
+        notes.append(f"{subject} drifts, so only jumps and slope changes are reported")
     notes = [*notes, *timed.about.notes]
     about = replace(
         timed.about, lead=tuple(lead), outcome=outcome, cautions=tuple(said), notes=tuple(notes)

@@ -245,17 +245,20 @@ def _concluded(
     outcome = Outcome.of(is_significant=bool(findings), is_large=bool(doubts) or not is_judged)
     nothing = wording.NOTHING_FOUND if is_judged else wording.TOO_LITTLE_DATA
     headline, *notes = findings or doubts[:1] or [nothing]
-    cautions, reason = list(cautions), f"it takes {rule.min_points} others in the window"
+    cautions, reason = (
+        list(cautions),
+        (f"each needs at least {rule.min_points} other values in its window"),
+    )
     if doubts and not findings:
         cautions.append(wording.on_undecided("more data"))
     if not is_judged:
-        cautions.append(Note(f"the values cannot be judged: {reason}", "analyse a longer period"))
+        cautions.append(Note(f"no values could be tested: {reason}", "analyse a longer period"))
     elif unjudged := sum(part.unjudged for part in parts):
-        notes.append(f"{count_text(unjudged, 'value')} could not be judged: {reason}")
+        notes.append(f"{count_text(unjudged, 'value')} could not be tested: {reason}")
     if findings and (unchecked := sum(part.without_second_check for part in parts)):
         notes.append(
-            f"{count_text(unchecked, 'value')} had fewer than {FEWEST_VALUES} others on each side, "
-            "where skewed values are flagged far more often"
+            f"{count_text(unchecked, 'value')} had fewer than {FEWEST_VALUES} neighbours on each "
+            "side, so false positives are much more likely if the data is skewed"
         )
     about = replace(
         timed.about, lead=(headline,), outcome=outcome, cautions=(*timed.about.cautions, *cautions)

@@ -363,13 +363,13 @@ def _warn_of_other_periods(recording: Recording, groups: Sequence[str]) -> None:
     messages = work_named(recording, MESSAGES.name).ended
     if len(periods_of_calls(messages, ["service"])):
         warn(
-            "the calls have no unusual period, but the messages of a consumer do; give "
-            f"recording.work({MESSAGES.name!r}) with by='service'"
+            "The calls have no unusual periods, but a consumer's messages do. To see them, pass "
+            f"recording.work({MESSAGES.name!r}) with by='service'."
         )
     elif not groups and recording.calls["parent"].count():
         found = periods_of_calls(unmixed(recording, "service", with_peers=True), ["service"])
         if names := sorted(map(str, set(found["service"]))):
             warn(
-                f"the requests as a whole have no unusual period, but the calls of "
-                f"{', '.join(names)} do; give by='service'"
+                "The requests as a whole have no unusual periods, but calls to "
+                f"{', '.join(names)} do. To see them, pass by='service'."
             )

@@ -275,7 +275,7 @@ def _about_pooled(source: object, timed: Timed[Any], whole: Trend, confidence: f
     else:
         shapes = _shapes(timed, about, largest(pooled, _MOST_TESTED), confidence)
         if len(pooled) > _MOST_TESTED:
-            note = f"only the {_MOST_TESTED} largest of {len(pooled):,} were tested on their own"
+            note = f"only the {_MOST_TESTED} largest of {len(pooled):,} were tested individually"
             about = replace(about, notes=(*about.notes, note))
     if len(pooled) > 1:
         shown = list(dict.fromkeys(row.topic.name for row in shapes.rows))[:_MOST_TESTED]
@@ -361,13 +361,13 @@ def _points(rows: pl.DataFrame, column: str, groups: Sequence[str] = ()) -> pl.D
 def _require_enough(points: pl.DataFrame, column: str) -> None:
     if points.height < FEWEST_VALUES:
         raise ValueError(
-            f"column={column!r} has {points.height} values; a trend needs at least "
-            f"{FEWEST_VALUES}, so use a longer recording or narrower windows"
+            f"column={column!r} has {points.height} values, but a trend requires at least "
+            f"{FEWEST_VALUES}. Use a longer recording or shorter windows."
         )
     if points["time"].n_unique() == 1:
         raise ValueError(
-            f"time={points['time'][0]!r} is the same for every value; "
-            "a trend needs two instants or more, so use a longer recording"
+            f"All values have the same timestamp (time={points['time'][0]!r}), but a trend "
+            "requires at least two distinct times. Use a longer recording."
         )
 
 

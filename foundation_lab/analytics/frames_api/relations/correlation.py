@@ -139,8 +139,7 @@ def lag_correlation(
     steps = math.floor(max_lag / length + _ROUNDING)
     if steps >= len(leader):
         raise ValueError(
-            f"max_lag={max_lag!r} must be shorter than the series, {len(leader) * length} seconds; "
-            "give a smaller one"
+            f"max_lag={max_lag!r} must be shorter than the series ({len(leader) * length} seconds)."
         )
     lags = [
         (step * length, *_correlations(*_shifted(leader, follower, step), min_pairs))
@@ -175,17 +174,19 @@ def best_lag(correlations: Any, method: Literal["pearson", "spearman"] = "pearso
     lags, _ = as_polars(correlations)
     if not {"lag", "pairs"} <= set(lags.columns):
         raise ValueError(
-            "these are not the correlations of two series at several lags; give the result of "
-            "lag_correlation, or use correlations, which finds the best lag of each pair"
+            "Expected a dataframe with 'lag' and 'pairs' columns. Pass the result of "
+            "lag_correlation, or use correlations to find the best lag for each pair."
         )
     if RUN in lags.columns and lags[RUN].n_unique() > 1:
-        raise ValueError("these are the correlations of several runs; filter by run first")
+        raise ValueError(
+            "The dataframe contains correlations from several runs. Filter by run first."
+        )
     require_columns(lags, "method", [method])
     known = lags.filter(pl.col(method).cast(pl.Float64).is_not_nan())
     if known.is_empty():
         raise ValueError(
-            f"method={method!r} has no correlation at any lag; "
-            "use a longer series, or one that is not constant"
+            f"The correlation for method={method!r} is undefined at every lag. Use longer series, "
+            "and check that neither is constant."
         )
     size = pl.col(method).abs()
     strongest = known.filter(size >= size.max() - EQUAL_STRENGTH).sort(pl.col("lag").abs(), "lag")

@@ -215,7 +215,9 @@ def _as_named(
     if by is None:
         return compared_series.without_groups(frame, column, window, time)
     if not (column is None or isinstance(column, str)):
-        raise ValueError(f"column={column!r}: with `by`, give one column")
+        raise ValueError(
+            f"column={column!r} is invalid. Pass a single column name when using `by`."
+        )
     source = unmixed(frame, by) if window is None else frame
     return compared_series.of_groups(source, column, by, window, time, keeps_all=window is not None)
 

@@ -115,7 +115,10 @@ def compare_samples(
     """
     refuse_several(first)
     if (second is None) == (window is None):
-        raise ValueError("give either a `second` frame or a `window`, such as window='7d'")
+        raise ValueError(
+            "Pass exactly one of `second` (a dataframe to compare with) or `window` (a duration "
+            "such as '7d')."
+        )
     confidence = require_confidence(confidence)
     q = as_quantiles(q)
     names = quantile_names(q)

@@ -133,7 +133,10 @@ def quantile_difference(
         (100.0, True, 0.595)
     """
     if not 0 < q < 1:
-        raise ValueError(f"q={q!r} must lie between 0 and 1; write the 99th percentile as 0.99")
+        raise ValueError(
+            f"q={q!r} is invalid. Expected a number > 0 and < 1, such as 0.99 for the 99th "
+            "percentile."
+        )
     confidence = require_confidence(confidence)
     first, second = (messages_instead(each, column=column) for each in (first, second))
     is_series = all(has_time(values_of(frame, column)[0]) for frame in (first, second))
@@ -287,8 +290,8 @@ def weighed(
     if of_pairs := [one.pairs.signs for one in comparisons if one.pairs is not None]:
         signs = np.concatenate(of_pairs)
         notes.append(
-            "the runs share their random numbers, so they are compared in pairs: "
-            f"of {len(signs):,} values, {(signs > 0).sum():,} rose and {(signs < 0).sum():,} fell"
+            "the runs use common random numbers, so they are compared in pairs: of "
+            f"{len(signs):,} values, {(signs > 0).sum():,} rose and {(signs < 0).sum():,} fell"
         )
     # Only `what_changed` compares sweeps.
     step = f"{next_step(source)} with `analytics.what_changed`"
@@ -359,8 +362,8 @@ def _sample(argument: str, frame: Any, column: str, needed: int) -> Sample:
     sample = sample_of(rows, column)
     if len(sample.values) < needed:
         raise ValueError(
-            f"{argument} has {len(sample.values)} values in {column!r}; this comparison needs at "
-            f"least {needed}, so use a longer run or a quantile nearer to 0.5"
+            f"The {argument} sample has {len(sample.values)} values in {column!r}, but this "
+            f"comparison needs at least {needed}. Use a longer run or a quantile closer to 0.5."
         )
     return sample
 

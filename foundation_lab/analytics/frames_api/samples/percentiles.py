@@ -227,7 +227,7 @@ def _of_series(
         parts=_results(series, tables),
     )
     if holds_series(source) and not isinstance(source, Recording):
-        note = "these are percentiles of windows, so those of single requests lie further apart"
+        note = "these are percentiles of windows; individual requests vary more widely"
         about = replace(about, notes=(note,))
     if any(table.is_correlated for table in tables):
         about = replace(about, cautions=(rests_on_one_run(source),))

@@ -97,7 +97,9 @@ def baseline(
     groups = group_columns(rows, by)
     length, cycle = positive_seconds("window", window), positive_seconds("period", period)
     if not 0 < coverage < 1:
-        raise ValueError(f"coverage={coverage!r} must lie between 0 and 1; give for example 0.9")
+        raise ValueError(
+            f"coverage={coverage!r} is invalid. Expected a number > 0 and < 1, such as 0.9."
+        )
     instants = timed.since_epoch(is_local=cycle % _DAY == 0 or _DAY % cycle == 0)
     cycles = window_numbers(instants, cycle)
     slots = ((instants - cycles * cycle) / length + tolerance(instants, length)).floor()
@@ -114,7 +116,7 @@ def baseline(
             Note(
                 f"no window has values in two periods of {timed.length_text(cycle)}, so there is "
                 "no range",
-                "give a shorter period, or use anomalies",
+                "pass a shorter period, or use analytics.anomalies",
             )
         )
     elif lacking := found["expected"].count() - found["low"].count():
@@ -125,7 +127,7 @@ def baseline(
                 f"{_FEWEST_PERIODS} periods of {timed.length_text(cycle)}, and a coverage of "
                 f"{coverage:g} needs {_fewest_windows(coverage):,} such windows in the other "
                 "periods",
-                "give more data, or a shorter period or window",
+                "use more data, or a shorter period or window",
             )
         )
     bounds = found.select("expected", "low", "high")

@@ -111,11 +111,16 @@ def bin_edges(
         ValueError: `bins` is below 1 or not ascending, or `scale` is unknown.
     """
     if scale not in get_args(Scale):
-        raise ValueError(f"scale={scale!r} is unknown; give one of {', '.join(get_args(Scale))}")
+        raise ValueError(
+            f"scale={scale!r} is invalid. Expected one of: {', '.join(get_args(Scale))}."
+        )
     if np.ndim(bins) > 0:
         edges = as_floats("bins", bins)
         if len(edges) < 2 or not np.isfinite(edges).all() or not (np.diff(edges) > 0).all():
-            raise ValueError(f"bins={bins!r} must ascend; give a number, or two edges or more")
+            raise ValueError(
+                f"bins={bins!r} is invalid. Pass the number of bins, or at least two finite edges "
+                "in increasing order."
+            )
         return edges
     count = require_count("bins", bins, least=1)  # type: ignore[arg-type]
     if scale == "log":

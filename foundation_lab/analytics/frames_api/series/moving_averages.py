@@ -88,11 +88,11 @@ def moving_average(
         average = values.rolling_mean_by(_TICK, f"{tick_count('window', window)}i", closed="right")
     elif unit == "rows":
         if window != int(window):
-            raise ValueError(f"window={window!r} is not a number of rows; give a whole number")
+            raise ValueError(f"window={window!r} must be an integer when unit='rows'.")
         require_count("window", int(window), least=1)
         average = values.rolling_mean(int(window), min_samples=1)
     else:
-        raise ValueError(f"unit={unit!r} is unknown; give 'seconds' or 'rows'")
+        raise ValueError(f"unit={unit!r} is invalid. Expected 'seconds' or 'rows'.")
     rows = rows.with_columns(per_group(average, groups).alias("moving_average"))
     length = timed.length_text(window) if unit == "seconds" else count_text(int(window), "row")
     timed = timed.used_by("moving_average", f"Moving average of {{}} over {length}", groups)

@@ -151,7 +151,7 @@ def test_work_that_hangs_is_a_caution():
 
     Workload(sim, "web", poisson(5), serve)
     sim.run(until=60)
-    assert "overdue work" in conclusion(sim.recording).cautions[0]
+    assert "Stuck work" in conclusion(sim.recording).cautions[0]
 
 
 def test_constant_latency_is_said_not_to_vary():

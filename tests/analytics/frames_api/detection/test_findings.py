@@ -147,7 +147,7 @@ def test_values_that_nothing_can_be_compared_with_are_not_called_usual():
     assert conclusion(anomalies(series([1.0, 90.0]), "value")).outcome == "undecided"
     said = conclusion(anomalies(series([1.0] * 15), "value"))
     assert said.outcome == "not found"
-    assert "10 values could not be judged" in said.caption
+    assert "10 values could not be tested" in said.caption
 
 
 # -- Changes ---------------------------------------------------------------------------------------

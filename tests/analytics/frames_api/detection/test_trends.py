@@ -99,7 +99,7 @@ def test_null_and_nan_are_ignored() -> None:
 
 
 def test_too_few_points_are_rejected_with_the_minimum() -> None:
-    with pytest.raises(ValueError, match=r"column='value' has 4 values; a trend needs at least 5"):
+    with pytest.raises(ValueError, match=r"column='value' has 4 values.* at least 5"):
         trend(series([1.0, 2.0, 3.0, 4.0]))
 
 
@@ -129,7 +129,7 @@ def test_series_whose_neighbours_are_alike_rarely_seem_to_have_a_trend(likeness)
 
 
 def test_points_at_a_single_instant_are_rejected() -> None:
-    with pytest.raises(ValueError, match=r"time=0.0 is the same for every value"):
+    with pytest.raises(ValueError, match=r"same timestamp .time=0.0"):
         trend(series([1.0, 2.0, 3.0, 4.0, 5.0], step=0.0))
 
 

@@ -68,10 +68,10 @@ def test_a_constant_has_no_correlation():
 @pytest.mark.parametrize(
     ("arguments", "message"),
     [
-        ({"by": "s0", "window": 0}, "window=0 must be finite and above 0"),
-        ({"by": "s0", "window": 1, "column": ["s1"]}, "with `by`, give one column"),
+        ({"by": "s0", "window": 0}, "window=0 .* finite number > 0"),
+        ({"by": "s0", "window": 1, "column": ["s1"]}, "single column .*`by`"),
         ({"column": ["s9"]}, "column='s9' is not a column"),
-        ({"max_lag": -1}, "max_lag=-1 must be finite and at least 0"),
+        ({"max_lag": -1}, "max_lag=-1 .* finite number >= 0"),
     ],
 )
 def test_what_cannot_be_correlated_is_refused(arguments, message):

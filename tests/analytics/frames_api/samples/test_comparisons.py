@@ -67,5 +67,5 @@ def test_groups_of_one_run_only_and_short_ones_have_no_interval():
 
 
 def test_one_frame_needs_a_window():
-    with pytest.raises(ValueError, match="give either a `second` frame or a `window`"):
+    with pytest.raises(ValueError, match=r"one of `second` .* or `window`"):
         compare(frame([1.0]))

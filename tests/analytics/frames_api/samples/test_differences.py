@@ -48,9 +48,9 @@ def test_superiority_agrees_with_the_mann_whitney_statistic():
 @pytest.mark.parametrize(
     ("rows", "options", "message"),
     [
-        (50, {}, "needs at least 200, so use a longer run"),
-        (50, {"q": 99}, "write the 99th percentile as 0.99"),
-        (50, {"q": 0.5, "confidence": 95}, "confidence=95 must lie between 0 and 1"),
+        (50, {}, "needs at least 200.* a longer run"),
+        (50, {"q": 99}, "0.99 for the 99th percentile"),
+        (50, {"q": 0.5, "confidence": 95}, "confidence=95 .* > 0 and < 1"),
         (50, {"column": "latency"}, "'latency' is not a column"),
     ],
 )

@@ -196,10 +196,10 @@ def test_short_series_has_no_scores(rows):
 @pytest.mark.parametrize(
     ("frame", "options", "message"),
     [
-        ({"time": ["today"], "value": [1]}, {}, "'today', which is not a date"),
-        ({"time": [1], "value": ["a"]}, {}, "holds String, not numbers"),
+        ({"time": ["today"], "value": [1]}, {}, "'today' .* a date"),
+        ({"time": [1], "value": ["a"]}, {}, "must be numeric, got String"),
         ({"at": [1], "value": [1]}, {}, "time='time' is not a column"),
-        ({"time": [1], "value": [1], "score": [1]}, {}, "has a column 'score'"),
+        ({"time": [1], "value": [1], "score": [1]}, {}, "column 'score' conflicts"),
     ],
 )
 def test_invalid_input_is_rejected_with_a_remedy(frame, options, message):
@@ -208,5 +208,5 @@ def test_invalid_input_is_rejected_with_a_remedy(frame, options, message):
 
 
 def test_input_must_be_a_frame():
-    with pytest.raises(TypeError, match="list is not a frame"):
+    with pytest.raises(TypeError, match="DataFrame, got list"):
         anomaly_scores([1, 2], "value")

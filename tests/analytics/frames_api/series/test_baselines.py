@@ -89,7 +89,7 @@ def test_one_week_alone_has_no_band():
 
 @pytest.mark.parametrize("coverage", [0, 1, 90])
 def test_an_impossible_share_is_refused(coverage):
-    with pytest.raises(ValueError, match="must lie between 0 and 1"):
+    with pytest.raises(ValueError, match="> 0 and < 1"):
         baseline(pl.DataFrame({"time": [1], "value": [1]}), coverage=coverage)
 
 
@@ -129,7 +129,7 @@ def test_note_counts_the_rows_without_a_range_and_says_what_they_need():
         (
             "2 rows have no range, since the history is too short: a window needs values in 3 "
             "periods of 1 d, and a coverage of 0.6 needs 4 such windows in the other periods; "
-            "give more data, or a shorter period or window"
+            "use more data, or a shorter period or window"
         ),
     )
     assert baseline(frame.clear(), period="1d").is_empty()

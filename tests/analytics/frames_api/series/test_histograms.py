@@ -81,9 +81,9 @@ def test_a_success_may_have_another_value(success):
 @pytest.mark.parametrize(
     ("options", "message"),
     [
-        ({"bins": 0}, "bins=0 must be a whole number; give 1 or more"),
-        ({"bins": [3, 1]}, "must ascend"),
-        ({"scale": "square"}, "give one of linear, log"),
+        ({"bins": 0}, "bins=0 .* integer >= 1"),
+        ({"bins": [3, 1]}, "increasing order"),
+        ({"scale": "square"}, "one of: linear, log"),
         ({"by": "low"}, "'low' is not a column"),
     ],
 )
