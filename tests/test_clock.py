@@ -48,7 +48,7 @@ def test_windows_of_dates_begin_and_end_at_clock_times():
     frame = pl.DataFrame({"time": [f"2026-03-02T12:{minute:02}:30Z" for minute in range(10)]})
     windows = analytics.tumbling(frame, "2m", start="12:05", end="2026-03-02 12:08")
     assert windows.select(pl.col("start").dt.minute(), "count").rows() == [(5, 2), (7, 1)]
-    with pytest.raises(ValueError, match="needs a frame with dates"):
+    with pytest.raises(ValueError, match="dataframe with dates"):
         analytics.tumbling(pl.DataFrame({"time": [1.0]}), 1, start="12:05")
 
 
