@@ -200,5 +200,5 @@ def test_session_of_agents_is_a_row_below_the_call_that_began_it(waits, spent):
 def test_frames_of_calls_say_where_they_count_a_session(analysis, recording):
     with_vote = analysis(voting(waits=True))
     assert set(with_vote["service"]) == {"web", "db"}
-    assert "session of agents counts as the caller's own" in analytics.conclusion(with_vote).caption
+    assert "agent session counts as the caller's own" in analytics.conclusion(with_vote).caption
     assert "session" not in analytics.conclusion(analysis(recording)).caption
