@@ -195,5 +195,5 @@ def test_anomalies_judges_a_database_without_spans_as_investigate_does(tmp_path)
     assert analytics.investigate(recording).service == "postgresql"
     found = analytics.anomalies(recording, by="service")
     assert found["service", "count"].rows() == [("postgresql", 80)]
-    with pytest.warns(UserWarning, match="the calls of postgresql do; give by='service'"):
+    with pytest.warns(UserWarning, match=r"calls to postgresql do.* by='service'"):
         assert analytics.anomalies(recording).is_empty()
