@@ -96,7 +96,7 @@ def test_printed_frame_shows_body_and_outcome(recording):
 
 def test_known_messages_are_found_by_the_id_of_an_answer(recording):
     assert known_messages(recording, "ada", "net-4")["body"].to_list() == ["task 0", "task 1"]
-    with pytest.raises(ValueError, match="the id of a message"):
+    with pytest.raises(ValueError, match="message_id"):
         known_messages(recording, "ada", "net-0")
 
 
