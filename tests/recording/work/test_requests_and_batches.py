@@ -94,14 +94,14 @@ def test_a_backtest_of_other_rules_says_nothing_of_batches(recording):
 
 
 def test_analysis_of_all_spans_says_that_they_are_not_the_requests(recording):
-    with pytest.warns(UserWarning, match="200 spans of consumers and of 100 requests"):
+    with pytest.warns(UserWarning, match="200 spans from consumers and 100 requests"):
         result = analytics.red_metrics(recording)
     assert about_of(result).rows.startswith("200 calls, 100 failed")
 
 
 def test_anomalies_point_to_the_messages_of_a_stalled_consumer(tmp_path):
     recording = traces(tmp_path, stalls=True)
-    with pytest.warns(UserWarning, match="the messages of a consumer do"):
+    with pytest.warns(UserWarning, match="a consumer's messages do"):
         assert analytics.anomalies(recording).is_empty()
     assert len(analytics.anomalies(recording.work("messages"), by="service")) == 1
     for rows in (recording.requests, recording.calls):
