@@ -287,7 +287,7 @@ def test_two_requests_that_a_process_renews_keep_their_own_waits():
 def test_unknown_group_and_missing_priorities_are_refused():
     with lab.record() as runs:
         simpy.Resource(simpy.Environment()).request()
-    with pytest.raises(ValueError, match="give 'owner' for the kind of process"):
+    with pytest.raises(ValueError, match="Expected 'owner'"):
         analytics.resource_usage(runs[0], by="client")
-    with pytest.raises(ValueError, match="no request of this recording has a number"):
+    with pytest.raises(ValueError, match="numeric priorities"):
         analytics.resource_usage(runs[0], by="priority")
