@@ -343,7 +343,7 @@ def test_saved_recording_keeps_the_roles(tmp_path):
 def test_frame_of_events_says_that_it_has_no_roles():
     result = analytics.resource_usage(recorded(overloaded).frame("simpy.resource"))
     assert result["role"].to_list() == [None]
-    assert "for those of its items, give the recording" in result._repr_html_()
+    assert "for item waiting times, pass the recording" in result._repr_html_()
 
 
 # -- Experiments -----------------------------------------------------------------------------------
