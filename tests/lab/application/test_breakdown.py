@@ -151,7 +151,7 @@ def test_saved_recording_and_period_keep_the_inner_spans(tmp_path):
     run.between(0, 5).save(tmp_path / "period")
     assert stages(lab.load(tmp_path / "whole")) == {"page": 7, "db": 3}
     assert stages(run.between(0, 5)) == {"page": 7, "db": 3}
-    with pytest.raises(ValueError, match="saved period"):
+    with pytest.raises(ValueError, match="Load the whole recording"):
         lab.breakdown(lab.load(tmp_path / "period"))
 
 
