@@ -23,7 +23,7 @@ def warn_if_misnamed(pattern: str, occurred: Iterable[str]) -> None:
     """Warn the user's code if a name or pattern without events resembles a known name."""
     reason = why_misnamed(pattern, tuple(occurred))
     if reason is not None:
-        warn(f"the frame has no rows: {reason}")
+        warn(f"The frame has no rows: {reason}")
 
 
 class NoRows(pl.DataFrame):

@@ -39,7 +39,9 @@ def call_parts(recording: Recording) -> dict[str, CallPart]:
     parts = {name: part for name, part in _declared(recording).items() if name in counts}
     for name, part in parts.items():
         if problem := missing_field(part, recording.schema(name).names()):
-            raise InvalidRecording(f"{recording.facts.name!r}: the event {name} {problem}")
+            raise InvalidRecording(
+                f"Recording {recording.facts.name!r} is invalid: the event {name} {problem}"
+            )
     return parts
 
 

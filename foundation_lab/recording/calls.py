@@ -459,9 +459,9 @@ def _require_memory(calls: int) -> None:
     needed = calls * _BYTES
     if needed > _ALWAYS_FREE and needed > (free := free_bytes()):
         raise errors.TooLarge(
-            f"{calls:,} calls need about {needed / 1e9:,.1f} GB of memory, and {free / 1e9:,.1f} "
-            "GB are available; use recording.between(start, end) or recording.lazy_calls(), or "
-            "import a period or a sample"
+            f"{calls:,} calls need about {needed / 1e9:,.1f} GB of memory, but only "
+            f"{free / 1e9:,.1f} GB is available. Use recording.between(start, end) or "
+            "recording.lazy_calls(), or import a shorter period or a sample."
         )
 
 

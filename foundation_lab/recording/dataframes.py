@@ -127,15 +127,19 @@ def to_polars(frame: Any) -> pl.DataFrame:
     if isinstance(frame, pl.Series):
         return frame.to_frame(series_name(frame))
     if not is_pandas(frame):
-        hint = ", such as lab.read(path).work()" if isinstance(frame, str | PathLike) else ""
-        raise TypeError(
-            f"{type(frame).__name__} is not a frame; give one of polars or pandas{hint}"
+        hint = (
+            ". To read a file, use lab.read(path).work()."
+            if isinstance(frame, str | PathLike)
+            else ""
         )
+        raise TypeError(f"Expected a polars or pandas DataFrame, got {type(frame).__name__}{hint}")
     table = _as_table(frame)
     columns = {name: table.index.get_level_values(level) for level, name in _levels(table)}
     for label, values in table.items():
         if (name := column_name(label)) in columns:
-            raise ValueError(f"the frame has two columns {name!r}; rename one, or leave it out")
+            raise ValueError(
+                f"The dataframe has two columns named {name!r}. Rename or drop one of them."
+            )
         columns[name] = values
     return pl.DataFrame([_column(values).alias(name) for name, values in columns.items()])
 

@@ -69,9 +69,9 @@ def obstacle_to_other_seeds(recording: Recording) -> str | None:
         return "was stored without its model function. Open it with lab.load(path, model)"
     if model_of(recording) is None and facts.scenario is None:
         return (
-            "has no model function. Pass lab.run the function that builds the simulation, as in "
-            f"lab.run(model, until={facts.until:g})"
+            "has no model function. Pass the function that builds the simulation to lab.run, as "
+            f"in lab.run(model, until={facts.until:g})"
         )
     if facts.status != "complete":
-        return "did not run to its end. Omit seeds=, or run the model again"
+        return "did not run to completion. Omit seeds=, or run the model again"
     return None

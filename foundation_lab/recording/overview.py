@@ -52,8 +52,8 @@ def warn_of_sample(rate: float | None) -> None:
     """Warn the caller of a public function that its counts and rates are those of a sample."""
     if rate:
         message = (
-            f"the calls are {text_of_sample_rate(rate)}; divide their counts and rates by "
-            f"{rate:g} for those of all calls"
+            f"These calls are {text_of_sample_rate(rate)}. Divide counts and rates by {rate:g} to "
+            "estimate the totals."
         )
         warnings.warn(message, UserWarning, stacklevel=3)
 

@@ -347,11 +347,12 @@ class Recording:
         try:
             found = self._digest_of(self._stored())
         except (pl.exceptions.PolarsError, OSError) as error:
-            message = f"{self!r}: its rows cannot be read; was a file cut short? ({error})"
+            message = f"Cannot read the events in {self!r} ({error}). A file may be truncated."
             raise InvalidRecording(message) from error
         if self._digest not in {None, found}:
             raise InvalidRecording(
-                f"{self!r}: its rows have digest {found}, but its manifest says {self._digest}"
+                f"{self!r} does not match its manifest: expected digest {self._digest}, got "
+                f"{found}. Restore the original files, or run the model again."
             )
 
     # -- Derived frames ------------------------------------------------------------------------
@@ -586,7 +587,10 @@ class Recording:
         stop = after_last if end is None else min(self.clock.seconds(end, "end"), after_last)
         if stop <= first:
             whole = self.clock.period(begin, last, date=True)
-            raise ValueError(f"start={start!r}, end={end!r}: give a period within {whole}")
+            raise ValueError(
+                f"The period start={start!r}, end={end!r} is empty or outside the recording, "
+                f"which covers {whole}."
+            )
         return period_between(self, first, stop)
 
     def with_objectives(

@@ -153,8 +153,8 @@ def _require_fields(recording: Recording, cls: type[Event], fields: list[str]) -
         made_with = ", ".join(f"{name} {version}" for name, version in recording.versions.items())
         raise InvalidRecording(
             f"{recording!r} lacks the field {', '.join(missing)} of {cls.event_name}, which "
-            f"{cls.__qualname__} requires; give the field a default in the class, or replay with "
-            f"the versions that made the recording: {made_with}"
+            f"{cls.__qualname__} requires. Add a default for the field, or replay with the "
+            f"versions that created the recording: {made_with}"
         )
 
 

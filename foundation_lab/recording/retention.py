@@ -25,13 +25,13 @@ def recorder_for(keep: Keep, row_limit: int | None, spill_folder: Path | None) -
         ValueError: `keep` is invalid, or a row limit is given although no rows are kept.
     """
     if keep not in get_args(Keep):
-        raise ValueError(f"keep={keep!r}; choose 'events' or 'aggregates'")
+        raise ValueError(f"keep must be 'events' or 'aggregates', got {keep!r}")
     if keep == "events":
         return Recorder(row_limit, spill_folder)
     if row_limit is not None:
         raise ValueError(
-            f"row_limit={row_limit} has no effect with keep='aggregates'; leave row_limit out, or "
-            "choose keep='events'"
+            f"row_limit={row_limit} has no effect with keep='aggregates'. Remove row_limit, or "
+            "use keep='events'."
         )
     from foundation_lab.recording.aggregates.tally import Aggregator  # noqa: PLC0415  (numpy is heavy)
 
@@ -42,8 +42,8 @@ def require_events(keep: Keep, name: str) -> None:
     """Raise `EventsNotKept` if a simulation keeps aggregates only."""
     if keep != "events":
         raise EventsNotKept(
-            f"simulation {name!r} keeps aggregates only, so it has no recording; read "
-            "sim.aggregates, or create the simulation with keep='events'"
+            f"Simulation {name!r} keeps aggregates only, so it has no recording. Use "
+            "sim.aggregates, or create the simulation with keep='events'."
         )
 
 

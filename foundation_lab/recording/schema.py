@@ -95,7 +95,7 @@ class FunctionCall(msgspec.Struct, frozen=True):
 
     @property
     def parameters(self) -> dict[str, Any]:
-        """All arguments: their `values` where these are known, and otherwise their texts."""
+        """All arguments: their `values` where these are known, and otherwise as strings."""
         return {name: text.strip("'") for name, text in self.arguments.items()} | self.values
 
     @property

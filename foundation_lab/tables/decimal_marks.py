@@ -53,7 +53,7 @@ def decimal_mark(table: Table, text: pl.Series) -> Decimal:
     certain = certain_marks(text.name, set(own))
     if own and len(certain) > 1:
         rarer = min(own.values(), key=lambda rows: rows.sum())
-        problem = "has another decimal mark than others; write all of them alike"
+        problem = "uses a different decimal separator from other rows. Use the same one throughout."
         table.refuse_value(text, rarer, problem)
     if certain:
         return min(certain)
@@ -65,8 +65,8 @@ def decimal_mark(table: Table, text: pl.Series) -> Decimal:
     if len(evidence) != 1:
         value = text.filter(marked)[0].replace(",", ".")
         problem = (
-            f"has two meanings: {float(value):g} if the mark is that of decimals, "
-            f"{value.replace('.', '')} if it is that of thousands; set decimal to point or comma"
+            f"is ambiguous: it could be {float(value):g} (decimal separator) or "
+            f"{value.replace('.', '')} (thousands separator). Set decimal to point or comma."
         )
         table.refuse_value(text, marked, problem)
     return min(evidence)

@@ -57,9 +57,9 @@ def read_table(
         table = _table(path, wanted, parse_options)
     except (pl.exceptions.PolarsError, OSError, EOFError) as error:
         reason = getattr(error, "strerror", None) or str(error).splitlines()[0]
-        raise InvalidFile(f"{path}: not a readable table ({reason}); export it again") from error
+        raise InvalidFile(f"{path}: not a readable table ({reason}). Export it again.") from error
     if table.frame.is_empty():
-        raise EmptyFile(f"{path}: the table has no rows; export it again with at least one")
+        raise EmptyFile(f"{path}: the table has no rows. Export it again with at least one row.")
     return table
 
 
@@ -72,10 +72,10 @@ def _table(path: Path, wanted: Sequence[str], parse_options: ParseOptions) -> Ta
     beginning = next(read_parts(path), b"")[:1000]
     if ending not in known and not _may_be_table(beginning):
         start = beginning.decode(unicode_encoding(beginning), errors="replace").strip()[:40]
-        problem = f"{ending or 'no ending'} is not read"
+        problem = f"unsupported file type ({ending or 'no extension'})"
         if start and ending not in _DOCUMENTS:  # a table is read whatever its ending is
-            problem = f"not a table, it begins with {start!r}"
-        raise InvalidFile(f"{path}: {problem}; give a .csv, .xlsx or .parquet file")
+            problem = f"not a table (the file starts with {start!r})"
+        raise InvalidFile(f"{path}: {problem}. Use a .csv, .xlsx or .parquet file.")
     if beginning.startswith(b"PAR1") or ending in {".parquet", ".pq"}:
         frame = _parquet(path)
         return Table(path, frame, frame.columns, parse_options)
@@ -139,7 +139,7 @@ def _unpacked(path: Path, compression: str, *, measured: bool = False) -> Iterat
             lines += part.count(b"\n")
             commas += part.count(b",")  # they separate the values of JSON, too
             for limit, count in ((BYTES, size), (ROWS, lines - 1), (VALUES, commas)):
-                limit.check(path, count, "unpack it yourself if it fits into memory")
+                limit.check(path, count, "Decompress it first if it fits in memory.")
             if not measured and size > max(PART, UNUSUAL_RATIO * file.tell()):
                 measured = True  # unpacking alone reaches a limit much sooner than parsing
                 for _ in _unpacked(path, compression, measured=True):
@@ -207,7 +207,7 @@ def _decoded(path: Path, content: bytes, encoding: str | None) -> tuple[str, lis
     try:
         return content.decode(chosen), []
     except LookupError:
-        message = f"{path}: there is no encoding {chosen!r}; give one such as cp1250"
+        message = f"{path}: unknown encoding {chosen!r}. Use a Python codec name, such as cp1250."
         raise InvalidFile(message) from None
     except UnicodeDecodeError as error:
         wrong = error
@@ -221,8 +221,8 @@ def _decoded(path: Path, content: bytes, encoding: str | None) -> tuple[str, lis
             return text, [f"not UTF-8, so read as {CODE_PAGE}: {word!r} (set encoding if wrong)"]
     line = content[: wrong.start].count(b"\n") + 1
     raise InvalidFile(
-        f"{path}: line {line}: byte 0x{content[wrong.start]:02x} is not {chosen.upper()}; save the "
-        "file as CSV UTF-8, or set encoding"
+        f"{path}: line {line}: byte 0x{content[wrong.start]:02x} is not valid {chosen.upper()}. "
+        "Save the file as CSV UTF-8, or set encoding."
     )
 
 
@@ -254,9 +254,9 @@ def _refuse_long_lines(path: Path, text: str, layout: Layout) -> None:
     for line, values in records(text[layout.offset :], layout.separator):
         if any(map(str.strip, values[width:])):
             raise InvalidFile(
-                f"{path}: line {line + layout.line - 1}: {len(values)} values under {width} "
-                f"headings, {layout.separator.join(values)[:60]!r}; put a value with "
-                f"{layout.separator!r} in quotes"
+                f"{path}: line {line + layout.line - 1}: expected {width} fields, got "
+                f"{len(values)}: {layout.separator.join(values)[:60]!r}. Quote any value that "
+                f"contains {layout.separator!r}."
             )
 
 

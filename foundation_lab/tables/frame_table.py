@@ -13,7 +13,7 @@ from typing import NamedTuple, NoReturn, Self
 import polars as pl
 
 from foundation_lab.tables.parse_options import DateOrder, ParseOptions
-from foundation_lab.tables.table import Table
+from foundation_lab.tables.table import Table, without_remedy
 from foundation_lab.tables.times.date_texts import read_dates
 
 
@@ -33,7 +33,7 @@ class FrameTable(Table):
 
     def refuse(self, row: int, message: str) -> NoReturn:
         """Raise the message without its last clause, which is the remedy for a file."""
-        error = UnreadableCell(message.rpartition("; ")[0] or message)
+        error = UnreadableCell(without_remedy(message))
         error.row = row
         raise error
 
@@ -74,8 +74,8 @@ def parse_dates(text: pl.Series) -> TextDates:
         except UnreadableCell as second:
             value = known[max(error.row, second.row)]
             raise ValueError(
-                f"column {text.name!r} holds {value!r:.100}, which is not a date in a known and "
-                "consistent format; drop that row, or parse the column first"
+                f"Cannot parse {value!r:.100} in column {text.name!r} as a date: its format is "
+                "unknown or differs from other rows. Drop that row, or parse the column first."
             ) from None
     instants = dates.clock
     if dates.offset.count():

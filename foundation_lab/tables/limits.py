@@ -33,8 +33,8 @@ class Limit(NamedTuple):
         most = max(self.always, self.per_byte * size)
         if count > most:
             raise InvalidFile(
-                f"{path}: unpacks to more than {most:,} {self.what}, the limit for a file of "
-                f"{size:,} bytes; {remedy}"
+                f"{path}: expands to more than {most:,} {self.what}, the limit for a file of "
+                f"{size:,} bytes. {remedy}"
             )
 
 
@@ -46,4 +46,4 @@ LINE = Limit("characters in one line", 10_000_000, 1)
 CELLS = Limit("cells", 20_000_000, 1)
 """For workbooks, whose cells become Python objects; empty cells before the last one count."""
 
-AS_CSV = "save the rows and columns that you need as a CSV file without compression"
+AS_CSV = "Save only the rows and columns that you need as an uncompressed CSV file."

@@ -46,14 +46,18 @@ def read_numbers(table: Table, column: pl.Series) -> pl.Series:
     elif column.dtype.is_numeric():
         numbers = column.cast(pl.Float64)
     else:
-        raise InvalidFile(f"{table.path}: {name!r} holds {column.dtype}, where numbers are needed")
+        raise InvalidFile(f"{table.path}: column {name!r} must be numeric, got {column.dtype}")
     decimal = table.parse_options.decimal
     problem = f"is not a number with a decimal {decimal}" if decimal else "is not a number"
-    remedy = f"write it as 1234{MARKS[decimal or 'point'][0]}5, or leave the row out"
-    table.refuse_value(column, numbers.is_null(), f"{problem}; {remedy}")
+    remedy = f"Use the format 1234{MARKS[decimal or 'point'][0]}5, or remove the row."
+    table.refuse_value(column, numbers.is_null(), f"{problem}. {remedy}")
     wrong = ~numbers.is_finite()
     if wrong.any():
-        table.refuse_first(wrong, f"{numbers.filter(wrong)[0]} in {name!r}; give a finite number")
+        table.refuse_first(
+            wrong,
+            f"{numbers.filter(wrong)[0]} in {name!r} is not a finite number. Correct it, or "
+            "remove the row.",
+        )
     return numbers
 
 

@@ -160,17 +160,17 @@ class Table:
             return found[0]
         if found:
             places = " and ".join(str(n + 1) for n in found)
-            message = f"columns {places} are both called {name!r}; rename one of them"
+            message = f"columns {places} are both named {name!r}. Rename one of them."
         else:
             near = nearest(name, self.headings)
             names = ", ".join(self.headings)
-            hint = f"did you mean {near[0]!r}?" if near else f"there are: {names}"
+            hint = f"Did you mean {near[0]!r}?" if near else f"Available columns: {names}"
             hint += f" (set {option})"
             if len(self.headings) == 1 and plain(name) in plain(names).split():
-                hint = "separate the values with commas, not with spaces"
+                hint = "Separate the values with commas, not spaces."
             elif names[:1].isdecimal():
-                hint = f"write the headings above the first row, which is {names}"
-            message = f"there is no column {name!r}; {hint}"
+                hint = f"Add a header row above the first row ({names})."
+            message = f"there is no column {name!r}. {hint}"
         raise InvalidFile(f"{self.path}: {message}")
 
     def _whole(self, name: str, option: str) -> pl.Series:
@@ -181,7 +181,7 @@ class Table:
         missing = column.is_null()
         if column.dtype == pl.String:
             missing |= column == ""
-        self.refuse_first(missing, f"no value in {name!r}; fill it in or leave the row out")
+        self.refuse_first(missing, f"missing value in {name!r}. Fill it in, or remove the row.")
         return column
 
     def _refuse_sums(self, numbers: pl.Series, index: int) -> None:
@@ -191,8 +191,8 @@ class Table:
         words = [column for column in others if column.dtype == pl.String]
         for column in words:
             for row in summary_words(column):
-                found = f"{column[row]!r} stands beside a value in {name!r}"
-                self.refuse(row, f"{found}, which looks like a sum; leave the row out")
+                found = f"the value in {name!r} is labelled {column[row]!r}"
+                self.refuse(row, f"{found}, so this looks like a summary row. Remove the row.")
         if height > 2 and all(column[-1] is None for column in others):
             self._check_last(numbers, apart=any(column.null_count() == 1 for column in others))
 
@@ -206,8 +206,21 @@ class Table:
             return
         found = f"{last:g} in {numbers.name!r} is the sum of the rows above"
         if apart or not sum_by_chance(numbers):
-            self.refuse(len(above), f"{found}; leave the row out, or move it up if it is a value")
+            self.refuse(
+                len(above),
+                f"{found}. Remove the row if it is a total, or move it up if it is data.",
+            )
         self.note(f"{found}, and was read as a value (leave it out if it is a total)")
+
+
+def without_remedy(message: str) -> str:
+    """Return the error message for a cell without its last sentence, which is the remedy.
+
+    Examples:
+        >>> without_remedy("missing value in 'time'. Fill it in, or remove the row.")
+        "missing value in 'time'"
+    """
+    return message.rpartition(". ")[0] or message
 
 
 def summary_words(column: pl.Series) -> list[int]:

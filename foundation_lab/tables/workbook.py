@@ -52,8 +52,8 @@ def read_workbook(path: Path, wanted: Sequence[str], parse_options: ParseOptions
     found = {name: row for name, rows in sheets.items() if (row := _headings(rows, wanted)) >= 0}
     if len(found) > 1:
         raise InvalidFile(
-            f"{path}: the sheets {' and '.join(map(repr, found))} all have the headings; save the "
-            "right one as a separate file"
+            f"{path}: the sheets {' and '.join(map(repr, found))} each contain the required "
+            "columns. Save the one you need as a separate file."
         )
     name, row = next(iter(found.items()), (next(iter(sheets), ""), 0))
     return _table(path, sheets.get(name, []), row, parse_options)

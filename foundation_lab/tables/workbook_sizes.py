@@ -39,7 +39,11 @@ def check_size(path: Path) -> None:
             BYTES.check(path, sum(part.file_size for part in book.infolist()), AS_CSV)
             for size in _sizes(path, book):
                 cells, text = cells + size.cells, text + size.text
-                CELLS.check(path, cells, f"delete cells far from the table, or {AS_CSV}")
+                CELLS.check(
+                    path,
+                    cells,
+                    f"{AS_CSV} Alternatively, delete any stray cells far outside the table.",
+                )
                 BYTES.check(path, text, AS_CSV)
     # zipfile raises RuntimeError for passwords and unknown compressions.
     except (BadZipFile, zlib.error, expat.ExpatError, RuntimeError) as error:
@@ -48,7 +52,7 @@ def check_size(path: Path) -> None:
 
 def unreadable(path: Path, error: Exception) -> InvalidFile:
     """Return the error for a damaged workbook."""
-    return InvalidFile(f"{path}: not a readable workbook ({error}); save it again")
+    return InvalidFile(f"{path}: not a readable workbook ({error}). Save it again.")
 
 
 def _sizes(path: Path, book: ZipFile) -> Iterator[_Size]:

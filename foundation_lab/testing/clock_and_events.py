@@ -28,7 +28,7 @@ if TYPE_CHECKING:
     from foundation_lab.telemetry.pattern import EventName
 
 
-REMEDY = "yield seconds in a process, await asyncio.sleep(seconds) in a coroutine"
+REMEDY = "To wait, yield a duration in a process, or await asyncio.sleep() in a coroutine."
 
 
 class Clock:
@@ -91,7 +91,9 @@ class Clock:
         if not isinstance(goal, int | float):
             return self._sim.run(until=goal)
         if not self.now <= goal < math.inf:
-            message = f"run_until({goal!r}): give a finite time, not before t={self.now:.9g}"
+            message = (
+                f"run_until() expects a finite time at or after t={self.now:.9g}, got {goal!r}"
+            )
             raise SchedulingError(message)
         return self._advance_to(goal)
 
@@ -106,7 +108,10 @@ class Clock:
             sim.run(until=time)  # no events were left, or a sum of floats fell short of the time
             ending = run_until_settled(sim, lambda: False, 0)
         if ending.kind == "stopped":
-            message = f"{sim.name!r} was stopped at t={self.now:.9g}, on the way to t={time:.9g}"
+            message = (
+                f"Simulation {sim.name!r} was stopped at t={self.now:.9g}, before reaching "
+                f"t={time:.9g}."
+            )
             raise RuntimeError(message)
         if ending.kind in {"livelock", "wall"}:
             headline = f"the clock did not reach t={time:.9g}"

@@ -44,20 +44,22 @@ class Settings:
 
     def __post_init__(self) -> None:
         if not self.same_instant > 0:
-            message = f"same_instant={self.same_instant!r}; give a number of steps, 1 or more"
+            message = f"same_instant must be at least 1 step, got {self.same_instant!r}"
             raise ValueError(message)
         if self.wall is not None:
             from foundation_lab.quantities import seconds  # noqa: PLC0415  (for a fast start)
 
             object.__setattr__(self, "wall", seconds(self.wall, "wall"))
         if self.wall is not None and not self.wall > 0:
-            raise ValueError(f"wall={self.wall!r}; give seconds of real time above 0, or None")
+            raise ValueError(
+                f"wall must be a positive number of seconds or None, got {self.wall!r}"
+            )
         if not isinstance(self.real_wait, float):
             from foundation_lab.quantities import seconds  # noqa: PLC0415  (for a fast start)
 
             object.__setattr__(self, "real_wait", seconds(self.real_wait, "real_wait"))
         if not self.real_wait >= 0:
-            raise ValueError(f"real_wait={self.real_wait!r}; give seconds of real time, 0 or more")
+            raise ValueError(f"real_wait must be at least 0 seconds, got {self.real_wait!r}")
 
 
 def current() -> Settings:

@@ -64,7 +64,7 @@ def describe_differences(name: str, wanted: object, got: object) -> list[str]:
     Examples:
         >>> stock = dict.fromkeys(range(50), "full")
         >>> describe_differences("stock", stock, stock | {42: "empty"})
-        ["stock[42]: wanted 'full', got 'empty'"]
+        ["stock[42]: expected 'full', got 'empty'"]
     """
     try:
         if max(len(repr(wanted)), len(repr(got))) <= LONGEST:
@@ -74,7 +74,7 @@ def describe_differences(name: str, wanted: object, got: object) -> list[str]:
     except Exception:  # noqa: BLE001  (values such as arrays cannot be compared in this way)
         return []
     if len(lines) > MOST_DIFFERENCES and not current().verbose:
-        lines[-1] = "... and more; pytest -vv shows all"
+        lines[-1] = "... and more; use pytest -vv to show all"
     return lines
 
 
@@ -85,19 +85,19 @@ def _parts(name: str, wanted: Any, got: Any) -> Iterator[str]:
             yield from _part(f"{name}[{key!r}]", wanted.get(key, _NOTHING), got.get(key, _NOTHING))
     elif isinstance(wanted, list | tuple) and isinstance(got, list | tuple):
         if len(wanted) != len(got):
-            yield f"{name}: wanted {len(wanted)} items, got {len(got)}"
+            yield f"{name}: expected {len(wanted)} items, got {len(got)}"
         pairs = zip_longest(wanted, got, fillvalue=_NOTHING)
         lines = (line for n, pair in enumerate(pairs) for line in _part(f"{name}[{n}]", *pair))
         # After a missing item, all later ones differ, too.
         yield from lines if len(wanted) == len(got) else islice(lines, 1)
     elif isinstance(wanted, set | frozenset) and isinstance(got, set | frozenset):
         yield from sorted(f"{name}: {describe_got(item)} is missing" for item in wanted - got)
-        yield from sorted(f"{name}: {describe_got(item)} is not wanted" for item in got - wanted)
+        yield from sorted(f"{name}: {describe_got(item)} is unexpected" for item in got - wanted)
     elif isinstance(wanted, str | bytes) and type(got) is type(wanted) and wanted != got:
         equal = sum(takewhile(bool, map(eq, wanted, got)))
         start = max(0, equal - LONGEST // 3)
         end = start + LONGEST
-        yield f"{name}[{start}:{end}]: wanted {wanted[start:end]!r}, got {got[start:end]!r}"
+        yield f"{name}[{start}:{end}]: expected {wanted[start:end]!r}, got {got[start:end]!r}"
     elif type(wanted) is type(got):
         for field in _field_names(wanted):
             yield from _part(f"{name}.{field}", getattr(wanted, field), getattr(got, field))
@@ -105,13 +105,13 @@ def _parts(name: str, wanted: Any, got: Any) -> Iterator[str]:
 
 def _part(name: str, wanted: object, got: object) -> Iterator[str]:
     if wanted is _NOTHING:
-        yield f"{name}: not wanted, got {describe_got(got)}"
+        yield f"{name}: unexpected item {describe_got(got)}"
     elif got is _NOTHING:
-        yield f"{name}: wanted {describe_got(wanted)}, but it is missing"
+        yield f"{name}: expected {describe_got(wanted)}, but it is missing"
     elif wanted != got:
         is_long = max(len(repr(wanted)), len(repr(got))) > LONGEST
         inner = list(_parts(name, wanted, got)) if is_long else []
-        yield from inner or [f"{name}: wanted {describe_got(wanted)}, got {describe_got(got)}"]
+        yield from inner or [f"{name}: expected {describe_got(wanted)}, got {describe_got(got)}"]
 
 
 _NOTHING = object()

@@ -61,16 +61,17 @@ def check_leaks(sim: Simulation, level: Level = "forbid") -> None:
         >>> check_leaks(sim, "forbid")
     """
     if level not in LEVELS:
-        raise ValueError(f"leaks={level!r}; there are {', '.join(LEVELS)}")
+        raise ValueError(f"Unknown leaks level {level!r}. Available: {', '.join(LEVELS)}.")
     if level == "allow":
         return
     found = lost(sim) if level == "lost" else held(sim)
     if found:
-        what = "can no longer be returned" if level == "lost" else "was not returned"
+        what = "can no longer be released" if level == "lost" else "were not released"
         lines = "\n".join(f"  {line}" for line in found)
         allow = '@pytest.mark.lab(leaks="allow")'
         raise LeakError(
-            f"at the end, t={sim.now:.9g}, this {what}:\n{lines}\nIf this is intended: {allow}"
+            f"The run ended at t={sim.now:.9g} with resources that {what}:\n{lines}\nIf this is "
+            f"intended, mark the test with {allow}."
         )
 
 
@@ -204,9 +205,9 @@ def describe_resource(sim: Simulation, thing: tuple[str, Any]) -> str:
     """Return one line on a resource and its holder."""
     what, holder = thing
     if isinstance(holder, NoHolder):
-        return f"{what}: {holder} has it"
+        return f"{what}: held by {holder}"
     name = getattr(holder, "name", sim.telemetry.main.name)
     if not can_be_returned(thing):
-        return f"{what}: {name} has it, but has ended"
+        return f"{what}: held by {name}, which has ended"
     where = f", at {innermost_line(holder)}" if isinstance(holder, Process) else ""
-    return f"{what}: {name} has it{where}"
+    return f"{what}: held by {name}{where}"

@@ -30,7 +30,10 @@ def holds(answer: object) -> bool:
         answer.close()
     elif not isinstance(answer, GeneratorType | AsyncGeneratorType):
         return bool(answer)
-    raise TypeError(f"a predicate returned {answer!r}, which is always true; give a plain function")
+    raise TypeError(
+        f"The predicate returned {answer!r}, which is always truthy. Use a regular function, "
+        "without 'async' or 'yield'."
+    )
 
 
 def _equal(wanted: Any, got: Any) -> bool:

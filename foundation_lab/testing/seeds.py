@@ -97,7 +97,7 @@ class SweepVerdicts:
             return
         total = len(self._runs)
         if not total:
-            raise AssertionError(f"{self.name}: there was no run, so nothing was tested")
+            raise AssertionError(f"{self.name}: there were no runs, so nothing was tested")
         message = compose(
             f"{self.name}: {len(violated)} properties violated, {len(missed)} never hit, "
             f"in {total} runs",
@@ -121,4 +121,4 @@ def _violations(runs: dict[int, Verdict], total: int) -> list[str]:
 
 def _some_of(seeds: list[int]) -> str:
     shown = ", ".join(map(str, seeds[:SHOWN]))
-    return f"{shown}, ... ({len(seeds)} in all)" if len(seeds) > SHOWN else shown
+    return f"{shown}, ... ({len(seeds)} in total)" if len(seeds) > SHOWN else shown

@@ -19,7 +19,7 @@ _SPELT = re.compile(
     r"(?P<seed>-?\d+)(:(?P<schedule>[a-z]+)(:(?P<variant>\d+))?)?(~(?P<jitter>.+))?"
 )
 
-HOW = "write SEED[:SCHEDULE[:VARIANT]][~JITTER], such as 17, 17:pct or 17:shuffle:3~0.05"
+HOW = "Use SEED[:SCHEDULE[:VARIANT]][~JITTER], such as 17, 17:pct or 17:shuffle:3~0.05."
 
 
 class Trial(NamedTuple):
@@ -54,7 +54,7 @@ class Trial(NamedTuple):
         """
         spelt = _SPELT.fullmatch(text.strip())
         if spelt is None:
-            raise ValueError(f"{text!r} names no trial; {HOW}")
+            raise ValueError(f"Invalid trial {text!r}. {HOW}")
         try:
             trial = cls(
                 int(spelt["seed"]),
@@ -63,7 +63,7 @@ class Trial(NamedTuple):
                 float(spelt["jitter"] or 0),
             )
         except ValueError:
-            message = f"{text!r} names no trial: its jitter is not a number; {HOW}"
+            message = f"Invalid trial {text!r}: the jitter is not a number. {HOW}"
             raise ValueError(message) from None
         return trial.checked()
 
@@ -76,9 +76,13 @@ class Trial(NamedTuple):
         from foundation_lab.testing.exploring.schedules import SCHEDULES  # noqa: PLC0415  (as the others)
 
         if self.schedule not in SCHEDULES:
-            raise ValueError(f"schedule={self.schedule!r}; there are {', '.join(SCHEDULES)}")
+            raise ValueError(
+                f"Unknown schedule {self.schedule!r}. Available: {', '.join(SCHEDULES)}."
+            )
         if not 0 <= self.jitter < 1:
-            message = f"jitter={self.jitter!r}; give a fraction from 0 to 1, such as 0.05 for 5 %"
+            message = (
+                f"jitter must be at least 0 and less than 1 (0.05 means 5%), got {self.jitter!r}"
+            )
             raise ValueError(message)
         return self
 

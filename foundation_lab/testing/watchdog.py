@@ -59,25 +59,25 @@ A program that computes has more even on a busy machine, so it is not mistaken f
 LAST_CHANCE: Final = 1.0
 """Real seconds for a part that begins after a deadline, such as the teardown of an ended test."""
 
-OVER: Final = "its time is over"
+OVER: Final = "the time budget ran out"
 """The verdict on a part that a deadline ends."""
 
-STANDS_STILL: Final = "nothing has happened"
+STANDS_STILL: Final = "the test made no progress"
 """The words in the error of a test that made no progress."""
 
 WAITS: Final = (
-    "C code that waits for the operating system (a database driver, a file, an older "
-    "lock) takes real time, and virtual threads cannot run meanwhile. Run the test in "
-    "real time, without --lab-virtual or the fixture virtual_time. If it is only slow: "
-    "--lab-wall-limit=SECONDS (0: no limit)"
+    "A blocking call in C code (a database driver, file I/O, or a lock created before virtual "
+    "time started) takes real time and prevents virtual threads from running. Run the test in "
+    "real time, without --lab-virtual or the 'virtual_time' fixture. If the call is just slow, "
+    "increase --lab-wall-limit=SECONDS (0 disables the limit)."
 )
 """Remedy for a test that made no progress."""
 
-WORKS: Final = "If that is work, allow more of it: --lab-wall-limit=SECONDS (0: no limit)"
+WORKS: Final = "If the test is just slow, increase --lab-wall-limit=SECONDS (0 disables the limit)"
 """Remedy for a test that took too long."""
 
 POLLS: Final = (
-    "If it polls for something that never comes, or comes in real time only, run the test in real "
+    "If it is polling for something that never happens in virtual time, run the test in real "
     "time, without --lab-virtual"
 )
 """Additional remedy in virtual time."""
@@ -236,7 +236,7 @@ class Watchdog:
         if part.has_yielded or Watch.running:
             most = LONG * self._limit
         if not part.verdict and now - part.began >= most + REPORT * self._strict:
-            part.verdict = f"it has taken {most:g} s of real time"
+            part.verdict = f"timed out after {most:g} s of real time"
         if not part.verdict and now >= max(self._deadline, part.began + LAST_CHANCE):
             part.verdict, self.has_cut_a_part = OVER, True
 
@@ -248,15 +248,18 @@ class Watchdog:
             scheduler = VirtualLock.scheduler
             if scheduler is not None and scheduler.running_body is not None:
                 name = getattr(self.sim.active_process, "name", None)
-                return f"the thread {name!r} waits for something real and blocks all others"
+                return (
+                    f"the thread {name!r} is in a real blocking call, which blocks all other "
+                    "threads"
+                )
             for place in (*self.sim._urgent, *self.sim._ready):
                 process: Any = (
                     place if place.__class__ is Process else getattr(place, "_waiter", None)
                 )
                 if blocker_of(process) is not None and process.is_alive:
                     return (
-                        "the main program waits for something real, while the thread "
-                        f"{process.name!r} could run"
+                        "the main program is in a real blocking call, while the thread "
+                        f"{process.name!r} is ready to run"
                     )
         return None
 

@@ -78,6 +78,6 @@ class LoopFactory:
         self._options = options
 
     def __call__(self) -> VirtualLoop:
-        """Return a new event loop with a simulation of its own."""
+        """Return a new event loop with its own simulation."""
         self.sim = Simulation(self._seed)
         return self.sim.event_loop(**self._options)

@@ -129,7 +129,7 @@ def test_a_sample_of_a_log_does_not_depend_on_where_its_files_end(tmp_path):
 
 def test_counts_and_rates_of_a_sample_are_marked(files):
     whole, sample = (formats.read(files["otlp"], sample_rate=rate) for rate in (1, 0.5))
-    with pytest.warns(UserWarning, match="1 trace in 2; divide their counts and rates by 0.5"):
+    with pytest.warns(UserWarning, match=r"1 trace in 2\. Divide counts and rates by 0\.5"):
         analytics.red_metrics(sample.requests)
     with pytest.warns(UserWarning, match="1 trace in 2"):
         sample.series("request_finished_total")
@@ -141,7 +141,7 @@ def test_counts_and_rates_of_a_sample_are_marked(files):
 def test_analyses_that_count_the_calls_of_a_sample_say_so(files):
     whole, sample = (formats.read(files["otlp"], sample_rate=rate) for rate in (1, 0.5))
     for calls in sample, sample.calls, sample.to_pandas("calls"):
-        with pytest.warns(UserWarning, match="1 trace in 2; divide their counts"):
+        with pytest.warns(UserWarning, match=r"1 trace in 2\. Divide counts"):
             pairs = analytics.service_map(calls)
         shown, _ = DisplayFormatter().format(pairs)
         assert "a sample of 1 trace in 2" in shown["text/html"]

@@ -44,7 +44,7 @@ def test_expectations_hold(virtual_time, events, assert_event, refute_event, mon
 
 
 def test_failure_shows_the_nearest_event(virtual_time, assert_event):
-    with pytest.raises(AssertionError, match="price: wanted 4, got 3"):  # noqa: SIM117
+    with pytest.raises(AssertionError, match="price: expected 4, got 3"):  # noqa: SIM117
         with assert_event("shop.sold", price=4, within=100):
             sell(3)
     with pytest.raises(AssertionError, match=r"did you mean shop\.sold"):  # noqa: SIM117

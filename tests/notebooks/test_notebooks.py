@@ -144,7 +144,7 @@ def check_tests_without_sleep(notebook: nbformat.NotebookNode) -> None:
     assert shown == ["2.375", "30.0", "1800.0", "20"]
     outputs = [output for cell in notebook.cells for output in cell.get("outputs", [])]
     failure, race, fixed = [output.text for output in outputs if "text" in output]
-    assert "to: wanted 'closed', got 'open'" in failure
+    assert "to: expected 'closed', got 'open'" in failure
     assert "expires early just after it was woken" in race
     assert "0 with a finding" in fixed
 

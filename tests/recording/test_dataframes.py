@@ -59,5 +59,5 @@ def test_an_index_without_name_and_times_is_left_out():
 
 
 def test_two_columns_of_one_name_are_refused():
-    with pytest.raises(ValueError, match="two columns '0'"):
+    with pytest.raises(ValueError, match="two columns named '0'"):
         to_polars(pd.DataFrame([[1, 2]], columns=[0, "0"]))

@@ -56,7 +56,7 @@ def test_a_period_of_a_run_has_the_requests_that_began_in_it():
 
 
 def test_a_period_outside_the_recording_is_refused(saved):
-    with pytest.raises(ValueError, match="give a period within 2026-03-02 12:00:00"):
+    with pytest.raises(ValueError, match="which covers 2026-03-02 12:00:00"):
         saved.between(500)
 
 
@@ -64,6 +64,6 @@ def test_calls_that_do_not_fit_are_refused_but_can_be_read_lazily(file, monkeypa
     expected, recording = formats.read(file).calls, formats.read(file)
     monkeypatch.setattr(calls, "_BYTES", 1e7)
     monkeypatch.setattr(calls, "free_bytes", lambda: 1e9)
-    with pytest.raises(TooLarge, match=r"1\.0 GB are available; use recording\.between"):
+    with pytest.raises(TooLarge, match=r"1\.0 GB is available\. Use recording\.between"):
         _ = recording.calls
     assert recording.lazy_calls().collect(engine="streaming").equals(expected)

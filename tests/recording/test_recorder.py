@@ -30,7 +30,7 @@ def test_value_of_wrong_type_is_reported_and_other_values_are_kept() -> None:
     emit(events.retry.Backoff("c", 3, 1.5, "constant"))
     with pytest.raises(
         ColumnTypeError,
-        match=r"'delay' of foundation\.retry\.backoff holds float .*'soon' \(event 1",
+        match=r"'delay' of foundation\.retry\.backoff expects float .*'soon'.* Event 1",
     ):
         _ = sim.recording
     emit(events.retry.Backoff("d", 4, 2.5, "constant"))
@@ -81,7 +81,7 @@ def test_class_redefined_with_other_fields_during_the_run_is_reported() -> None:
 
     sim.telemetry.emit(define("old")(1))
     sim.telemetry.emit(define("new")(2))
-    with pytest.raises(ColumnTypeError, match=r"'old' of testshop.redefined .* not None"):
+    with pytest.raises(ColumnTypeError, match=r"'old' of testshop.redefined .* got None"):
         _ = sim.recording
     assert sim.recording.events.height == 2
 
@@ -91,7 +91,9 @@ def test_field_without_class_keeps_the_type_of_its_first_value() -> None:
         sim = Simulation(seed=SEED, row_limit=row_limit)
         sim.telemetry.emit("shop.order.placed", metadata={"size": 3})
         sim.telemetry.emit("shop.order.placed", metadata={"size": None})
-        with pytest.raises(ColumnTypeError, match=r"'size' of shop.order.placed holds int values"):
+        with pytest.raises(
+            ColumnTypeError, match=r"'size' of shop.order.placed expects int values"
+        ):
             emit_and_read(sim, size="large")
         frame = sim.recording.frame("shop.order.placed")
         assert frame["size"].to_list() == [3, None, None]
@@ -113,13 +115,13 @@ def test_sets_are_recorded_in_sorted_order() -> None:
     "annotation", [list[str], tuple[int, ...], tuple[str, str], object], ids=str
 )
 def test_unsupported_field_type_raises(annotation: Any) -> None:
-    with pytest.raises(TypeError, match="no column holds values of type"):
+    with pytest.raises(TypeError, match="cannot be recorded"):
         kind_of(annotation)
 
 
 @pytest.mark.parametrize("row_limit", [0, -5])
 def test_row_limit_below_1_raises(row_limit: int) -> None:
-    with pytest.raises(ValueError, match=f"row_limit={row_limit}; give the number of rows"):
+    with pytest.raises(ValueError, match=f"row_limit must be at least 1, got {row_limit}"):
         Recorder(row_limit=row_limit)
 
 

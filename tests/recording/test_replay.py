@@ -126,7 +126,7 @@ def test_missing_required_field_raises_with_remedy(tmp_path: Path, kind: Any) ->
         repr(recording),
         f"lacks the field 'shop', 'note' of {NAME}",
         "Order requires",
-        "give the field a default in the class",
+        "Add a default for the field",
     ):
         assert part in message
     for package, version in recording.versions.items():

@@ -86,30 +86,30 @@ def test_assumed_code_page_is_noted_and_can_be_set(tmp_path: Path) -> None:
     assert keys(path, encoding="cp1251") == ["/дом"]
     (note,) = read_table(path, ["time"]).notes
     assert "not UTF-8, so read as cp1252: '/äîì' (set encoding if wrong)" in note
-    assert "there is no encoding 'cp12'" in refusal(keys, path, encoding="cp12")
+    assert "unknown encoding 'cp12'" in refusal(keys, path, encoding="cp12")
     path.write_bytes(b"time,path\n0,\x81\n")
-    assert "line 2: byte 0x81 is not UTF-8; save the file as CSV UTF-8" in refusal(keys, path)
+    assert "line 2: byte 0x81 is not valid UTF-8. Save the file as CSV UTF-8" in refusal(keys, path)
 
 
 def test_column_is_found_by_its_heading(tmp_path: Path) -> None:
     twice = written(tmp_path, "time,path,path,Path\n0,a,b,c\n")
-    assert "columns 2 and 3 are both called 'path'; rename one" in refusal(keys, twice)
+    assert "columns 2 and 3 are both named 'path'. Rename one" in refusal(keys, twice)
     table = read_table(twice, ["time"])
     assert table.texts("path_duplicated_0", "key_column") == ["b"]
     assert table.texts("Path", "key_column") == ["c"]
     bare = written(tmp_path, "0,a\n1,b\n")
-    assert "write the headings above the first row, which is 0, a" in refusal(keys, bare)
+    assert "Add a header row above the first row (0, a)" in refusal(keys, bare)
 
 
 def test_spaces_as_separators_are_reported(tmp_path: Path) -> None:
     path = written(tmp_path, "time  path\n0     a\n")
-    message = "there is no column 'path'; separate the values with commas, not with spaces"
+    message = "there is no column 'path'. Separate the values with commas"
     assert message in refusal(keys, path)
 
 
 def test_line_with_too_many_values_is_named_in_the_error(tmp_path: Path) -> None:
     path = written(tmp_path, "Title\n\ntime,path\n0,a\n\n1,5,b\n")
-    assert "line 6: 3 values under 2 headings, '1,5,b'; put a value with ','" in refusal(keys, path)
+    assert "line 6: expected 2 fields, got 3: '1,5,b'. Quote" in refusal(keys, path)
 
 
 def test_line_numbers_match_those_of_editors(tmp_path: Path) -> None:
@@ -152,7 +152,7 @@ def test_ambiguous_number_as_text_in_a_workbook_raises(tmp_path: Path) -> None:
         sheet = made.add_worksheet()
         sheet.write_column(0, 0, ["n", "1.234", "980"])
     message = refusal(lambda: read_table(path, ["n"]).numbers("n", "count_column"))
-    assert "row 2: '1.234' in 'n' has two meanings" in message
+    assert "row 2: '1.234' in 'n' is ambiguous" in message
 
 
 def test_missing_extra_for_workbooks_is_named(book: Path, monkeypatch: pytest.MonkeyPatch) -> None:
@@ -172,8 +172,8 @@ def test_missing_extra_for_workbooks_is_named(book: Path, monkeypatch: pytest.Mo
         ("day.csv.gz", gzip.compress(PLAIN.encode(), mtime=0)[:30], "not a readable table"),
         ("day.parquet", "PAR1", "not a readable table"),
         ("day.xlsx", "PK", "not a readable workbook"),
-        ("day.pdf", "", ".pdf is not read; give a .csv, .xlsx or .parquet file"),
-        ("day", "", "no ending is not read"),
+        ("day.pdf", "", "unsupported file type (.pdf). Use a .csv, .xlsx or .parquet file"),
+        ("day", "", "no extension"),
     ],
 )
 def test_files_without_a_table_raise(
@@ -187,7 +187,7 @@ def test_files_without_a_table_raise(
 
 def test_text_that_is_not_a_table_is_not_blamed_on_its_ending(tmp_path: Path) -> None:
     (path := tmp_path / "shop.log").write_text("[web] started | 200\n")
-    with pytest.raises(InvalidFile, match=r"not a table, it begins with '\[web\] started"):
+    with pytest.raises(InvalidFile, match=r"not a table .* starts with '\[web\] started"):
         read_table(path, ["time"])
 
 

@@ -34,7 +34,7 @@ def packed(content: bytes, compression: str) -> bytes:
 @pytest.mark.usefixtures("one_worker_process")
 def test_compressed_text_with_too_many_rows_is_refused(tmp_path: Path, compression: str) -> None:
     path = written(tmp_path, packed(b"0000000\n" * 50_000, compression) * 250)
-    says = f"{path}: unpacks to more than 10,000,000 rows, the limit for a file of"
+    says = f"{path}: expands to more than 10,000,000 rows, the limit for a file of"
     assert says in refusal(read_table, path, ["time"])
     assert says in refusal(formats.read_calls, path)
 

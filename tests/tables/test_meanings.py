@@ -58,7 +58,7 @@ def test_evidence_decides_the_decimal_mark(tmp_path: Path, rows: str, read: list
     ],
 )
 def test_undecided_mark_is_refused_with_both_meanings(tmp_path: Path, rows: str) -> None:
-    assert "1.25 if the mark is that of decimals, 1250 if" in refusal(first_column, tmp_path, rows)
+    assert "1.25 (decimal separator) or 1250 (thousands" in refusal(first_column, tmp_path, rows)
 
 
 def test_refusal_names_the_row_with_the_other_mark(tmp_path: Path) -> None:
@@ -104,7 +104,7 @@ def test_heading_and_rows_decide_the_unit(
 
 
 def test_heading_that_contradicts_the_size_is_refused(tmp_path: Path) -> None:
-    assert "two meanings: us, or s since 1970" in refusal(times, tmp_path, "time_us", "1772442000")
+    assert "could be us, or s since 1970" in refusal(times, tmp_path, "time_us", "1772442000")
 
 
 @pytest.mark.parametrize(
@@ -133,14 +133,14 @@ def test_regional_spellings_give_the_same_instant(tmp_path: Path, text: str) -> 
 @pytest.mark.parametrize(
     ("rows", "says"),
     [
-        (["2026-03-02 09:00 CST"], "set time_zone to America/Chicago, Asia/Shanghai"),
-        (["2026-03-02 09:00 XYZT"], "unknown time zone XYZT; replace it with its offset"),
-        (["13-03-26 09:05:30"], "2026-03-13 or 2013-03-26: in all rows, the first or the last"),
+        (["2026-03-02 09:00 CST"], "Set time_zone to America/Chicago, Asia/Shanghai"),
+        (["2026-03-02 09:00 XYZT"], "unknown time zone, XYZT. Replace it with a UTC offset"),
+        (["13-03-26 09:05:30"], "2026-03-13 or 2013-03-26), because the year could come"),
         (["03/14/2026", "03/15/2026", "Total"], "line 4: 'Total'"),
-        (["27/02/2026", "30/02/2026"], "line 3: '30/02/2026' in 'time' is not a date-time"),
+        (["27/02/2026", "30/02/2026"], "line 3: '30/02/2026' in 'time' is not a valid timestamp"),
         (["09:00", "soon"], "line 3: 'soon'"),
         (["1", "2", "inf"], "line 4: 'inf'"),
-        (["47739", "47742"], "set time_unit to days or s (the day is 2030-09-13)"),
+        (["47739", "47742"], "(2030-09-13) or a number of seconds. Set time_unit to days or s"),
     ],
 )
 def test_refusal_names_row_and_reason(tmp_path: Path, rows: list[str], says: str) -> None:
@@ -207,7 +207,7 @@ def test_cells_may_state_their_unit(tmp_path: Path, rows: list[str], read: list[
     path = written(tmp_path, "start;duration_ms\n" + "".join(f"0;{each}\n" for each in rows))
     assert read_numbers(path, "duration_ms", "column") == pytest.approx(read)
     assert sorted(formats.read_calls(path).calls["duration"]) == pytest.approx(sorted(read))
-    assert "leave scale out" in refusal(read_numbers, path, "duration_ms", "column", 0.001)
+    assert "Remove 'scale'" in refusal(read_numbers, path, "duration_ms", "column", 0.001)
 
 
 def test_short_headings_of_spans_are_found_beside_their_partners(tmp_path: Path) -> None:
@@ -219,7 +219,9 @@ def test_short_headings_of_spans_are_found_beside_their_partners(tmp_path: Path)
 
 def test_cell_without_a_unit_among_others_is_refused(tmp_path: Path) -> None:
     path = written(tmp_path, "n\n5ms\n7\n")
-    assert "line 3: '7' in 'n' is not a duration" in refusal(read_numbers, path, "n", "column")
+    assert "line 3: '7' in 'n' does not match the duration" in refusal(
+        read_numbers, path, "n", "column"
+    )
 
 
 def test_typed_durations_ignore_the_unit_in_the_heading(tmp_path: Path) -> None:

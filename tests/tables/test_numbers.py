@@ -38,10 +38,12 @@ def test_decimal_mark_is_detected_from_all_rows(
 
 def test_ambiguous_mark_raises_without_the_decimal_option(tmp_path: Path) -> None:
     message = refusal(numbers, tmp_path, "1.234", "2.345")
-    assert "line 2: '1.234' in 'n' has two meanings" in message
-    assert "set decimal to point or comma" in message
-    assert "'1,234' in 'n' has two" in refusal(numbers, tmp_path, '"1,234"', separator=",")
-    assert "'1.234' in 'n' has two" in refusal(numbers, tmp_path, "1.234", "980", separator="\t")
+    assert "line 2: '1.234' in 'n' is ambiguous" in message
+    assert "Set decimal to point or comma" in message
+    assert "'1,234' in 'n' is ambiguous" in refusal(numbers, tmp_path, '"1,234"', separator=",")
+    assert "'1.234' in 'n' is ambiguous" in refusal(
+        numbers, tmp_path, "1.234", "980", separator="\t"
+    )
     assert numbers(tmp_path, "1.234", "2.345", decimal="comma") == [1234, 2345]
     assert numbers(tmp_path, "1.234", "2.345", decimal="point") == [1.234, 2.345]
 
@@ -49,11 +51,11 @@ def test_ambiguous_mark_raises_without_the_decimal_option(tmp_path: Path) -> Non
 @pytest.mark.parametrize(
     ("values", "says"),
     [
-        (["1", "many"], "line 3: 'many' in 'n' is not a number; write it as 1234.5, or leave"),
+        (["1", "many"], "line 3: 'many' in 'n' is not a number. Use the format 1234.5, or"),
         (["1", "n/a"], "line 3: 'n/a' in 'n' is not a number"),
-        (["1", "NaN"], "line 3: nan in 'n'; give a finite number"),
-        (["1", ""], "line 3: no value in 'n'; fill it in or leave the row out"),
-        (["12,5", "1.5"], "has another decimal mark than others; write all of them alike"),
+        (["1", "NaN"], "line 3: nan in 'n' is not a finite number"),
+        (["1", ""], "line 3: missing value in 'n'. Fill it in, or remove the row"),
+        (["12,5", "1.5"], "uses a different decimal separator from other rows"),
     ],
 )
 def test_value_that_is_not_a_number_raises_with_its_line(
@@ -65,10 +67,10 @@ def test_value_that_is_not_a_number_raises_with_its_line(
 @pytest.mark.parametrize(
     ("label", "says"),
     [
-        ("Total", "line 4: 'Total' stands beside a value in 'n', which looks like a sum"),
-        ("Summe:", "line 4: 'Summe:' stands beside"),
-        ("Gesamtergebnis", "line 4: 'Gesamtergebnis' stands beside"),
-        ("", "line 4: 5 in 'n' is the sum of the rows above; leave the row out"),
+        ("Total", "line 4: the value in 'n' is labelled 'Total', so this looks like a summary"),
+        ("Summe:", "line 4: the value in 'n' is labelled 'Summe:'"),
+        ("Gesamtergebnis", "line 4: the value in 'n' is labelled 'Gesamtergebnis'"),
+        ("", "line 4: 5 in 'n' is the sum of the rows above. Remove the row"),
     ],
 )
 def test_sum_below_the_table_raises(tmp_path: Path, label: str, says: str) -> None:
@@ -86,4 +88,4 @@ def test_sum_below_a_single_column_raises(tmp_path: Path) -> None:
 
 @pytest.mark.parametrize("timeout", ["120", "300", "600"])
 def test_timeout_beside_three_decimals_is_no_sign_of_thousands(tmp_path, timeout):
-    assert "two meanings" in refusal(numbers, tmp_path, timeout, "1.250", "95.125", timeout)
+    assert "is ambiguous" in refusal(numbers, tmp_path, timeout, "1.250", "95.125", timeout)

@@ -188,7 +188,7 @@ def test_freezegun_causes_a_warning(virtual: Simulation, monkeypatch: pytest.Mon
     monkeypatch.setitem(sys.modules, "freezegun.api", library)
     from foundation_lab.virtual_runtime.clocks.patched_time import warn_of_other_clocks
 
-    with warn_of_other_clocks(), pytest.warns(UserWarning, match="freezegun sets a clock"):
+    with warn_of_other_clocks(), pytest.warns(UserWarning, match="freezegun conflicts"):
         assert Freezer().start() == "frozen"
     library.freeze_factories.append("1970")
     with pytest.warns(UserWarning, match="freezegun"), warn_of_other_clocks():
@@ -232,7 +232,7 @@ def test_asserting_a_wait_without_await_fails(pytester: pytest.Pytester) -> None
     """
     result = run(pytester, code)
     result.assert_outcomes(failed=1)
-    result.stdout.fnmatch_lines(["*was never entered, so it checked nothing; write*await*"])
+    result.stdout.fnmatch_lines(["*was never entered, so it checked nothing. Use*await*"])
 
 
 def test_refuting_a_misspelt_event_name_causes_a_warning(pytester: pytest.Pytester) -> None:
@@ -270,7 +270,7 @@ def test_refute_event_warns_of_running_real_threads(pytester: pytest.Pytester) -
                 telemetry.emit("shop.order.paid")
 
             thread = threading.Thread(target=pay, name="cashier")
-            with pytest.warns(VacuousWait, match="'cashier' still runs, in real time"):
+            with pytest.warns(VacuousWait, match="'cashier' still runs in real time"):
                 with refute_event("shop.order.paid"):
                     thread.start()
             may_pay.set()
@@ -319,7 +319,7 @@ def test_a_failed_wait_names_tasks_cancelled_by_an_earlier_run(
     """
     result = run(pytester, code)
     result.assert_outcomes(failed=1)
-    result.stdout.fnmatch_lines(["*cancelled: worker of the shop; *sim.task(*"])
+    result.stdout.fnmatch_lines(["*cancelled *: worker of the shop. *sim.task(*"])
 
 
 @pytest.mark.parametrize(

@@ -72,10 +72,10 @@ def test_advancing_to_infinity_runs_all_events() -> None:
 
 @pytest.mark.parametrize("goal", [-1.0, math.inf, math.nan])
 def test_the_clock_never_goes_back(goal: float) -> None:
-    with pytest.raises(SchedulingError, match="give a finite time, not before t="):
+    with pytest.raises(SchedulingError, match="a finite time at or after t="):
         Clock(Simulation()).run_until(goal)
     if goal < 0:
-        with pytest.raises(ValueError, match="give virtual seconds, 0 or more"):
+        with pytest.raises(ValueError, match="non-negative number of seconds"):
             Clock(Simulation()).advance(goal)
 
 
@@ -83,7 +83,7 @@ def test_a_stopped_or_stuck_clock_raises() -> None:
     sim = Simulation()
     clock = Clock(sim)
     sim.call_in(1.0, sim.stop)
-    with pytest.raises(RuntimeError, match=r"was stopped at t=1, on the way to t=5"):
+    with pytest.raises(RuntimeError, match=r"was stopped at t=1, before reaching t=5"):
         clock.advance(5)
 
     def busy() -> Generator[Any, Any, None]:
@@ -95,14 +95,14 @@ def test_a_stopped_or_stuck_clock_raises() -> None:
         clock.advance(5)
     lines = str(caught.value).splitlines()
     assert lines[0] == "the clock did not reach t=6"
-    assert lines[1].startswith("the clock does not move: at t=1 more than 10,000 steps")
+    assert lines[1].startswith("the clock is stuck at t=1 after more than 10,000 steps")
 
 
 def test_a_process_cannot_advance_the_clock() -> None:
     sim = Simulation()
 
     def process() -> Generator[Any, Any, None]:
-        with pytest.raises(RuntimeError, match="yield seconds in a process"):
+        with pytest.raises(RuntimeError, match="yield a duration in a process"):
             Clock(sim).advance(1)
         yield 1.0
 

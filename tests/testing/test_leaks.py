@@ -43,11 +43,11 @@ def test_a_slot_whose_process_has_ended_is_lost() -> None:
     sim.run(until=0.5)
     assert lost(sim) == []
     (line, living) = held(sim)
-    assert line.startswith("a slot of a Resource (capacity 2): ada has it, at ")
+    assert line.startswith("a slot of a Resource (capacity 2): held by ada, at ")
     assert living.startswith("the process ada waits for a timeout of 1 s (")
     sim.run()
     assert lost(sim) == held(sim)
-    assert lost(sim) == ["a slot of a Resource (capacity 2): ada has it, but has ended"]
+    assert lost(sim) == ["a slot of a Resource (capacity 2): held by ada, which has ended"]
     assert idle.count == 0
 
 
@@ -55,7 +55,7 @@ def test_a_slot_of_the_main_program_is_held_but_not_lost() -> None:
     sim = Simulation()
     desk = sim.Resource()
     desk.request()
-    assert held(sim) == ["a slot of a Resource (capacity 1): main has it"]
+    assert held(sim) == ["a slot of a Resource (capacity 1): held by main"]
     assert lost(sim) == []
 
 
@@ -76,7 +76,7 @@ def test_simpy_resources_are_checked_for_leaks() -> None:
     sim.process(takes(sim, desk), name="ada")
     free.put("a thing")
     sim.run()
-    assert lost(sim) == ["a slot of a PriorityResource (capacity 1): ada has it, but has ended"]
+    assert lost(sim) == ["a slot of a PriorityResource (capacity 1): held by ada, which has ended"]
     desk.release(desk.users[0])
     sim.run()
     assert held(sim) == []
@@ -107,12 +107,12 @@ def test_service_resources_are_held_by_the_calling_process() -> None:
     assert lost(sim) == []
     lines = [line.partition(", at ")[0] for line in held(sim)]
     assert lines[:6] == [
-        "a slot of bulkhead 'orders': ada has it",
-        "a slot of adaptive limiter 'limit': ada has it",
-        "a call through circuit breaker 'payments': ada has it",
-        "connection 'db-1' of pool 'db': ada has it",
-        "token 'file-1' of 'files': ada has it",
-        "a slot of backend 'disk': ada has it",
+        "a slot of bulkhead 'orders': held by ada",
+        "a slot of adaptive limiter 'limit': held by ada",
+        "a call through circuit breaker 'payments': held by ada",
+        "connection 'db-1' of pool 'db': held by ada",
+        "token 'file-1' of 'files': held by ada",
+        "a slot of backend 'disk': held by ada",
     ]
     sim.run()
     assert held(sim) == []
@@ -131,7 +131,7 @@ def test_a_slot_without_a_living_holder_is_lost() -> None:
     sim = Simulation()
     bulkhead = Bulkhead(sim, "orders", max_concurrent=2)
     bulkhead._slots.try_acquire()
-    assert lost(sim) == ["a slot of bulkhead 'orders': no living process has it"]
+    assert lost(sim) == ["a slot of bulkhead 'orders': held by no living process"]
 
 
 def test_a_killed_manager_holds_no_tokens() -> None:
@@ -162,8 +162,8 @@ def test_a_span_whose_process_has_ended_is_lost() -> None:
     sim.process(careless(), name="ada")
     with sim.telemetry.span("shop.day"):
         sim.run()
-        assert lost(sim) == ["span 'shop.order' is open: ada has it, but has ended"]
-        assert "span 'shop.day' is open: main has it" in held(sim)
+        assert lost(sim) == ["span 'shop.order' is open: held by ada, which has ended"]
+        assert "span 'shop.day' is open: held by main" in held(sim)
     assert len(held(sim)) == 1
 
 
@@ -196,7 +196,7 @@ def test_simpy_processes_can_hold_resources() -> None:
     desk = sim.Resource()
     simpy.Process(sim, takes(sim, desk))
     sim.run()
-    assert lost(sim) == ["a slot of a Resource (capacity 1): takes has it, but has ended"]
+    assert lost(sim) == ["a slot of a Resource (capacity 1): held by takes, which has ended"]
 
 
 def test_levels_allow_lost_and_forbid() -> None:
@@ -208,12 +208,12 @@ def test_levels_allow_lost_and_forbid() -> None:
     with pytest.raises(LeakError) as caught:
         check_leaks(sim)
     assert str(caught.value) == (
-        "at the end, t=0, this was not returned:\n"
-        "  a slot of a Resource (capacity 1): main has it\n"
-        'If this is intended: @pytest.mark.lab(leaks="allow")'
+        "The run ended at t=0 with resources that were not released:\n"
+        "  a slot of a Resource (capacity 1): held by main\n"
+        'If this is intended, mark the test with @pytest.mark.lab(leaks="allow").'
     )
     wrong: Any = "some"
-    with pytest.raises(ValueError, match="leaks='some'; there are allow, lost, forbid"):
+    with pytest.raises(ValueError, match=r"'some'\. Available: allow, lost, forbid"):
         check_leaks(sim, wrong)
 
 
@@ -243,9 +243,9 @@ def test_lost_but_not_held_resources_fail_a_test_by_default(
     result.assert_outcomes(passed=1, errors=1)
     result.stdout.fnmatch_lines(
         [
-            "E *LeakError: at the end, t=1, this can no longer be returned:",
-            "*a slot of a Resource (capacity 1): ada has it, but has ended",
-            '*If this is intended: @pytest.mark.lab(leaks="allow")',
+            "E *LeakError: The run ended at t=1 with resources that can no longer be released:",
+            "*a slot of a Resource (capacity 1): held by ada, which has ended",
+            '*If this is intended, mark the test with @pytest.mark.lab(leaks="allow").',
             "*- virtual time -*",
         ]
     )
@@ -352,4 +352,4 @@ def test_marker_and_setting_select_the_leak_level(pytester: Pytester) -> None:
     pytester.makeini("[pytest]\nlab_leaks = some\n")
     result = run(pytester, leaking())
     result.assert_outcomes(errors=1)
-    result.stdout.fnmatch_lines(["leaks='some'; give allow, lost or forbid"])
+    result.stdout.fnmatch_lines(["leaks must be 'allow', 'lost' or 'forbid', got 'some'"])

@@ -43,7 +43,7 @@ def test_properties_settings_and_loops_take_any_length_of_time(sim, length):
 
 
 def test_text_that_is_no_length_of_time_is_refused_with_examples(clock):
-    with pytest.raises(ValueError, match=r"seconds='soon'; .* such as '200ms'"):
+    with pytest.raises(ValueError, match=r"such as '200ms'.*, got 'soon'"):
         clock.advance("soon")
 
 
@@ -59,4 +59,5 @@ def test_options_take_text_and_markers_take_numbers_of_numpy(pytester):
     run_pytest(pytester, "--lab-read-cost=2ms", "--lab-wall-limit=1m").assert_outcomes(passed=1)
     for wrong in ("soon", "-1"):
         refused = run_pytest(pytester, f"--lab-read-cost={wrong}")
-        refused.stderr.fnmatch_lines([f"*--lab-read-cost*{wrong}*give seconds*"])
+        refused.stderr.fnmatch_lines([f"*--lab-read-cost*{wrong}*"])
+        refused.stderr.fnmatch_lines(["*--lab-read-cost*seconds*"])

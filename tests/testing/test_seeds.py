@@ -54,8 +54,8 @@ def test_the_first_failed_seed_is_reported_with_its_command(
             "*- virtual time -*",
             "seed 5, t=0",
             "*- sweep -*",
-            "seed 5 failed, of 20: 5 passed before it",
-            "again: pytest test_orders.py::test_it --lab-replay=5",
+            "seed 5 failed (20 planned, 5 passed before it)",
+            "rerun: pytest test_orders.py::test_it --lab-replay=5",
         ]
     )
 
@@ -107,14 +107,14 @@ def test_the_seeds_option_applies_only_to_tests_with_a_simulation(pytester: Pyte
 @pytest.mark.parametrize(
     ("option", "words"),
     [
-        ("--lab-seeds=0", "--lab-seeds=0: give a number of seeds from 1"),
-        ("--lab-flaky=-1", "--lab-flaky=-1: give a number of orders from 1"),
-        ("--lab-flaky=2 --lab-check-determinism", "--lab-flaky does what --lab-check-determinism*"),
-        ("--lab-replay=soon", "--lab-replay=soon: 'soon' names no trial; write SEED*"),
-        ("--lab-replay=1:lifo", "--lab-replay=1:lifo: schedule='lifo'; there are fifo,*"),
-        ("--lab-wall-limit=-1", "--lab-wall-limit=-1: give seconds of real time, 0 for no limit"),
-        ("--lab-wall-limit=nan", "--lab-wall-limit=nan: give seconds of real time*"),
-        ("--override-ini=lab_wall_limit=x", "lab_wall_limit=x: give seconds of real time*"),
+        ("--lab-seeds=0", "--lab-seeds must be at least 1, got 0"),
+        ("--lab-flaky=-1", "--lab-flaky must be a positive number of orderings, got -1"),
+        ("--lab-flaky=2 --lab-check-determinism", "--lab-flaky *includes --lab-check-determinism*"),
+        ("--lab-replay=soon", "--lab-replay=soon: Invalid trial 'soon'. Use SEED*"),
+        ("--lab-replay=1:lifo", "--lab-replay=1:lifo: Unknown schedule 'lifo'. Available: fifo,*"),
+        ("--lab-wall-limit=-1", "--lab-wall-limit=-1 is invalid. *seconds, or 0 for no limit."),
+        ("--lab-wall-limit=nan", "--lab-wall-limit=nan is invalid. *seconds*"),
+        ("--override-ini=lab_wall_limit=x", "lab_wall_limit=x is invalid. *seconds*"),
     ],
 )
 def test_invalid_options_are_refused_before_any_test(
@@ -149,7 +149,7 @@ def test_seeds_without_a_simulation_are_refused(pytester: Pytester) -> None:
         """,
     )
     result.assert_outcomes(passed=2, errors=2)
-    said = "has no effect, because the test does not use the fixture 'sim'"
+    said = "has no effect, because the test does not use the 'sim' fixture"
     result.stdout.fnmatch_lines([f"*@pytest.mark.seeds(200) {said}*"])
     result.stdout.fnmatch_lines([f"*@pytest.mark.lab(seeds=200) {said}*"])
 
@@ -180,7 +180,7 @@ def test_a_skipped_seed_does_not_end_the_sweep(pytester: Pytester) -> None:
         "-rP",
     )
     result.assert_outcomes(passed=1, failed=1, skipped=1)
-    result.stdout.fnmatch_lines(["seed 3 failed, of 5: 1 passed before it"])
+    result.stdout.fnmatch_lines(["seed 3 failed (5 planned, 1 passed before it)"])
     result.stdout.fnmatch_lines(["skipped: seeds 0, 2, 4"])
 
 
@@ -272,7 +272,9 @@ def test_a_teardown_error_of_one_seed_is_reported(pytester: Pytester) -> None:
     """
     result = run(pytester, code)
     result.assert_outcomes(passed=1, errors=1)
-    result.stdout.fnmatch_lines(["E *AssertionError: three", "seed 3 failed, of 5: 3 passed *"])
+    result.stdout.fnmatch_lines(
+        ["E *AssertionError: three", "seed 3 failed (5 planned, 3 passed *"]
+    )
 
 
 def test_an_expected_failure_ends_the_sweep_and_a_skip_does_not(pytester: Pytester) -> None:
@@ -333,7 +335,7 @@ def test_the_seed_that_violates_a_property_is_reported(pytester: Pytester) -> No
     """
     result = run(pytester, code)
     result.assert_outcomes(failed=1)
-    result.stdout.fnmatch_lines(["seed 4 failed, of 10: 4 passed before it"])
+    result.stdout.fnmatch_lines(["seed 4 failed (10 planned, 4 passed before it)"])
 
 
 # -- schedules -----------------------------------------------------------------------------------
@@ -379,8 +381,8 @@ def test_a_schedule_finds_a_bug_that_fifo_never_shows(pytester: Pytester, schedu
     result.stdout.fnmatch_lines(
         [
             f"schedule *:{schedule}, digest *",
-            "*choices were not the first in the queue",
-            f"again: pytest test_orders.py::test_it --lab-replay=*:{schedule}",
+            "*choices deviated from FIFO order",
+            f"rerun: pytest test_orders.py::test_it --lab-replay=*:{schedule}",
         ]
     )
     told = result.stdout.str()
@@ -431,5 +433,5 @@ def test_a_trial_round_trips_as_text(text: str, trial: Trial) -> None:
 
 @pytest.mark.parametrize("text", ["", "pct", "17:", "17:pct:x", "17~much", "17:random", "17~2"])
 def test_an_invalid_trial_text_is_refused(text: str) -> None:
-    with pytest.raises(ValueError, match=r"write SEED|there are fifo|give a fraction"):
+    with pytest.raises(ValueError, match=r"Use SEED|Available: fifo|jitter must be"):
         Trial.parse(text)

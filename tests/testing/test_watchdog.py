@@ -202,8 +202,8 @@ def test_an_endless_wait_fails_only_its_own_test(pytester: Pytester, code: str) 
     result.assert_outcomes(passed=2, failed=1)
     result.stdout.fnmatch_lines(
         [
-            "nothing has happened for 0.3 s of real time: the thread '*' waits for something real*",
-            "the program was here:",
+            "*no progress for 0.3 s of real time: the thread '*' is in a real blocking call*",
+            "stack when interrupted:",
             "*recv(end, 1)*",
             "*Run the test in real time, without --lab-virtual or *--lab-wall-limit=SECONDS*",
             "to skip it: --deselect=*.py::test_it",
@@ -253,7 +253,7 @@ def test_it({fixture}):
     outcomes = result.parseoutcomes()  # a thread that still spins may fail the teardown, too
     assert (outcomes["passed"], outcomes["failed"]) == (2, 1)
     result.stdout.fnmatch_lines(
-        ["it has taken 0.3 s of real time (virtual time: t=*)", "*in work:*"]
+        ["timed out after 0.3 s of real time (virtual time: t=*)", "*in work:*"]
     )
 
 
@@ -271,8 +271,8 @@ def test_it():
     result.assert_outcomes(passed=3, errors=1)
     result.stdout.fnmatch_lines(
         [
-            "it has taken 0.3 s of real time *",
-            "*If it polls for something that never comes,*",
+            "timed out after 0.3 s of real time *",
+            "*If it is polling for something*",
             "  worker waits for *",
         ]
     )
@@ -311,7 +311,7 @@ def test_work_may_exceed_the_default_limit_for_hangs() -> None:
 
 
 HANGS = {
-    "a future": ("call", "asyncio.run(main())", "the task 'Task-*' waits at *.py:5"),
+    "a future": ("call", "asyncio.run(main())", "the task 'Task-*' is waiting at *.py:5"),
     "a queue": ("call", "queue.Queue().get()", "queue.Queue().get()"),
     "a process": ("call", "sim.process(endless()); sim.run()", "while True: pass"),
     "a fixture": ("setup", "list(endless())", "while True: pass"),
@@ -355,7 +355,7 @@ def test_afterwards(sim):
     result = run_pytest(pytester, "--lab-wall-limit=0.3")
     failed = {"failed": 1} if place == "call" else {"errors": 1}
     result.assert_outcomes(passed=2 if place == "teardown" else 1, **failed)
-    result.stdout.fnmatch_lines(["it has taken 0.3 s of real time*", f"*{line}*"])
+    result.stdout.fnmatch_lines(["timed out after 0.3 s of real time*", f"*{line}*"])
 
 
 @needs("signal.SIGRTMAX")
@@ -386,7 +386,7 @@ def test_restoring_the_real_clock_is_never_interrupted() -> None:
     watchdog.start()
     try:
         work(closes=True)
-        with pytest.raises(AssertionError, match=r"it has taken 0\.2 s"):
+        with pytest.raises(AssertionError, match=r"timed out after 0\.2 s"):
             work(closes=False)
     finally:
         watchdog.stop()

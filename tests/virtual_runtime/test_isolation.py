@@ -227,7 +227,7 @@ def test_a_suite_keeps_idle_daemons_and_lets_polling_threads_yield(pytester):
     """)
     result = run_pytest(pytester, "--lab-virtual")
     result.assert_outcomes(passed=2, failed=1)
-    result.stdout.fnmatch_lines(["*limits of virtual time*", "*with an earlier test:*ticker*"])
+    result.stdout.fnmatch_lines(["*virtual time limitations*", "*an earlier test:*ticker*"])
 
 
 def test_pytest_timeout_fails_the_test_even_if_a_thread_is_running(pytester):

@@ -146,13 +146,13 @@ def test_marked_tests_run_in_real_time_and_failures_say_how_to_mark_them(pyteste
     result = run_pytest(pytester, "--lab-virtual")
     result.assert_outcomes(passed=1, failed=3)
     virtual, real, fixture = (
-        dict(report.sections).get("limits of virtual time", "")
+        dict(report.sections).get("virtual time limitations", "")
         for report in result.reprec.getfailures()
     )
     assert "all threads share one thread" in virtual
     assert "@pytest.mark.real_time" in virtual
     assert not real
-    assert "because it uses the fixture 'virtual_time'" in fixture
+    assert "because it uses the 'virtual_time' fixture" in fixture
     assert "docs/testing/virtual_time.md" in virtual
     assert "docs/testing/virtual_time.md" in fixture
 

@@ -189,7 +189,9 @@ class Aggregates:
             ValueError: If `q` is not between 0 and 1.
         """
         if not 0 <= q <= 1:
-            raise ValueError(f"q={q!r} is outside 0 to 1; write the 99th percentile as 0.99")
+            raise ValueError(
+                f"q must be between 0 and 1, got {q!r}. For the 99th percentile, pass 0.99."
+            )
         return _quantile(*merged(self._measured(event, field, service)), q)
 
     def latency(self, client: str | None = None) -> dict[str, float | None]:

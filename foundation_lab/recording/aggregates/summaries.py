@@ -161,7 +161,10 @@ def read(source: Path) -> Summaries:
     try:
         text = source.read_bytes()
     except OSError as error:
-        message = f"{source}: no aggregates can be read ({error}); give the file of Aggregates.save"
+        message = (
+            f"Cannot read aggregates from {source} ({error}). Pass a file written by "
+            "Aggregates.save()."
+        )
         raise InvalidRecording(message) from error
     try:
         require_version(source, text, FORMAT_VERSION)
@@ -169,11 +172,11 @@ def read(source: Path) -> Summaries:
     except InvalidRecording:
         raise
     except RecursionError:
-        raise InvalidRecording(f"{source}: not the aggregates of a run: {too_deep()}") from None
+        raise InvalidRecording(f"{source} is not a valid aggregates file: {too_deep()}") from None
     except (ValueError, OverflowError) as error:  # includes msgspec's errors
         raise InvalidRecording(
-            f"{source}: not the aggregates of a run ({error}); was the file cut short, or is it "
-            "another? Give what Aggregates.save wrote"
+            f"{source} is not a valid aggregates file ({error}). Check that it was written by "
+            "Aggregates.save() and is not truncated."
         ) from error
     _require_digest(source, digest_of(summaries.events), summaries.digest)
     if summaries.format_version == 1:
@@ -187,8 +190,8 @@ def read(source: Path) -> Summaries:
 def _require_digest(source: Path, found: str, stated: str) -> None:
     if found != stated:
         raise InvalidRecording(
-            f"{source}: the content has digest {found}, but the file says {stated}; it was changed "
-            "after it was saved, so save it again from its run"
+            f"{source} was modified after it was saved (expected digest {stated}, got {found}). "
+            "Save it again from the original run."
         )
 
 
@@ -235,7 +238,7 @@ def _from_plain(kind: type, plain: Any) -> Any:
         return Moments(count, float(low), float(high), _integer(total), _integer(squares))
     places, counts = msgspec.convert(plain, tuple[list[int], list[int]])
     if len(places) != len(counts):
-        raise ValueError(f"a sketch has {len(places)} places, but {len(counts)} counts")
+        raise ValueError(f"the sketch has {len(places)} buckets but {len(counts)} counts")
     return Sketch(np.array(places, dtype=np.int64), np.array(counts, dtype=np.int64))
 
 
@@ -251,5 +254,5 @@ def _text(integer: int) -> str:
 def _integer(text: str) -> int:
     digits, _, zeros = text.partition("p")
     if int(zeros) > _MAX_ZEROS:
-        raise ValueError(f"{text} is not an exact sum")
+        raise ValueError(f"the exponent in {text} is too large")
     return int(digits, 16) << int(zeros)

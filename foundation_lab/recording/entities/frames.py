@@ -24,8 +24,8 @@ _ERRORS: Final = [None, "balked", "withdrawn", "removed", "preempted", "exceptio
 def record_again(what: str) -> ValueError:
     """Return the error for information that a recording from an older version lacks."""
     return ValueError(
-        f"this recording does not state how its processes and items are related, so {what} are "
-        "unknown; record the model again with lab.record()"
+        f"Cannot compute {what}, because this recording lacks the links between processes and "
+        "items. Record the model again with lab.record()."
     )
 
 

@@ -49,7 +49,7 @@ def store_items(recording: Recording) -> pl.DataFrame:
         if np.isin(
             items.left[at_once], processes.start[processes.start > processes.start.min()]
         ).any():
-            raise record_again("the ends of its items")
+            raise record_again("item completion times")
     ends = ends_of_items(recording)
     chosen = np.flatnonzero(items.is_queued & after_warm_up(recording, items.start))
     chosen = chosen[np.lexsort((items.start[chosen], ends.end[chosen]))]

@@ -47,7 +47,7 @@ def journeys(recording: Recording) -> pl.DataFrame:
     """
     is_of_model = any(name.startswith(simpy.PREFIX) for name in recording.counts)
     if is_of_model and not has_journeys(recording):
-        raise record_again("its journeys")
+        raise record_again("journeys")
     links, processes = links_of(recording), processes_of(recording)
     roots = roots_of(recording)
     roots = roots[np.lexsort((links.start[roots], links.reach[roots]))]

@@ -33,7 +33,7 @@ def processes(recording: Recording) -> pl.DataFrame:
         ValueError: The recording is from an older version, and its requesters are unknown.
     """
     if recording.facts.entities is None and not _requesters_are_askers(recording):
-        raise record_again("the waits and outcomes of its processes")
+        raise record_again("process waits and outcomes")
     table, waits = processes_of(recording), waits_of(recording)
     chosen = np.flatnonzero(after_warm_up(recording, table.start))
     times = table.start[chosen], table.end[chosen]

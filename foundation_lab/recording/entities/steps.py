@@ -59,7 +59,7 @@ def steps(recording: Recording, rows: pl.DataFrame) -> pl.DataFrame:
     if rows.is_empty():
         return as_frame([])
     if recording.facts.entities is None:
-        raise record_again("the steps of its work")
+        raise record_again("a step-by-step breakdown")
     paths, parts = _paths_of(recording), rows.select("part", "start", "time").iter_rows()
     return as_frame(paths.of_part(part, start, end, 0) for part, start, end in parts)
 

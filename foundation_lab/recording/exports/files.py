@@ -96,7 +96,8 @@ def origin_of(start: Moment) -> int:
     origin = 0 if instant is None else nanoseconds(instant.isoformat())
     if not 0 < origin <= LATEST:
         raise ValueError(
-            f"start={str(start)!r}; give a time such as 2026-03-02T12:00Z, now or now-15m"
+            f"start={str(start)!r} is not a valid start time. Use a value such as "
+            "2026-03-02T12:00Z, now or now-15m."
         )
     return origin
 

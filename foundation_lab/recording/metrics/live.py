@@ -129,7 +129,7 @@ class LiveSamples(Samples):
         if self._has_ended and self.last is None:
             self._report(
                 f"{type(metric).__name__} {metric.name!r} has no samples, because the application "
-                f"ended too soon. Pass every= with less than {self.every:g} s to observe()."
+                f"ended too soon. Set every= to less than {self.every:g} s in observe()."
             )
         return metric, track
 

@@ -51,8 +51,8 @@ class RecordedSamples(Samples):
                 track.skips_negatives = isinstance(track.metric, Counter)
                 if self.last < self._first:
                     track.problems.add(
-                        f"has no samples, because the recording lasts only "
-                        f"{self._recording.facts.until:.3g} s. Pass every= with less than "
+                        "has no samples, because the recording lasts only "
+                        f"{self._recording.facts.until:.3g} s. Set every= to less than "
                         f"{self.every:g} s."
                     )
             else:

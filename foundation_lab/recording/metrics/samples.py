@@ -60,9 +60,9 @@ class Samples(ABC):
 
     def __init__(self, every: float, keep: int | None = None, *, in_model: bool = True) -> None:
         if not 0 < every < float("inf"):
-            raise ValueError(f"every={every!r}; give the seconds between two samples, above 0")
+            raise ValueError(f"every must be a positive, finite number of seconds, got {every!r}")
         if keep is not None and keep < 2:
-            message = f"{keep} samples of each series are too few for any rate; keep 2 or more"
+            message = f"At least 2 samples per series must be kept to compute a rate, got {keep}"
             raise ValueError(message)
         self.every = float(every)
         self.last: int | None = None
@@ -86,8 +86,8 @@ class Samples(ABC):
         for track in self.tracks.values():
             if track.exposed.keys() & set(whole.names):
                 raise ValueError(
-                    f"{metric.name!r} is declared twice: as {track.metric!r} and as {whole!r}; "
-                    "rename one"
+                    f"Metric {metric.name!r} is declared twice, as {track.metric!r} and as "
+                    f"{whole!r}. Rename one of them."
                 )
         track = track_of(whole, self.every, self._keep)
         self._add(track)
@@ -130,7 +130,7 @@ class Samples(ABC):
     def select(self, name: str, start: float, end: float) -> list[Series]:
         """Return the series that rules find under a name, with samples in ``[start, end]``.
 
-        An unknown name gives no series, as in Prometheus. Missing labels are left out.
+        An unknown name matches no series, as in Prometheus. Missing labels are omitted.
         """
         track = self._track(name)
         if track is None:
@@ -198,7 +198,10 @@ class Samples(ABC):
         """
         metric, track = self._read_metric(metric)
         if not isinstance(track, HistogramTrack | SummaryTrack):
-            raise TypeError(f"{metric.name!r} is a {type(metric).__name__}; declare a Histogram")
+            raise TypeError(
+                f"Metric {metric.name!r} is a {type(metric).__name__}, which has no distribution. "
+                "Declare it as a Histogram."
+            )
         exposed = next(iter(track.exposed.values()))
         chosen = {row // exposed.rows for row, _, _ in _rows(track, exposed, metric.selected)}
         first, (_, last) = exposed.levels.first, self._ticks(None, end)
@@ -239,8 +242,8 @@ class Samples(ABC):
             for other in others:
                 if other not in tables and base_name(other) == base_name(event):
                     self._report(
-                        f"{name} reads {event!r} events and leaves out {other!r} events, which "
-                        "have the same name in PromQL. Rename one of them."
+                        f"{name} reads {event!r} events and ignores {other!r} events, which have "
+                        "the same name in PromQL. Rename one of them."
                     )
 
     # -- Private -------------------------------------------------------------------------------

@@ -228,8 +228,8 @@ class Track(ABC, Generic[M]):
         for field in unusable.texts:
             if field in self.metric.fields:
                 self.problems.add(
-                    f"treated values of {field!r} as missing, because fractions and collections "
-                    "cannot be labels. Emit a string, bool or whole number."
+                    f"treated values of {field!r} as missing, because non-integer numbers and "
+                    "collections cannot be labels. Emit a string, bool or integer."
                 )
 
     def _expose(self, keep: int | None) -> tuple[Exposed, ...]:
@@ -277,8 +277,9 @@ class CounterTrack(Track[Counter]):
             place = int(np.argmax(period.values < 0))
             tick = (int(period.columns[place]) + period.first) * self._every
             raise ValueError(
-                f"counter {self.metric.name!r} was given {period.values[place]:g} in the "
-                f"{self._every:g} s before {tick:g} s, but a counter never falls; declare a Gauge"
+                f"Counter {self.metric.name!r} received {period.values[place]:g} in the "
+                f"{self._every:g} s before {tick:g} s, but a counter cannot decrease. Use a Gauge "
+                "instead."
             )
         (total,) = self.exposed.values()
         self._add(total, period)

@@ -18,11 +18,11 @@ Limits: TypeAlias = "Mapping[str, float | str | timedelta]"
 OF_JOURNEYS: Final = "journeys."
 
 EXAMPLES: Final[dict[names.Unit | None, str]] = {
-    "share": "a share such as 0.99 or 99%",
-    "time": "a time such as 0.2 or 200ms",
+    "share": "a fraction such as 0.99 or 99%",
+    "time": "a duration such as 0.2 or 200ms",
     "rate": "requests per second, such as 50",
     "number": "a number such as 10",
-    None: "a number such as 0.99, or a time such as 200ms",
+    None: "a number such as 0.99, or a duration such as 200ms",
 }
 
 
@@ -93,8 +93,8 @@ def declare(
         raise ValueError("No objectives were passed. Pass limits such as at_most={'p99': '2s'}.")
     if start is not None and until is not None and until <= start:
         raise ValueError(
-            f"The period from start={start:g} to until={until:g} is empty. Count both from the "
-            "start of the run."
+            f"The period from start={start:g} to until={until:g} is empty. Both are measured from "
+            "the start of the run."
         )
     objectives = []
     for side, name, limit in given:
@@ -114,7 +114,10 @@ def entries_of(at_most: Limits | None, at_least: Limits | None) -> Iterator[tupl
     """Yield the argument, the metric and the value of each limit."""
     for side, limits in (("at_most", at_most), ("at_least", at_least)):
         if not isinstance(limits, Mapping | None):
-            raise TypeError(f"{side}={limits!r}; name the metric, as in {{'p99': {limits!r}}}")
+            raise TypeError(
+                f"{side} must map metric names to limits, as in {{'p99': {limits!r}}}, got "
+                f"{limits!r}"
+            )
         for name, limit in (limits or {}).items():
             yield side, name, limit
 
@@ -137,4 +140,4 @@ def limit_value(limit: object, unit: names.Unit | None) -> float | None:
 
 def invalid_limit(name: str, limit: object, unit: names.Unit | None) -> ValueError:
     """Return the error for a value that cannot be a limit for a metric."""
-    return ValueError(f"{limit!r} is not a limit for {name}; write {EXAMPLES[unit]}")
+    return ValueError(f"{limit!r} is not a valid limit for {name}. Use {EXAMPLES[unit]}.")

@@ -159,7 +159,7 @@ def suggestion_for(name: str) -> str | None:
     if re.search("within|under|below|service_level", key):
         time = match[0] if (match := re.search(r"\d[\d.]*(ms|s|m|h)?", key)) else "200ms"
         return (
-            f"Write {join(whose, SUCCESS_WITHIN + time)!r} for work that succeeded in time, or "
+            f"Use {join(whose, SUCCESS_WITHIN + time)!r} for work that succeeded in time, or "
             f"'RESOURCE.{STARTED_WITHIN}{time}' for requests that began service in time."
         )
     meant = [known for known, guesses in _GUESSES.items() if key in guesses.split()]

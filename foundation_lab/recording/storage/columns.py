@@ -152,7 +152,7 @@ class Column:
         if kind in _TEXTS:
             values, place, width = _as_texts(kind, values[place::width]), 0, 1
         elif kind == "bool" and not _FLAGS.issuperset(values[place::width]):
-            raise TypeError("a flag is True or False")
+            raise TypeError("expected True or False")
         null = NULLS.get(kind, NO_CODE) if self.optional else None
         self.values.extend(values, place, width, null, None if kind in NULLS else self._codebook)
 
@@ -263,7 +263,9 @@ def kind_of(annotation: Any) -> str:
     """Return the column kind for a Python type; raise `TypeError` if no column supports it."""
     kind = _KINDS.get(get_origin(annotation) or annotation)
     if kind is None or (kind == "list" and get_args(annotation) != (str, ...)):
-        raise TypeError(f"no column holds values of type {annotation!r}; use {', '.join(_NAMES)}")
+        raise TypeError(
+            f"Fields of type {annotation!r} cannot be recorded. Available: {', '.join(_NAMES)}"
+        )
     return kind
 
 
@@ -316,7 +318,7 @@ def _plain(value: Any) -> Any:
         return int(value) if isinstance(value, Integral) else float(value)
     text = str(value)
     if " at 0x" in text:
-        raise TypeError(f"{text} would be recorded by its address, which differs in every run")
+        raise TypeError(f"{text} contains a memory address, which changes from run to run")
     return text
 
 
@@ -339,7 +341,7 @@ def _list_text(value: Any) -> str | None:
     if value is None or isinstance(value, Frozen):
         return value
     if not isinstance(value, tuple | list) or not all(isinstance(item, str) for item in value):
-        raise TypeError("give a tuple of strings")
+        raise TypeError("expected a tuple of strings")
     return canonical_json(value)
 
 

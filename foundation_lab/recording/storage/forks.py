@@ -42,7 +42,7 @@ def require_threads() -> None:
     """Raise `RuntimeError` if this process was forked after polars had started its threads."""
     if _FORK.lost_threads:
         raise RuntimeError(
-            "no frame can be computed in this process: it was forked when polars had started its "
-            "threads, which are missing here. Start processes afresh, with ProcessPoolExecutor("
-            "mp_context=multiprocessing.get_context('spawn')) or with loky"
+            "Cannot use polars in this process, because it was forked after polars had started "
+            "its threads. Spawn worker processes instead, with "
+            "ProcessPoolExecutor(mp_context=multiprocessing.get_context('spawn')) or with loky."
         )

@@ -98,7 +98,10 @@ def open_folder(source: Path, manifest: Manifest) -> FolderPart:
     _check_rows(spine_path(source), manifest.events, SPINE)
     listed = sum(facts.rows for facts in manifest.tables.values())
     if listed != manifest.events:
-        message = f"{source}: the tables have {listed} rows, but there are {manifest.events} events"
+        message = (
+            f"{source} has a corrupt manifest: it lists {manifest.events} events, but its tables "
+            f"have {listed} rows."
+        )
         raise InvalidRecording(message)
     for name, facts in manifest.tables.items():
         _check_rows(table_path(source, name), facts.rows, {"sequence": pl.Int64()})
@@ -113,27 +116,32 @@ def read_manifest(folder: Path) -> Manifest:
     """
     path = folder / MANIFEST
     if folder.parts[:1] in (("http:",), ("https:",)):  # not repeated, since it may have a password
-        raise InvalidRecording("a URL is not a recording; save one with foundation-lab import URL")
+        raise InvalidRecording(
+            "Cannot load a recording from a URL. Import it first with 'foundation-lab import URL'."
+        )
     if not folder.is_dir():
         remove_abandoned(folder.parent)  # restores a folder that a killed process was replacing
     if not folder.is_dir():
-        raise InvalidRecording(f"{folder}: no such recording; give the folder that a run wrote")
+        raise InvalidRecording(f"{folder}: no such recording. Specify the folder of a saved run")
     if not path.is_file() and is_experiment(folder):
         raise InvalidRecording(
-            f"{folder} holds a sweep, and this needs the events of one run; lab.load opens the "
-            "sweep, and foundation-lab report writes its page"
+            f"{folder} contains a sweep, not a single run. Open it with lab.load(), or create a "
+            "report with 'foundation-lab report'."
         )
     if not path.is_file():
-        message = f"{folder}: no {MANIFEST}; this is not a recording, or it was cut short"
+        message = (
+            f"{folder} has no {MANIFEST}. Either it is not a recording, or the recording is "
+            "incomplete."
+        )
         raise InvalidRecording(message)
     try:
         text = path.read_bytes().removeprefix(codecs.BOM_UTF8)  # some editors add it
         require_version(path, text, CHECKPOINT_FORMAT)
         manifest = msgspec.json.decode(text, type=Manifest)
     except RecursionError:
-        raise InvalidRecording(f"{path}: not a readable manifest: {too_deep()}") from None
+        raise InvalidRecording(f"{path} is not a valid manifest: {too_deep()}") from None
     except (msgspec.DecodeError, UnicodeDecodeError) as error:
-        message = f"{path}: not a readable manifest ({error}); was it cut short?"
+        message = f"{path} is not a valid manifest ({error}). The file may be truncated."
         raise InvalidRecording(message) from error
     for name in manifest.tables:
         table_path(folder, name)
@@ -145,8 +153,8 @@ def require_version(path: Path, text: bytes, newest: int) -> None:
     version = msgspec.json.decode(text, type=_Version).format_version
     if version > newest:
         raise InvalidRecording(
-            f"{path}: format_version is {version}, and this version of foundation-lab reads up "
-            f"to {newest}; upgrade foundation-lab to read it"
+            f"{path} has format_version {version}, but this release supports only versions up to "
+            f"{newest}. Upgrade foundation-lab to read it."
         )
 
 
@@ -224,19 +232,25 @@ def _version(package: str) -> str:
 
 def _check_rows(path: Path, rows: int, columns: dict[str, pl.DataType]) -> None:
     if not path.is_file():
-        raise InvalidRecording(f"{path}: missing; the recording was cut short")
+        raise InvalidRecording(
+            f"{path} is missing, so the recording is incomplete. Restore the file, or run the "
+            "model again."
+        )
     try:
         frame = scan(path)
         found = frame.select(pl.len()).collect().item()
         schema = frame.collect_schema()
     except (pl.exceptions.PolarsError, OSError) as error:
-        message = f"{path}: not a readable Parquet file; the recording was cut short ({error})"
+        message = f"{path} is not a readable Parquet file ({error}). It may be truncated."
         raise InvalidRecording(message) from error
     wrong = [name for name, dtype in columns.items() if schema.get(name) != dtype]
     if wrong:
         raise InvalidRecording(f"{path}: column {wrong[0]!r} is missing or of the wrong type")
     if found != rows:
-        message = f"{path}: {found} rows, but the manifest says {rows}; the recording was cut short"
+        message = (
+            f"{path} has {found} rows, but the manifest lists {rows}. The recording is incomplete "
+            "or corrupt."
+        )
         raise InvalidRecording(message)
 
 
@@ -279,7 +293,7 @@ class Integrity:
                     self._check(path, verify)
                 except OSError as error:
                     self._require_same_run()
-                    raise InvalidRecording(f"{path}: cannot be read any more ({error})") from error
+                    raise InvalidRecording(f"{path} can no longer be read ({error}).") from error
 
     def _check(self, path: Path, verify: Callable[[], None]) -> None:
         state = _state(path)
@@ -299,15 +313,15 @@ class Integrity:
             return  # the caller names the file that it needs
         if digest != self._digest:
             raise InvalidRecording(
-                f"{self._folder}: another run was saved in this folder after the recording was "
-                f"loaded; load the new one with Recording.load({str(self._folder)!r})"
+                f"{self._folder} was overwritten by another run after this recording was loaded. "
+                f"Load the new run with Recording.load({str(self._folder)!r})."
             )
 
     def _require_digest(self, path: Path, verify: Callable[[], None]) -> None:
         suspect = self._folder if self._expected[path] is None else path
         message = (
-            f"{suspect}: changed after the run was saved, or copied from another recording; "
-            "restore the file, or run the scenario again"
+            f"{suspect} was changed after the run was saved, or copied from another recording. "
+            "Restore the file, or run the scenario again."
         )
         if suspect in self._in_no_digest:
             raise InvalidRecording(message)

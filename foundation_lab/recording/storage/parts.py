@@ -220,5 +220,7 @@ def table_path(folder: Path, name: str) -> Path:
         InvalidRecording: The name would lead to a path outside of the folder.
     """
     if not name or name.startswith(".") or any(c in name for c in "/\\\0:"):
-        raise InvalidRecording(f"{folder}: {name!r} is not an event name; the manifest was changed")
+        raise InvalidRecording(
+            f"{folder} has a corrupt manifest: {name!r} is not a valid event name."
+        )
     return folder / "events" / f"{name}.parquet"

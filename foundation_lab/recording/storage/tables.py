@@ -216,8 +216,9 @@ class Table:
             self.converted.add(name)
         if field.is_rounded and not was_rounded:
             warn_without_failing(
-                f"field {name!r} of {self.name} is stored as a float, which rounds its large "
-                "integers: it also has floats, or needs more than 64 bits. Pass ids as strings",
+                f"Field {name!r} of {self.name} is stored as a float, because it also contains "
+                "floats or needs more than 64 bits. Large integers will be rounded, so pass ids "
+                "as strings.",
                 RuntimeWarning,
             )
 

@@ -48,7 +48,7 @@ def with_attributes(recording: Recording, calls: pl.DataFrame | None = None) -> 
     if calls is None:
         calls = requests_of(recording)
     if "sequence" not in calls.columns:
-        raise ValueError("calls has no column 'sequence'; give rows of Recording.calls")
+        raise ValueError("calls has no 'sequence' column. Pass rows from recording.calls.")
     known = with_routes(recording).select("sequence", "route")
     return _with_columns(recording, add_by_sequence(calls.drop("route", strict=False), known))
 

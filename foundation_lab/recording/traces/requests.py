@@ -159,7 +159,10 @@ def table_of(recording: Recording, *, whole: bool = False) -> Table:
     notes += of_queues
     if rows.is_empty():
         name = recording.facts.name
-        message = f"{name!r} has no calls with durations; give traces, or a log with response times"
+        message = (
+            f"Recording {name!r} has no calls with durations. Use traces, or a log that includes "
+            "response times."
+        )
         raise InvalidRecording(message)
 
     rows = rows.with_columns(is_grpc=pl.col("sequence").is_in(_grpc_calls(recording).implode()))

@@ -299,9 +299,9 @@ def work_named(recording: Recording, name: str) -> Work:
             return Work(kind, recording)
     if name in recording.counts or f"{NAMESPACE}.{name}" in recording.counts:
         raise UnknownName(
-            f"{name!r} is an event, but no kind of work: only spans and your own events with a "
-            f"field 'duration' are work. For its rows, use recording.frame({name!r}), which "
-            "analyses take together with the name of a column"
+            f"The event {name!r} cannot be analysed as work, because it is neither a span nor a "
+            f"custom event with a 'duration' field. Pass recording.frame({name!r}) and a column "
+            "name to the analysis instead."
         )
     raise UnknownName.among("kind of work", name, list(found or KINDS))
 
@@ -325,7 +325,9 @@ def stream_named(recording: Recording, name: str) -> tuple[Work, str | None]:
     found = [stream for stream in found if stream[0].kind != AGENT_MESSAGES] or found
     if len(found) > 1:
         choices = " or ".join(repr(words_for(work.kind, group)) for work, group in found)
-        raise UnknownName(f"{name!r} has work of several kinds; ask for {choices}")
+        raise UnknownName(
+            f"{name!r} is ambiguous, because it matches several kinds of work. Use {choices}."
+        )
     if found:
         return found[0]
     if derived := _derived_stream(recording, name):
@@ -391,11 +393,14 @@ def obstacle_to_derived_work(recording: Recording, kind: Kind = JOURNEYS) -> str
     if recording.facts.is_of_application:
         return "they need a simulated run; lab.percentiles and lab.breakdown analyse spans"
     if has_entities(recording) and kind == JOURNEYS and recording.facts.entities is None:
-        return "an earlier version made this recording; record the model again"
+        return "the recording is from an earlier version; record the model again"
     if whole_run(recording).facts.whole_run is not None:
-        return "this saved period lacks their later parts; load the whole run, and call between()"
+        return (
+            "this saved period does not include their later steps; load the whole run and call "
+            "between()"
+        )
     if not recording.facts.exact_parents:
-        return "an early version made this recording; run the model again"
+        return "the recording is from an earlier version; run the model again"
     return None
 
 
@@ -668,7 +673,7 @@ def _split(every: pl.DataFrame) -> _Rows:
 def _derived_rows(recording: Recording, kind: Kind) -> pl.DataFrame:
     """Return the rows of a derived kind. Those of a period may have parts in later periods."""
     if obstacle := obstacle_to_derived_work(recording, kind):
-        raise ValueError(f"{kind.plural} are unknown: {obstacle}")
+        raise ValueError(f"Cannot compute {kind.plural}: {obstacle}")
     whole = whole_run(recording)
     if whole is recording:
         is_of_entities = has_entities(recording) or kind != JOURNEYS

@@ -29,7 +29,7 @@ def resource_visits(recording: Recording) -> pl.DataFrame:
     if not requests_of(recording).is_preempted.any():
         return rows.resource_uses(recording)
     if not recording.facts.requesters:
-        raise record_again("the continuations of preempted uses")
+        raise record_again("resource visits with preemption")
     uses = rows.numbered_resource_uses(recording)
     visit = pl.Series("visit", _first_requests(recording)[uses["request"].to_numpy()])
     has_held = pl.col("time").last().is_not_null() & pl.col("hold").is_not_null().any()

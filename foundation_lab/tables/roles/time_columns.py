@@ -61,8 +61,8 @@ def time_heading(table: Table) -> str:
     if count_time(numbers):
         return candidate
     raise InvalidFile(
-        f"{table.path}: no column with times; the numbers in the first one, {candidate!r}, rise "
-        f"and fall. Name them with time= of read_series. There are: {', '.join(table.headings)}"
+        f"{table.path}: no time column found (the first column, {candidate!r}, is not monotonic). "
+        f"Pass time= to read_series. Available columns: {', '.join(table.headings)}"
     )
 
 

@@ -60,8 +60,8 @@ def dates_beside(table: Table, times: pl.Series) -> pl.Series | None:
     if found:
         heading = next(iter(found))
         message = (
-            f"{times[0]!r} in {times.name!r} has no date, and may belong to that in {heading!r}; "
-            "call that column 'date' if so, or leave it out"
+            f"{times[0]!r} in {times.name!r} has no date, but column {heading!r} contains dates. "
+            "Rename that column to 'date' to combine the two, or remove it."
         )
         table.refuse(0, message)
     return None
@@ -72,8 +72,8 @@ def refuse_clocks_beside(table: Table, dates: pl.Series) -> None:
     for heading, column in _texts(table):
         if column.str.contains(CLOCK).fill_null(value=False).all():
             message = (
-                f"{dates[0]!r} in {dates.name!r} is a date alone, and the time of day is in "
-                f"{heading!r}; set time_column to it"
+                f"{dates[0]!r} in {dates.name!r} has no time of day, but column {heading!r} does. "
+                f"Set time_column to {heading!r}."
             )
             table.refuse(0, message)
 

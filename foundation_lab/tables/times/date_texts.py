@@ -98,13 +98,17 @@ def read_dates(table: Table, column: pl.Series) -> Dates:
     Raises:
         InvalidFile: A text is not a date-time, or its order of numbers or zone is ambiguous.
     """
-    table.refuse_value(column, column.str.len_bytes() > LONGEST, "is too long for a date-time")
+    table.refuse_value(
+        column,
+        column.str.len_bytes() > LONGEST,
+        "is too long to be a timestamp. Correct it, or remove the row.",
+    )
     dates = _with_clear(_like_the_first(column), column)
     if dates.clock.null_count():
         dates = _with_others(table, dates, column)
     wrong = dates.clock.is_null()
-    otherwise = "give seconds as numbers" if wrong[0] else "leave the row out"
-    problem = f"is not a date-time; write it as 2026-01-31 12:00:00, or {otherwise}"
+    otherwise = "a number of seconds" if wrong[0] else "remove the row"
+    problem = f"is not a valid timestamp. Use a format such as 2026-01-31 12:00:00, or {otherwise}."
     table.refuse_value(column, wrong, problem)
     if dates.zone.is_null().all():
         return dates
@@ -213,13 +217,13 @@ def _order(table: Table, text: pl.Series, column: str) -> DateOrder | None:
     usual = min(missing, key=lambda order: (order not in of_file, int(missing[order].sum())))
     best = given or usual
     problem = (
-        f"is not a date in the order {given}; correct it, or change date_order"
+        f"is not a valid date in {given} order. Correct it, or change date_order."
         if given
-        else "has day and month in another order than most rows; write all dates alike"
+        else "has a different day/month order from most rows. Use one date format throughout."
     )
     table.refuse_value(text, missing[best], problem)
     if not given and not of_file:  # only another part of the file contradicts these rows
-        problem = "has day and month in another order than other rows; write all dates alike"
+        problem = "has a different day/month order from other rows. Use one date format throughout."
         table.refuse_value(text, dated, problem)
     dotted = text.str.contains(r"^\s*\d+\.\d+\.\d").any()
     if given or (dotted and best == "dmy"):  # dates with points always start with the day
@@ -229,13 +233,13 @@ def _order(table: Table, text: pl.Series, column: str) -> DateOrder | None:
     if differs.any():
         meanings = " or ".join(f"{read[order].filter(differs)[0]:%Y-%m-%d}" for order in fitting)
         reason = (
-            "the first or the last number may be the year"
+            "the year could come first or last"
             if "ymd" in fitting
-            else "the first or the second number may be the month"
+            else "the month could come first or second"
         )
         problem = (
-            f"has {'two' if len(fitting) == 2 else 'three'} meanings, {meanings}: in all rows, "
-            f"{reason}; set date_order to {' or '.join(fitting)}"
+            f"is ambiguous ({meanings}), because {reason} in every row. Set date_order to "
+            f"{' or '.join(fitting)}."
         )
         table.refuse_value(text, differs, problem)
     return best

@@ -30,7 +30,9 @@ def read_durations(table: Table, column: pl.Series) -> pl.Series | None:
         clocks = column.str.contains(_HOURS_TO_SECONDS)
         if clock_times(column.filter(clocks)) is not None:
             table.refuse_value(
-                column, ~clocks, "is not a duration as others are; write it as 0:01:30"
+                column,
+                ~clocks,
+                "does not match the duration format of other rows. Use a value such as 0:01:30.",
             )
             return clock_times(column)
     first = column.filter(column != "0").head(SAMPLE).str.replace(r"\d[\d.,'\u2019\s]*", "1")
@@ -47,7 +49,9 @@ def read_durations(table: Table, column: pl.Series) -> pl.Series | None:
         seconds = seconds.fill_null(
             column.replace_strict(others, default=None, return_dtype=pl.Float64)
         )
-    problem = "is not a duration with a unit, as others are; write it as 200ms or 1h30m"
+    problem = (
+        "does not match the duration format of other rows. Include a unit, as in 200ms or 1h30m."
+    )
     table.refuse_value(column, seconds.is_null(), problem)
     return seconds
 

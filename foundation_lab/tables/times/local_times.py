@@ -64,8 +64,8 @@ def in_utc(table: Table, clock: pl.Series) -> pl.Series:
     missing = early.is_null() & clock.is_not_null()
     if missing.any():
         message = (
-            f"there was no {clock.filter(missing)[0]} in {zone}, whose clocks went forward then; "
-            "set the time_zone of the file, or give its times with their offset"
+            f"{clock.filter(missing)[0]} does not exist in {zone}, because the clocks went "
+            "forward. Set time_zone to the file's time zone, or add UTC offsets to the timestamps."
         )
         table.refuse_first(missing, message)
     twice = (early != late).fill_null(value=False)
@@ -102,9 +102,9 @@ def _in_repeated_hour(table: Table, clock: pl.Series, twice: pl.Series) -> list[
             later = [n - len(before) for n in _after_change([*before, *times, *after])]
         if not later:
             message = (
-                f"{times[0]} occurred twice in {table.parse_options.time_zone}, whose clocks went "
-                f"back on {times[0].date()}, and the order of the rows does not show which one is "
-                "meant; give times with their offset"
+                f"{times[0]} occurred twice in {table.parse_options.time_zone}, because the "
+                f"clocks went back on {times[0].date()}, and the row order does not resolve the "
+                "ambiguity. Add UTC offsets to the timestamps."
             )
             table.refuse(night[0], message)
         second += [night[n] for n in later if 0 <= n < len(night)]
@@ -179,8 +179,8 @@ def _refuse_clock_changes(table: Table, clock: pl.Series) -> None:
         return
     if zone is not None:
         message = (
-            f"{what.format(order[rows[0]])}, as on clocks that were changed that night; set "
-            f"time_zone, for instance to {zone}, or to UTC if the times are right as they are"
+            f"{what.format(order[rows[0]])}, which looks like a daylight saving time change. Set "
+            f"time_zone, for example to {zone}, or to UTC if the timestamps are already correct."
         )
         table.refuse(len(clock) - 1 - rows[0] if newest_first else rows[0], message)
 

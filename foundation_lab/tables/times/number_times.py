@@ -118,8 +118,8 @@ def _unit_of_heading(table: Table, numbers: pl.Series) -> float | None:
         if low * SECONDS[unit] >= SINCE_2001 and high * SECONDS[unit] < SINCE_2038:
             if named < SECONDS["ms"] and "timestamp" not in words(heading):
                 own = "us" if named == SECONDS["us"] else "ns"
-                message = f"has two meanings: {own}, or {unit} since 1970; set time_unit to"
-                table.refuse(0, f"{numbers[0]} in {heading!r} {message} {own} or {unit}")
+                message = f"is ambiguous: it could be {own}, or {unit} since 1970. Set time_unit to"
+                table.refuse(0, f"{numbers[0]} in {heading!r} {message} {own} or {unit}.")
             return None
     return named
 
@@ -163,8 +163,8 @@ def _years(table: Table, numbers: pl.Series) -> pl.Series:
     """Return years as seconds since 1970 if the heading contains `year`; else raise an error."""
     if "year" not in words(numbers.name):
         message = (
-            f"{numbers[0]:g} in {numbers.name!r} has two meanings: a year, or seconds; call the "
-            "column 'year', or set time_unit to s"
+            f"{numbers[0]:g} in {numbers.name!r} is ambiguous: it could be a year or a number of "
+            "seconds. Rename the column to 'year', or set time_unit to s."
         )
         table.refuse(0, message)
     return pl.Series([datetime(int(year), 1, 1, tzinfo=UTC).timestamp() for year in numbers])
@@ -180,8 +180,8 @@ def _unit(table: Table, numbers: pl.Series, scale: float) -> TimeUnit:
             if low < smallest / LARGEST_SPREAD:
                 wrong = numbers < smallest / LARGEST_SPREAD
                 message = (
-                    f"{numbers.filter(wrong)[0]} in {numbers.name!r} is not a time beside "
-                    f"{high:.0f}; leave the row out, or set time_unit"
+                    f"{numbers.filter(wrong)[0]} in {numbers.name!r} is far smaller than other "
+                    f"timestamps, such as {high:.0f}. Remove the row, or set time_unit."
                 )
                 table.refuse_first(wrong, message)
             return unit
@@ -197,8 +197,8 @@ def _days_or_seconds(table: Table, numbers: pl.Series) -> TimeUnit:
     if not _must_be_seconds(numbers):
         day = date_of(_days_as_seconds(numbers)[0])
         message = (
-            f"{numbers[0]:.15g} in {numbers.name!r} has two meanings: a day, as spreadsheets count "
-            f"them, or seconds; set time_unit to days or s (the day is {day:%Y-%m-%d})"
+            f"{numbers[0]:.15g} in {numbers.name!r} is ambiguous: it could be a spreadsheet date "
+            f"({day:%Y-%m-%d}) or a number of seconds. Set time_unit to days or s."
         )
         table.refuse(0, message)
     return "s"

@@ -104,8 +104,10 @@ def _from_text(table: Table, column: pl.Series, scale: float) -> Times:
     elif ":" not in column[0] and (elapsed := read_durations(table, column)) is not None:
         return Times(elapsed)
     elif NUMBER.fullmatch(column[0].strip()) and not column.str.contains(MONTH).all():
-        problem = "has lost its last digits; format the column as numbers without decimals"
-        table.refuse_value(column, column.str.contains(ROUNDED), f"{problem}, and save again")
+        problem = "has lost its last digits to rounding. Format the column as integers"
+        table.refuse_value(
+            column, column.str.contains(ROUNDED), f"{problem}, and save the file again."
+        )
         whole = column.str.strip_chars().cast(pl.Int64, strict=False)
         numbers = text_as_numbers(table, column) if whole.null_count() else whole
         valid = numbers.is_finite().fill_null(value=False)
@@ -125,7 +127,7 @@ def _from_text(table: Table, column: pl.Series, scale: float) -> Times:
 def _refuse_exceptions(table: Table, column: pl.Series, valid: pl.Series) -> None:
     """Raise an error for the first invalid row, unless most rows may be dates."""
     if 2 * valid.sum() > len(valid) or not column.filter(~valid).str.contains(r"\d{4}").any():
-        problem = "is not a time, as others are; correct it, or leave the row out"
+        problem = "does not match the time format of other rows. Correct it, or remove the row."
         table.refuse_value(column, ~valid, problem)
 
 
@@ -141,6 +143,6 @@ def _of_a_day(table: Table, seconds: pl.Series) -> Times:
     steps = seconds.diff()
     if (steps < 0).any() and ((steps > 0).any() or len(seconds) == 2):
         falls = steps < 0 if 2 * (steps < 0).sum() <= len(steps) else steps > 0
-        message = "the time goes back, and there is no date; add the date, or sort the rows"
+        message = "the times are out of order and have no date. Add dates, or sort the rows."
         table.refuse_first(falls, message)
     return Times(seconds)

@@ -63,12 +63,12 @@ def named_offsets(table: Table, column: pl.Series, clock: pl.Series, names: pl.S
         offset = None if given is None else _offset(given, name, day)
         if offset is None:
             if name in AMBIGUOUS and present.isdisjoint(AMBIGUOUS[name][1]):
-                problem = f"has the time zone {name}, which has several meanings; set time_zone to"
+                problem = f"has an ambiguous time zone, {name}. Set time_zone to"
                 table.refuse_value(column, names == name, f"{problem} {AMBIGUOUS[name][0]}")
             if name not in ZONES:
                 problem = (
-                    f"has the unknown time zone {name}; replace it with its offset, such as "
-                    "+08:00, or remove it and set time_zone"
+                    f"has an unknown time zone, {name}. Replace it with a UTC offset such as "
+                    "+08:00, or remove it and set time_zone."
                 )
                 table.refuse_value(column, names == name, problem)
             if name in RARER:

@@ -87,7 +87,9 @@ class Expectation(Listener):
             RuntimeError: There is none (yet).
         """
         if self._decisive is None:
-            raise RuntimeError(f"nothing has settled {self}; look at its record after the block")
+            raise RuntimeError(
+                f"{self} has no matching event yet. Read .record after the 'with' block."
+            )
         return self._decisive
 
     @property
@@ -119,7 +121,7 @@ class Expectation(Listener):
             AssertionError: The expectation was not met.
         """
         if not self._is_attached:
-            raise RuntimeError(f"{self} listens only inside of its block; call wait() there")
+            raise RuntimeError(f"{self} is not active. Call wait() inside its 'with' block.")
         self._waited = True
         ending = DONE
         if not self._settled and self._receives_events:
@@ -177,7 +179,7 @@ class Expectation(Listener):
 
     @property
     def _span(self) -> str:
-        return f"in the block and {seconds(self.within)} s after it"
+        return f"during the block or within {seconds(self.within)} s after it"
 
     @property
     def _settled(self) -> bool:
@@ -254,8 +256,8 @@ class Expectation(Listener):
     def _go_on_outside(self) -> Ending:
         require_outside(
             self._sim,
-            "use 'yield from expectation.wait()' inside the block of a process, 'async with' "
-            "in a coroutine",
+            "In a process, use 'yield from expectation.wait()' inside the block. In a coroutine, "
+            "use 'async with'.",
         )
         return self._go_on()
 
@@ -354,11 +356,11 @@ class Expectation(Listener):
         self._raise_unseen()
         if self._decisive is None and not self._receives_events:
             raise AssertionError(
-                f"{self} receives no events at t={seconds(now_in_test(self._sim))}: telemetry was "
-                "disabled, or detach_all() removed its handler"
+                f"{self} is not receiving events at t={seconds(now_in_test(self._sim))}. Either "
+                "telemetry was disabled, or detach_all() removed its handler."
             )
         if self._decisive is None and self._guards and self._missed_events:
-            message = f"{self} may have missed events: telemetry was disabled for a while"
+            message = f"{self} may have missed events, because telemetry was temporarily disabled."
             raise AssertionError(message)
         failure = self._verdict(ending)
         if failure is not None:
@@ -377,7 +379,7 @@ class Expectation(Listener):
     def _warn_of_unstarted_calls(self) -> bool:
         doubt = doubt_about_result(self._sim, self.result)
         if doubt is not None:
-            warn_of(doubt, f"{self} may have checked nothing")
+            warn_of(doubt, f"{self} may not have checked anything")
         return doubt is not None
 
     def _failure(self, message: str) -> AssertionError:

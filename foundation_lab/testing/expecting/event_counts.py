@@ -80,17 +80,17 @@ class CountExpectation(Expectation):
 
     def _verdict(self, ending: Ending) -> str | None:
         wanted, count = self._wanted[0], len(self.records)
-        came_so_often = f"{wanted} came {'once' if count == 1 else f'{count} times'}"
+        came_so_often = f"{wanted} occurred {'once' if count == 1 else f'{count} times'}"
         if count < self.least or (self.most is not None and count > self.most):
-            headline = f"{came_so_often}, {self._bounds} expected {self._span}"
+            headline = f"{came_so_often}, but {self._bounds} expected {self._span}"
         elif self.most is not None and ending.kind in ("stopped", "livelock", "wall"):
-            headline = f"{came_so_often}, but the run ended early: more may come"
+            headline = f"{came_so_often}, but the run ended early, so the count may be incomplete"
         else:
             return None
         most = 100 if current().verbose else 5
         lines = describe_ending(self._sim, ending)
         if count:
-            lines.append("these came:" if count <= most else f"the last {most} of them:")
+            lines.append("matching events:" if count <= most else f"last {most} matching events:")
             lines += record_lines(self.records[-most:])
         if count < self.least:
             lines += near_misses(self._sim, wanted, self.since, but=self.records)
@@ -126,8 +126,8 @@ def bounds(
         or (at_least or 0) < 0
     ):
         raise ValueError(
-            f"assert_count({given or '...'}) says nothing that could be checked; give exactly=n, "
-            "at_least=n from 1, at_most=n, or both of these"
+            f"assert_count({given or '...'}) has missing or invalid bounds. Pass either "
+            "exactly=n, or a range with at_least=n (1 or more), at_most=n or both."
         )
     return plain(at_least or 0), plain(at_most)
 
@@ -190,13 +190,13 @@ class Refutation(Expectation):
     def _verdict(self, ending: Ending) -> str | None:
         if self._decisive is not None:
             return compose(
-                f"{self._wanted[0]} happened, although it must not, {self._span}",
-                [f"it was {describe_record(self._decisive)}"],
+                f"{self._wanted[0]} occurred unexpectedly {self._span}",
+                [f"matching event: {describe_record(self._decisive)}"],
                 describe_simulation(self._sim),
             )
         if ending.kind in ("stopped", "livelock", "wall"):
             return compose(
-                f"{self._wanted[0]} did not happen, but the run ended early: it still may",
+                f"{self._wanted[0]} did not occur, but the run ended too early to rule it out",
                 describe_ending(self._sim, ending),
                 describe_simulation(self._sim),
             )
@@ -264,10 +264,10 @@ class Capture(Listener):
             if sought.matches(record):
                 return self.records.pop(place)
         message = compose(
-            f"{self} holds no {sought}",
-            [f"it holds {len(self.records)}:", *record_lines(self.records)]
+            f"{self} has no event matching {sought}",
+            [f"remaining events ({len(self.records)}):", *record_lines(self.records)]
             if self.records
-            else ["it holds nothing"],
+            else ["the capture is empty"],
             near_misses(self._sim, sought, self.since),
             describe_simulation(self._sim),
         )
@@ -279,7 +279,7 @@ class Capture(Listener):
 
     @property
     def _proper_use(self) -> str:
-        return "'with capture_events(...) as kept:'"
+        return "'with capture_events(...) as captured:'"
 
     def _see(self, record: Record) -> None:
         super()._see(record)
@@ -307,14 +307,14 @@ class Capture(Listener):
         self._warn_of_a_stray_event()
         if self._consume and (self._missed_events or not self._receives_events):
             raise AssertionError(
-                f"{self} may have missed events at t={now_in_test(self._sim):.9g}: telemetry was "
-                "disabled, or detach_all() removed its handler"
+                f"{self} may have missed events at t={now_in_test(self._sim):.9g}. Either "
+                "telemetry was disabled, or detach_all() removed its handler."
             )
         if self._consume and self.records:
             message = compose(
                 f"captured events that were not popped: {len(self.records)}",
                 record_lines(self.records),
-                ["pop() what is expected, clear() what does not matter"],
+                ["Call pop() for each expected event, or clear() to discard the rest."],
                 describe_simulation(self._sim),
             )
             raise AssertionError(message)

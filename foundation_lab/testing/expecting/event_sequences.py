@@ -79,23 +79,24 @@ class SequenceExpectation(Expectation):
         total, step = len(self._steps), self._steps[place]
         if search.intruder is not None:
             return compose(
-                f"the order was broken at step {place + 1} of {total}, {step}",
-                [f"instead came {describe_record(search.intruder)}"],
+                f"unexpected event at step {place + 1} of {total}: expected {step}",
+                [f"got {describe_record(search.intruder)}"],
                 [search.why] if search.why else [],
                 self._progress(),
                 describe_simulation(self._sim),
             )
         early = self._came_too_early(place)
         if early is None:
-            headline = f"step {place + 1} of {total}, {step}, did not come {self._span}"
+            headline = f"step {place + 1} of {total}, {step}, did not occur {self._span}"
         else:
             headline = (
-                f"step {place + 1} of {total}, {step}, came before step {place}, not after it"
+                f"step {place + 1} of {total}, {step}, occurred before step {place} instead of "
+                "after it"
             )
         return compose(
             headline,
             describe_ending(self._sim, ending),
-            [] if early is None else [f"it was {describe_record(early)}"],
+            [] if early is None else [f"matching event: {describe_record(early)}"],
             self._progress(),
             self._near(place),
             describe_simulation(self._sim),
@@ -112,11 +113,11 @@ class SequenceExpectation(Expectation):
         if again.found is not None:
             return None
         if not stopwatch.decides:
-            warn_of(Doubt(LATE_IN_REAL_TIME), f"{self} may be wrong")
+            warn_of(Doubt(LATE_IN_REAL_TIME), f"{self} may have passed incorrectly")
             return None
         place = again.missing()[0]
         return compose(
-            f"step {place + 1} of {len(self._steps)}, {self._steps[place]}, came too late",
+            f"step {place + 1} of {len(self._steps)}, {self._steps[place]}, occurred too late",
             ["in real time:", *record_lines(stopwatch.records)],
             describe_simulation(self._sim),
         )
@@ -132,9 +133,9 @@ class SequenceExpectation(Expectation):
             since,
             bound=beginning.bound,
             but=beginning.records,
-            when="in this time" if last is None else f"after #{last.sequence}",
+            when="during the wait" if last is None else f"after #{last.sequence}",
             objection=lambda record: self._search.objection(beginning, place, record),
-        ) or ["each event of this name was taken by another step"]
+        ) or ["every event with this name was already matched by another step"]
         if last is None:
             lines += earlier(self._sim, wanted, self.since, "the block")
         return lines

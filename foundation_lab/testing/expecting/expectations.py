@@ -164,7 +164,7 @@ def assert_count(
 ) -> CountExpectation:
     """Expect a number of matching events in the block and `within` seconds after it.
 
-    Give either `exactly`, or one or both of `at_least` and `at_most`. With an upper limit, the wait
+    Pass either `exactly`, or one or both of `at_least` and `at_most`. With an upper limit, the wait
     lasts until the timeout or until the limit is exceeded. Without one, it ends at the last
     required event. Other arguments are those of `assert_event`.
 
@@ -247,10 +247,13 @@ def assert_sequence(
         {'n': 'b'}
     """
     if order not in ORDERS:
-        raise ValueError(f"order={order!r}; use 'simple', 'strict' or 'none'")
+        raise ValueError(f"order must be 'simple', 'strict' or 'none', got {order!r}")
     found = [as_step(each, sim) for each in _some(steps, "assert_sequence")]
     if order == "none" and (causal or any(each.within < math.inf for each in found)):
-        message = "order='none': no step is before another, so leave out causal and step(within)"
+        message = (
+            "order='none' cannot be combined with causal=True or step(within=...). Remove them, "
+            "or use a different order."
+        )
         raise ValueError(message)
     rules = Rules(order, require_seconds(gap, "gap"), require_seconds(total, "total"), causal)
     return SequenceExpectation(sim, found, within, rules, since=since, block=block).called()
@@ -297,8 +300,8 @@ assert_telemetry_any = assert_any
 
 def _some(steps: Iterable[Step], call: str) -> list[Step]:
     if isinstance(steps, str | type):
-        raise TypeError(f"{call} is given {steps!r}; give a list of events")
+        raise TypeError(f"{call}() expects a list of events, got {steps!r}")
     found = list(steps)
     if not found:
-        raise ValueError(f"{call} is given no event; name one at least")
+        raise ValueError(f"{call}() requires at least one event.")
     return found

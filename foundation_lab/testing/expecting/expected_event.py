@@ -59,7 +59,7 @@ class Bound(msgspec.Struct, frozen=True):
     value: Any
 
     def __str__(self) -> str:
-        return f"{describe_got(self.value)}, which is bind({self.name!r})"
+        return f"{describe_got(self.value)} from bind({self.name!r})"
 
 
 def bind(name: str, matcher: Any = ...) -> Bind:
@@ -82,7 +82,7 @@ def bind(name: str, matcher: Any = ...) -> Bind:
         {'n': 'a'}
     """
     if not isinstance(name, str):
-        raise TypeError(f"bind({name!r}): give the value a name, as in bind('service')")
+        raise TypeError(f"bind() expects a name, as in bind('service'), got {name!r}")
     return Bind(name, _ANYTHING if matcher is ... else matcher)
 
 
@@ -102,7 +102,7 @@ def mismatch(
       how recordings store 3) but no booleans;
     - a compiled regular expression that matches the whole text;
     - a predicate that returns a true value for the field's value; coroutine functions and
-      generators are refused;
+      generators are rejected;
     - ``bind("x")``: matches any value except ``None`` and stores it as ``x``; every other
       ``bind("x")``, including those in later steps of a sequence, requires an equal value.
       ``bind("x", matcher)`` accepts only values that fit the matcher.
@@ -117,7 +117,7 @@ def mismatch(
         bound: Values that `bind` has given names to.
 
     Returns:
-        A pair (expected, actual) for each field that differs; `ABSENT` stands for a missing field.
+        A pair (expected, actual) for each field that differs; `ABSENT` marks a missing field.
 
     Examples:
         >>> from foundation_lab.testing import mismatch
@@ -157,7 +157,9 @@ def _fits(name: str, wanted: Any, got: Any) -> bool:
     try:
         return agrees(wanted, got)
     except Exception as error:
-        error.add_note(f"raised by {describe_wanted(wanted)}, wanted of {name}={describe_got(got)}")
+        error.add_note(
+            f"Raised by {describe_wanted(wanted)} while matching {name}={describe_got(got)}"
+        )
         raise
 
 
@@ -221,7 +223,7 @@ class Wanted(msgspec.Struct, frozen=True):
             if self.where is not None and not holds(self.where(record)):
                 return None
         except Exception as error:
-            error.add_note(f"looking for {self}\nat {describe_record(record)}")
+            error.add_note(f"While matching {self}\nagainst {describe_record(record)}")
             raise
         return bound
 
@@ -276,7 +278,8 @@ def wanted_event(
     """
     if where is not None and not callable(where):
         raise TypeError(
-            f"where={where!r} is not a predicate; give wanted fields by keyword or as a mapping"
+            f"where must be callable, got {where!r}. To match fields, pass them as keyword "
+            "arguments or as a mapping."
         )
     if may_be_own(name, sim):
         name = as_own_name(name)

@@ -66,33 +66,34 @@ def describe_ending(sim: Simulation, ending: Ending) -> list[str]:
     """Return why the wait ended, as lines."""
     now = seconds(now_in_test(sim))
     if not sim.telemetry.enabled:
-        return [f"telemetry is disabled at t={now}: no event can be seen"]
+        return [f"telemetry is disabled at t={now}, so no events can be observed"]
     if ending.kind == "real":
         return list(ending.details)
     words = {
-        "done": f"it was settled at t={now}",
+        "done": f"the check ended at t={now}",
         "deadline": f"the timeout expired at t={now}, with events still scheduled",
-        "quiet": f"nothing is left to run at t={now}, so it cannot happen any more",
+        "quiet": f"nothing is left to run at t={now}, so waiting longer would not help",
         "stopped": f"the simulation was stopped at t={now}",
         "livelock": (
-            f"the clock does not move: at t={now} more than {current().same_instant:,} steps were "
-            "taken"
+            f"the clock is stuck at t={now} after more than {current().same_instant:,} steps"
         ),
-        "wall": f"real time ran out at t={now}; virtual time did not",
+        "wall": f"the wall-clock limit was reached at t={now}, before the virtual timeout",
     }
     lines = [words[ending.kind], *ending.details]
     if ending.kind == "quiet" and sim._coroutines.ended_tasks:
         names = ", ".join(sim._coroutines.ended_tasks[:5])
         lines.append(
-            f"tasks that sim.run_async left at its end were cancelled: {names}; what is to go on "
-            "afterwards is started with sim.task(...)"
+            f"sim.run_async() cancelled these tasks when it returned: {names}. To keep a task "
+            "running, start it with sim.task(...)."
         )
     return lines
 
 
-NOTHING_KEPT = "this simulation keeps aggregates only, so what happened cannot be shown"
-_PREDICATE_FAILED = "all fields as wanted, but its predicate did not hold then"
-_TOO_LATE = "all fields as wanted, but it did not match when it came, or came after the wait"
+NOTHING_KEPT = "this simulation keeps aggregates only, so its events cannot be shown"
+_PREDICATE_FAILED = "all fields match, but the predicate was false at the time"
+_TOO_LATE = (
+    "all fields match now, but the event did not match when emitted, or arrived after the wait"
+)
 
 
 def near_misses(
@@ -102,7 +103,7 @@ def near_misses(
     *,
     bound: Mapping[str, Any] | None = None,
     but: Sequence[Record] = (),
-    when: str = "in this time",
+    when: str = "during the wait",
     objection: Callable[[Record], str] = lambda _record: "",
 ) -> list[str]:
     """Return the events since a mark that are closest to the expected one, with differences.
@@ -127,7 +128,7 @@ def near_misses(
         return _other_names(sim, wanted, since, but, when)
     differences = [(wanted.difference(record, bound), record) for record in candidates]
     differences.sort(key=lambda pair: (len(pair[0]), -pair[1].sequence))
-    lines = [f"nearest of {len(candidates)} with this name:"]
+    lines = [f"closest of {len(candidates)} with this name:"]
     for difference, record in differences[: NEAREST_IN_FULL if current().verbose else NEAREST]:
         lines.append(f"  {place(record)} {record.name}")
         otherwise = _TOO_LATE if wanted.where is None else _PREDICATE_FAILED
@@ -148,7 +149,7 @@ def earlier(sim: Simulation, wanted: Wanted, since: int, mark: str) -> list[str]
     if not fitting:
         return []
     times = "once" if len(fitting) == 1 else f"{len(fitting)} times"
-    return [f"it happened before {mark}, {times}, last: {describe_record(fitting[-1])}"]
+    return [f"it occurred {times} before {mark}, most recently: {describe_record(fitting[-1])}"]
 
 
 def describe_simulation(sim: Simulation) -> list[str]:
@@ -171,8 +172,8 @@ def rerun_command(sim: Simulation) -> list[str]:
     if not test:
         return []
     if is_of_a_suite(sim):
-        return [f"again: {command(test)} --lab-virtual"]
-    return [f"again: {command_for(test, sim) if sim.name == test else command(test)}"]
+        return [f"rerun: {command(test)} --lab-virtual"]
+    return [f"rerun: {command_for(test, sim) if sim.name == test else command(test)}"]
 
 
 def waiting_processes(sim: Simulation, most: int | None = None) -> list[str]:
@@ -181,8 +182,8 @@ def waiting_processes(sim: Simulation, most: int | None = None) -> list[str]:
     if most is None:
         most = EXCERPT_IN_FULL if current().verbose else EXCERPT
     if not waiting:
-        return ["no process waits"]
-    lines = ["these wait:", *(f"  {entry}" for entry in waiting[:most])]
+        return ["no processes are waiting"]
+    lines = ["waiting processes:", *(f"  {entry}" for entry in waiting[:most])]
     return [*lines, f"  ... and {len(waiting) - most} more"] if len(waiting) > most else lines
 
 
@@ -192,7 +193,7 @@ def excerpt(sim: Simulation, most: int | None = None) -> list[str]:
         most = EXCERPT_IN_FULL if current().verbose else EXCERPT
     total = sim.telemetry.sequence - first_sequence(sim)
     if not total:
-        return ["no event happened at all"]
+        return ["no events were emitted"]
     if sim.keep != "events":
         return [f"{total} events so far; {NOTHING_KEPT}"]
     last = latest_records(sim, most)
@@ -205,9 +206,11 @@ def _differing(difference: dict[str, tuple[Any, Any]], record: Record) -> list[s
         if got is ABSENT:
             alike = nearest(name, record.fields)
             hint = f"; did you mean {' or '.join(map(repr, alike))}?" if alike else ""
-            lines.append(f"{name}: wanted {describe_wanted(want)}, there is no such field{hint}")
+            lines.append(
+                f"{name}: expected {describe_wanted(want)}, but there is no such field{hint}"
+            )
         else:
-            lines.append(f"{name}: wanted {describe_wanted(want)}, got {describe_got(got)}")
+            lines.append(f"{name}: expected {describe_wanted(want)}, got {describe_got(got)}")
             lines += [f"  {line}" for line in describe_differences(name, want, got)]
     return lines
 
@@ -219,7 +222,7 @@ def _other_names(
     names = counts_since(sim, since) - Counter(matched.values())
     if not names:
         other = "other " if matched else ""
-        return [f"no {other}event happened {when}"]
+        return [f"no {other}events occurred {when}"]
     alike = nearest(wanted.pattern, names)
     common = [name for name, _ in names.most_common() if name not in alike]
     shown = [*alike, *common][:5]
@@ -227,4 +230,4 @@ def _other_names(
     more = f" and {len(names) - len(shown)} other names" if len(names) > len(shown) else ""
     may_be_typo = alike and catalogue.get(wanted.pattern) is None
     hint = f"; did you mean {' or '.join(alike)}?" if may_be_typo else ""
-    return [f"no event of this name {when}; there were {listed}{more}{hint}"]
+    return [f"no event with this name occurred {when}; saw {listed}{more}{hint}"]

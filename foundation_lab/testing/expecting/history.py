@@ -69,11 +69,16 @@ def sequence_at(sim: Simulation, since: Mark | int) -> int:
     """
     if isinstance(since, Mark):
         if since.sim is not sim:
-            message = f"the mark is one of another simulation, {since.sim.name!r}; give mark(sim)"
+            message = (
+                f"This mark belongs to a different simulation, {since.sim.name!r}. Create one for "
+                "this simulation with mark(sim)."
+            )
             raise ValueError(message)
         return since.sequence
     upcoming = sim.telemetry.sequence
     if not isinstance(since := plain(since), int) or not 0 <= since <= upcoming:
-        message = f"since={since!r}; give mark(sim), or a sequence number from 0 to {upcoming}"
+        message = (
+            f"since must be a mark(sim) or a sequence number from 0 to {upcoming}, got {since!r}"
+        )
         raise ValueError(message)
     return since

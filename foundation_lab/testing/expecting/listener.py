@@ -57,8 +57,8 @@ class Listener:
     ) -> None:
         if not hasattr(sim, "telemetry"):
             raise TypeError(
-                f"sim={sim!r}; give a Simulation, which the assertion then runs. "
-                "The events of a finished run are in recording.frame(name)"
+                f"sim must be a Simulation, got {sim!r}. To check the events of a finished run, "
+                "use recording.frame(name)."
             )
         self.records: list[Record] = []
         self.since = 0
@@ -82,7 +82,7 @@ class Listener:
 
     def __enter__(self) -> Self:
         if self._entered:
-            raise RuntimeError(f"{self} was entered before; make a new one for each block")
+            raise RuntimeError(f"{self} cannot be reused. Create a new one for each 'with' block.")
         self._entered = True
         self._application = Application(self._sim, self._wanted)
         self.since = self._sim.telemetry.sequence
@@ -147,7 +147,7 @@ class Listener:
     @property
     def _unused(self) -> str:
         """The message for a listener whose block was never entered."""
-        return f"{self} was never entered, so it checked nothing; write {self._proper_use}"
+        return f"{self} was never entered, so it checked nothing. Use {self._proper_use}."
 
     def _see(self, record: Record) -> None:
         """Process a record with one of the expected names."""
@@ -179,7 +179,7 @@ class Listener:
 
     def _warn_of_a_stray_event(self) -> None:
         if self._stray is not None:
-            warn_of(Doubt(self._stray), f"{self} counted an event of another test")
+            warn_of(Doubt(self._stray), f"{self} matched an event from another test")
 
     # -- private -------------------------------------------------------------------------------
 
@@ -232,7 +232,9 @@ class Listener:
             matches = len(self.records)
             self._see(record)
             if len(self.records) > matches and (thread := stray_thread()):
-                self._stray = f"{record.name} came from {thread}; join or stop it in that test"
+                self._stray = (
+                    f"{record.name} came from {thread}. Join or stop the thread in that test."
+                )
         except Exception as error:  # noqa: BLE001  (the emitter is not to blame for a predicate)
             self._broken = error
             self._wake()

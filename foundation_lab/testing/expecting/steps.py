@@ -200,11 +200,16 @@ class Search:
         since = self._start if last is None else last.time
         late = record.time - since
         if late > self._limits[place]:
-            of_what = "after the block was entered" if last is None else "after the step before it"
-            return f"it came {late:.9g} s {of_what}, not within {self._limits[place]:.9g} s"
+            of_what = "after the block was entered" if last is None else "after the previous step"
+            return (
+                f"it occurred {late:.9g} s {of_what}, but the limit is {self._limits[place]:.9g} s"
+            )
         if beginning.first is not None and record.time - beginning.first.time > self._rules.total:
             length = record.time - beginning.first.time
-            return f"it came {length:.9g} s after the first, not within {self._rules.total:.9g} s"
+            return (
+                f"it occurred {length:.9g} s after the first step, but the limit is "
+                f"{self._rules.total:.9g} s"
+            )
         if self._rules.causal and last is not None and not self._is_caused(record, last.sequence):
             return f"it was not caused by #{last.sequence}: {self._origin(record)}"
         return ""

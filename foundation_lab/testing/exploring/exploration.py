@@ -63,7 +63,7 @@ class Deviation(msgspec.Struct, frozen=True):
 
     def __str__(self) -> str:
         return (
-            f"choice {self.number} at t={self.time:.9g}: {self.first} went before "
+            f"choice {self.number} at t={self.time:.9g}: {self.first} ran before "
             f"{', '.join(self.passed)}"
         )
 
@@ -80,7 +80,7 @@ class Exploration(Simulation):
       overtaken. Ready tasks keep the order that asyncio guarantees; their sleeps that end together
       change places.
     - ``pytest --lab-search`` tries such changes one at a time, and shrinks a failure.
-    - The same arguments give the same choices; `schedule_digest` identifies them.
+    - The same arguments produce the same choices; `schedule_digest` identifies them.
     - In pytest, the report of a failed test shows this digest and the first `deviations`.
 
     Args:
@@ -120,7 +120,7 @@ class Exploration(Simulation):
         **options: Any,
     ) -> None:
         if not 0 <= jitter < 1:
-            message = f"jitter={jitter!r}; give a fraction from 0 to 1, such as 0.05 for 5 %"
+            message = f"jitter must be at least 0 and less than 1 (0.05 means 5%), got {jitter!r}"
             raise ValueError(message)
         super().__init__(seed, **options)
         self._eid = count(step=2)  # each sleep is an entry of its own: see `VirtualLoop.call_later`

@@ -129,7 +129,7 @@ def schedule_named(name: str, stream: random.Random) -> Schedule:
             return Shuffle(stream)
         case "pct":
             return Pct(stream)
-    raise ValueError(f"schedule={name!r}; there are {', '.join(SCHEDULES)}")
+    raise ValueError(f"Unknown schedule {name!r}. Available: {', '.join(SCHEDULES)}.")
 
 
 def lab_schedules(*, max_choices: int = 100, most: int = 7) -> SearchStrategy[Chosen]:

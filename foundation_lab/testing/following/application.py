@@ -156,13 +156,14 @@ class Application:
             return self._doubt_after_waiting(self._unfinished)
         if self._unfinished is None and (workers := self._unawaited(has_waited=has_waited)):
             return Doubt(
-                f"{_still_run(workers)}, in real time, and later events are not seen here. Start "
-                "threads in a test or fixture that takes 'virtual_time', or use --lab-virtual"
+                f"{_still_run(workers)} in real time, so this check cannot see later events. "
+                "Start threads in a test or fixture that uses 'virtual_time', or pass "
+                "--lab-virtual."
             )
         if has_waited and not self._has_run_the_suite and (names := self._threads_of_the_suite()):
             return Doubt(
-                f"the thread {names[0]!r} has work on the clock of the suite, which stands still "
-                "in a test that takes 'sim' or 'virtual_time'. Leave out that fixture"
+                f"the thread {names[0]!r} is waiting on the suite's shared clock, which is paused "
+                "during tests that use 'sim' or 'virtual_time'. Remove that fixture from the test."
             )
         return None
 
@@ -236,7 +237,7 @@ class Application:
             yield 0.0
             if ending.kind != "done":
                 threads = ", ".join(repr(thread.name) for thread in shared._living)
-                ran = f"the clock of the suite ran, too, with its threads {threads}"
+                ran = f"the suite's shared clock was also advanced, with these threads: {threads}"
                 self.ending = Ending(ending.kind, (*ending.details, ran))
                 return
 
@@ -266,7 +267,7 @@ class Application:
                 self._unfinished = []
                 if waited:
                     self.ending = Ending(
-                        "real", ("the application has no work left, in real time",)
+                        "real", ("the application ran in real time and has no work left",)
                     )
                 return
             origin, self._real_time.is_awaited = workers[0].origin, not is_absence()
@@ -333,8 +334,8 @@ class Application:
         )
         if not is_whole:
             words += (
-                ". To wait longer, pass --lab-real-wait or settings(real_wait=...); with "
-                "--lab-virtual, the wait takes no real time"
+                ". To wait longer, use --lab-real-wait or settings(real_wait=...). With "
+                "--lab-virtual, the wait takes no real time."
             )
         self.ending = Ending("real", (words,))
 
@@ -344,10 +345,10 @@ class Application:
             remedy = "Start the application's threads in virtual time"
         else:
             longest = min(current().real_wait, math.inf if is_own else SHORT)
-            remedy = f"Pass a 'within' of at most {seconds(longest)} s to wait it out"
+            remedy = f"Set 'within' to at most {seconds(longest)} s to wait for the full timeout"
         return Doubt(
-            f"{_still_run(workers)} in real time, and could emit later. {remedy}, or pass within=0 "
-            "if only the block matters",
+            f"{_still_run(workers)} in real time, and could emit events later. {remedy}, or pass "
+            "within=0 to check only the block.",
             Evidence.OWN_WORK if is_own else Evidence.OTHER_WORK,
         )
 
@@ -366,17 +367,18 @@ class Application:
             return None
         if blocks and (is_on_the_clock(loop, self._sim) or not self.is_simulated):
             return (
-                f"{work} could not run, because this check blocked its event loop. Write 'async "
-                "with' for an assertion, and 'await' before a wait"
+                f"{work} could not run, because this check blocked its event loop. Use 'async "
+                "with' for assertions and 'await' for waits."
             )
         if is_on_the_clock(loop, self._sim) or self._has_awaited:
             return None
         return (
-            f"{work} waits on another event loop, where the simulation's time does not pass. Let "
-            "the test take the fixture 'virtual_time', and write 'async with'"
+            f"{work} is waiting on another event loop, which does not use the simulation's clock. "
+            "Add the 'virtual_time' fixture to the test, and use 'async with'."
         )
 
 
 def _still_run(workers: list[Worker]) -> str:
+    # The manual recommends a warning filter that matches "still runs", so keep these words.
     names = list(dict.fromkeys(worker.name for worker in workers))
     return f"{first_few(names, 3)} still {'runs' if len(names) == 1 else 'run'}"

@@ -205,7 +205,7 @@ class Stopwatch:
 
 
 LATE_IN_REAL_TIME: Final = (
-    "real threads missed its time limit in real time, which the simulation's clock does not show. "
-    "Start them in virtual time, or test them without a simulation"
+    "the time limit was met on the simulation's clock, but real threads exceeded it in real time. "
+    "Start the threads in virtual time, or test them without a simulation."
 )
 """The warning for a check whose `Stopwatch` disagrees with the clock but is not authoritative."""

@@ -180,7 +180,7 @@ def stray_thread() -> str | None:
 def described(thread: threading.Thread) -> str:
     """Describe a thread by its name and, if it was leaked, by the test that leaked it."""
     test = thread_origins.earlier_test_of(thread)
-    origin = "" if test is None else f" (which the earlier test {test} left behind)"
+    origin = "" if test is None else f" (left running by the earlier test {test})"
     return f"the thread {thread.name!r}{origin}"
 
 

@@ -154,9 +154,9 @@ def require_seconds(seconds: object, name: str = "within") -> float:
     """
     length = as_seconds(seconds)
     if isinstance(length, bool) or length is None or not length >= 0:
-        other = ", or text such as '200ms' or '5m'" if isinstance(seconds, str) else ""
-        other = ", or math.inf" if seconds is None else other
-        raise ValueError(f"{name}={seconds!r}; give virtual seconds, 0 or more{other}")
+        other = " or a string such as '200ms' or '5m'" if isinstance(seconds, str) else ""
+        other = " or math.inf" if seconds is None else other
+        raise ValueError(f"{name} must be a non-negative number of seconds{other}, got {seconds!r}")
     return length
 
 
@@ -223,9 +223,11 @@ def require_outside(sim: Simulation, remedy: str) -> None:
     """
     process = sim.active_process
     if process is not None:
-        raise RuntimeError(f"the process {process.name!r} cannot run its own simulation: {remedy}")
+        raise RuntimeError(
+            f"Cannot run the simulation from inside process {process.name!r}. {remedy}"
+        )
     if sim.running:
-        raise RuntimeError(f"{sim.name!r} is running, and cannot be run from inside: {remedy}")
+        raise RuntimeError(f"Simulation {sim.name!r} is already running. {remedy}")
 
 
 def require_its_loop(sim: Simulation, what: str) -> None:
@@ -241,15 +243,17 @@ def require_its_loop(sim: Simulation, what: str) -> None:
         return
     if other is None:
         remedy = (
-            "on another event loop: run it by sim.run_async(...), or let the test take the fixture "
-            "virtual_time and a loop of its own (loop_scope='function')"
+            "on another event loop. Run it with sim.run_async(...), or use the 'virtual_time' "
+            "fixture with a per-test loop (loop_scope='function')."
         )
     else:
         remedy = (
-            f"on that of {other.name!r}: give that one, asyncio.get_running_loop().sim, or run it "
-            "by sim.run_async(...)"
+            f"in simulation {other.name!r}. Pass asyncio.get_running_loop().sim as the "
+            "simulation, or run the coroutine with sim.run_async(...)."
         )
-    raise RuntimeError(f"{what} needs the clock of {sim.name!r}, and this coroutine runs {remedy}")
+    raise RuntimeError(
+        f"{what} uses simulation {sim.name!r}, but this coroutine is running {remedy}"
+    )
 
 
 def require_no_driven_loop(sim: Simulation, what: str) -> None:
@@ -260,7 +264,7 @@ def require_no_driven_loop(sim: Simulation, what: str) -> None:
     """
     loop = running_loop()
     if is_on_the_clock(loop, sim) and getattr(loop, "sim", None) is not sim:
-        raise RuntimeError(f"{what} would block the event loop of this coroutine: await it")
+        raise RuntimeError(f"{what} would block the running event loop. Call it with 'await'.")
 
 
 # -- Limits of a run -------------------------------------------------------------------------------

@@ -52,7 +52,10 @@ class Verdict(msgspec.Struct, frozen=True):
     def __bool__(self) -> bool:
         """Return true; warn if that hides a violation, as in ``all(verdicts)``."""
         if not self.holds:
-            warn(f"the verdict on '{self.name}' is true although it is violated; read its 'holds'")
+            warn(
+                f"'{self.name}' was violated, but a Verdict is always truthy. Check its .holds "
+                "attribute instead."
+            )
         return True
 
 
@@ -78,7 +81,10 @@ class Property(msgspec.Struct, frozen=True):
 
     def __bool__(self) -> bool:
         """Return true, with a warning: ``assert never(...)`` checks nothing."""
-        warn(f"'{self}' only states a property, and is always true; give it to monitor or judge")
+        warn(
+            f"'{self}' only defines a property and is always truthy. Pass it to monitor() or "
+            "judge() to check it."
+        )
         return True
 
 
@@ -254,10 +260,10 @@ class NoPair(Machine):
         if len(before) > _MANY_EVENTS and not self._has_warned:
             self._has_warned = True
             errors.warn(
-                f"the invariant '{self}' is slow, because it compares all pairs of more than "
-                f"{_MANY_EVENTS:,} events. Give it by='FIELD' to compare only events that agree in "
-                "a field, or consecutive=True to compare each with the one before. For mutual "
-                "exclusion, write never_after(ENTERED, ENTERED, until=LEFT)",
+                f"The invariant '{self}' is slow, because it compares all pairs of more than "
+                f"{_MANY_EVENTS:,} events. Pass by='FIELD' to compare only events with the same "
+                "value in that field, or consecutive=True to compare only adjacent events. For "
+                "mutual exclusion, use never_after(ENTERED, ENTERED, until=LEFT).",
                 RuntimeWarning,
             )
 
@@ -280,7 +286,10 @@ class LeadsTo(Machine):
         """Return a reason if no answer came, and the whole run is shorter than the time limit."""
         if not self._is_all_open or passed(self._start + self.time_limit, end):
             return None
-        return f"nothing followed, but it watched for only {end - self._start:.9g} s"
+        return (
+            f"no response occurred, but the run was monitored for only {end - self._start:.9g} s, "
+            "which does not exceed the time limit. Run it for longer."
+        )
 
     def is_cut_off(self, end: float) -> bool:
         """Return whether there is no time limit, and no open case is far older than others got."""

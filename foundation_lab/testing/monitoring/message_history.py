@@ -86,7 +86,7 @@ def message_history(traffic: Traffic, events: Sequence[Record]) -> list[str]:
         return []
     most = MOST_IN_FULL if current().verbose else MOST
     omitted = len(known) - len(shown[-most:])
-    more = f" ({omitted} repeated or older ones are left out)" if omitted else ""
+    more = f" ({omitted} repeated or older messages omitted)" if omitted else ""
     lines = [(sent.time, _line(messages[sent["message_id"]])) for sent in shown[-most:]]
     agents = {sent[end] for sent in known for end in ("from", "to")}
     end = max(event.time for event in events)
@@ -97,7 +97,7 @@ def message_history(traffic: Traffic, events: Sequence[Record]) -> list[str]:
         if change["agent_id"] in agents and lines[0][0] <= change.time <= end
     ]
     lines = sorted(lines + crashes, key=lambda line: line[0])
-    return [f"messages that led to it{more}:", *(text for _, text in lines)]
+    return [f"messages leading up to the violation{more}:", *(text for _, text in lines)]
 
 
 def _messages(events: Sequence[Record]) -> dict[str, _Message]:

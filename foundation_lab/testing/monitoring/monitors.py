@@ -76,12 +76,18 @@ class Judgement(list["Verdict"]):  # noqa: PLW1641  (a list has no hash)
     def __del__(self) -> None:
         """Warn if the verdicts of `judge` have a violation that nobody has read."""
         if self._is_unread and self.violated and not self._attempt.cut_short:
-            warn(f"judge found '{self.violated[0].name}' violated, but nothing called its check()")
+            warn(
+                f"judge() found that '{self.violated[0].name}' was violated, but the result was "
+                "never checked. Call .check() on it."
+            )
 
     def __bool__(self) -> bool:
         """Return whether there are verdicts; warn if that hides a violation."""
         if self.violated:
-            warn("verdicts are a list, which is true although a property is violated; call check()")
+            warn(
+                "A property was violated, but a non-empty list of verdicts is always truthy. Call "
+                ".check() instead."
+            )
         return len(self) > 0
 
     @property
@@ -136,7 +142,9 @@ class Monitor:
             RuntimeError: The monitor was attached before.
         """
         if self._machines:
-            raise RuntimeError("this monitor has been attached before; make a new one for each run")
+            raise RuntimeError(
+                "This monitor has already been attached. Create a new one for each run."
+            )
         _settle_doubts(self._properties, lambda wanted: may_be_own(wanted.spelt, self._sim))
         if any(one.begin(0.0).time_limit < math.inf for one in self._properties):
             self._stopwatch = Stopwatch(self._sim)
@@ -178,8 +186,8 @@ class Monitor:
             raise self._broken
         if self._last is None and not self._receives_events:
             raise AssertionError(
-                f"the monitor receives no events at t={now_in_test(self._sim):.9g}: it is not "
-                "attached, or telemetry was disabled"
+                f"The monitor is not receiving events at t={now_in_test(self._sim):.9g}. Either "
+                "it is not attached, or telemetry was disabled."
             )
         self._read = self._verdicts() if self._last is None else self._last
         return self._judgement(self._read)
@@ -213,8 +221,8 @@ class Monitor:
             self._judgement(_unread(verdicts, read)).check()
         except Exception as error:
             error.add_note(
-                "found at the end of the test, which did not check the monitor: use "
-                "'with monitor(...):' or check()"
+                "Detected at the end of the test, because the monitor was never checked. Use "
+                "'with monitor(...):' or call check()."
             )
             raise
         finally:
@@ -254,8 +262,8 @@ class Monitor:
         for verdict in self._last or ():
             if verdict.must_be_hit and not verdict.hits:
                 warn(
-                    f"'{verdict.name}' did not happen, and this test has only one run; give it "
-                    "several seeds, or write eventually(...)"
+                    f"'{verdict.name}' was not satisfied in this test's only run. Run the test "
+                    "with several seeds, or use eventually(...)."
                 )
 
     def __enter__(self) -> Self:
@@ -280,15 +288,13 @@ class Monitor:
         """Warn if no verdict was ever read: the monitor checked nothing."""
         is_unread = getattr(self, "_read", []) is None and not self._gathered
         if is_unread and not self._attempt.cut_short:
-            what = "asked for its verdicts" if self._machines else "attached"
+            what = "checked" if self._machines else "attached"
             violated = [machine for machine in self._machines if machine.why]
-            effect = (
-                f"although '{violated[0]}' was violated" if violated else "so it checked nothing"
-            )
+            effect = f"although '{violated[0]}' was violated" if violated else "so it had no effect"
             warnings.warn(
-                f"monitor({', '.join(map(str, self._properties))}) was never {what}, {effect}; "
-                "write 'with monitor(...):' around the run. In a model function, write "
-                "'monitor(...).attach()', and give the function to lab.run",
+                f"monitor({', '.join(map(str, self._properties))}) was never {what}, {effect}. "
+                "Wrap the run in 'with monitor(...):'. In a model function, call "
+                "'monitor(...).attach()' and pass the function to lab.run.",
                 RuntimeWarning,
                 stacklevel=2,
             )
@@ -314,7 +320,7 @@ class Monitor:
             ):
                 continue
             if not self._in_real_time(one, machine, verdict).holds:
-                warn_of(Doubt(LATE_IN_REAL_TIME), f"{name} may be violated")
+                warn_of(Doubt(LATE_IN_REAL_TIME), f"{name} may have been violated")
             elif self._period is not None and (doubt := self._period.doubt(absent)):
                 warn_of(doubt, f"{name} may have missed events")
 
@@ -479,4 +485,4 @@ def _settle_doubts(properties: Iterable[Property], is_custom: Callable[[Wanted],
 
 def _some(properties: tuple[Property | Invariant, ...]) -> None:
     if not properties:
-        raise ValueError("no property is given; name one at least, such as never('fault.injected')")
+        raise ValueError("At least one property is required, such as never('fault.injected').")

@@ -61,7 +61,10 @@ def always(
         return always("**", where=what)
     sought = wanted_later(what, {**(wanted or {}), **fields}, where)
     if not sought.fields and sought.where is None:
-        message = f"always({sought.pattern!r}) wants nothing of the event; name a field or where="
+        message = (
+            f"always({sought.pattern!r}) has no condition to check. Pass an expected field value "
+            "or where=."
+        )
         raise ValueError(message)
     return Property(f"always {sought}", (sought,), Always)
 

@@ -32,7 +32,7 @@ def keep_failure(
         for number, sim in enumerate(sims, 1):
             kept += _keep(place, f"-{number}" if len(sims) > 1 else "", sim, nodeid)
     except Exception as error:  # noqa: BLE001  (a failed save must not break the report)
-        kept = [f"{place}: not everything could be saved: {type(error).__name__}: {error}"]
+        kept = [f"{place}: could not save all artifacts: {type(error).__name__}: {error}"]
     report.sections.append(("artifacts", "\n".join(kept)))
 
 

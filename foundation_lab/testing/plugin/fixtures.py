@@ -166,9 +166,9 @@ def _warn_of_pending_expectations(simulation: Simulation) -> None:
 
     for expectation in pending_expectations(simulation):
         warnings.warn(
-            f"the test ended at t={simulation.now:.9g}, before {expectation} was decided, so it "
-            "checked nothing; run the simulation until the process that waits for it has ended, or "
-            "make that process a daemon",
+            f"The test ended at t={simulation.now:.9g} while {expectation} was still pending, so "
+            "it checked nothing. Run the simulation until the waiting process ends, or make that "
+            "process a daemon.",
             RuntimeWarning,
             stacklevel=2,
         )
@@ -225,8 +225,9 @@ def _bound(name: str) -> Any:
         def call(*args: Any, **kwargs: Any) -> Any:
             if args and isinstance(args[0], Simulation):
                 raise TypeError(
-                    f"the fixture {name} has the simulation of the test already: write {name}(...) "
-                    f"without it, or import foundation_lab.testing.{name} for another simulation"
+                    f"The {name} fixture is already bound to the test's simulation. Call "
+                    f"{name}(...) without the simulation, or import foundation_lab.testing.{name} "
+                    "to use a different one."
                 )
             return function(sim, *args, **kwargs)
 

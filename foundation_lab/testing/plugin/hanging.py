@@ -32,7 +32,9 @@ def wall_limit(config: pytest.Config) -> float | None:
 
     seconds = as_seconds(limit)
     if seconds is None or not 0 <= seconds < math.inf:
-        raise pytest.UsageError(f"{where}={limit}: give seconds of real time, 0 for no limit")
+        raise pytest.UsageError(
+            f"{where}={limit} is invalid. Use a positive number of seconds, or 0 for no limit."
+        )
     return seconds
 
 

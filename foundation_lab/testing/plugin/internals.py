@@ -139,5 +139,5 @@ def _refusal(action: str, absent: list[str]) -> str:
         return ""
     return (
         f"foundation-lab cannot {action} with pytest {pytest.__version__}, which lacks "
-        f"{', '.join(dict.fromkeys(absent))}; upgrade foundation-lab, or install an older pytest"
+        f"{', '.join(dict.fromkeys(absent))}. Upgrade foundation-lab, or install an older pytest."
     )

@@ -29,23 +29,24 @@ NAMES: Final = {
 }
 """The functions and attributes whose use points to a limit."""
 
-SOME: Final = "This test ran in virtual time, and met these limits:"
-NONE: Final = "This test ran in virtual time, and met none of its known limits."
-OF_THE_FIXTURE: Final = "This test ran in virtual time, because it uses the fixture 'virtual_time'."
+SOME: Final = "This test ran in virtual time and may be affected by these limitations:"
+NONE: Final = "This test ran in virtual time. No known limitations were detected."
+OF_THE_FIXTURE: Final = "This test ran in virtual time, because it uses the 'virtual_time' fixture."
 
-IN_REAL_TIME: Final = "To run this test in real time: @pytest.mark.real_time"
-EXACT: Final = (
-    "For exact times, without a microsecond for each reading of the clock: --lab-read-cost=0"
-)
+IN_REAL_TIME: Final = "To run this test in real time, mark it with @pytest.mark.real_time"
+EXACT: Final = "Each clock read takes one microsecond. For exact times, pass --lab-read-cost=0"
 TOO_EXACT: Final = (
-    "Times are exact there. If the test expects to be past the end of a sleep, as in real time, "
-    "give --lab-read-cost=1e-6, or use --lab-virtual in place of the fixture"
+    "Virtual sleeps are exact. If the test expects a sleep to overshoot, as real ones do, pass "
+    "--lab-read-cost=1e-6, or use --lab-virtual instead of the fixture."
 )
-MANUAL: Final = "All limits: docs/testing/virtual_time.md in the manual of foundation-lab"
+MANUAL: Final = (
+    "For all limitations, see docs/testing/virtual_time.md in the foundation-lab manual."
+)
 
 ENDED_THREADS: Final = (
-    "These threads were ended with an earlier test: {}. If this test needs one of them, as a "
-    "shared client or database engine does, create that object in a fixture"
+    "These threads were stopped at the end of an earlier test: {}. If this test uses an object "
+    "that depends on them, such as a shared client or database engine, create that object in a "
+    "fixture."
 )
 
 

@@ -173,8 +173,8 @@ def refuse_seeds(item: Any) -> None:
         if _is_ours(item, marker) and _is_count(_seeds_of(marker)):
             raise ValueError(
                 why_no_fixtures(item)
-                or f"{_written(marker)} has no effect, because the test does not use the fixture "
-                "'sim'; a simulation that the test makes itself has one seed"
+                or f"{_written(marker)} has no effect, because the test does not use the 'sim' "
+                "fixture. Use that fixture instead of creating a Simulation in the test."
             )
 
 
@@ -212,7 +212,10 @@ def plan_of(item: Any) -> Plan:
 
     config, said = item.config, dict(_said(item))
     leaks = said.get("leaks", setting(config, "lab_leaks"))
-    _check(leaks in {"allow", "lost", "forbid"}, f"leaks={leaks!r}; give allow, lost or forbid")
+    _check(
+        leaks in {"allow", "lost", "forbid"},
+        f"leaks must be 'allow', 'lost' or 'forbid', got {leaks!r}",
+    )
     failures = said.get("failures", ())
     replay = config.getoption("--lab-replay")
     if replay is not None:
@@ -269,7 +272,9 @@ def budget_of(config: pytest.Config, options: argparse.Namespace) -> float:
 
     seconds = as_seconds(given)
     if seconds is None or not 0 <= seconds < math.inf:
-        raise pytest.UsageError(f"{where}={given}: {HOW_TO_WRITE_SECONDS}; 0 for no budget")
+        raise pytest.UsageError(
+            f"{where}={given} is not a valid duration; {HOW_TO_WRITE_SECONDS}, or 0 for no budget"
+        )
     return seconds
 
 
@@ -285,7 +290,8 @@ def _said(item: Any) -> Iterator[tuple[str, Any]]:
         if marker.name == "seeds":
             _check(
                 _is_count(_seeds_of(marker)),
-                f"{_written(marker)}: give a number of seeds, as @pytest.mark.seeds(200)",
+                f"{_written(marker)} is invalid. Pass a positive number of seeds, as in "
+                "@pytest.mark.seeds(200).",
             )
             yield "seeds", _seeds_of(marker)
         else:
@@ -296,17 +302,20 @@ def _checked(marker: pytest.Mark) -> Iterator[tuple[str, Any]]:
     said = {name: _plain(value) for name, value in marker.kwargs.items()}
     _check(
         _has_our_keys(marker),
-        f"{_written(marker)}: give some of {', '.join(KEYS)}, "
-        "as @pytest.mark.lab(seed=7, seeds=200)",
+        f"{_written(marker)} is invalid. Pass keyword arguments, as in @pytest.mark.lab(seed=7, "
+        f"seeds=200). Available: {', '.join(KEYS)}.",
     )
     runs = said.get("search", 0)
     for is_valid, what, example in (
-        (_is_whole(said.get("seed", 0)), "a whole number", "seed=7"),
-        (_is_count(said.get("seeds", 1)), "a number of seeds", "seeds=200"),
+        (_is_whole(said.get("seed", 0)), "an integer", "seed=7"),
+        (_is_count(said.get("seeds", 1)), "a positive number of seeds", "seeds=200"),
         (isinstance(said.get("jitter", 0.0), int | float), "a fraction", "jitter=0.05"),
         (isinstance(runs, int) and runs >= 0, "a number of runs", "search=500"),
     ):
-        _check(is_valid, f"{_written(marker)}: give {what} as @pytest.mark.lab({example})")
+        _check(
+            is_valid,
+            f"{_written(marker)} is invalid. Pass {what}, as in @pytest.mark.lab({example}).",
+        )
     if "without" in said:
         _check_kinds(marker)
     if "failures" in said:
@@ -319,8 +328,8 @@ def _check_kinds(marker: pytest.Mark) -> None:
 
     _check(
         all(kind in KINDS for kind in _kinds(marker.kwargs["without"])),
-        f"{_written(marker)}: give some of {', '.join(KINDS)}, "
-        "as @pytest.mark.lab(without=['stall', 'nap'])",
+        f"{_written(marker)} is invalid. List the disturbances to skip, as in "
+        f"@pytest.mark.lab(without=['stall', 'nap']). Available: {', '.join(KINDS)}.",
     )
 
 

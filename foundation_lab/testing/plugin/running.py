@@ -41,7 +41,9 @@ _REFUSAL = pytest.StashKey[str]()
 _RAN_ONCE = "lab_ran_once"
 """The property of a test that was not repeated, although an option asks for that."""
 
-RAN_ONCE = "tests without the fixture 'sim' ran only once; to repeat them, too, add --lab-virtual"
+RAN_ONCE = (
+    "Tests without the 'sim' fixture ran only once. Add --lab-virtual to repeat them as well."
+)
 
 LAST_EVENTS = 20
 """Number of events in the report section of a failed test."""
@@ -196,7 +198,7 @@ def pytest_terminal_summary(terminalreporter: pytest.TerminalReporter) -> None:
 
     found = verdicts(reports)
     if found:
-        terminalreporter.section("what tests depend on")
+        terminalreporter.section("flakiness summary")
     for nodeid, verdict, why in found:
         terminalreporter.write_line(f"{verdict:18} {nodeid}")
         for line in why.splitlines() if verdict != "stable" else ():
@@ -210,7 +212,7 @@ def _explain(
     if error is not None and bench.run is None:  # a search shows the waits in its story
         report.sections.extend(_hang(bench, error))
     for sim in bench.sims:
-        has_command = "again: pytest " in report.longreprtext or len(plan_of(item).trials) > 1
+        has_command = "rerun: pytest " in report.longreprtext or len(plan_of(item).trials) > 1
         test = "" if has_command or bench.run is not None else item.nodeid
         report.sections.append(("virtual time", _virtual_time(sim, test, report.longreprtext)))
     report.sections.extend(bench.notes)
@@ -230,7 +232,7 @@ def _hang(bench: Bench, error: BaseException) -> Iterator[tuple[str, str]]:
 
     waits = waits_at(error, bench.watch.hang)
     if waits:
-        yield "waits at the failure", "\n".join(wait_lines(waits))
+        yield "waiting at the time of failure", "\n".join(wait_lines(waits))
 
 
 def _refusals(failure: BaseException | None, report: str) -> Iterator[tuple[str, str]]:
@@ -257,7 +259,7 @@ def _limits(
 
     test = getattr(item, "function", None)
     yield (
-        "limits of virtual time",
+        "virtual time limitations",
         describe_limits(test, failure, report, is_unchanged=is_unchanged),
     )
 
@@ -274,13 +276,13 @@ def _virtual_time(sim: Simulation, test: str, failure: str) -> str:
 
     trial = trial_of(sim)
     lines = [f"seed {sim.seed}, t={seconds(now_in_test(sim))}"]
-    lines += [f"again: {command(test, trial)}"] if test else []
+    lines += [f"rerun: {command(test, trial)}"] if test else []
     try:
         lines += _schedule(sim, trial) if trial.explores else []
         if not all(line.strip() in failure for line in excerpt(sim)):
             lines += [*waiting_processes(sim), *excerpt(sim, LAST_EVENTS)]
     except Exception as error:  # noqa: BLE001  (a broken recording must not break the report)
-        lines.append(f"no more details: {type(error).__name__}: {error}")
+        lines.append(f"could not collect details: {type(error).__name__}: {error}")
     return "\n".join(lines)
 
 
@@ -290,7 +292,7 @@ def _schedule(sim: Any, trial: Any) -> list[str]:
     more = len(sim.deviations) - len(shown)
     return [
         f"schedule {trial}, digest {sim.schedule_digest}",
-        f"{len(sim.deviations)} of {sim.choices} choices were not the first in the queue",
+        f"{len(sim.deviations)} of {sim.choices} scheduling choices deviated from FIFO order",
         *shown,
         *([f"  ... and {more} more"] if more else []),
     ]

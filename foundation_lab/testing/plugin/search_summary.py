@@ -76,7 +76,7 @@ def summary_lines(reports: Iterable[Any], *, names_all: bool, has_budget: bool) 
     yield from _gaps(verdicts, most)
     for verdict in verdicts.values():
         if verdict.warning:
-            yield f"warning, fails only on a slow machine: {verdict.warning}"
+            yield f"warning: fails only on a slow machine: {verdict.warning}"
 
 
 def _gaps(verdicts: dict[str, Verdict], most: int | None) -> Iterator[str]:
@@ -84,7 +84,8 @@ def _gaps(verdicts: dict[str, Verdict], most: int | None) -> Iterator[str]:
     if used:
         yield (
             f"{counted(len(used), 'test')} not fully searched for races at first use, because "
-            "earlier tests may already have filled their caches and singletons; search each alone:"
+            "earlier tests may already have filled their caches and singletons; run the search on "
+            "each test separately:"
         )
         yield from _first([f"  {test}" for test in used], most)
     problems = [(test, one.problem) for test, one in verdicts.items() if one.problem]
@@ -105,7 +106,7 @@ def _totals(searched: list[Verdict]) -> str:
         f"{counted(len(searched), 'test')} searched in {counted(runs, 'run')}: "
         f"{failed} with a finding"
         + (f", {warned} with a warning" if warned else "")
-        + (f", {exhausted} with no combination of disturbances left" if exhausted else "")
+        + (f", {exhausted} searched exhaustively" if exhausted else "")
     )
 
 
@@ -117,4 +118,4 @@ def _runs_of(test: str, verdict: Verdict) -> str:
 def _first(lines: list[str], most: int | None) -> Iterator[str]:
     yield from lines[:most]
     if most is not None and len(lines) > most:
-        yield f"... and {len(lines) - most} more; -v names all"
+        yield f"... and {len(lines) - most} more; use -v to show all"

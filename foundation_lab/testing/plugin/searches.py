@@ -47,13 +47,13 @@ Source: TypeAlias = Rounds | FirstUse
 SLOW_RUN: Final = 20
 """A run may last beyond its test's turn until it has taken this many times the average run."""
 
-ONLY_A_WARNING: Final = "This is only a warning; with --lab-search-strict, it fails the test."
+ONLY_A_WARNING: Final = "This is only a warning. Pass --lab-search-strict to make it fail the test."
 
-NOT_TOLD: Final = "The search has found a failure, but ended before it could show what happened: {}"
+NOT_TOLD: Final = "The search found a failure, but ended before it could record a trace: {}"
 
 NOT_REACHED: Final = (
-    "The run has not reached {points}, so it is not the one that failed. A replay code refers to "
-    "source lines: if these have changed, search again with --lab-search"
+    "Could not replay the failure, because the run never reached {points}. Replay codes refer to "
+    "source lines, so run --lab-search again if the code has changed."
 )
 
 NOT_REPEATED: Final = "The test failed twice with these disturbances, but not a third time: {}"
@@ -197,7 +197,8 @@ class ItemSearch:
             return bool(self._problem) or self._search()
         except StuckInC as stuck:
             self._problem = (
-                f"a run waited in C code, where no other virtual thread can run: {stuck}"
+                "a run blocked in C code, which prevents other virtual threads from running: "
+                f"{stuck}"
             )
         except OutOfTime:
             commands = [rounds.command(points) for rounds, points in self._step]
@@ -214,7 +215,7 @@ class ItemSearch:
             with self._pace.one_run(self.item.nodeid, inf), warnings.catch_warnings(record=True):
                 again = set_up_again(self.item, self._plan)
             if again is not None and again.broken:
-                self._problem = "it fails when it is repeated after the other tests"
+                self._problem = "it fails when rerun after the other tests"
                 return True
         if not self._searches:
             self._begin()
@@ -226,9 +227,9 @@ class ItemSearch:
         rounds, plan = self._rounds, self._plan
         plain = self._timed(rounds.run_plainly)
         if plain.is_endless:
-            self._problem = f"it is too long: more than {MOST_STEPS:,} steps"
+            self._problem = f"it exceeds the limit of {MOST_STEPS:,} steps"
         elif plain.error is not None:
-            self._problem = f"it fails when it is repeated: {plain.outcome().failure}"
+            self._problem = f"it fails when rerun: {plain.outcome().failure}"
         else:
             guidance = Guidance(Streams(plan.trials[0].seed).new("search"), plan.without)
             survey, first_use = plain.survey(), self._first_use
@@ -308,7 +309,7 @@ class ItemSearch:
 def _obstacle(item: Any, first: Round) -> str:
     """Return why a test cannot be repeated, if its first round shows that."""
     if getattr(getattr(item, "function", None), "is_hypothesis_test", False):
-        return "Hypothesis runs other examples each time"
+        return "Hypothesis generates different examples on each run"
     if first.bench.report_count > len(first.reports):
         return "its subtests would be reported in each run"
     return ""
@@ -345,23 +346,26 @@ def _gap(rounds: Source, result: Result) -> str:
     if result.spoiled_by is not None:
         again = rounds.command(result.spoiled_by)
         return (
-            f"after {result.runs} runs it fails without any disturbance, so some state outlives a "
-            f"run; create that state in the test or a fixture. The first run that failed: {again}"
+            f"after {result.runs} runs it fails without any disturbance, so state is leaking "
+            f"between runs. Create that state in the test or a fixture. First failing run: {again}"
         )
     if result.unrepeated:
         failures = ", ".join(map(str, result.unrepeated))
-        return f"it depends on more than its seed; these failures did not repeat: {failures}"
+        return (
+            "it is nondeterministic even with a fixed seed; these failures could not be "
+            f"reproduced: {failures}"
+        )
     return result.lost_run
 
 
 def _description(rounds: Source, finding: Finding, story: list[str], runs: int) -> list[str]:
     count = f"; {finding.runs} of {runs} runs failed in this way" if finding.runs > 1 else ""
-    search = "the search of first use" if isinstance(rounds, FirstUse) else "the search"
+    search = "the first-use search" if isinstance(rounds, FirstUse) else "the search"
     return [
         f"Run {finding.first_run} of {search} ended with {finding.failure}{count}.",
         *story,
         *finding.notes,
-        f"again: {rounds.command(finding.points)}",
+        f"rerun: {rounds.command(finding.points)}",
     ]
 
 

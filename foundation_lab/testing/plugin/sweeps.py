@@ -96,8 +96,8 @@ def _add_command(item: Any, plan: Plan, done: Round, passed: int) -> None:
     """Add to the report the seed that failed and the command to repeat it."""
     trial = done.bench.trial
     before = f"{passed} passed before it" if passed else "none passed before it"
-    text = f"seed {trial.seed} failed, of {len(plan.trials)}: {before}"
-    text += f"\nagain: {command_of(item, trial)}"
+    text = f"seed {trial.seed} failed ({len(plan.trials)} planned, {before})"
+    text += f"\nrerun: {command_of(item, trial)}"
     for report in done.reports:
         if report.failed:
             report.sections.append(("sweep", text))

@@ -32,29 +32,31 @@ LONGEST_DELAY: Final = 1.0
 """Seconds by which pauses can delay a timeout: three times what the pauses of a run can add."""
 
 SLOW_MACHINE: Final = (
-    "This failure depends on the machine's speed: it needs only a pause. If the test asserts times "
-    "on purpose, mark it @pytest.mark.lab(without={kinds})"
+    "This failure depends on the machine's speed: a pause is enough to trigger it. If the test "
+    "checks timing on purpose, mark it with @pytest.mark.lab(without={kinds})"
 )
 
 BUSY_MACHINE: Final = (
-    "This failure needs a pause, as on a busy machine. It is more than a missed time limit, so it "
-    "is probably a bug. If the test must never be paused, mark it @pytest.mark.lab(without={kinds})"
+    "This failure is triggered by a pause, which can occur on a busy machine. It is not just a "
+    "missed time limit, so it is probably a bug. If the test must never be paused, mark it with "
+    "@pytest.mark.lab(without={kinds})"
 )
 
 LATE_THREAD: Final = (
-    "This failure depends on the machine's speed: it needs only a thread that starts late. If the "
-    "test relies on the order of its threads, mark it @pytest.mark.lab(without=['hold', 'nap'])"
+    "This failure depends on the machine's speed: a thread that starts late is enough to trigger "
+    "it. If the test relies on thread order, mark it with @pytest.mark.lab(without=['hold', "
+    "'nap'])"
 )
 
 ASSUMED_LIMIT: Final = (
-    "This failure may depend only on the machine's speed: the limit at {line} {how}. If the test "
-    "relies on that limit, mark it @pytest.mark.lab(without=['expire']); otherwise the code does "
-    "not handle the cancellation"
+    "This failure may depend only on the machine's speed: the timeout at {line} {how}. If the "
+    "test relies on that timeout, mark it with @pytest.mark.lab(without=['expire']). Otherwise, "
+    "fix the code to handle the cancellation."
 )
 
 FREE_THREADING: Final = (
-    "This switch of threads may need free-threaded Python: with the GIL, threads switch only at "
-    "calls and in loops, and there is none just before {lines}"
+    "This thread switch may require free-threaded Python. With the GIL, threads switch only at "
+    "calls and in loops, and neither occurs just before {lines}"
 )
 
 
@@ -128,7 +130,9 @@ class Controls:
         if not failure.is_hang:
             line = _repeated_limit(outcome)
             if line is not None and self._needs_the_work(outcome.taken[0], len(outcome.points)):
-                often = f"expired {len(outcome.points)} times for one task, perhaps at each attempt"
+                often = (
+                    f"expired {len(outcome.points)} times for one task, possibly on every attempt"
+                )
                 return Doubt(ASSUMED_LIMIT.format(line=line, how=often), _is_a_complaint(failure))
             for taken in outcome.taken:
                 if taken.point.kind == "expire" and (reliance := self._reliance(failure, taken)):
@@ -194,7 +198,7 @@ class Controls:
         """
         line = expiry.subject[1]
         if line in self._plain.ran_out:
-            return "also runs out in the plain run, only later"
+            return "also expires in the undisturbed run, only later"
         if not self._needs_the_work(expiry, times=1):
             return None
         same_limit = expiry.subject, expiry.actor
@@ -204,7 +208,7 @@ class Controls:
             return None
         failed = sum(control.finding is not None for control in controls)
         if failure.function in self._plain.callers.get(line, ()) or 2 * failed > len(controls):
-            return f"failed the test at {failed} of {len(controls)} arbitrary moments"
+            return f"failed the test at {failed} of {len(controls)} arbitrary expiry times"
         return None
 
     def _needs_the_work(self, expiry: Taken, times: int) -> bool:

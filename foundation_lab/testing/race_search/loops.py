@@ -37,7 +37,7 @@ MOST_LIMITS: Final = 16
 """Number of running limits that are offered at a time, the newest ones; it bounds a run's cost."""
 
 DROPPED_NOTIFICATION: Final = (
-    "is cancelled after notify() chose it, and the next waiter is not woken: a fault of "
+    "is cancelled after notify() chose it, and the next waiter is not woken: a bug in "
     "asyncio.Condition before Python 3.13, which notify_all() avoids"
 )
 
@@ -203,7 +203,7 @@ class LoopDisturbances:
         if self._run.story is not None:
             wait = Wait.of(limit.task.get_name(), waiting_frames(limit.task))
             when = " just after it was woken" if _is_woken(limit.task) else ""
-            words = f"its limit ({limit.line}) expires early{when}, in {wait.calls}"
+            words = f"its timeout ({limit.line}) expires early{when}, in {wait.calls}"
             self._run.tell(wait.actor, words, source=wait.source, mark=">")
         handle.cancel()
         if callback.__qualname__ == "CancelScope._timeout":  # it reads the clock again

@@ -38,7 +38,7 @@ class Overtaking:
             if run.offer(run.site("overtake", (line, first), f"place {index}")):
                 passed = ", ".join(map(name_of, actors[:index]))
                 where = f", at {line}" if line else ""
-                run.tell(name_of(actor), f"goes before {passed}{where}", mark=">")
+                run.tell(name_of(actor), f"runs before {passed}{where}", mark=">")
                 return index
         return 0
 

@@ -33,7 +33,10 @@ class Point(NamedTuple):
         """
         spelt = _SPELT.fullmatch(text)
         if spelt is None:
-            message = f"{text!r} names no disturbance; copy the whole command from the report"
+            message = (
+                f"Invalid disturbance code {text!r}. Copy the whole command from the failure "
+                "report."
+            )
             raise ValueError(message)
         return cls(spelt["site"], int(spelt["nth"]))
 

@@ -35,7 +35,7 @@ from foundation_lab.testing.race_search.unhandled_exceptions import TaskErrors
 CALLBACK_STEPS: Final = 5
 """The steps that a callback counts as, since it costs about as much as five lines of a thread."""
 
-UNSEEN: Final = ", which no code handles; asyncio only logs it"
+UNSEEN: Final = ", which is never handled; asyncio only logs it"
 """Continues the step of a story in which a task or a callback dies."""
 
 _LOG_OF_FUTURES: Final = logging.getLogger("concurrent.futures")
@@ -353,7 +353,10 @@ class Run(HangWatch):
     def _end_endless_run(self) -> None:
         for loop in self.loops:
             self._note_waits(loop)
-        message = f"the test has not ended after {self.steps:,} steps, far more than its plain run"
+        message = (
+            f"The test did not finish within {self.steps:,} steps, far more than it takes without "
+            "disturbances."
+        )
         raise LivelockError(message)
 
     def tell(

@@ -51,8 +51,9 @@ class Period:
             return None
         return (
             f"it watched the simulation {sim.name!r}, which had nothing to run, while the test "
-            "used another one. Build the model on the watched simulation (in pytest, the fixture "
-            "'sim'), or give the other one to the function from foundation_lab.testing"
+            "used a different one. Build the model on the watched simulation (the 'sim' fixture "
+            "in pytest), or import the check from foundation_lab.testing and pass it your "
+            "simulation."
         )
 
     def why_idle(self, *, only_new_work: bool = False) -> str | None:
@@ -69,8 +70,8 @@ class Period:
         has_old_work = sim.peek() < math.inf and not (self._has_events or only_new_work)
         if has_new_work or has_old_work:
             return (
-                "the simulation has work to do, but took no step meanwhile. Run it inside the "
-                "block, with sim.run(until=...)"
+                "the simulation has pending work, but did not run during the check. Call "
+                "sim.run(until=...) inside the block."
             )
         return self.why_elsewhere()
 
@@ -87,8 +88,8 @@ class Period:
         if self._has_events and not (has_new_work or has_tasks):
             return None
         return (
-            "with within=0 no virtual time passed, and the simulation still has work to do. "
-            "Give the time that this work needs, as in within=5"
+            "no virtual time passed with within=0, and the simulation still has pending work. "
+            "Allow enough time for that work, such as within=5."
         )
 
     def doubt(self, absent: Sequence[Wanted]) -> Doubt | None:
@@ -109,7 +110,10 @@ def why_too_early(recording: Recording) -> str | None:
     """Return a reason if a recording was taken before its simulation ran."""
     if recording.facts.until != 0 or not INTRODUCTIONS.issuperset(recording.counts):
         return None
-    return "the recording ends before anything happened. Take it after the simulation has run"
+    return (
+        "the recording ends before anything happened. Run the simulation before getting its "
+        "recording."
+    )
 
 
 def unstarted_calls(sim: Simulation) -> list[str]:
@@ -130,8 +134,8 @@ def doubt_about_result(sim: Simulation, result: object) -> Doubt | None:
     is_a_call = frame is None or frame.f_globals["__name__"].startswith("foundation_lab.")
     name = calls[0].__qualname__.rpartition("<locals>.")[2].partition("._")[0]
     return Doubt(
-        f"its block returned calls that never started, such as one of {name}. Pass "
-        "each to sim.process(...), or to sim.task(...) if it is a coroutine",
+        f"its block returned calls that never started, including a call to {name}. Pass each one "
+        "to sim.process(...), or to sim.task(...) if it is a coroutine.",
         Evidence.CERTAIN if is_a_call else Evidence.OWN_WORK,
     )
 
@@ -160,8 +164,8 @@ def why_nothing_ran(sim: Simulation, test: str) -> str | None:
         is_a_call = isinstance(frame.f_locals.get("self"), Service) and work.__name__[0] != "_"
         if f"{test}.<locals>." in work.__qualname__ or (is_a_call and id(work) not in daemons):
             return (
-                f"the test started {work.__qualname__.rpartition('<locals>.')[2]}(), but never "
-                "ran the simulation, so it did nothing; call sim.run() or clock.advance(...)"
+                f"The test started {work.__qualname__.rpartition('<locals>.')[2]}(), but never "
+                "ran the simulation. Call sim.run() or clock.advance(...)."
             )
     return None
 

@@ -27,7 +27,10 @@ def why_no_event(wanted: Wanted, subject: Subject) -> str | None:
         return None
     stem = wanted.pattern.rstrip("*.")
     if any(part.name == stem for part in subject.parts):
-        return f"events are not named after their service; give a field, as in service_id={stem!r}"
+        return (
+            "events are not named after their service. Filter by a field instead, such as "
+            f"service_id={stem!r}."
+        )
     offered = frozenset[str]().union(*(part.families or () for part in subject.parts))
     return why_misnamed(wanted.pattern, tuple(subject.event_names), offered)
 
@@ -37,8 +40,8 @@ def why_no_session(subject: Subject) -> str | None:
     if subject.forgotten_session is None:
         return None
     return (
-        f"the session {subject.forgotten_session!r} was made, but never started. Call its start(), "
-        "or write coordinator.coordinate(...) in place of coordinator.session(...)"
+        f"the session {subject.forgotten_session!r} was created but never started. Call its "
+        "start() method, or use coordinator.coordinate(...) instead of coordinator.session(...)."
     )
 
 
@@ -55,7 +58,7 @@ def _why_no_emitter(declared: list[str], subject: Subject) -> str | None:
     if not families <= families_of_components() or families & _families_in(subject, families):
         return None
     present = sorted({part.kind for part in subject.parts})
-    has = f"; its components are of the kinds {', '.join(present)}" if present else ""
+    has = f" (component kinds: {', '.join(present)})" if present else ""
     return f"nothing in this run emits {' or '.join(sorted(map(str, families)))} events{has}"
 
 

@@ -64,7 +64,10 @@ _ROUNDING: Final = 1e-12
 def why_no_match(wanted: Wanted, subject: Subject) -> str | None:
     """Return why no event can have the expected fields, or ``None`` if one can."""
     for predicate in filter(returns_nothing, [wanted.where, *wanted.conditions.values()]):
-        return f"{describe_wanted(predicate)} returns nothing, so no event fits; add 'return'"
+        return (
+            f"{describe_wanted(predicate)} returns nothing, so no event can match. Add a 'return' "
+            "statement."
+        )
     expected = wanted.conditions.items()
     compared = [pair for name, value in expected for pair in compared_texts(value, name)]
     for name, value in (*compared, *compared_texts(wanted.where), *expected):
@@ -121,7 +124,7 @@ class _Expected:
         if field.values:
             return self._outside(field)
         if isinstance(self._value, float) and math.isnan(self._value):
-            return "NaN equals no number"
+            return "NaN never compares equal to any value"
         return self._unknown(event)
 
     def _unknown(self, event: str) -> str | None:
@@ -136,7 +139,7 @@ class _Expected:
             return None
         subject = self._subject
         listed = {
-            ("service", "kind"): ("kind of service", [part.kind for part in subject.parts]),
+            ("service", "kind"): ("service kind", [part.kind for part in subject.parts]),
             ("resource", "resource"): ("resource", subject.resources),
             ("server", "endpoint"): ("endpoint", subject.endpoints),
         }
@@ -152,12 +155,12 @@ class _Expected:
 
     def _wrong_type(self, type_name: str) -> str:
         value = self._value
-        reason = f"{self._name} is of type {type_name}, so {describe_wanted(value)} never fits"
+        reason = f"{self._name} is of type {type_name}, so {describe_wanted(value)} can never match"
         if isinstance(value, list | tuple | set | frozenset | range):
-            return f"{reason}; for one of several values, write lambda value: value in {value!r}"
+            return f"{reason}. To match any of several values, use lambda value: value in {value!r}"
         name = value.__name__ if isinstance(value, type) else getattr(value, "name", None)
         is_named = isinstance(name, str) and type_name.startswith("str")
-        return f"{reason}; give its name, {name!r}" if is_named else reason
+        return f"{reason}. Pass the name instead: {name!r}" if is_named else reason
 
     def _outside(self, field: Field) -> str | None:
         """Return a reason if the value fits none of the field's declared values."""
@@ -180,9 +183,12 @@ class _Expected:
             return None
         if family == "coordination":
             reasons = [cls.reason for cls in subclasses(SessionFailed)] + ["cancelled"]
-            return self._none_of("error of a session", reasons)
+            return self._none_of("session error", reasons)
         hint = choices(self._value, [cls.__name__ for cls in subclasses(ServiceError)])
-        return f"{self._name} names an exception class, and none is called {self._value!r}; {hint}"
+        return (
+            f"{self._name} must be an exception class name, but no class is named "
+            f"{self._value!r}; {hint}"
+        )
 
     def _unknown_name(self, family: str) -> str | None:
         """Return a reason if the value names no service or agent that emits a family's events."""
@@ -210,7 +216,7 @@ class _Expected:
         known = [name for name in dict.fromkeys(known) if name is not None]
         if value in known or not known:
             return None
-        return f"nothing in this run is called {value!r}; {choices(value, known)}"
+        return f"nothing in this run is named {value!r}; {choices(value, known)}"
 
     def _with_names(self, field: str) -> list[str]:
         """Return the recorded events of this package in which a field holds a name."""
@@ -243,7 +249,7 @@ class _Expected:
             if isinstance(value, str) and isinstance(each, str) and is_misspelt_value(value, each):
                 return f"{self._name} was never {value!r}; did you mean {describe_got(each)}?"
             if isinstance(value, Real) and isinstance(each, float) and _is_rounded(value, each):
-                return f"{self._name} was {each!r}, not {value!r}; use pytest.approx({value!r})"
+                return f"{self._name} was {each!r}, not {value!r}. Use pytest.approx({value!r})."
         return None
 
 

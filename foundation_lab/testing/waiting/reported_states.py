@@ -48,8 +48,8 @@ class Reports(MatchingEvents):
         if self._is_simulated:
             return []
         if self.records:
-            return [f"last: {describe_record(self.records[-1])}"]
-        return [f"no event of this test reports on it, as {self._example} would"]
+            return [f"last event: {describe_record(self.records[-1])}"]
+        return [f"no matching event was emitted in this test; expected one such as {self._example}"]
 
     @property
     def _is_simulated(self) -> bool:

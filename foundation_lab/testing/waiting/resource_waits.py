@@ -168,7 +168,7 @@ def wait_for_metric_threshold(
         2
     """
     if comparison not in (">=", "<="):
-        raise ValueError(f"comparison={comparison!r}; use '>=' or '<='")
+        raise ValueError(f"comparison must be '>=' or '<=', got {comparison!r}")
 
     reports = MetricReports(sim, metric if isinstance(metric, str) else "")
 
@@ -184,10 +184,10 @@ def wait_for_metric_threshold(
     def seen() -> list[str]:
         now = value()
         if now is not None:
-            return [f"it is {now:g}"]
+            return [f"the current value is {now:g}"]
         known = metrics_of(sim)
-        hint = ", ".join(nearest(str(metric), known) or sorted(known)[:5]) or "none at all"
-        return [f"no service has this metric, <service>.<metric>; there are {hint}"]
+        hint = ", ".join(nearest(str(metric), known) or sorted(known)[:5]) or "none"
+        return [f"no service has this metric. Use the form <service>.<metric>. Available: {hint}"]
 
     def callers() -> list[str]:
         if comparison == ">=":  # a threshold that was reached stays reached, as an event does
@@ -248,7 +248,7 @@ def wait_for_agent_registration(
         return last if last and last.name.endswith(".registered") else None
 
     def seen() -> list[str]:
-        last = [f"last: {describe_record(record)}" for record in collected.records[-1:]]
+        last = [f"last event: {describe_record(record)}" for record in collected.records[-1:]]
         return last or _others(sim, events.agent.Registered, "agent_id")
 
     wait = Wait(registered, within, f"agent {agent_id!r} to be registered", seen, during=collected)

@@ -306,19 +306,22 @@ def _status_of(check: Record) -> Health:
 
 def _name(name: object) -> str:
     if not isinstance(name, str):
-        raise TypeError(f"name={name!r}; give the name of the service, such as db.name")
+        raise TypeError(f"name must be a string, such as db.name, got {name!r}")
     return name
 
 
 def _require_room_to_improve(name: str, before: Health) -> None:
     if before is Health.HEALTHY:
-        message = f"{name!r} was healthy, which cannot improve; say what it was with than=..."
+        message = (
+            f"Service {name!r} is already healthy, so its health cannot improve. Pass its earlier "
+            "health with than=."
+        )
         raise ValueError(message)
 
 
 def _health(name: Health | str) -> Health:
     if name not in list(Health):
-        raise ValueError(f"there is no health {name!r}; there are {', '.join(Health)}")
+        raise ValueError(f"Unknown health status {name!r}. Available: {', '.join(Health)}.")
     return Health(name)
 
 
@@ -353,7 +356,7 @@ def find_service(sim: Simulation, name: str, kind: str | None) -> Service | None
     ]
     if len(found) > 1:
         kinds = " or ".join(f"kind={service.kind!r}" for service in found)
-        raise ValueError(f"{len(found)} services are called {name!r}; say {kinds}")
+        raise ValueError(f"{len(found)} services are named {name!r}. Pass {kinds} to select one.")
     return found[0] if found else None
 
 
@@ -377,8 +380,8 @@ def what_is_there(sim: Simulation, name: str, kind: str | None) -> Callable[[], 
         if service is not None:
             return [f"{service!r} is {service.health()}"]
         known = {service.name for service in of_class(sim, Service)}
-        hint = ", ".join(nearest(name, known) or sorted(known)[:5]) or "none at all"
-        return [f"there is no {kind or 'service'} called {name!r}; there are {hint}"]
+        hint = ", ".join(nearest(name, known) or sorted(known)[:5]) or "none"
+        return [f"no {kind or 'service'} is named {name!r}. Available: {hint}"]
 
     return seen
 

@@ -114,7 +114,7 @@ def _wait_for(
 ) -> Wait:
     """Return the wait for a predicate; refuse a value, which would never change."""
     if not callable(predicate):
-        raise TypeError(f"{predicate!r} is not callable; give a function, such as 'lambda: db.up'")
+        raise TypeError(f"{predicate!r} is not callable. Pass a function, such as 'lambda: db.up'.")
     return Wait(
         predicate,
         within,

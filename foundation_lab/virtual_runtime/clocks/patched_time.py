@@ -53,9 +53,9 @@ def patched_clock(
 
 
 FROZEN: Final = (
-    "freezegun sets a clock of its own while time is virtual: some functions return its time, "
-    "others virtual time, so this test may pass or fail wrongly. Run the test in real time, or set "
-    "the date with time-machine, --lab-start or virtual_time(sim, start=...)"
+    "freezegun conflicts with virtual time: some functions return the frozen time and others the "
+    "virtual time, so this test's result is unreliable. Run the test in real time, or set the "
+    "date with time-machine, --lab-start or virtual_time(sim, start=...)."
 )
 
 

@@ -31,7 +31,7 @@ DOWNTIME: Final = 0.1
 
 
 class Host:
-    """Runs a program as a machine of its own, in virtual time.
+    """Runs a program as a separate machine, in virtual time.
 
     The program starts at once in a new thread; the constructor returns when it waits. If it returns
     an awaitable, that runs on a new event loop. The host stays up after the program has returned,
@@ -43,7 +43,7 @@ class Host:
     - **A crash** is like ``kill -9``: no line of the program runs again, not even ``finally``. Its
       connections are reset and its ports are free. Its sqlite3 connections are closed, and its
       locks of ``flock`` are released.
-    - **State** that the program does not create itself survives a crash, and so stands for a disk
+    - **State** that the program does not create itself survives a crash, and so models a disk
       or a database. That includes the variables of modules. A lock that it shares with other code
       stays locked if the program holds it at the crash.
     - **An exception** that ends the program crashes the host. The constructor or `start` raises it
@@ -87,8 +87,8 @@ class Host:
             program.close()  # else it would warn that it was never awaited
         if not callable(program):
             raise TypeError(
-                f"program={program!r}; give a function, which each start calls anew: "
-                "Host(name, serve) or Host(name, lambda: serve(port))"
+                f"program must be callable, got {program!r}. Pass a function to call on every "
+                "start, as in Host(name, serve) or Host(name, lambda: serve(port))."
             )
         _check_name(name)
         self.name = name
@@ -142,7 +142,10 @@ class Host:
         """
         if not self._cancel_restart():
             if self._program is None or not self.is_up:
-                message = f"the host {self.name!r} is down and cannot crash; start it first"
+                message = (
+                    f"Cannot crash host {self.name!r}, because it is already down. Call start() "
+                    "first."
+                )
                 raise RuntimeError(message)
             self._program.end()
 
@@ -160,9 +163,9 @@ class Host:
     def _launch(self) -> None:
         hosts = _Hosts.here()
         if self.is_up:
-            raise RuntimeError(f"the host {self.name!r} is up already; use restart()")
+            raise RuntimeError(f"Host {self.name!r} is already up. Use restart() to restart it.")
         if hosts.sim is not self._sim:
-            message = f"the host {self.name!r} belongs to another simulation; create a new host"
+            message = f"Host {self.name!r} belongs to another simulation. Create a new Host."
             raise RuntimeError(message)
         hosts.add(self)
         self._cancel_restart()
@@ -210,12 +213,12 @@ class Host:
 
 def _check_name(name: str) -> None:
     if not isinstance(name, str):
-        raise TypeError(f"name={name!r}; give the name of the host as text, such as 'orders.test'")
+        raise TypeError(f"name must be a string, such as 'orders.test', got {name!r}")
     is_reserved = canonical(name) in {"", DEFAULT_NODE} or is_loopback(name)
     if is_reserved or not all(letter.isalnum() or letter in ".-_" for letter in name):
         raise ValueError(
-            f"name={name!r}; give a name of the host's own, such as 'orders.test': without a port, "
-            f"and neither localhost nor {DEFAULT_NODE!r}, which is the test itself"
+            f"Invalid host name {name!r}. Use a name such as 'orders.test', without a port. "
+            f"'localhost' and {DEFAULT_NODE!r} are reserved for the test itself."
         )
 
 
@@ -266,11 +269,11 @@ class _Hosts:
         """Return the hosts of the present block, which must have virtual threads."""
         if cls.active is None or _scheduler() is None or not _scheduler().is_here():
             message = (
-                "a Host needs virtual time with threads: let the test take the fixture "
-                "'virtual_time', or use the block 'with virtual_time(sim):'"
+                "Host requires virtual time with threads enabled. Use the 'virtual_time' fixture "
+                "or a 'with virtual_time(sim):' block."
             )
             if find_spec("greenlet") is None:
-                message += f". Threads need {missing('greenlet')}"
+                message += f" Virtual threads require {missing('greenlet')}"
             raise RuntimeError(message)
         return cls.active
 
@@ -285,7 +288,10 @@ class _Hosts:
         other = self._by_name.get(host.name, host)
         if other is not host:
             if other.is_up:
-                message = f"name={host.name!r}; another host with this name is up: crash it first"
+                message = (
+                    f"A host named {host.name!r} is already up. Crash it first, or use a "
+                    "different name."
+                )
                 raise ValueError(message)
             other._cancel_restart()
         if not self._by_name:
@@ -319,4 +325,4 @@ class _Hosts:
 
 
 def _explain(name: str, error: BaseException) -> str:
-    return f"the program of the host {name!r} has failed: {type(error).__name__}: {error}"
+    return f"The program on host {name!r} failed with {type(error).__name__}: {error}"

@@ -65,8 +65,8 @@ def _refuse_real_listener(program: RunningProgram, sock: Any) -> None:
     if sock.family in INTERNET and endpoint_of(sock) is None:
         program.fail(
             ValueError(
-                "it serves on a real socket, which no fault of the network would reach. Create "
-                "the server inside of the program, not before the Host"
+                "The server is listening on a real socket, so simulated network faults would not "
+                "affect it. Create the server inside the Host's program."
             )
         )
 

@@ -33,7 +33,9 @@ from foundation_lab.virtual_runtime.wrappers import in_place_of
 IS_SUPPORTED: Final = sys.platform == "linux"
 """Whether sockets can move into memory. Elsewhere a client is relayed, and a host cannot listen."""
 
-NO_DATAGRAMS: Final = "the network in memory has only TCP, so a datagram cannot reach the host {!r}"
+NO_DATAGRAMS: Final = (
+    "Cannot send a datagram to host {!r}: the in-memory network supports only TCP."
+)
 
 _KEPT_OPTIONS: Final = (
     (socket.SOL_SOCKET, socket.SO_LINGER, 8),
@@ -77,7 +79,10 @@ def _bind(waits: Waits, real: Any, sock: Any, address: Any) -> None:
         real(sock, address)
         return
     if not IS_SUPPORTED:
-        message = "a host can bind a socket only on Linux; servers of asyncio work everywhere"
+        message = (
+            "Binding a socket in a Host is supported only on Linux. Use an asyncio server on "
+            "other platforms."
+        )
         raise NotImplementedError(message)
     host, port = network.name_of(address[0]), address[1] or next(waits.poller.ports)
     ipv6_only = sock.family == socket.AF_INET6 and bool(sock.getsockopt(*IPV6_ONLY))

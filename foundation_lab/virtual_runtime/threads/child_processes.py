@@ -172,7 +172,7 @@ def _acquire(semaphore: Any, block: bool = True, timeout: float | None = None) -
         return ask()
     hold = Hold()
     hold.limit_to(timeout)
-    what = "a lock of multiprocessing"
+    what = "a multiprocessing lock"
     return waits.until(ask, timeout, what, hold=lambda: hold if has_workers() else None)
 
 

@@ -33,8 +33,8 @@ if TYPE_CHECKING:
     from foundation_lab.simulation.engine import Simulation
 
 OF_ANOTHER_TEST: Final = (
-    "Event loop is closed: it runs on the clock of another simulation, such as that of an earlier "
-    "test. Create a loop in each test, or run all tests on one clock with --lab-virtual"
+    "Event loop is closed: it belongs to another simulation, possibly from an earlier test. "
+    "Create a new loop in each test, or pass --lab-virtual to run all tests on one clock."
 )
 
 _Policy: Any = getattr(asyncio.events, "_BaseDefaultEventLoopPolicy", None) or getattr(

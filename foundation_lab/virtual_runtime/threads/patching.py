@@ -270,8 +270,9 @@ def _refuse_if_blocking(thread: Any) -> None:
             for process in getattr(thread, "processes", {}).values():
                 process.terminate()  # else the interpreter waits at exit for the pool's processes
             raise RuntimeError(
-                f"{module} needs a real thread, and here all are virtual: run code that uses "
-                "process queues, process pools or socket servers in virtual_time instead"
+                f"{module} needs a real thread, but all threads are virtual here. Use "
+                "virtual_time instead for code that uses process queues, process pools or socket "
+                "servers."
             )
 
 

@@ -112,7 +112,7 @@ def _waits_for_a_real_thread(caller: FrameType | None) -> bool:
 def _wait(attempt: Callable[[], bool], timeout: float | None) -> bool:
     waits: Any = Waits.active
     others = OlderLoop()  # a real thread may hold the lock
-    return bool(waits.until(attempt, timeout, "a lock of a module", hold=lambda: others or None))
+    return bool(waits.until(attempt, timeout, "a module-level lock", hold=lambda: others or None))
 
 
 def _replacement_of(method: Any) -> Any:

@@ -34,9 +34,9 @@ LONGEST_RUN: Final = 1e7
 
 
 OLDER_THREAD: Final = (
-    "this coroutine is passed to an event loop whose thread is older than virtual time: it runs on "
-    "the real clock, so a virtual timeout may expire first. Start the thread in virtual time: in a "
-    "fixture that takes 'virtual_time', or with --lab-virtual"
+    "This coroutine was submitted to an event loop whose thread started before virtual time. That "
+    "loop uses the real clock, so a virtual timeout may expire first. Start the thread in a "
+    "fixture that uses 'virtual_time', or pass --lab-virtual."
 )
 """Warning of `asyncio.run_coroutine_threadsafe`."""
 

@@ -133,10 +133,15 @@ class ThreadScheduler:
             RuntimeError: The simulation is running, or virtual threads are already in use.
         """
         if VirtualLock.scheduler is not None:
-            message = "virtual_threads: virtual threads are in use already; blocks do not nest"
+            message = (
+                "Virtual threads are already in use. virtual_threads() blocks cannot be nested."
+            )
             raise RuntimeError(message)
         if sim.active_process is not None:
-            message = "virtual_threads: the simulation runs; enter the block outside of it"
+            message = (
+                "Cannot enter virtual_threads() while the simulation is running. Enter the block "
+                "before running it."
+            )
             raise RuntimeError(message)
         scheduler = _SCHEDULERS.pop(sim, None) or cls(sim, blocks_loops=blocks_loops)
         scheduler.is_ending, scheduler.outside = False, None
@@ -168,8 +173,8 @@ class ThreadScheduler:
                 return block_the_loop(self.sim, event)
         if running is not None:
             raise RuntimeError(
-                f"{running.name!r} is not a thread and cannot block: a process yields seconds or "
-                "events, a task awaits asyncio.sleep"
+                f"{running.name!r} is not a thread and cannot block. Yield a duration or an event "
+                "in a process, or await asyncio.sleep() in a task."
             )
         return self._run_until(event, is_a_sleep=event is not target)
 
@@ -193,7 +198,10 @@ class ThreadScheduler:
             if is_a_sleep and not event.processed:  # a signal has ended the sleep
                 self.sim.cancel(event)
         if self.sim.stopped:
-            message = f"the simulation was stopped at t={self.sim.now:g}; the main program waits"
+            message = (
+                f"The simulation was stopped at t={self.sim.now:g} while the main program was "
+                "still waiting."
+            )
             raise RuntimeError(message)
         return value
 

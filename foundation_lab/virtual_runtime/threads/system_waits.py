@@ -325,7 +325,7 @@ def _lock(waits: Waits, real: Any, file: Any, operation: int, *region: int) -> N
     elif not try_to_lock():
         number, hold = descriptor_of(file), Hold()
         _HELD.pop(number, None)
-        what = "the lock of a file"
+        what = "a file lock"
         waits.until(try_to_lock, None, what, hold=lambda: None if _is_held_here(number) else hold)
     if operation & fcntl.LOCK_UN:
         _HELD.pop(descriptor_of(file), None)

@@ -321,7 +321,7 @@ def test_a_log_without_years_follows_the_file_before_it(tmp_path, in_parts):
 @pytest.mark.parametrize(
     ("rows", "arguments", "problem"),
     [
-        ([f"{at:%d/%m/%Y %H:%M:%S},1" for _, at in moments()], {}, "line 2: .* two meanings"),
+        ([f"{at:%d/%m/%Y %H:%M:%S},1" for _, at in moments()], {}, "line 2: .* is ambiguous"),
         (
             [f"{'13/03' if n < 180 else '03/14'}/2026 {at:%H:%M:%S},1" for n, at in moments()],
             {},

@@ -41,7 +41,7 @@ def test_times_come_from_the_column_that_holds_times(tmp_path, columns):
 
 def test_measured_values_are_not_taken_for_times(tmp_path):
     path = written(tmp_path, {"latency": MEASURED, "cpu": MEASURED})
-    with pytest.raises(InvalidFile, match=r"'latency', rise and fall.*time= of read_series"):
+    with pytest.raises(InvalidFile, match=r"'latency', is not monotonic.*time= to read_series"):
         formats.read_series(path)
     assert len(formats.read_series(path, time="latency"))
 

@@ -63,7 +63,7 @@ def test_expression_in_place_of_a_metric_gets_a_remedy(metrics):
 
 
 def test_url_in_place_of_a_recording_is_not_repeated():
-    with pytest.raises(InvalidRecording, match=r"^a URL is not a recording; [^@]*$"):
+    with pytest.raises(InvalidRecording, match=r"^Cannot load a recording from a URL\. [^@]*$"):
         Recording.load("http://me:s3cret@localhost:9090")
 
 

@@ -122,7 +122,7 @@ def test_unknown_outcome_is_refused_on_request(tmp_path):
 
 
 def test_missing_column_is_refused_with_the_nearest(tmp_path):
-    with pytest.raises(InvalidFile, match=r"no column 'servce'; did you mean 'svc'|there are"):
+    with pytest.raises(InvalidFile, match=r"no column 'servce'\. Did you mean 'svc'"):
         read_log(write(tmp_path / "log.csv", LOG), service="servce")
 
 

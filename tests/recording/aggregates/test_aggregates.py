@@ -402,7 +402,7 @@ def test_unknown_name_error_lists_nearest_names(
 
 @pytest.mark.parametrize("q", [-0.01, 1.01, 99, math.nan])
 def test_quantile_outside_0_to_1_raises(counted: Aggregates, q: float) -> None:
-    with pytest.raises(ValueError, match=r"outside 0 to 1; write the 99th percentile as 0\.99"):
+    with pytest.raises(ValueError, match=r"between 0 and 1, got .* pass 0\.99"):
         counted.quantile("request.finished", "duration", q)
 
 
@@ -458,17 +458,17 @@ def test_status_is_current_without_new_events(sim: Simulation) -> None:
 
 
 def test_recording_raises_if_only_aggregates_are_kept(sim: Simulation) -> None:
-    with pytest.raises(EventsNotKept, match=r"read sim\.aggregates, or .* keep='events'") as caught:
+    with pytest.raises(EventsNotKept, match=r"Use sim\.aggregates, or .* keep='events'") as caught:
         _ = sim.recording
     assert isinstance(caught.value, RuntimeError)
 
 
 def test_invalid_retention_raises() -> None:
     keep: Any = "numbers"
-    with pytest.raises(ValueError, match="keep='numbers'; choose 'events' or 'aggregates'"):
+    with pytest.raises(ValueError, match="'events' or 'aggregates', got 'numbers'"):
         Simulation(SEED, keep=keep)
     with pytest.raises(
-        ValueError, match=r"row_limit=9 has no effect with keep='aggregates'; leave row_limit out"
+        ValueError, match=r"row_limit=9 has no effect with keep='aggregates'\. Remove row_limit"
     ):
         Simulation(SEED, keep="aggregates", row_limit=9)
 
@@ -541,7 +541,7 @@ def test_value_of_wrong_type_raises_the_same_error_with_any_retention(event: Any
             _ = sim.aggregates
         errors.append(re.sub(" at 0x.*? ", " ", str(caught.value)))
     assert errors[0] == errors[1]
-    assert "(event 1, recorded without it)" in errors[0]
+    assert "Event 1 was recorded without" in errors[0]
     assert sims[0].aggregates.counts == sims[1].aggregates.counts
     assert sims[0].aggregates.digest == sims[1].aggregates.digest
     assert len(sims[1].aggregates) == 3
@@ -556,7 +556,7 @@ def test_value_of_wrong_type_raises_on_the_next_read(
     for number in range(29):
         take("x" if number == 25 else 1.0)
     take(1.0)
-    with pytest.raises(ColumnTypeError, match=r"'took' of testlab\.timed .* 'x' \(event 25,"):
+    with pytest.raises(ColumnTypeError, match=r"'took' of testlab\.timed .* 'x'.* Event 25 "):
         _ = sim.aggregates
     assert len(sim.aggregates) == sim.telemetry.sequence == 30
 
@@ -588,10 +588,12 @@ def test_all_aggregates_can_be_saved(
 
 def test_replacing_a_file_requires_force(tmp_path: Path, counted: Aggregates) -> None:
     path = counted.save(tmp_path / "run.json")
-    with pytest.raises(FileExistsError, match=r"run\.json exists already; give another file"):
+    with pytest.raises(
+        FileExistsError, match=r"run\.json already exists\. Choose a different file"
+    ):
         counted.save(path)
     assert Aggregates.load(counted.save(path, force=True)).digest == counted.digest
-    with pytest.raises(FileExistsError, match="is a folder; give another file"):
+    with pytest.raises(FileExistsError, match=r"is a folder\. Choose a different file"):
         counted.save(tmp_path, force=True)
 
 
@@ -603,18 +605,18 @@ SKETCH = (*SERVICE, "measurements", "seconds", "sketch")
 @pytest.mark.parametrize(
     ("place", "value", "message"),
     [
-        (("format_version",), 9, r"format_version is 9, .*; upgrade"),
-        (("events",), [], "not the aggregates of a run"),
-        ((*SERVICE, "count"), 7, "the content has digest"),
-        ((*SERVICE, "first"), "x", "not the aggregates of a run"),
-        ((*MOMENTS, 0), "one", "not the aggregates of a run"),
-        ((*MOMENTS, 1), "low", "not the aggregates of a run"),
-        ((*MOMENTS, 3), "xyz", "not the aggregates of a run"),
-        ((*MOMENTS, 3), "1p-1", "not the aggregates of a run"),
-        ((*MOMENTS, 3), "1p999999999999", "is not an exact sum"),
-        (SKETCH, [[1]], "not the aggregates of a run"),
-        (SKETCH, [[1, 2], [1]], "2 places, but 1 counts"),
-        (SKETCH, [[2**70], [1]], "not the aggregates of a run"),
+        (("format_version",), 9, r"format_version 9, .* Upgrade"),
+        (("events",), [], "not a valid aggregates file"),
+        ((*SERVICE, "count"), 7, "expected digest"),
+        ((*SERVICE, "first"), "x", "not a valid aggregates file"),
+        ((*MOMENTS, 0), "one", "not a valid aggregates file"),
+        ((*MOMENTS, 1), "low", "not a valid aggregates file"),
+        ((*MOMENTS, 3), "xyz", "not a valid aggregates file"),
+        ((*MOMENTS, 3), "1p-1", "not a valid aggregates file"),
+        ((*MOMENTS, 3), "1p999999999999", "1p999999999999 is too large"),
+        (SKETCH, [[1]], "not a valid aggregates file"),
+        (SKETCH, [[1, 2], [1]], "2 buckets but 1 counts"),
+        (SKETCH, [[2**70], [1]], "not a valid aggregates file"),
     ],
     ids=str,
 )
@@ -630,19 +632,19 @@ def test_damaged_file_is_named_in_the_error(
     assert inner[place[-1]] != value
     inner[place[-1]] = value
     path.write_text(json.dumps(content))
-    with pytest.raises(InvalidRecording, match=rf"run\.json: .*{message}"):
+    with pytest.raises(InvalidRecording, match=rf"run\.json .*{message}"):
         Aggregates.load(path)
 
 
 @pytest.mark.parametrize("content", [b"", b"{", b"\xff\xfe", b"[]", b'{"format_version": "1"}'])
 def test_file_without_aggregates_is_named_in_the_error(tmp_path: Path, content: bytes) -> None:
     path = tmp_path / "run.json"
-    with pytest.raises(InvalidRecording, match=r"run\.json: no aggregates can be read"):
+    with pytest.raises(InvalidRecording, match=r"Cannot read aggregates from .*run\.json"):
         Aggregates.load(path)
     path.write_bytes(content)
-    with pytest.raises(InvalidRecording, match=r"run\.json: not the aggregates .* cut short"):
+    with pytest.raises(InvalidRecording, match=r"run\.json is not a valid aggregates .* truncated"):
         Aggregates.load(path)
-    with pytest.raises(InvalidRecording, match="no aggregates can be read"):
+    with pytest.raises(InvalidRecording, match="Cannot read aggregates"):
         Aggregates.load(tmp_path)
 
 

@@ -373,9 +373,9 @@ def test_an_old_recording_has_processes_and_items_but_no_journeys():
     assert (has_journeys(old), has_journeys(new), entity_kinds(old)) == (False, True, [])
     assert rows(processes(old), "outcome") == rows(processes(new), "outcome")
     assert rows(store_items(old), "wait") == rows(store_items(new), "wait")
-    with pytest.raises(ValueError, match="record the model again"):
+    with pytest.raises(ValueError, match=r"[Rr]ecord the model again"):
         journeys(old)
-    with pytest.raises(ValueError, match="record the model again"):
+    with pytest.raises(ValueError, match=r"[Rr]ecord the model again"):
         steps(old, store_items(old))
 
 
@@ -393,7 +393,7 @@ def test_an_old_recording_does_not_guess_what_other_processes_did(find):
         jobs, desk = simpy.Store(env), simpy.Resource(env)
         env.process(dispatcher())
         feed(env, [1, 2], jobs)
-    with pytest.raises(ValueError, match="record the model again"):
+    with pytest.raises(ValueError, match=r"[Rr]ecord the model again"):
         find(as_of_version_6(env.result))
 
 

@@ -71,7 +71,7 @@ def test_frames_raise_in_a_forked_process_without_polars_threads(tmp_path: Path)
     assert counted == "[20, 20]"
     assert len(refused) == 2
     for message in refused:
-        assert "it was forked when polars had started its threads" in message
+        assert "it was forked after polars had started its threads" in message
         assert "mp_context=multiprocessing.get_context('spawn')" in message
 
 

@@ -86,7 +86,7 @@ def test_invalid_value_does_not_change_other_values(row_limit: int | None) -> No
     sizes = [1.0, math.nan, 2.0, "bad", 3.0, math.nan]
     for size in sizes:
         sim.telemetry.emit(Sized(size))  # type: ignore[arg-type]
-    with pytest.raises(ColumnTypeError, match=r"not 'bad' \(event 3, recorded without it\)"):
+    with pytest.raises(ColumnTypeError, match=r"got 'bad'.* Event 3 was recorded without"):
         _ = sim.recording
     frame = sim.recording.frame(Sized)
     assert frame["size"].is_null().to_list() == [False, False, False, True, False, False]

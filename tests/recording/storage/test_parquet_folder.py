@@ -81,7 +81,7 @@ def test_manifest_describes_the_recording(saved: Path) -> None:
 
 def test_replacing_a_folder_requires_force(saved: Path) -> None:
     other = busy(seed=SEED + 1, steps=6).recording
-    with pytest.raises(FileExistsError, match="exists already; give another folder, or force"):
+    with pytest.raises(FileExistsError, match=r"already exists.* folder, or pass force"):
         other.save(saved)
     other.save(saved, force=True)
     assert Recording.load(saved).digest == other.digest
@@ -142,7 +142,7 @@ def test_missing_or_invalid_folder_is_named_in_the_error(tmp_path: Path, saved: 
     with pytest.raises(InvalidRecording, match="nothing: no such recording"):
         Recording.load(tmp_path / "nothing")
     (saved / "manifest.json").unlink()
-    with pytest.raises(InvalidRecording, match=r"run: no manifest\.json"):
+    with pytest.raises(InvalidRecording, match=r"run has no manifest\.json"):
         Recording.load(saved)
 
 
@@ -150,20 +150,20 @@ def test_missing_or_invalid_folder_is_named_in_the_error(tmp_path: Path, saved: 
 def test_truncated_manifest_raises(saved: Path, size: int) -> None:
     path = saved / "manifest.json"
     path.write_bytes(path.read_bytes()[:size])
-    with pytest.raises(InvalidRecording, match="not a readable manifest"):
+    with pytest.raises(InvalidRecording, match="not a valid manifest"):
         Recording.load(saved)
 
 
 @pytest.mark.parametrize("content", [b"\xff\xfe", b"[]", b'{"format_version": "1"}', b"{}"])
 def test_manifest_with_another_structure_raises(saved: Path, content: bytes) -> None:
     (saved / "manifest.json").write_bytes(content)
-    with pytest.raises(InvalidRecording, match="not a readable manifest"):
+    with pytest.raises(InvalidRecording, match="not a valid manifest"):
         Recording.load(saved)
 
 
 def test_newer_format_raises_with_remedy(saved: Path) -> None:
     change_manifest(saved, format_version=CHECKPOINT_FORMAT + 1, tables="of another shape")
-    with pytest.raises(InvalidRecording, match=r"format_version is 3.*upgrade foundation-lab"):
+    with pytest.raises(InvalidRecording, match=r"format_version 3.*Upgrade foundation-lab"):
         Recording.load(saved)
 
 
@@ -172,7 +172,7 @@ def test_newer_format_raises_with_remedy(saved: Path) -> None:
 )
 def test_manifest_with_a_path_outside_of_its_folder_raises(saved: Path, name: str) -> None:
     change_manifest(saved, tables={name: {"rows": 1, "units": {}}})
-    with pytest.raises(InvalidRecording, match="is not an event name; the manifest was changed"):
+    with pytest.raises(InvalidRecording, match="is not a valid event name"):
         Recording.load(saved)
 
 
@@ -186,14 +186,14 @@ def test_missing_or_truncated_file_is_named_in_the_error(
     path.unlink()
     if keep is not None:
         path.write_bytes(content[: int(keep * len(content))])
-    with pytest.raises(InvalidRecording, match=rf"{path.name}: .*cut short"):
+    with pytest.raises(InvalidRecording, match=rf"{path.name} .*(incomplete|truncated)"):
         Recording.load(saved)
 
 
 @pytest.mark.parametrize("name", ["spine.parquet", str(BACKOFF)])
 def test_missing_row_raises_on_load(saved: Path, name: str) -> None:
     pl.read_parquet(saved / name)[:-1].write_parquet(saved / name)
-    with pytest.raises(InvalidRecording, match=r"rows, but the manifest says \d+"):
+    with pytest.raises(InvalidRecording, match=r"rows, but the manifest lists \d+"):
         Recording.load(saved)
 
 
@@ -201,7 +201,7 @@ def test_table_missing_in_the_manifest_raises_on_load(saved: Path) -> None:
     tables = json.loads((saved / "manifest.json").read_text())["tables"]
     del tables["foundation.retry.backoff"]
     change_manifest(saved, tables=tables)
-    with pytest.raises(InvalidRecording, match="the tables have 48 rows, but there are 60 events"):
+    with pytest.raises(InvalidRecording, match="60 events, but its tables have 48 rows"):
         Recording.load(saved)
 
 
@@ -216,14 +216,14 @@ def test_verify_finds_a_changed_value(saved: Path) -> None:
     rows = pl.read_parquet(saved / BACKOFF)
     rows.with_columns(pl.col("delay") + 1e-9).write_parquet(saved / BACKOFF)
     loaded = Recording.load(saved)
-    with pytest.raises(InvalidRecording, match=r"rows have digest .* but its manifest says"):
+    with pytest.raises(InvalidRecording, match=r"manifest: expected digest \w+, got \w+"):
         loaded.verify()
 
 
 def test_verify_finds_rows_that_cannot_be_read(saved: Path) -> None:
     loaded = Recording.load(saved)
     (saved / BACKOFF).write_bytes(b"PAR1 and nothing else")
-    with pytest.raises(InvalidRecording, match="cannot be read; was a file cut short"):
+    with pytest.raises(InvalidRecording, match="A file may be truncated"):
         loaded.verify()
 
 
@@ -237,9 +237,11 @@ def test_table_of_another_run_raises_on_first_use(saved: Path, tmp_path: Path) -
     loaded = Recording.load(saved)
     assert loaded.events.height == 60
     for _ in range(2):
-        with pytest.raises(InvalidRecording, match=r"backoff\.parquet: changed after the run was"):
+        with pytest.raises(
+            InvalidRecording, match=r"backoff\.parquet was changed after the run was"
+        ):
             loaded.frame("retry.backoff")
-    with pytest.raises(InvalidRecording, match=r"backoff\.parquet: changed after the run was"):
+    with pytest.raises(InvalidRecording, match=r"backoff\.parquet was changed after the run was"):
         first_difference(Recording.load(saved), busy(steps=6).recording)
 
 
@@ -248,7 +250,9 @@ def test_digest_is_checked_if_the_manifest_lists_no_files(saved: Path, tmp_path:
     assert Recording.load(saved).frame("retry.backoff").height == 12
     other = busy(seed=SEED + 1, steps=6).recording.save(tmp_path / "other")
     shutil.copy(other / BACKOFF, saved / BACKOFF)
-    with pytest.raises(InvalidRecording, match="run: changed after the run was saved, or copied"):
+    with pytest.raises(
+        InvalidRecording, match="run was changed after the run was saved, or copied"
+    ):
         _ = Recording.load(saved).events
 
 
@@ -306,7 +310,7 @@ def test_verify_finds_a_rewrite_with_unchanged_timestamps(saved: Path, monkeypat
     rows.with_columns(pl.col("delay") + 1).write_parquet(saved / BACKOFF)
     with monkeypatch.context() as patch:
         patch.setattr(Path, "stat", lambda *_, **__: stat)
-        with pytest.raises(InvalidRecording, match="rows have digest"):
+        with pytest.raises(InvalidRecording, match="expected digest"):
             loaded.verify()
 
 
@@ -315,10 +319,10 @@ def test_deleted_or_replaced_folder_raises_after_a_read(saved: Path) -> None:
     loaded = Recording.load(saved)
     loaded.lazy_frame("retry.backoff").collect()
     shutil.rmtree(saved)
-    with pytest.raises(InvalidRecording, match="cannot be read any more"):
+    with pytest.raises(InvalidRecording, match="can no longer be read"):
         loaded.lazy_frame("retry.backoff")
     busy(seed=SEED + 1, steps=7).recording.save(saved)
-    with pytest.raises(InvalidRecording, match="another run was saved"):
+    with pytest.raises(InvalidRecording, match="overwritten by another run"):
         loaded.lazy_frame("retry.backoff")
 
 

@@ -44,7 +44,7 @@ def recording(tmp_path: Path) -> Recording:
 def test_rows_of_another_run_are_refused(recording: Recording, tmp_path: Path, read: str) -> None:
     saved(tmp_path / "run", 7.0, 8.0, 9.0)
     for _ in range(2):
-        with pytest.raises(InvalidRecording, match=r"another run was saved.*Recording\.load"):
+        with pytest.raises(InvalidRecording, match=r"overwritten by another run.*Recording\.load"):
             READS[read](recording)
 
 
@@ -69,5 +69,5 @@ def test_table_overwritten_after_a_read_is_refused(recording: Recording, tmp_pat
 
 def test_removed_folder_is_reported(recording: Recording, tmp_path: Path) -> None:
     shutil.rmtree(tmp_path / "run")
-    with pytest.raises(InvalidRecording, match="cannot be read any more"):
+    with pytest.raises(InvalidRecording, match="can no longer be read"):
         recording.frame(PAID)

@@ -109,10 +109,10 @@ def test_times_of_day_get_their_dates_from_another_column(tmp_path: Path) -> Non
     assert (found.dated, found.seconds.diff().to_list()[1:]) == (True, [60, 86_400])
     path = written(tmp_path, path.read_text().replace("03-04", "03-03"))
     message = refusal(lambda: read_table(path, ["date"]).times("date", "time_column"))
-    assert "the time of day is in 'time'; set time_column to it" in message
+    assert "Set time_column to 'time'" in message
     two = written(tmp_path, "time;from;to\n09:00;2026-03-02;2026-03-03\n")
     message = refusal(lambda: read_table(two, ["time"]).times("time", "time_column"))
-    assert "'09:00' in 'time' has no date, and may belong to that in 'from'; call" in message
+    assert "'09:00' in 'time' has no date, but column 'from' contains dates. Rename" in message
 
 
 @pytest.mark.parametrize(
@@ -171,26 +171,35 @@ def test_size_of_numbers_is_ignored_if_the_scale_converts_them(tmp_path: Path) -
 @pytest.mark.parametrize(
     ("times", "says"),
     [
-        (["01/02/2026", "02/02/2026"], "'01/02/2026' in 'time' has two meanings"),
-        (["15/03/26", "16/03/26"], "set date_order to dmy or ymd"),
-        (["13/02/2026", "02/14/2026"], "has day and month in another order than most rows"),
-        (["46083", "46084"], "a day, as spreadsheets count them, or seconds; set time_unit"),
-        (["0", "1772442000000"], "0 in 'time' is not a time beside 1772442000000"),
-        (["0", "1772442000"], "0 in 'time' is not a time beside 1772442000"),
+        (["01/02/2026", "02/02/2026"], "'01/02/2026' in 'time' is ambiguous"),
+        (["15/03/26", "16/03/26"], "Set date_order to dmy or ymd"),
+        (["13/02/2026", "02/14/2026"], "has a different day/month order from most rows"),
+        (["46083", "46084"], "date (2026-03-02) or a number of seconds. Set time_unit"),
+        (
+            ["0", "1772442000000"],
+            "0 in 'time' is far smaller than other timestamps, such as 1772442000000",
+        ),
+        (
+            ["0", "1772442000"],
+            "0 in 'time' is far smaller than other timestamps, such as 1772442000",
+        ),
         (
             ["1772442000", "1772442001000"],
-            "1772442000 in 'time' is not a time beside 1772442001000",
+            "1772442000 in 'time' is far smaller than other timestamps, such as 1772442001000",
         ),
         (["1.77244E+12", "1.77244E+12"], "'1.77244E+12' in 'time' has lost its last digits"),
-        (["2025", "2026"], "2025 in 'time' has two meanings: a year, or seconds"),
-        (["Jan-26", "Jan-27"], "'Jan-26' in 'time' is not a date-time; write it as"),
-        (["23:55", "00:05", "00:10"], "the time goes back, and there is no date"),
-        (["23:55", "00:05"], "the time goes back, and there is no date"),
+        (["2025", "2026"], "2025 in 'time' is ambiguous: it could be a year"),
+        (["Jan-26", "Jan-27"], "'Jan-26' in 'time' is not a valid timestamp. Use"),
+        (["23:55", "00:05", "00:10"], "the times are out of order and have no date"),
+        (["23:55", "00:05"], "the times are out of order and have no date"),
         (
             ["2026-03-15", "Total"],
-            "'Total' in 'time' is not a date-time; write it as 2026-01-31 12:00:00, or leave the",
+            (
+                "'Total' in 'time' is not a valid timestamp. Use a format such as "
+                "2026-01-31 12:00:00, or remove the row"
+            ),
         ),
-        (["1000", "1001", "soon"], "'soon' in 'time' is not a time, as others are"),
+        (["1000", "1001", "soon"], "'soon' in 'time' does not match the time format"),
     ],
 )
 def test_ambiguous_or_invalid_time_raises(tmp_path: Path, times: list[str], says: str) -> None:
@@ -223,12 +232,12 @@ def test_times_with_a_zone_are_converted_across_clock_changes(tmp_path: Path) ->
 
 
 def test_clock_change_in_times_without_a_zone_raises(tmp_path: Path) -> None:
-    assert "line 5: the time goes back to 2026-10-25 02:00:00, as on clocks" in refusal(
+    assert "line 5: the time goes back to 2026-10-25 02:00:00, which looks" in refusal(
         seconds, tmp_path, *AUTUMN
     )
     message = refusal(seconds, tmp_path, *SPRING)
-    assert "line 4: the hour before 2026-03-29 03:00:00 is missing, as on clocks" in message
-    assert "set time_zone, for instance to Europe/Berlin, or to UTC" in message
+    assert "line 4: the hour before 2026-03-29 03:00:00 is missing, which looks" in message
+    assert "Set time_zone, for example to Europe/Berlin, or to UTC" in message
     assert seconds(tmp_path, *SPRING, time_zone="UTC")[2] == 7200
     hour = timedelta(hours=1)
     local = [datetime(2024, 1, 1, tzinfo=UTC) + k * hour for k in range(3 * 8760)]
@@ -243,7 +252,7 @@ def test_repeated_or_skipped_local_times_raise(tmp_path: Path) -> None:
     assert "line 3: 2026-10-25 02:00:00 occurred twice in Europe/Berlin" in message
     never = ["2026-03-29 01:30", "2026-03-29 02:30"]
     message = refusal(seconds, tmp_path, *never, time_zone="Europe/Berlin")
-    assert "line 3: there was no 2026-03-29 02:30:00 in Europe/Berlin" in message
+    assert "line 3: 2026-03-29 02:30:00 does not exist in Europe/Berlin" in message
 
 
 def test_missing_hour_at_another_time_is_not_a_clock_change(tmp_path: Path) -> None:

@@ -25,12 +25,14 @@ def test_an_exact_count_runs_to_the_timeout(sim: Simulation) -> None:
 
 def test_one_event_too_many_ends_the_count(sim: Simulation) -> None:
     with (
-        pytest.raises(AssertionError, match=r"came 2 times, exactly 1 was expected") as caught,
+        pytest.raises(
+            AssertionError, match=r"occurred 2 times, but exactly 1 was expected"
+        ) as caught,
         assert_count(sim, Ping, exactly=1),
     ):
         sim.process(says(sim, (1.0, "a"), (1.0, "b"), (1.0, "c")))
     assert sim.now == 2.0
-    assert "these came:\n  #0 t=1 kit.ping(text='a'" in str(caught.value)
+    assert "matching events:\n  #0 t=1 kit.ping(text='a'" in str(caught.value)
 
 
 def test_too_few_events_fail_at_the_timeout(sim: Simulation) -> None:
@@ -38,10 +40,11 @@ def test_too_few_events_fail_at_the_timeout(sim: Simulation) -> None:
         sim.process(says(sim, (1.0, "a"), (1.0, "b"), (9.0, "a")))
     message = str(caught.value)
     assert message.startswith(
-        "kit.ping(text='a') came once, at least 2 were expected in the block and 5 s after it\n"
+        "kit.ping(text='a') occurred once, but at least 2 were expected "
+        "during the block or within 5 s after it\n"
         "the timeout expired at t=5, with events still scheduled\n"
     )
-    assert "text: wanted 'a', got 'b'" in message
+    assert "text: expected 'a', got 'b'" in message
 
 
 def test_a_minimum_count_ends_at_the_last_required_event(sim: Simulation) -> None:
@@ -57,10 +60,10 @@ def test_counts_accept_ranges_and_zero(sim: Simulation) -> None:
         pass
     assert not none.records
     assert none  # it is an expectation, however many came
-    with pytest.raises(AssertionError, match="came 0 times, 1 to 3 were"):  # noqa: SIM117
+    with pytest.raises(AssertionError, match="occurred 0 times, but 1 to 3 were"):  # noqa: SIM117
         with assert_count(sim, Ping, at_least=1, at_most=3):
             pass
-    with pytest.raises(AssertionError, match="came once, exactly 0 were"):  # noqa: SIM117
+    with pytest.raises(AssertionError, match="occurred once, but exactly 0 were"):  # noqa: SIM117
         with assert_count(sim, Ping, at_most=0):
             sim.telemetry.emit(Ping("a"))
 
@@ -78,14 +81,14 @@ def test_counts_accept_ranges_and_zero(sim: Simulation) -> None:
     ids=str,
 )
 def test_meaningless_counts_are_refused(sim: Simulation, numbers: dict[str, int]) -> None:
-    with pytest.raises(ValueError, match="says nothing that could be checked"):
+    with pytest.raises(ValueError, match="missing or invalid bounds"):
         assert_count(sim, Ping, **numbers)  # type: ignore[arg-type]
 
 
 def test_a_count_fails_if_the_run_stops_early(sim: Simulation) -> None:
     sim.process(says(sim, (9.0, "a")))
     sim.call_in(1.0, sim.stop)
-    with pytest.raises(AssertionError, match="the run ended early: more may come"):  # noqa: SIM117
+    with pytest.raises(AssertionError, match="the run ended early, so the count"):  # noqa: SIM117
         with assert_count(sim, Ping, at_most=1):
             pass
 
@@ -118,12 +121,12 @@ def test_a_failed_pop_lists_the_captured_events(sim: Simulation) -> None:
     with pytest.raises(AssertionError) as caught:
         kept.pop(Ping, text="b")
     assert str(caught.value).startswith(
-        "capture_events(kit.ping) holds no kit.ping(text='b')\n"
-        "it holds 1:\n"
+        "capture_events(kit.ping) has no event matching kit.ping(text='b')\n"
+        "remaining events (1):\n"
         "  #0 t=0 kit.ping(text='a', tags=()) by main\n"
     )
     kept.clear()
-    with pytest.raises(AssertionError, match="it holds nothing"):
+    with pytest.raises(AssertionError, match="the capture is empty"):
         kept.pop()
 
 
@@ -156,7 +159,7 @@ def test_unconsumed_events_do_not_hide_an_exception(sim: Simulation) -> None:
 def test_consume_fails_if_telemetry_is_disabled(sim: Simulation) -> None:
     with (
         pytest.raises(
-            AssertionError, match="may have missed events at t=0: telemetry was disabled"
+            AssertionError, match=r"missed events at t=0\. Either telemetry was disabled"
         ),
         capture_events(sim, Ping, consume=True),
     ):

@@ -62,7 +62,7 @@ def test_a_livelock_ends_the_wait_and_names_its_process(sim: Simulation, expect:
     ):
         pass
     message = str(caught.value)
-    assert "the clock does not move: at t=0 more than 5,000 steps were taken" in message
+    assert "the clock is stuck at t=0 after more than 5,000 steps" in message
     assert "these processes keep running:\n  spinner (" in message
     assert "test_endings.py:" in message
     assert sim.now == 0.0
@@ -72,7 +72,7 @@ def test_a_livelock_ends_a_wait_for_a_condition(sim: Simulation) -> None:
     sim.process(spin(sim))
     with (
         settings(same_instant=100),
-        pytest.raises(AssertionError, match="the clock does not move: at t=0 more than 100 steps"),
+        pytest.raises(AssertionError, match="the clock is stuck at t=0 after more than 100 steps"),
     ):
         wait_for(sim, lambda: False)
 
@@ -108,14 +108,14 @@ def test_an_endless_step_is_interrupted_and_shown(sim: Simulation) -> None:
     ):
         pass
     message = str(caught.value)
-    assert "real time ran out at t=1; virtual time did not" in message
-    assert "the limit is 0.05 s of real time\nthe program was here:\n" in message
+    assert "limit was reached at t=1, before the virtual timeout" in message
+    assert "the limit is 0.05 s of real time\nstack when interrupted:\n" in message
     assert "in stuck: " in message
 
 
 def test_an_endless_run_is_ended(sim: Simulation) -> None:
     sim.process(heartbeat(sim))
-    with settings(wall=0.05), pytest.raises(AssertionError, match="real time ran out at t="):
+    with settings(wall=0.05), pytest.raises(AssertionError, match="limit was reached at t="):
         wait_for(sim, lambda: False, within=math.inf)
 
 
@@ -123,7 +123,7 @@ def test_an_endless_assertion_is_ended(sim: Simulation) -> None:
     sim.process(heartbeat(sim))  # a new one: the interrupt may have ended the previous one
     with (
         settings(wall=0.05),
-        pytest.raises(AssertionError, match="real time ran out at t="),
+        pytest.raises(AssertionError, match="limit was reached at t="),
         assert_event(sim, Ping, within=math.inf),
     ):
         pass
@@ -151,8 +151,8 @@ def test_a_predicate_that_never_returns_is_interrupted(
         wait(sim)
     message = str(caught.value)
     assert message.startswith("waited 3 s for an answer\n")
-    assert "real time ran out at t=0; virtual time did not" in message
-    assert "the limit is 0.05 s of real time\nthe program was here:\n" in message
+    assert "limit was reached at t=0, before the virtual timeout" in message
+    assert "the limit is 0.05 s of real time\nstack when interrupted:\n" in message
     assert "in never_returns: " in message
     assert "conditions.py" not in message
     assert sim.telemetry.handlers() == []
@@ -183,7 +183,7 @@ def test_the_real_time_limit_works_in_another_thread(sim: Simulation) -> None:
     thread = threading.Thread(target=test)
     thread.start()
     thread.join()
-    assert "real time ran out at t=" in failures[0]
+    assert "limit was reached at t=" in failures[0]
 
 
 def test_a_wait_within_the_real_time_limit_succeeds(sim: Simulation) -> None:
@@ -207,14 +207,14 @@ def test_a_suppressed_interrupt_is_repeated(sim: Simulation) -> None:
             time.monotonic()
 
     sim.process(stuck(sim))
-    with settings(wall=0.01), pytest.raises(AssertionError, match="real time ran out at t=1;"):
+    with settings(wall=0.01), pytest.raises(AssertionError, match="limit was reached at t=1,"):
         assert_event(sim, Ping, block=list)
     assert len(swallowed) == 1
 
 
 def test_a_real_sleep_is_interrupted(sim: Simulation) -> None:
     sim.call_in(1.0, lambda: time.sleep(1e5))  # lab: allow-sleep it is interrupted
-    with settings(wall=0.01), pytest.raises(AssertionError, match="real time ran out at t=1;"):
+    with settings(wall=0.01), pytest.raises(AssertionError, match="limit was reached at t=1,"):
         assert_event(sim, Ping, block=list)
 
 
@@ -233,7 +233,7 @@ def test_an_endless_wait_for_a_thread_is_interrupted(
     sim: Simulation, stuck: Callable[[], object]
 ) -> None:
     sim.call_in(1.0, stuck)
-    with settings(wall=0.01), pytest.raises(AssertionError, match="real time ran out at t=1;"):
+    with settings(wall=0.01), pytest.raises(AssertionError, match="limit was reached at t=1,"):
         assert_event(sim, Ping, block=list)
 
 
@@ -259,7 +259,7 @@ def test_the_real_time_limit_works_in_virtual_time(sim: Simulation) -> None:
 
     with settings(wall=0.01), virtual_time(sim):
         threading.Thread(target=work, daemon=True).start()
-        with pytest.raises(AssertionError, match="real time ran out"):
+        with pytest.raises(AssertionError, match="limit was reached"):
             assert_event(sim, Ping, block=list)
 
 
@@ -325,7 +325,7 @@ def test_a_watch_works_if_the_process_ignores_sigint() -> None:
     ("name", "value"), [("wall", 0.0), ("wall", -1.0), ("same_instant", 0), ("same_instant", -3)]
 )
 def test_invalid_limits_are_refused(name: str, value: float) -> None:
-    with pytest.raises(ValueError, match=f"{name}="), settings(**{name: value}):
+    with pytest.raises(ValueError, match=f"{name} must be"), settings(**{name: value}):
         pass
 
 
@@ -336,7 +336,7 @@ def test_refute_event_fails_if_the_run_stops_early(sim: Simulation) -> None:
     sim.process(says(sim, (3.0, "a")))
     sim.call_in(1.0, sim.stop)
     with (
-        pytest.raises(AssertionError, match="the run ended early: it still may\nthe simulation w"),
+        pytest.raises(AssertionError, match="too early to rule it out\nthe simulation w"),
         refute_event(sim, Ping),
     ):
         pass

@@ -190,10 +190,10 @@ def test_a_predicate_error_is_raised_in_the_test(sim: Simulation) -> None:
         sim.process(emitter(sim))
     assert heard == ["unharmed"]
     assert caught.value.__notes__ == [
-        "raised by lambda _text: 1 / 0, wanted of text='hello'",
+        "Raised by lambda _text: 1 / 0 while matching text='hello'",
         (
-            "looking for kit.ping(text=lambda _text: 1 / 0)\n"
-            "at #0 t=1 kit.ping(text='hello', tags=()) by emitter"
+            "While matching kit.ping(text=lambda _text: 1 / 0)\n"
+            "against #0 t=1 kit.ping(text='hello', tags=()) by emitter"
         ),
     ]
 
@@ -215,12 +215,12 @@ class Unequal:
 @pytest.mark.parametrize(
     ("wanted", "note"),
     [
-        ({"text": Unequal()}, "raised by Unequal(), wanted of text='hello'"),
+        ({"text": Unequal()}, "Raised by Unequal() while matching text='hello'"),
         (
             {"text": bind("text", lambda _text: 1 / 0)},
-            "raised by lambda _text: 1 / 0, wanted of text='hello'",
+            "Raised by lambda _text: 1 / 0 while matching text='hello'",
         ),
-        ({"where": lambda _record: 1 / 0}, "looking for kit.ping(where=lambda _record: 1 / 0)"),
+        ({"where": lambda _record: 1 / 0}, "While matching kit.ping(where=lambda _record: 1 / 0)"),
     ],
     ids=["equality", "bound", "where"],
 )
@@ -231,7 +231,7 @@ def test_a_matcher_error_names_the_event(
         sim.telemetry.emit(Ping("hello"))
     notes = "\n".join(caught.value.__notes__)
     assert note in notes
-    assert notes.endswith("at #0 t=0 kit.ping(text='hello', tags=()) by main")
+    assert notes.endswith("against #0 t=0 kit.ping(text='hello', tags=()) by main")
 
 
 def test_expectations_can_be_nested(sim: Simulation) -> None:
@@ -282,7 +282,7 @@ def test_expectations_do_not_change_the_run() -> None:
 
 def test_the_record_is_unavailable_until_the_decision(sim: Simulation) -> None:
     with assert_event(sim, Ping) as heard:
-        with pytest.raises(RuntimeError, match="nothing has settled assert_event"):
+        with pytest.raises(RuntimeError, match="has no matching event yet"):
             _ = heard.record
         sim.telemetry.emit(Ping("now"))
 
@@ -291,7 +291,7 @@ def test_a_block_can_be_entered_only_once(sim: Simulation) -> None:
     expectation = assert_event(sim, Ping)
     with expectation:
         sim.telemetry.emit(Ping("hello"))
-    with pytest.raises(RuntimeError, match="entered before"):
+    with pytest.raises(RuntimeError, match="cannot be reused"):
         expectation.__enter__()
 
 
@@ -304,7 +304,7 @@ def test_an_unused_expectation_warns(
 
 @pytest.mark.parametrize("within", [-1.0, math.nan])
 def test_an_invalid_timeout_is_refused(sim: Simulation, within: float) -> None:
-    with pytest.raises(ValueError, match="give virtual seconds"):
+    with pytest.raises(ValueError, match="non-negative number of seconds"):
         assert_event(sim, Ping, within=within)
 
 
@@ -320,7 +320,7 @@ def test_unknown_names_are_refused_at_once(sim: Simulation) -> None:
 def test_an_expectation_without_telemetry_fails(
     sim: Simulation, expect: Any, switch_off: str
 ) -> None:
-    with pytest.raises(AssertionError, match="receives no events at t=0"), expect(sim, Ping):
+    with pytest.raises(AssertionError, match="not receiving events at t=0"), expect(sim, Ping):
         getattr(sim.telemetry, switch_off)()
     sim.telemetry.enable()
 
@@ -363,7 +363,7 @@ def test_a_waiting_process_fails_without_scheduled_events(
             yield from heard.wait()
 
     sim.process(tester(sim))
-    with pytest.raises(AssertionError, match="nothing is left to run at t=1, so it cannot happen"):
+    with pytest.raises(AssertionError, match="nothing is left to run at t=1, so waiting longer"):
         sim.run()
     assert sim.now == 1.0
 
@@ -395,14 +395,14 @@ def test_an_undecided_block_in_a_process_names_the_remedy(sim: Simulation) -> No
             yield sim.timeout(1.0)
 
     sim.process(tester(sim))
-    with pytest.raises(RuntimeError, match="'tester' cannot run its own simulation: use 'yield"):
+    with pytest.raises(RuntimeError, match=r"inside process 'tester'.* use 'yield"):
         sim.run()
 
 
 def test_waiting_outside_of_the_block_is_refused(sim: Simulation) -> None:
     with assert_event(sim, Ping) as heard:
         sim.telemetry.emit(Ping("hello"))
-    with pytest.raises(RuntimeError, match="listens only inside of its block"):
+    with pytest.raises(RuntimeError, match="inside its 'with' block"):
         next(heard.wait())
 
 
@@ -491,9 +491,9 @@ def test_events_emitted_by_a_handler_follow_their_cause(sim: Simulation) -> None
 
 def test_a_sequence_needs_steps_and_a_known_order(sim: Simulation) -> None:
     wrong: Any = "loose"
-    with pytest.raises(ValueError, match="name one at least"):
+    with pytest.raises(ValueError, match="at least one event"):
         assert_sequence(sim, [])
-    with pytest.raises(TypeError, match=r"is given 'kit\.ping'; give a list"):
+    with pytest.raises(TypeError, match=r"a list of events, got 'kit\.ping'"):
         assert_sequence(sim, "kit.ping")
     with pytest.raises(ValueError, match="'simple', 'strict' or 'none'"):
         assert_sequence(sim, [Ping], order=wrong)

@@ -249,7 +249,7 @@ def test_the_plain_block_is_refused_in_a_coroutine_with_the_remedy(
     sim: Simulation,
 ) -> None:
     async def tester() -> None:
-        with pytest.raises(RuntimeError, match="'async with' in a coroutine"):  # noqa: SIM117
+        with pytest.raises(RuntimeError, match="In a coroutine, use 'async with'"):  # noqa: SIM117
             with assert_event(sim, Ping):
                 pass
 
@@ -285,8 +285,8 @@ def test_a_coroutine_on_another_loop_gets_the_remedy(sim: Simulation) -> None:
     async def waits() -> None:
         await assert_event(sim, Ping)
 
-    with pytest.raises(RuntimeError, match=r"another event loop: run it by sim\.run_async"):
+    with pytest.raises(RuntimeError, match=r"another event loop\. Run it with sim\.run_async"):
         asyncio.run(waits())
-    with pytest.raises(RuntimeError, match="and this coroutine runs on that of 'another': give"):
+    with pytest.raises(RuntimeError, match="this coroutine is running in simulation 'another'"):
         Simulation(name="another").run_async(waits())
     assert sim.telemetry.handlers() == []

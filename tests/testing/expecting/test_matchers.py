@@ -91,7 +91,9 @@ def test_fields_without_expected_value_are_ignored() -> None:
 def test_a_predicate_error_names_the_field() -> None:
     with pytest.raises(TypeError) as caught:
         mismatch({"timeout": None}, {"timeout": lambda value: value > 1})
-    assert caught.value.__notes__ == ["raised by lambda value: value > 1, wanted of timeout=None"]
+    assert caught.value.__notes__ == [
+        "Raised by lambda value: value > 1 while matching timeout=None"
+    ]
 
 
 def test_from_matches_with_and_without_underscore() -> None:
@@ -126,7 +128,7 @@ def test_the_columns_of_the_bus_can_be_matched() -> None:
 
 def test_where_must_be_callable() -> None:
     not_a_predicate: Any = {"to": "open"}
-    with pytest.raises(TypeError, match="is not a predicate"):
+    with pytest.raises(TypeError, match="where must be callable"):
         wanted_event("retry.exhausted", where=not_a_predicate)
 
 

@@ -79,7 +79,7 @@ def test_bind_accepts_a_matcher_and_refuses_missing_values(sim: Simulation) -> N
         tell(sim, "sent", number="d")
         tell(sim, "sent", id="c")
     assert sent.bound == {"id": "c"}
-    with pytest.raises(TypeError, match="give the value a name"):
+    with pytest.raises(TypeError, match="expects a name"):
         bind(3)  # type: ignore[arg-type]
 
 
@@ -88,8 +88,8 @@ def test_a_binding_mismatch_shows_the_bound_value(sim: Simulation) -> None:
     with pytest.raises(AssertionError) as caught, assert_sequence(sim, steps):  # noqa: PT012  (the block is what raises)
         tell(sim, "sent", id="a")
         tell(sim, "got", id="x")
-    assert "step 2 of 2, shop.got(id=bind('order')), did not come" in str(caught.value)
-    assert "      id: wanted 'a', which is bind('order'), got 'x'" in str(caught.value)
+    assert "step 2 of 2, shop.got(id=bind('order')), did not occur" in str(caught.value)
+    assert "      id: expected 'a' from bind('order'), got 'x'" in str(caught.value)
 
 
 def test_unhashable_values_can_be_bound(sim: Simulation) -> None:
@@ -122,13 +122,13 @@ def test_a_gap_includes_its_limit(sim: Simulation, gap: float, *, fits: bool) ->
     if fits:
         run()
         return
-    with pytest.raises(AssertionError, match=r"it came 2 s after the step before it, not within"):
+    with pytest.raises(AssertionError, match=r"2 s after the previous step, but the limit"):
         run()
 
 
 def test_the_first_gap_counts_from_the_start_of_the_block(sim: Simulation) -> None:
     with (
-        pytest.raises(AssertionError, match="it came 3 s after the block was entered, not within"),
+        pytest.raises(AssertionError, match="3 s after the block was entered, but the limit"),
         assert_sequence(sim, [step(Ping, within=2.0)]),
     ):
         sim.process(says(sim, (3.0, "a")))
@@ -140,7 +140,7 @@ def test_the_total_counts_from_the_first_step(sim: Simulation) -> None:
         sim.process(says(sim, (1.0, "a"), (1.0, "b"), (3.0, "a"), (1.0, "b"), (2.0, "c")))
     assert [record.time for record in heard.records] == [5.0, 6.0, 8.0]
     with (
-        pytest.raises(AssertionError, match="it came 3 s after the first, not within 2"),
+        pytest.raises(AssertionError, match="3 s after the first step, but the limit is 2"),
         assert_sequence(sim, steps, within=20.0, total=2.0),
     ):
         sim.process(says(sim, (1.0, "a"), (1.0, "b"), (2.0, "c")))
@@ -207,7 +207,7 @@ def test_events_of_one_instant_keep_their_order(sim: Simulation) -> None:
 def test_a_late_step_breaks_a_strict_sequence(sim: Simulation) -> None:
     steps: list[Step] = [(Ping, {"text": "a"}), step(Ping, text="b", within=1.0)]
     with (
-        pytest.raises(AssertionError, match=r"order was broken at step 2[\s\S]*not within 1 s"),
+        pytest.raises(AssertionError, match=r"unexpected event at step 2[\s\S]*limit is 1 s"),
         assert_sequence(sim, steps, order="strict"),
     ):
         sim.process(says(sim, (1.0, "a"), (2.0, "b")))
@@ -221,11 +221,11 @@ def test_a_sequence_with_a_mark_can_start_before_the_block(sim: Simulation) -> N
 
 
 def test_contradictory_rules_are_refused(sim: Simulation) -> None:
-    with pytest.raises(ValueError, match="no step is before another"):
+    with pytest.raises(ValueError, match="order='none' cannot be combined"):
         assert_sequence(sim, [Ping, Ping], order="none", causal=True)
-    with pytest.raises(ValueError, match="no step is before another"):
+    with pytest.raises(ValueError, match="order='none' cannot be combined"):
         assert_sequence(sim, [step(Ping, within=1.0), Ping], order="none")
-    with pytest.raises(ValueError, match="give virtual seconds"):
+    with pytest.raises(ValueError, match="non-negative number of seconds"):
         step(Ping, within=-1.0)
     assert str(step(Ping, within=1.0)) == "kit.ping() within 1 s"
 

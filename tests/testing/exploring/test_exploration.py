@@ -64,7 +64,7 @@ def test_a_deviation_names_processes_and_time() -> None:
     sim = Exploration(schedule=Chosen([0, 0, 2]))
     assert order_of(sim, "abc") == "cab"
     (deviation,) = sim.deviations
-    assert str(deviation) == "choice 2 at t=1: c went before a, b"
+    assert str(deviation) == "choice 2 at t=1: c ran before a, b"
 
 
 def test_choices_wrap_around_and_end_in_fifo_order() -> None:
@@ -312,12 +312,12 @@ def test_jitter_makes_delays_longer_and_shorter_but_leaves_timers_alone() -> Non
 
 @pytest.mark.parametrize("jitter", [-0.1, 1, float("nan")])
 def test_an_invalid_jitter_is_refused(jitter: float) -> None:
-    with pytest.raises(ValueError, match="give a fraction from 0 to 1"):
+    with pytest.raises(ValueError, match="at least 0 and less than 1"):
         Exploration(jitter=jitter)
 
 
 def test_an_unknown_schedule_is_refused() -> None:
-    with pytest.raises(ValueError, match="there are fifo, shuffle, pct"):
+    with pytest.raises(ValueError, match="Available: fifo, shuffle, pct"):
         Exploration(schedule="random")
 
 
@@ -382,5 +382,5 @@ def test_a_deviation_names_the_messages() -> None:
     network.send("b", "c", "vote")
     sim.run()
     assert [str(each) for each in sim.deviations] == [
-        "choice 0 at t=1: vote of b to c (net-2) went before vote of a to c (net-1)"
+        "choice 0 at t=1: vote of b to c (net-2) ran before vote of a to c (net-1)"
     ]

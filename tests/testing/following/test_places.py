@@ -104,8 +104,8 @@ def checks(assert_event, assert_any, assert_sequence, assert_count, assert_condi
         yield passes(), lambda **block: assert_sequence(["post.sorted", "post.sent"], **block)
         yield passes(), lambda **block: assert_count("post.sent", at_least=1, **block)
         yield passes(), lambda **block: assert_condition(lambda: sent, **block)
-        yield fails("although it must not"), lambda: refute_event("post.sent", within=5)
-        yield fails("came once"), lambda: assert_count("post.sent", exactly=0, within=5)
+        yield fails("occurred unexpectedly"), lambda: refute_event("post.sent", within=5)
+        yield fails("occurred once"), lambda: assert_count("post.sent", exactly=0, within=5)
     return checks
 """
 

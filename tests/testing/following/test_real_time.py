@@ -145,7 +145,7 @@ def test_unrelated_thread_does_not_move_the_clock_but_is_captured_in_real_time(o
 )
 def test_real_thread_that_is_late_beside_a_model_warns(order, sim, check):
     Backend(sim, "db", service_time=2)
-    with pytest.warns(VacuousWait, match="missed its time limit"), check(sim):
+    with pytest.warns(VacuousWait, match="exceeded it in real time"), check(sim):
         in_a_thread(order)
     assert sim.now == 0
 

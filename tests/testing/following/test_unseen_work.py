@@ -75,7 +75,7 @@ def test_check_in_a_coroutine_of_a_real_loop_warns_if_work_waits_there(check, st
     async def test():
         check(Simulation())
         work = start(asyncio.get_running_loop())
-        with pytest.warns(VacuousWait, match=r"\(\) (waits on another|could not run).*async with"):
+        with pytest.warns(VacuousWait, match=r"\(\) (is waiting on|could not run).*async with"):
             check(Simulation())
         work.cancel()
 
@@ -102,7 +102,7 @@ def test_failures_name_the_other_loop(sim):
 
 
 def test_application_that_starts_in_virtual_time_fails_the_refutation(virtual_time):
-    with application_in_a_thread(), pytest.raises(AssertionError, match="although it must not"):
+    with application_in_a_thread(), pytest.raises(AssertionError, match="occurred unexpectedly"):
         refutation(virtual_time)
 
 
@@ -132,7 +132,7 @@ def test_thread_of_an_earlier_test_is_named(pytester):
         from foundation_lab import telemetry
 
         orders = queue.Queue()
-        NAMED = "'cashier' .which the earlier test .*::test_first left behind"
+        NAMED = "'cashier' .left running by the earlier test .*::test_first"
 
         def work():
             for _ in range(2):
@@ -294,7 +294,7 @@ def test_test_on_the_clock_of_the_suite_sees_only_its_own_events(pytester):
             telemetry.emit("shop.payed", colour="blue")
 
         def test_second(wait_for_agent_registration, refute_event):
-            with pytest.raises(AssertionError, match="no event happened at all"):
+            with pytest.raises(AssertionError, match="no events were emitted"):
                 wait_for_agent_registration("ann")
             refute_event("shop.paid", block=int)
             refute_event("shop.payed", colour="bleu", block=int)

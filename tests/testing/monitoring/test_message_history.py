@@ -36,7 +36,7 @@ def talk(registry: AgentRegistry) -> None:
 
 
 HISTORY = """\
-messages that led to it (2 repeated or older ones are left out):
+messages leading up to the violation (2 repeated or older messages omitted):
   t=0 to 1  a -> b  tell: one
   t=0 to 1  a -> b  tell: two
   t=1 to 2  b -> c  say: one
@@ -52,7 +52,7 @@ def test_a_violation_shows_the_messages_that_led_to_it() -> None:
     sim.call_at(9, registry.get("c").kill)  # after the violation
     with pytest.raises(AssertionError) as live, monitor(sim, never("team.shout")):
         sim.run()
-    assert HISTORY + "no process waits" in str(live.value)
+    assert HISTORY + "no processes are waiting" in str(live.value)
     with pytest.raises(AssertionError) as later:
         judge(sim.recording, never("team.shout")).check()
     assert HISTORY in str(later.value)

@@ -50,9 +50,9 @@ def verdict(prop: Property, *said: tuple[float, str], until: float | None = None
 
 @pytest.mark.parametrize("within", [-1.0, math.nan, None])
 def test_an_invalid_timeout_is_refused_at_once(within: Any) -> None:
-    with pytest.raises(ValueError, match="give virtual seconds, 0 or more"):
+    with pytest.raises(ValueError, match="non-negative number of seconds"):
         eventually(Ping, within=within)
-    with pytest.raises(ValueError, match="give virtual seconds, 0 or more"):
+    with pytest.raises(ValueError, match="non-negative number of seconds"):
         leads_to(Ping, Ping, within=within)
 
 
@@ -74,7 +74,7 @@ def test_always_accepts_a_predicate_on_all_records() -> None:
 
 
 def test_always_requires_a_condition() -> None:
-    with pytest.raises(ValueError, match="wants nothing of the event"):
+    with pytest.raises(ValueError, match="has no condition to check"):
         always(Ping)
     with pytest.raises(UnknownName):
         always(Ping, txet="a")
@@ -158,7 +158,7 @@ def test_leads_to_without_a_limit_fails_at_the_end() -> None:
 
 
 def test_an_invalid_duration_is_refused() -> None:
-    with pytest.raises(ValueError, match="give virtual seconds"):
+    with pytest.raises(ValueError, match="non-negative number of seconds"):
         monitor(Simulation(), answered(-1.0)).attach()
 
 
@@ -177,7 +177,7 @@ def test_leads_to_matches_followers_by_bound_values() -> None:
         "shop.sent(id=bind('id')) leads to shop.got(id=bind('id')) within 5 s: "
         "nothing followed it by t=5\n"
         "  #0 t=0 shop.sent(id='a') by main\n"
-        "no process waits\n"
+        "no processes are waiting\n"
         "seed 17, 'simulation' at t=9\n"
     )
 
@@ -239,15 +239,15 @@ def test_a_monitor_can_stop_the_run_at_the_first_violation() -> None:
 
 def test_a_monitor_without_telemetry_raises() -> None:
     sim = Simulation(seed=19)
-    with pytest.raises(AssertionError, match="receives no events"), monitor(sim, never(Ping)):
+    with pytest.raises(AssertionError, match="not receiving events"), monitor(sim, never(Ping)):
         sim.telemetry.disable()
     sim.telemetry.enable()
-    with pytest.raises(AssertionError, match="receives no events"), monitor(sim, never(Ping)):
+    with pytest.raises(AssertionError, match="not receiving events"), monitor(sim, never(Ping)):
         sim.telemetry.detach_all()
-    with pytest.raises(ValueError, match="no property is given"):
+    with pytest.raises(ValueError, match="At least one property"):
         monitor(sim)
     watching = monitor(sim, never(Ping)).attach()
-    with pytest.raises(RuntimeError, match="attached before"):
+    with pytest.raises(RuntimeError, match="already been attached"):
         watching.attach()
     watching.check()
 
@@ -294,12 +294,12 @@ def test_sometimes_fails_if_no_run_hits_it() -> None:
         "never kit.ping(text='c'): it happened\n"
         "  #0 t=1 kit.ping(text='c', tags=()) by says\n"
         "  in 1 of 5 runs, seeds 4\n"
-        "sometimes kit.ping(text='b'): never hit in seeds 0, 1, 2, ... (5 in all)"
+        "sometimes kit.ping(text='b'): never hit in seeds 0, 1, 2, ... (5 in total)"
     )
 
 
 def test_a_sweep_without_runs_fails() -> None:
-    with pytest.raises(AssertionError, match="there was no run"):
+    with pytest.raises(AssertionError, match="there were no runs"):
         Sweep().check()
 
 

@@ -41,7 +41,7 @@ def test_a_violated_unchecked_property_is_a_teardown_error(pytester: Pytester, e
             "E*AssertionError: 1 of 1 properties do not hold",
             "*never shop.lost(): it happened",
             "*#0 t=0 shop.lost()*",
-            "*found at the end of the test, which did not check the monitor: use *",
+            "*end of the test, because the monitor was never checked. Use *",
         ]
     )
 
@@ -103,7 +103,7 @@ def test_a_failed_test_reports_no_unchecked_properties(pytester: Pytester) -> No
 def test_an_unchecked_monitor_without_telemetry_is_an_error(pytester: Pytester) -> None:
     result = run(pytester, "monitor(never('shop.lost')).attach(); sim.telemetry.disable()")
     result.assert_outcomes(passed=1, errors=1)
-    result.stdout.fnmatch_lines(["E*the monitor receives no events at t=0: *"])
+    result.stdout.fnmatch_lines(["E*The monitor is not receiving events at t=0. *"])
     run(
         pytester,
         "m = monitor(never('shop.lost')).attach(); m.check(); sim.telemetry.disable()",
@@ -141,7 +141,7 @@ def test_unchecked_properties_work_in_a_sweep(
     body = "monitor(never('shop.lost')).attach(); sim.seed == 2 and happens(sim)"
     result = run(pytester, body, "--lab-seeds=5")
     result.assert_outcomes(passed=1, errors=1)
-    result.stdout.fnmatch_lines(["seed 2 failed, of 5: 2 passed before it"])
+    result.stdout.fnmatch_lines(["seed 2 failed (5 planned, 2 passed before it)"])
     result = run(pytester, "monitor(sometimes('shop.late')).attach()", "--lab-seeds=5")
     result.assert_outcomes(failed=1)
     result.stdout.fnmatch_lines(["sometimes shop.late(): never hit in seeds *"])

@@ -55,4 +55,4 @@ def test_a_failed_save_does_not_break_the_report(pytester: Pytester) -> None:
     (pytester.path / "kept").write_text("a file", encoding="utf-8")
     result = run_pytest(pytester, "--lab-artifacts=kept")
     result.assert_outcomes(failed=1)
-    result.stdout.fnmatch_lines(["kept/*: not everything could be saved: *Error: *"])
+    result.stdout.fnmatch_lines(["kept/*: could not save all artifacts: *Error: *"])

@@ -67,21 +67,21 @@ def test_the_check_names_the_first_event_that_differs_and_the_suspects(
     result.stdout.fnmatch_lines(
         [
             "*_ test_shared_generator _*",
-            "two runs with one seed differ",
+            "two runs with the same seed differ",
             "event 0 (shop.told) at t=0 differs:",
             "  text: '0.*' != '0.*'",
             "suspects:",
             "  the shared random generator: random.random() at *test_shop.py:12",
             "*_ test_set_of_strings _*",
-            "two runs with one seed and other hashes differ",
+            "two runs with the same seed differ when the hash seed changes",
             "event * (shop.told) at t=0 differs:",
             "suspects:",
-            "  sets of strings are iterated in another order, or hash() of a string is used",
+            "  iterating over a set of strings, or calling hash() on a string",
             "*_ test_set_of_objects _*",
-            "two runs with one seed differ",
+            "two runs with the same seed differ",
             "suspects:",
-            "  sets of objects, which are iterated in the order of their addresses",
-            "  state that outlives a run: a variable of a module, a cache, a mutable default",
+            "  sets of objects, whose iteration order depends on memory addresses",
+            "  state shared between runs, such as a global variable, a cache or a mutable default",
         ]
     )
     result.stdout.no_fnmatch_line("*_ test_steady _*")
@@ -91,14 +91,14 @@ def test_the_flaky_verdict_names_the_cause(pytester: Pytester) -> None:
     result = run(pytester, "--lab-flaky=10")
     result.stdout.fnmatch_lines(
         [
-            "*= what tests depend on =*",
+            "*= flakiness summary =*",
             "stable * test_shop.py::test_steady",
             "nondeterministic * test_shop.py::test_shared_generator",
             "hash-dependent * test_shop.py::test_set_of_strings",
             "nondeterministic * test_shop.py::test_set_of_objects",
             "schedule-dependent test_shop.py::test_order",
-            "* of 10 orders have another outcome: call failed: *",
-            "* again: pytest test_shop.py::test_order --lab-replay=0:shuffle:*",
+            "* of 10 orderings changed the outcome: call failed: *",
+            "* rerun: pytest test_shop.py::test_order --lab-replay=0:shuffle:*",
             "stable * test_shop.py::test_always_fails",
             "skipped * test_shop.py::test_skipped",
         ]
@@ -137,4 +137,4 @@ def test_the_check_works_in_workers_of_xdist(pytester: Pytester) -> None:
     options = ("-p", "xdist", "-n", "1", "-k", "steady or shared_generator or set_of_strings")
     result = run_pytest(pytester, *options, "--lab-check-determinism", inside=False)
     result.assert_outcomes(passed=1, failed=2)
-    result.stdout.fnmatch_lines(["*two runs with one seed and other hashes differ"])
+    result.stdout.fnmatch_lines(["*two runs with the same seed differ when the hash seed changes"])

@@ -50,7 +50,7 @@ def test_each_report_names_its_own_limits(pytester):
     pytester.makepyfile(TESTS)
     result = run_pytest(pytester, "--lab-virtual", "--tb=line")
     sections = {
-        report.head_line: dict(report.sections)["limits of virtual time"]
+        report.head_line: dict(report.sections)["virtual time limitations"]
         for report in result.reprec.getfailures()
     }
     named = {test: [one for one in Limit if one.value in text] for test, text in sections.items()}
@@ -63,4 +63,4 @@ def test_each_report_names_its_own_limits(pytester):
         "test_clock": [Limit.LOOP_TIME],
         "test_server": [Limit.MEMORY_SERVERS],
     }
-    assert "met none of its known limits" in sections["test_nothing"]
+    assert "No known limitations" in sections["test_nothing"]

@@ -49,7 +49,7 @@ def test_a_fixture_that_extends_ours_gets_the_seeds(pytester):
             assert sim.seed < 2
     """)
 
-    run_pytest(pytester).stdout.fnmatch_lines(["seed 2 failed, of 3*"])
+    run_pytest(pytester).stdout.fnmatch_lines(["seed 2 failed (3 planned*"])
 
 
 def test_a_plugin_that_was_loaded_earlier_keeps_its_fixture(pytester):

@@ -118,14 +118,14 @@ def test_the_default_seed_is_0(pytester: Pytester) -> None:
 @pytest.mark.parametrize(
     ("marker", "remedy"),
     [
-        ("lab(7)", "give some of seed, seeds, schedule, jitter, leaks, failures"),
-        ("lab(sede=7)", "give some of seed, seeds, schedule, jitter, leaks, failures"),
-        ("lab()", "give some of seed, seeds, schedule, jitter, leaks, failures"),
-        ("lab(seed='seven')", "give a whole number as @pytest.mark.lab(seed=7)"),
-        ("lab(seeds=0)", "give a number of seeds as @pytest.mark.lab(seeds=200)"),
-        ("lab(jitter='some')", "give a fraction as @pytest.mark.lab(jitter=0.05)"),
-        ("seeds()", "give a number of seeds, as @pytest.mark.seeds(200)"),
-        ("seeds(True)", "give a number of seeds, as @pytest.mark.seeds(200)"),
+        ("lab(7)", "Available: seed, seeds, schedule, jitter, leaks, failures"),
+        ("lab(sede=7)", "Available: seed, seeds, schedule, jitter, leaks, failures"),
+        ("lab()", "Available: seed, seeds, schedule, jitter, leaks, failures"),
+        ("lab(seed='seven')", "Pass an integer, as in @pytest.mark.lab(seed=7)"),
+        ("lab(seeds=0)", "Pass a positive number of seeds, as in @pytest.mark.lab(seeds=200)"),
+        ("lab(jitter='some')", "Pass a fraction, as in @pytest.mark.lab(jitter=0.05)"),
+        ("seeds()", "Pass a positive number of seeds, as in @pytest.mark.seeds(200)"),
+        ("seeds(True)", "Pass a positive number of seeds, as in @pytest.mark.seeds(200)"),
     ],
 )
 def test_an_invalid_marker_fails_with_the_remedy(
@@ -142,15 +142,15 @@ def test_an_invalid_marker_fails_with_the_remedy(
         """,
     )
     result.assert_outcomes(errors=1)
-    result.stdout.fnmatch_lines([f"*@pytest.mark.{marker}: {remedy}*"])
+    result.stdout.fnmatch_lines([f"*@pytest.mark.{marker} is invalid.*{remedy}*"])
 
 
 @pytest.mark.parametrize(
     ("marker", "remedy"),
     [
-        ("lab(leaks='some')", "leaks='some'; give allow, lost or forbid"),
-        ("lab(schedule='random')", "schedule='random'; there are fifo, shuffle, pct"),
-        ("lab(jitter=1)", "jitter=1; give a fraction from 0 to 1, such as 0.05 for 5 %"),
+        ("lab(leaks='some')", "leaks must be 'allow', 'lost' or 'forbid', got 'some'"),
+        ("lab(schedule='random')", "Unknown schedule 'random'. Available: fifo, shuffle, pct."),
+        ("lab(jitter=1)", "jitter must be at least 0 and less than 1 (0.05 means 5%), got 1"),
         ("lab(failures='some')", "@pytest.mark.lab: failures='some'; give exception types"),
         (
             "lab(failures=Exception)",
@@ -306,7 +306,7 @@ def test_a_failure_report_has_a_virtual_time_section(pytester: Pytester) -> None
         [
             "*- virtual time -*",
             "seed 7, t=2.5",
-            "these wait:",
+            "waiting processes:",
             "  stuck waits for a reply that nobody sends (*:*)",
             "last 20 of 25 events:",
             "  #5 t=2.5 kit.told(number=5.0) by stuck",
@@ -347,7 +347,7 @@ def test_a_broken_recording_does_not_break_the_report(pytester: Pytester) -> Non
         """,
     )
     result.assert_outcomes(failed=1)
-    result.stdout.fnmatch_lines(["seed 0, t=0", "no more details: ColumnTypeError: *"])
+    result.stdout.fnmatch_lines(["seed 0, t=0", "could not collect details: ColumnTypeError: *"])
 
 
 def test_tests_without_a_simulation_get_no_section(pytester: Pytester) -> None:
@@ -378,9 +378,9 @@ def test_the_option_overrides_the_wall_limit_setting(
                 assert limit == 0.05
         """
     by_option = run(pytester, code, "--lab-wall-limit=0.05")
-    by_option.stdout.fnmatch_lines(["*real time ran out at t=*", "*0.05 s of real time*"])
+    by_option.stdout.fnmatch_lines(["*limit was reached at t=*", "*0.05 s of real time*"])
     pytester.makeini("[pytest]\nlab_wall_limit = 0.05\n")
-    run(pytester, code).stdout.fnmatch_lines(["*real time ran out at t=*"])
+    run(pytester, code).stdout.fnmatch_lines(["*limit was reached at t=*"])
 
 
 def test_a_failure_shows_the_command_with_its_seed(pytester: Pytester) -> None:
@@ -393,7 +393,7 @@ def test_a_failure_shows_the_command_with_its_seed(pytester: Pytester) -> None:
         """,
         "--lab-seed=12",
     )
-    result.stdout.fnmatch_lines(["*again: pytest *.py::test_it --lab-replay=12"])
+    result.stdout.fnmatch_lines(["*rerun: pytest *.py::test_it --lab-replay=12"])
 
 
 def test_an_undecided_assertion_causes_a_warning(pytester: Pytester) -> None:
@@ -409,7 +409,7 @@ def test_an_undecided_assertion_causes_a_warning(pytester: Pytester) -> None:
         """,
     )
     result.assert_outcomes(passed=1, errors=1)
-    told = "the test ended at t=3, before assert_event(kit.told()) was decided, so it checked *"
+    told = "The test ended at t=3 while assert_event(kit.told()) was still pending, so *"
     result.stdout.fnmatch_lines([f"E *RuntimeWarning: {told}"])
 
 
@@ -490,7 +490,7 @@ def test_passing_a_simulation_to_a_fixture_raises(pytester: Pytester) -> None:
             wait_for(sim, lambda: True)
         """,
     )
-    result.stdout.fnmatch_lines(["E *TypeError: the fixture wait_for has the simulation of the *"])
+    result.stdout.fnmatch_lines(["E *TypeError: The wait_for fixture is already bound to *"])
 
 
 def test_the_command_appears_once_and_works_from_this_folder(
@@ -511,15 +511,15 @@ def test_the_command_appears_once_and_works_from_this_folder(
         "            sim.telemetry.emit('kit.told')\n"
     )
     outside = run_pytest(pytester)
-    outside.stdout.fnmatch_lines(['again: pytest "some tests/test_shop.py::test_it?a b]" --lab-r*'])
-    assert outside.stdout.str().count("again: pytest") == 1
+    outside.stdout.fnmatch_lines(['rerun: pytest "some tests/test_shop.py::test_it?a b]" --lab-r*'])
+    assert outside.stdout.str().count("rerun: pytest") == 1
     pytester.chdir()
     with pytest.MonkeyPatch.context() as patches:
         patches.chdir(folder)
         inside = run_pytest(pytester)
-        inside.stdout.fnmatch_lines(['again: pytest "test_shop.py::test_it?a b]" --lab-replay=12'])
+        inside.stdout.fnmatch_lines(['rerun: pytest "test_shop.py::test_it?a b]" --lab-replay=12'])
         again = run_pytest(pytester, "test_shop.py::test_it[a b]", "--lab-replay=13")
-    told = 'again: pytest "test_shop.py::test_it[a b]" --lab-replay=13'
+    told = 'rerun: pytest "test_shop.py::test_it[a b]" --lab-replay=13'
     assert again.stdout.str().count(told) == 1
 
 

@@ -51,7 +51,7 @@ def test_a_marker_excludes_a_test_or_a_kind(pytester, marker):
 
 @pytest.mark.parametrize(
     ("marker", "message"),
-    [("search=-1", "give a number of runs"), ("without=['stal']", "give some of expire, stall")],
+    [("search=-1", "Pass a number of runs"), ("without=['stal']", "Available: expire, stall")],
 )
 @pytest.mark.usefixtures("without_forks")
 def test_an_invalid_marker_is_refused(pytester, marker, message):
@@ -64,9 +64,9 @@ def test_an_invalid_marker_is_refused(pytester, marker, message):
 @pytest.mark.parametrize(
     ("options", "message"),
     [
-        (["--lab-search=0"], "give a number of runs from 1"),
-        (["--lab-search", "--lab-flaky=2"], "leave one out"),
-        (["--lab-replay=0+hold.12"], "names no disturbance"),
+        (["--lab-search=0"], "a positive number of runs"),
+        (["--lab-search", "--lab-flaky=2"], "Use only one of them"),
+        (["--lab-replay=0+hold.12"], "Invalid disturbance code"),
     ],
 )
 def test_an_invalid_option_is_refused(pytester, options, message):
@@ -91,7 +91,7 @@ def test_a_replay_that_misses_its_point_does_not_pass(pytester):
     moved = run(pytester, "# one line more", POOL, RUN_POOL, options=[option])
     mended = run(pytester, POOL, RUN_POOL, options=[option], is_mended=True)
 
-    moved.stdout.fnmatch_lines(["The run has not reached expire.*search again*"])
+    moved.stdout.fnmatch_lines(["*the run never reached expire.*search again*"])
     mended.assert_outcomes(passed=1)
 
 
@@ -114,8 +114,8 @@ def test_it():
         pytester, STOCK, tests, options=["--lab-search=30", "-W", "default", "--lab-keep-going"]
     )
 
-    assert first.stdout.str().count("again: pytest") == 1
-    assert both.stdout.str().count("again: pytest") == 2
+    assert first.stdout.str().count("rerun: pytest") == 1
+    assert both.stdout.str().count("rerun: pytest") == 2
     both.stdout.fnmatch_lines(["*ended with AssertionError at*; * of 30 runs failed in this way."])
     both.stdout.fnmatch_lines(["*ended with IndexError at*"])
 
@@ -164,9 +164,9 @@ def test_parts(subtests):
     assert result.ret == 0
     result.stdout.fnmatch_lines(
         [
-            "not fully searched: *test_once: it fails when it is repeated: AssertionError at*",
+            "not fully searched: *test_once: it fails when rerun: AssertionError at*",
             "not fully searched: *test_parts: its subtests*",
-            "not fully searched: *test_shared: *state outlives a run*--lab-replay=0+expire.*",
+            "not fully searched: *test_shared: *state is leaking*--lab-replay=0+expire.*",
         ]
     )
 
@@ -187,7 +187,7 @@ def test_it(sim):
 """
     found = run(pytester, tests)
 
-    found.stdout.fnmatch_lines([">* c  goes before a, b, at test_it.py:*"])
+    found.stdout.fnmatch_lines([">* c  runs before a, b, at test_it.py:*"])
     assert replay_of(found).count("+overtake.") == 1
     run(pytester, tests, options=[replay_of(found)]).assert_outcomes(failed=1)
 
@@ -256,7 +256,7 @@ def test_it():
 def test_the_summary_says_if_seeds_did_not_repeat_a_test(pytester):
     result = run(pytester, "def test_it(): pass", options=["--lab-seeds=3"])
 
-    result.stdout.fnmatch_lines(["*ran only once*add --lab-virtual"])
+    result.stdout.fnmatch_lines(["*ran only once*Add --lab-virtual*"])
 
 
 def test_a_search_keeps_no_simulation_of_its_runs(pytester):

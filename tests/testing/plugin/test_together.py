@@ -141,8 +141,8 @@ def test_the_plugin_works_with_other_plugins(pytester: Pytester, plugins: tuple[
     said = run(pytester, *plugins, options=chosen)
     assert "5 passed" in said, said
     assert "1 failed" in said, said
-    assert "seed 2 failed, of 3: 2 passed before it" in said
-    assert "again: pytest test_suite.py::test_fails_at_2 --lab-replay=2" in said
+    assert "seed 2 failed (3 planned, 2 passed before it)" in said
+    assert "rerun: pytest test_suite.py::test_fails_at_2 --lab-replay=2" in said
 
 
 @pytest.mark.parametrize("options", [("--lab-virtual",), ("--lab-virtual", "-n", "1")])
@@ -249,6 +249,6 @@ def test_verdicts_from_xdist_workers_share_one_table(pytester: Pytester) -> None
         "    sim.telemetry.emit('kit.told', {'number': random.random()})\n",
     )
     said = run(pytester, "xdist", options=("-n", "2", "--lab-flaky=2"))
-    assert "= what tests depend on =" in said
+    assert "= flakiness summary =" in said
     assert "stable             test_one.py::test_steady\n" in said
     assert "nondeterministic   test_two.py::test_chance\n" in said

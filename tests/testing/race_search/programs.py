@@ -115,7 +115,7 @@ def run(pytester, *parts, options=("--lab-search=100",), is_mended=False, **how)
 
 def replay_of(result):
     """Return the option that repeats the first failure of a report."""
-    return re.search(r"^again: pytest \S+ (--lab-replay=\S+)", result.stdout.str(), re.MULTILINE)[1]
+    return re.search(r"^rerun: pytest \S+ (--lab-replay=\S+)", result.stdout.str(), re.MULTILINE)[1]
 
 
 def story_of(result):

@@ -55,7 +55,7 @@ def test_a_race_at_first_use_is_found_also_after_an_earlier_use(pytester, monkey
     found = run(pytester, RATES, earlier, ASK)
 
     found.assert_outcomes(passed=1, failed=1)
-    found.stdout.fnmatch_lines(["E * KeyError: 'CHF'", "Run * of the search of first use ended*"])
+    found.stdout.fnmatch_lines(["E * KeyError: 'CHF'", "Run * of the first-use search ended*"])
     assert re.fullmatch(r"--lab-replay=0\+first\+hold\.\w+\.1", replay_of(found))
     monkeypatch.setattr(snapshots, "_DESCRIPTORS", pytester.path / "missing")  # as on Windows
     options = ["-k", "not earlier", replay_of(found)]
@@ -146,8 +146,8 @@ def test_without_fork_the_summary_names_the_lines(pytester):
     result = run(pytester, RATES, ASK)
 
     result.assert_outcomes(passed=1)
-    result.stdout.fnmatch_lines(["not fully searched: *test_it: *its first run*cannot fork*"])
-    result.stdout.no_fnmatch_line("*no combination*")
+    result.stdout.fnmatch_lines(["not fully searched: *test_it: *its first run*forking is not*"])
+    result.stdout.no_fnmatch_line("*exhaustively*")
 
 
 OPEN_DATABASE = """
@@ -191,9 +191,9 @@ def store():
     ("fixture", "reason"),
     [
         (OPEN_DATABASE, "is open for reading and writing"),
-        (DIES_IN_A_FORK, "the forked process has died"),
-        (HANGS_IN_A_FORK, "has not ended in"),
-        (ASKED_FOR_LATE, "the session fixture 'database' by getfixturevalue; name"),
+        (DIES_IN_A_FORK, "the forked process exited"),
+        (HANGS_IN_A_FORK, "did not finish within"),
+        (ASKED_FOR_LATE, "the session-scoped fixture 'database' with getfixturevalue(). Add"),
         (STORED_IN_A_FILE, "outside the process"),
     ],
     ids=["database", "crash", "hang", "fixture", "file"],
@@ -226,7 +226,7 @@ def test_it(server):
     result.stdout.fnmatch_lines(
         ["1 test not fully searched for races at first use*", "  *::test_it"]
     )
-    result.stdout.no_fnmatch_line("*no combination*")
+    result.stdout.no_fnmatch_line("*exhaustively*")
 
 
 @needs_fork

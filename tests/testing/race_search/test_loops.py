@@ -20,9 +20,9 @@ def test_a_lost_wake_up_is_found_told_and_replayed(pytester):
     found.assert_outcomes(failed=1)
     limit, wait = place_of(POOL, "timeout(5)"), place_of(POOL, "# waits for the connection")
     [disturbance] = [line for line in story_of(found) if line.startswith(">")]
-    assert f"its limit ({limit}) expires early" in disturbance
+    assert f"its timeout ({limit}) expires early" in disturbance
     assert f"Pool.take ({wait})" in disturbance
-    found.stdout.fnmatch_lines(["These still waited:", f"  Task-1 in *Pool.take ({wait}):*"])
+    found.stdout.fnmatch_lines(["Still waiting:", f"  Task-1 in *Pool.take ({wait}):*"])
     assert SPEED not in found.stdout.str()
 
     again = run(pytester, POOL, RUN_POOL, options=[replay_of(found)])
@@ -71,7 +71,7 @@ async def test_next({"anyio_backend" if "anyio" in plugin else ""}):
         options=["-p", plugin, "-k", "test_it and not next", replay_of(found)],
     )
     again.assert_outcomes(failed=1)
-    again.stdout.fnmatch_lines(["These still waited:"])
+    again.stdout.fnmatch_lines(["Still waiting:"])
 
 
 @pytest.mark.parametrize(
@@ -100,7 +100,7 @@ async def use(pool):
 
     result.assert_outcomes(failed=1)
     result.stdout.fnmatch_lines(["*ended with TimeoutError*", ">*expires early*"])
-    result.stdout.re_match_lines([r">.* its limit \((test_it.py:\d+|wait_for\(use\))\)"])
+    result.stdout.re_match_lines([r">.* its timeout \((test_it.py:\d+|wait_for\(use\))\)"])
 
 
 def test_an_error_that_is_only_the_expiry_is_not_a_finding(pytester):
@@ -120,7 +120,7 @@ def test_it():
     result = run(pytester, tests)
 
     result.assert_outcomes(passed=1)
-    result.stdout.fnmatch_lines(["1 test searched in * runs: 0 with a finding, 1 with no comb*"])
+    result.stdout.fnmatch_lines(["1 test searched in * runs: 0 with a finding, 1 *exhaustively"])
 
 
 @pytest.mark.usefixtures("without_forks")
@@ -200,7 +200,7 @@ def test_it():
     result = run(pytester, tests)
 
     result.assert_outcomes(failed=1)
-    result.stdout.fnmatch_lines([f"*may depend only on {SPEED}: the limit at test_it.py:4 *"])
+    result.stdout.fnmatch_lines([f"*may depend only on {SPEED}: the timeout at test_it.py:4 *"])
 
 
 @pytest.mark.usefixtures("without_forks")
@@ -234,7 +234,7 @@ def test_it({argument}):
     result = run(pytester, POOL, tests, options=options)
 
     wait = place_of(POOL, "# waits for the connection")
-    result.stdout.fnmatch_lines(["*waits at the failure*", f"  late in *Pool.take ({wait}):*"])
+    result.stdout.fnmatch_lines(["*time of failure*", f"  late in *Pool.take ({wait}):*"])
 
 
 ORDERS = """
@@ -361,7 +361,7 @@ async def once(pool):
     result = run(pytester, POOL, pool, RUN_POOL)
 
     result.assert_outcomes(failed=1)
-    result.stdout.fnmatch_lines(["!*Task-3*a fault of asyncio.Condition before Python 3.13*"])
+    result.stdout.fnmatch_lines(["!*Task-3*a bug in asyncio.Condition before Python 3.13*"])
 
 
 @pytest.mark.parametrize("work", ["with_a_fallback()", "asyncio.wait_for(asyncio.sleep(1, 1), 5)"])

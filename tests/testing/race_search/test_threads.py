@@ -96,7 +96,7 @@ def test_it():
     result = run(pytester, STOCK, tests, options=["--lab-search=8"])
 
     result.assert_outcomes(failed=1)
-    result.stdout.fnmatch_lines(["This switch of threads may need free-threaded Python*"])
+    result.stdout.fnmatch_lines(["This thread switch may require free-threaded Python*"])
 
 
 def test_a_test_that_needs_a_prompt_thread_says_so(pytester):
@@ -108,7 +108,7 @@ def test_it():
 """
     result = run(pytester, STOCK, tests)
 
-    result.stdout.fnmatch_lines(["*the machine's speed: it needs only a thread that starts late*"])
+    result.stdout.fnmatch_lines(["*the machine's speed: a thread that starts late*"])
 
 
 def test_an_exception_that_ends_a_thread_is_a_finding(pytester):
@@ -180,7 +180,7 @@ def test_it():
 """
     result = run(pytester, tests, options=["--lab-virtual"])
 
-    result.stdout.fnmatch_lines(["*waits at the failure*", "  stuck in <lambda> (test_it.py:4):*"])
+    result.stdout.fnmatch_lines(["*time of failure*", "  stuck in <lambda> (test_it.py:4):*"])
 
 
 @not_on_windows("there is no watchdog")
@@ -196,7 +196,7 @@ def test_it():
     result = run(pytester, STOCK, tests, options=["--lab-search", "--lab-wall-limit=1"])
 
     result.assert_outcomes(passed=1)
-    result.stdout.fnmatch_lines(["not fully searched: *waited in C code*--lab-replay=0+hold.*"])
+    result.stdout.fnmatch_lines(["not fully searched: *blocked in C code*--lab-replay=0+hold.*"])
 
 
 def test_the_story_shows_where_another_thread_has_changed_the_same_thing(pytester):
@@ -317,4 +317,4 @@ def test_it():
     result = run(pytester, STOCK, tests, is_mended=True)
 
     result.assert_outcomes(failed=1)
-    result.stdout.fnmatch_lines(["E * - only daemons", "These still waited:", "*with self.lock:"])
+    result.stdout.fnmatch_lines(["E * - only daemons", "Still waiting:", "*with self.lock:"])

@@ -44,7 +44,7 @@ def test_an_unhandled_exception_is_found_told_and_replayed(pytester, start):
 
     found.assert_outcomes(failed=1)
     found.stdout.fnmatch_lines(["E * asyncio.exceptions.InvalidStateError*"])
-    found.stdout.fnmatch_lines(["! *1.000 *ends with InvalidStateError, which no code handles*"])
+    found.stdout.fnmatch_lines(["! *1.000 *ends with InvalidStateError, *never handled*"])
     found.stdout.no_fnmatch_line("*machine*")  # the test passes without the limited work
     again = run(pytester, ANSWER, tests, options=[replay_of(found)])
     again.assert_outcomes(failed=1)
@@ -115,7 +115,7 @@ def test_it():
     found = run(pytester, ANSWER, tests)
 
     found.assert_outcomes(failed=1)
-    found.stdout.fnmatch_lines(["! *a callback *ends with CancelledError, which no code handles*"])
+    found.stdout.fnmatch_lines(["! *a callback *ends with CancelledError, *never handled*"])
 
 
 @pytest.mark.parametrize(("is_mended", "failed"), [(False, 1), (True, 0)])

@@ -298,5 +298,5 @@ def test_fixture_reports_at_the_end_of_a_test(pytester) -> None:
     )
     result = run_pytest(pytester, "-W", "default::UserWarning")
     result.stdout.fnmatch_lines(["*The call request() in test_it (*.py:5) never started*"])
-    result.stdout.fnmatch_lines(["*'sometimes shop.late()' did not happen*"])
+    result.stdout.fnmatch_lines(["*'sometimes shop.late()' was not satisfied*"])
     assert result.stdout.str().partition("short test summary")[0].count("last 1 of 1 events") == 1

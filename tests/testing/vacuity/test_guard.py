@@ -343,7 +343,7 @@ def test_violation_that_nobody_reads_warns(recording) -> None:
 
 
 def test_truth_of_verdicts_or_of_a_property_is_no_check(recording) -> None:
-    with pytest.warns(VacuousWait, match=r"call check\(\)"):
+    with pytest.warns(VacuousWait, match=r"Call \.check\(\)"):
         assert judge(recording, never(CHANGE))
     with pytest.warns(VacuousWait, match="Pass it to monitor"):
         assert never(CHANGE)

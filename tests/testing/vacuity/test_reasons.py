@@ -43,13 +43,15 @@ def shop():
             "retry.exhausted",
             (
                 "nothing in this run emits retry events (component kinds: backend, "
-                "circuit_breaker, resource_manager"
+                "circuit_breaker, resource_manager)"
             ),
         ),
         (
             "db.**",
-            "events are not named after their service. Filter by a field "
-            "instead, such as service_id='db'.",
+            (
+                "events are not named after their service. Filter by a field "
+                "instead, such as service_id='db'."
+            ),
         ),
         ("shop.piad", "no event 'shop.piad' was ever emitted, but 'shop.paid' was"),
         ("paid", "no event 'paid' was ever emitted, but 'shop.paid' was"),

@@ -24,7 +24,7 @@ def test_check_within_no_time_warns_if_work_is_still_to_come(action, check, limi
     sim = Simulation()
     db = Backend(sim, "db", service_time=1)
     with (
-        pytest.warns(VacuousWait, match="with within=0 no virtual time passed"),
+        pytest.warns(VacuousWait, match="no virtual time passed with within=0"),
         check(sim, Backend.Served, within=0, **limit),
     ):
         ACTIONS[action](sim, db)
@@ -50,7 +50,7 @@ def vote(sim):
 def test_refutation_warns_of_a_session_that_never_started():
     sim = Simulation()
     with (
-        pytest.warns(VacuousWait, match="was made, but never started. Call its start"),
+        pytest.warns(VacuousWait, match="was created but never started. Call its start"),
         refute_event(sim, Session.Failed),
     ):
         session = vote(sim)

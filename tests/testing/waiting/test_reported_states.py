@@ -106,7 +106,7 @@ def test_named_wait_follows_the_events_of_the_application(
 def test_restart_before_the_action_does_not_count(sim, wait_for_process_restart):
     telemetry.emit("service.restarted", **MAILER)
     assert wait_for_process_restart("mailer").name == "service.restarted"
-    with pytest.raises(AssertionError, match=r"last: #0 t=0 service\.restarted"):
+    with pytest.raises(AssertionError, match=r"last event: #0 t=0 service\.restarted"):
         wait_for_process_restart("mailer", block=int)
 
 

@@ -45,7 +45,10 @@ def failure_of(condition):
         (lambda: BREAKER.state and not BREAKER.errors, "BREAKER.errors is ('refused',)"),
         (lambda: any(not error for error in BREAKER.errors), "errors is ('refused',)"),
         (lambda: STOCK.get("lost"), "STOCK.get('lost') is None"),
-        (lambda: {**STOCK, "item25": "sold"} == STOCK, "['item25']: wanted 'in stock', got 'sold'"),
+        (
+            lambda: {**STOCK, "item25": "sold"} == STOCK,
+            "['item25']: expected 'in stock', got 'sold'",
+        ),
         (lambda: BREAKER.is_open(), "self.state is 'shut'"),  # noqa: PLW0108  (as tests write it)
         (BREAKER.is_open, "self.state is 'shut'"),
         (partial(has_state, BREAKER, "open"), "state is 'shut'"),
@@ -66,19 +69,19 @@ def test_part_that_python_skipped_is_not_evaluated():
     ("wanted", "got", "lines"),
     [
         ({"a": 1}, {"a": 2}, []),
-        ({"in": STOCK}, {"in": {**STOCK, "new": 1}}, ["x['in']['new']: not wanted, got 1"]),
-        ({**STOCK, "new": 1}, STOCK, ["x['new']: wanted 1, but it is missing"]),
+        ({"in": STOCK}, {"in": {**STOCK, "new": 1}}, ["x['in']['new']: unexpected item 1"]),
+        ({**STOCK, "new": 1}, STOCK, ["x['new']: expected 1, but it is missing"]),
         (
             [*range(40)],
             [*range(30), *range(31, 40)],
-            ["x: wanted 40 items, got 39", "x[30]: wanted 30, got 31"],
+            ["x: expected 40 items, got 39", "x[30]: expected 30, got 31"],
         ),
-        ({*range(40)}, {*range(1, 41)}, ["x: 0 is missing", "x: 40 is not wanted"]),
-        (Breaker(errors=STOCK), Breaker("open", STOCK), ["x.state: wanted 'shut', got 'open'"]),
+        ({*range(40)}, {*range(1, 41)}, ["x: 0 is missing", "x: 40 is unexpected"]),
+        (Breaker(errors=STOCK), Breaker("open", STOCK), ["x.state: expected 'shut', got 'open'"]),
         (
             "a" * 300 + "b",
             "a" * 300 + "c",
-            [f"x[280:340]: wanted '{'a' * 20}b', got '{'a' * 20}c'"],
+            [f"x[280:340]: expected '{'a' * 20}b', got '{'a' * 20}c'"],
         ),
     ],
 )
@@ -87,6 +90,6 @@ def test_large_values_are_compared_part_by_part(wanted, got, lines):
 
 
 def test_event_with_a_large_field_shows_the_item_that_differs(sim, assert_event):
-    words = r"cart\['item25'\]: wanted 'in stock', got 'sold'"
+    words = r"cart\['item25'\]: expected 'in stock', got 'sold'"
     with pytest.raises(AssertionError, match=words), assert_event("shop.paid", cart=STOCK):
         sim.telemetry.emit("shop.paid", cart={**STOCK, "item25": "sold"})

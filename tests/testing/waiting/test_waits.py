@@ -98,7 +98,7 @@ def test_a_callback_cannot_run_its_own_simulation(sim: Simulation) -> None:
             late._leave()
 
         sim.call_in(1.0, ask)
-        with pytest.raises(RuntimeError, match="'simulation' is running, and cannot be run from"):
+        with pytest.raises(RuntimeError, match="'simulation' is already running"):
             sim.run()
         sim.call_in(8.0, list)
     assert late.time == 9.0
@@ -106,9 +106,9 @@ def test_a_callback_cannot_run_its_own_simulation(sim: Simulation) -> None:
 
 def test_a_value_instead_of_a_predicate_is_refused(sim: Simulation) -> None:
     value: Any = sim.now == 3.0
-    with pytest.raises(TypeError, match="False is not callable; give a function"):
+    with pytest.raises(TypeError, match=r"False is not callable\. Pass a function"):
         wait_for(sim, value)
-    with pytest.raises(TypeError, match="False is not callable; give a function"):
+    with pytest.raises(TypeError, match=r"False is not callable\. Pass a function"):
         assert_condition(sim, value)
 
 
@@ -120,16 +120,16 @@ def test_an_invalid_timeout_is_refused(sim: Simulation, within: Any) -> None:
         lambda: step(Ping, within=within),
         lambda: eventually(Ping, within=within),
     ):
-        with pytest.raises(ValueError, match=f"within={within!r}; give virtual seconds"):
+        with pytest.raises(ValueError, match=f"within must be .*, got {within!r}"):
             refuses()
-    with pytest.raises(ValueError, match=f"seconds={within!r}; give virtual seconds"):
+    with pytest.raises(ValueError, match=f"seconds must be .*, got {within!r}"):
         Clock(sim).advance(within)
 
 
 def test_a_predicate_error_propagates(sim: Simulation) -> None:
     with pytest.raises(ZeroDivisionError) as caught:
         wait_for(sim, lambda: 1 / 0)
-    assert caught.value.__notes__ == ["raised by the condition lambda: 1 / 0, at t=0"]
+    assert caught.value.__notes__ == ["Raised while evaluating the condition lambda: 1 / 0 at t=0"]
 
 
 # -- services ------------------------------------------------------------------------------------
@@ -149,7 +149,7 @@ def test_a_wait_includes_services_created_later(sim: Simulation) -> None:
 
 def test_a_misspelt_service_is_named_when_the_wait_fails(sim: Simulation) -> None:
     Backend(sim, "orders", service_time=1.0)
-    with pytest.raises(AssertionError, match="no service called 'ordres'; there are orders"):
+    with pytest.raises(AssertionError, match=r"no service is named 'ordres'\. Available: orders"):
         wait_for_service_ready(sim, "ordres")
 
 
@@ -198,7 +198,7 @@ def test_health_improvement_is_relative_to_the_last_check(sim: Simulation) -> No
     db.restart()
     assert wait_for_health_improvement(sim, "db") is db
     db.check_health()
-    with pytest.raises(ValueError, match="was healthy, which cannot improve"):
+    with pytest.raises(ValueError, match="is already healthy"):
         wait_for_health_improvement(sim, "db")
     assert wait_for_health_improvement(sim, "db", than="degraded") is db
 
@@ -226,7 +226,7 @@ def test_a_health_wait_can_run_an_action_first(sim: Simulation) -> None:
 
 def test_an_unknown_health_lists_the_valid_ones(sim: Simulation) -> None:
     Backend(sim, "db", service_time=1.0)
-    words = "there is no health 'fine'; there are healthy, degraded, unhealthy, unknown"
+    words = "Unknown health status 'fine'. Available: healthy, degraded, unhealthy, unknown"
     with pytest.raises(ValueError, match=words):
         wait_for_service_health(sim, "db", "fine")
     with pytest.raises(ValueError, match=words):
@@ -265,7 +265,7 @@ def test_an_agent_that_was_unregistered_is_not_registered(sim: Simulation) -> No
     sim.telemetry.emit(events.agent.Registered("ann", ()))
     sim.telemetry.emit(events.agent.Unregistered("ann", "done"))
     with pytest.raises(
-        AssertionError, match=r"last: #1 t=0 foundation\.mabeam\.agent\.unregistered"
+        AssertionError, match=r"last event: #1 t=0 foundation\.mabeam\.agent\.unregistered"
     ):
         wait_for_agent_registration(sim, "ann")
     sim.call_in(1.0, lambda: sim.telemetry.emit(events.agent.Registered("ann", ())))
@@ -330,7 +330,7 @@ def test_a_pool_is_ready_if_a_connection_is_free(sim: Simulation) -> None:
     wait_for(sim, lambda: pool.waiting == 1)
     wait_for_connection_pool_ready(sim, "db")
     assert sim.now == 4.0
-    with pytest.raises(AssertionError, match="no connection_manager called 'dd'; there are db"):
+    with pytest.raises(AssertionError, match=r"no connection_manager .* 'dd'\. Available: db"):
         wait_for_connection_pool_ready(sim, "dd")
 
 
@@ -361,11 +361,11 @@ def test_a_low_or_misspelt_metric_fails_the_wait(
 ) -> None:
     wrong: Any = ">"
     Backend(sim, "db", service_time=1.0)
-    with pytest.raises(AssertionError, match=r"db\.waiting >= 2[\s\S]*it is 0"):
+    with pytest.raises(AssertionError, match=r"db\.waiting >= 2[\s\S]*value is 0"):
         wait_for_metric_threshold(sim, "db.waiting", 2)
-    with pytest.raises(AssertionError, match=r"<service>.<metric>; there are db\.waiting"):
+    with pytest.raises(AssertionError, match=r"<service>.<metric>\. Available: db\.waiting"):
         wait_for_metric_threshold(sim, "db.wating", 2)
-    with pytest.raises(ValueError, match="use '>=' or '<='"):
+    with pytest.raises(ValueError, match="must be '>=' or '<='"):
         wait_for_metric_threshold(sim, "db.waiting", 2, comparison=wrong)
 
 

@@ -148,14 +148,14 @@ def test_missing_private_name_of_time_machine_fails_only_tests_in_virtual_time(
     )
     result = run_pytest(pytester, "-p", "newer_release", *options, inside=False)
     result.assert_outcomes(passed=1, errors=1)
-    result.stdout.fnmatch_lines([f"*needs {name}* install *time-machine==3.6.*"])
+    result.stdout.fnmatch_lines([f"*require* {name}* install *time-machine==3.6.*"])
 
 
 @pytest.mark.parametrize("name", ["patch", "unpatch", "original_time_ns"])
 def test_missing_function_of_time_machine_is_named(monkeypatch, name):
     others = dict.fromkeys({"patch", "unpatch", "original_time_ns"} - {name})
     monkeypatch.setattr(dispatch, "_HOOKS", SimpleNamespace(**others))
-    with pytest.raises(RuntimeError, match=rf"needs _time_machine\.{name} of .*==3\.6"), block():
+    with pytest.raises(RuntimeError, match=rf"require _time_machine\.{name}, .*==3\.6"), block():
         pass
 
 

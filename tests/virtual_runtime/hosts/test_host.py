@@ -405,7 +405,7 @@ def test_call_of_a_simulated_service_ends_with_the_host(virtual):
 
 
 def test_exception_at_the_start_is_raised_at_once(virtual):
-    with pytest.raises(TaskFailed, match=r"host 'shop\.test' has failed: ZeroDivisionError"):
+    with pytest.raises(TaskFailed, match=r"host 'shop\.test' failed with ZeroDivisionError"):
         Host("shop.test", lambda: 1 / 0)
 
 
@@ -441,33 +441,33 @@ def test_server_socket_from_outside_is_refused(virtual):
     with (
         socket.create_server(("127.0.0.1", 0)) as real,
         socket.create_connection(real.getsockname()),
-        pytest.raises(TaskFailed, match="Create the server inside of the program"),
+        pytest.raises(TaskFailed, match="Create the server inside the Host's program"),
     ):
         Host("shop.test", real.accept)
 
 
 @pytest.mark.parametrize("name", ["", "lab", "localhost", "127.0.0.2", "0.0.0.0", "shop:80"])
 def test_unusable_name_is_refused(virtual, name):
-    with pytest.raises(ValueError, match="give a name of the host's own"):
+    with pytest.raises(ValueError, match="Invalid host name"):
         Host(name, list)
 
 
 def test_operations_that_cannot_apply_are_refused(virtual):
     host = Host("shop.test", list)
-    with pytest.raises(RuntimeError, match="is up already"):
+    with pytest.raises(RuntimeError, match="is already up"):
         host.start()
-    with pytest.raises(ValueError, match="another host with this name is up"):
+    with pytest.raises(ValueError, match="use a different name"):
         Host("shop.test", list)
-    with pytest.raises(TypeError, match="give a function"):
+    with pytest.raises(TypeError, match="Pass a function"):
         Host("other.test", shop())
     host.crash()
-    with pytest.raises(RuntimeError, match="is down"):
+    with pytest.raises(RuntimeError, match="is already down"):
         host.crash()
     assert Host("shop.test", list).is_up
 
 
 def test_host_needs_virtual_threads():
-    with pytest.raises(RuntimeError, match="needs virtual time"):
+    with pytest.raises(RuntimeError, match="requires virtual time"):
         Host("shop.test", list)
     with virtual_time(Simulation(), threads=False), pytest.raises(RuntimeError, match="threads"):
         Host("shop.test", list)

@@ -209,7 +209,7 @@ def test_calls_of_a_loop_in_a_real_thread_share_one_hold_and_warn_of_results(old
     older._thread_id = 7  # as while a real thread runs it
     older.call_soon_threadsafe(print).cancel()
     first, coroutine = scheduler.outside, asyncio.sleep(0)
-    with pytest.warns(RuntimeWarning, match="older than") as caught, closing(coroutine):
+    with pytest.warns(RuntimeWarning, match="started before") as caught, closing(coroutine):
         asyncio.run_coroutine_threadsafe(coroutine, older)
     older._thread_id = None
     assert scheduler.outside is first is not None

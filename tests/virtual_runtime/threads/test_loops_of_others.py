@@ -266,7 +266,7 @@ def test_wait_on_a_session_loop_is_virtual_and_must_be_awaited(pytester: pytest.
     )
     result = run_pytest(pytester, "-p", "pytest_asyncio.plugin", inside=False)
     result.assert_outcomes(passed=2, failed=1)
-    result.stdout.fnmatch_lines(["*RuntimeError: wait_for would block *: await it"])
+    result.stdout.fnmatch_lines(["*RuntimeError: wait_for would block *with 'await'."])
 
 
 def test_coroutine_passed_to_a_loop_in_an_older_thread_warns(sim: Simulation, older: Any) -> None:
@@ -274,7 +274,7 @@ def test_coroutine_passed_to_a_loop_in_an_older_thread_warns(sim: Simulation, ol
     thread.start()
     try:
         asyncio.run_coroutine_threadsafe(asyncio.sleep(0), older).result()  # the loop has started
-        with virtual_time(sim), pytest.warns(RuntimeWarning, match="older than virtual time"):
+        with virtual_time(sim), pytest.warns(RuntimeWarning, match="started before virtual time"):
             future = asyncio.run_coroutine_threadsafe(asyncio.sleep(0, "done"), older)
         assert future.result() == "done"
     finally:

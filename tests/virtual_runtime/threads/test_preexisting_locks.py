@@ -100,7 +100,7 @@ def test_a_lock_that_is_never_released_is_a_deadlock(shop):
         thread = threading.Thread(target=shop.LOCK.acquire)
         thread.start()
         thread.join()
-        with pytest.raises(DeadlockError, match="a lock of a module"):
+        with pytest.raises(DeadlockError, match="a module-level lock"):
             shop.LOCK.acquire()
 
 

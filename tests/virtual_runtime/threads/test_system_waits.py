@@ -266,7 +266,7 @@ def test_lock_that_a_virtual_thread_holds_takes_no_real_time(files, wall, virtua
     later(30, fcntl.flock, files[0], fcntl.LOCK_UN)
     fcntl.flock(files[1], fcntl.LOCK_EX)
     assert (virtual.now, wall.now) == (30, 0)
-    with pytest.raises(DeadlockError, match="the lock of a file"):
+    with pytest.raises(DeadlockError, match="a file lock"):
         fcntl.flock(files[0].fileno(), fcntl.LOCK_SH)
 
 

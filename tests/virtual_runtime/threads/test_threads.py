@@ -394,7 +394,7 @@ def serve_sockets() -> None:
 def test_threads_that_wait_for_other_processes_are_refused(
     sim: Simulation, begin: Callable[[], object], module: str
 ) -> None:
-    with pytest.raises(RuntimeError, match=f"{module} needs a real thread, and here all are virt"):
+    with pytest.raises(RuntimeError, match=f"{module} needs a real thread, but all threads"):
         begin()
     assert sim.now == 0.0
 
@@ -463,7 +463,7 @@ def test_patches_are_removed_after_the_block() -> None:
 
 
 def test_nested_blocks_are_refused(sim: Simulation) -> None:
-    with pytest.raises(RuntimeError, match="do not nest"), virtual_threads(Simulation(SEED)):
+    with pytest.raises(RuntimeError, match="be nested"), virtual_threads(Simulation(SEED)):
         pass
 
 
@@ -472,7 +472,7 @@ def test_a_running_simulation_is_refused() -> None:
 
     def process() -> Any:
         yield 1.0
-        with pytest.raises(RuntimeError, match="outside of it"), virtual_threads(sim):
+        with pytest.raises(RuntimeError, match="before running it"), virtual_threads(sim):
             pass
 
     sim.process(process())

@@ -30,8 +30,8 @@ if TYPE_CHECKING:
 
 
 UNSEEN = (
-    "sets of objects, which are iterated in the order of their addresses",
-    "state that outlives a run: a variable of a module, a cache, a mutable default",
+    "sets of objects, whose iteration order depends on memory addresses",
+    "state shared between runs, such as a global variable, a cache or a mutable default",
 )
 """Possible causes if no call of a `WATCHED` function was found."""
 
@@ -61,18 +61,18 @@ def compared(item: Any, one: Any, other: Any, suspects: dict[str, None]) -> str 
     difference = what_differs(one, other)
     if difference is not None:
         lines = list(suspects) or list(UNSEEN)
-        return _message("two runs with one seed differ", difference, lines)
+        return _message("two runs with the same seed differ", difference, lines)
     subprocess_run = subprocess_run_of(item.session, item.nodeid)
     there = subprocess_run.result(item.nodeid)
     if there is None:
-        return f"the run with other hashes has no result\n{subprocess_run.complaint}"
+        return f"the run with a different hash seed produced no result\n{subprocess_run.complaint}"
     difference = what_differs(one, there)
     if difference is None:
         return None
     hashes = [line for line in suspects if line.startswith("hashes")]
     others = [line for line in suspects if line.startswith(("the wall", "randomness", "addresses"))]
     return _message(
-        "two runs with one seed and other hashes differ",
+        "two runs with the same seed differ when the hash seed changes",
         difference,
         [*hashes, OTHER_HASHES, *others],
     )
@@ -133,20 +133,21 @@ def judged(item: Any, same: list[Round], explored: list[Round]) -> tuple[str, st
     for other in others:
         difference = what_differs(first, other)
         if difference is not None:
-            return "nondeterministic", f"two runs with one seed differ: {difference}"
+            return "nondeterministic", f"two runs with the same seed differ: {difference}"
     there = subprocess_run_of(item.session, item.nodeid).result(item.nodeid)
     if there is not None:
         difference = what_differs(first, there)
         if difference is not None:
-            return "hash-dependent", f"with other hashes {difference}"
+            return "hash-dependent", f"with a different hash seed, {difference}"
     different = [done for done in explored if outcome(done) != first[0]]
     if different:
         trial: Trial = different[0].bench.trial
         return "schedule-dependent", (
-            f"{len(different)} of {len(explored)} orders have another outcome: "
-            f"{outcome(different[0])}\n"
-            f"again: {command_of(item, trial)}"
+            f"{len(different)} of {len(explored)} orderings changed the outcome: "
+            f"{outcome(different[0])}\nrerun: {command_of(item, trial)}"
         )
     if runs_unchanged(item) and not all(done.bench.has_own_clock for done in explored):
         return "orders not varied", "it shares an event loop or threads with other tests"
-    return "stable", f"{len(same)} runs, {len(explored)} orders, other hashes: {first[0]}"
+    return "stable", (
+        f"{len(same)} runs, {len(explored)} orderings and a different hash seed: {first[0]}"
+    )

@@ -33,7 +33,7 @@ WATCHED = {
 }
 """Functions whose results differ between runs, by cause."""
 
-OTHER_HASHES = "sets of strings are iterated in another order, or hash() of a string is used"
+OTHER_HASHES = "iterating over a set of strings, or calling hash() on a string"
 
 
 @contextmanager
@@ -89,11 +89,14 @@ def what_differs(
     from foundation_lab.recording.difference import first_difference  # noqa: PLC0415  (heavy)
 
     if len(one[1]) != len(other[1]):
-        return f"there were {len(one[1])} simulations, and then {len(other[1])}"
+        return f"the number of simulations changed from {len(one[1])} to {len(other[1])}"
     for left, right in zip(one[1], other[1], strict=True):
         difference = first_difference(left, right)
         if difference is not None:
             return str(difference)
         if left.facts.until != right.facts.until:
-            return f"it ended at t={left.facts.until:.9g}, and then at t={right.facts.until:.9g}"
-    return f"it {one[0]}, and then it {other[0]}" if one[0] != other[0] else None
+            return (
+                f"the first run ended at t={left.facts.until:.9g} and the second at "
+                f"t={right.facts.until:.9g}"
+            )
+    return f"first run: {one[0]}; second run: {other[0]}" if one[0] != other[0] else None

@@ -64,8 +64,8 @@ MOST_NAMED: Final = 5
 """The files named in the summary, and the lines named of each."""
 
 ONLY_IN_THE_FIRST_RUN: Final = (
-    "no later run has reached them, so the first one may have changed something outside the "
-    "process, such as a file; reset it in the test or a fixture"
+    "the first run may have changed state outside the process, such as a file. Reset that state "
+    "in the test or a fixture."
 )
 
 
@@ -119,8 +119,8 @@ class FirstUse:
         if cold.outcome.failure is not None:
             refusal = cold.outcome.message.partition(f"{SnapshotError.__name__}: ")[2].strip()
             self._obstacle = refusal or (
-                f"it fails with {cold.outcome.failure} in a fork of pytest. A fork lacks open "
-                "files, connections and real threads, and whatever earlier tests have set up"
+                f"it fails with {cold.outcome.failure} in a forked pytest process, which has no "
+                "access to open files, connections, real threads or state from earlier tests"
             )
             return None
         self._cold_lines, self._has_searched = cold.lines, True
@@ -159,7 +159,7 @@ class FirstUse:
 
     def release(self) -> None:
         """Let the snapshot end, unless other tests need it."""
-        self._snapshot = SnapshotError("the search is over")
+        self._snapshot = SnapshotError("the search has already finished")
 
     # -- the same methods as `Rounds` --------------------------------------------------------------
 
@@ -204,7 +204,7 @@ class FirstUse:
         def check() -> None:
             pace.check_run()
             if pace.now() > deadline:
-                raise SnapshotError(f"a run in a fork has not ended in {patience:.0f} s")
+                raise SnapshotError(f"a forked run did not finish within {patience:.0f} s")
 
         try:
             with timeout_paused(self.item):

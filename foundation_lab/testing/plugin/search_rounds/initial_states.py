@@ -108,8 +108,9 @@ class InitialStates:
         if self._is_usable and _is_wider(fixturedef):
             if self._is_in_a_fork:  # the test has asked for it by `getfixturevalue`
                 raise SnapshotError(
-                    f"it requests the {fixturedef.scope} fixture {fixturedef.argname!r} by "
-                    "getfixturevalue; name that fixture in the test's arguments or in usefixtures"
+                    f"it requests the {fixturedef.scope}-scoped fixture {fixturedef.argname!r} "
+                    "with getfixturevalue(). Add that fixture to the test's arguments or to "
+                    "usefixtures."
                 )
             self._setups[fixturedef] = self._setups.get(fixturedef, 0) + 1
         return (yield)
@@ -128,7 +129,10 @@ class InitialStates:
         if refusal := why_no_forks(self._session, self._setups):
             snapshot = SnapshotError(refusal)
         elif len(self._snapshots) >= MOST_SNAPSHOTS:
-            snapshot = SnapshotError(f"other tests use all {MOST_SNAPSHOTS} forks; search it alone")
+            snapshot = SnapshotError(
+                f"all {MOST_SNAPSHOTS} forked processes are in use by other tests. Run the search "
+                "on this test alone."
+            )
         else:
             try:
                 self._snapshots.add(snapshot := Snapshot(self, _load_the_runtime))

@@ -203,7 +203,7 @@ def _raise(error: BaseException) -> None:
 
 def _story(run: Run) -> list[str]:
     lines = short_story(run.story or [])
-    return [*lines, "These still waited:", *wait_lines(run.waits)] if run.waits else lines
+    return [*lines, "Still waiting:", *wait_lines(run.waits)] if run.waits else lines
 
 
 def _collect_garbage(*, is_full: bool) -> None:

@@ -58,7 +58,7 @@ class Snapshot:
 
     def __init__(self, context: object, prepare: Callable[[], object]) -> None:
         if not (hasattr(os, "fork") and _DESCRIPTORS.is_dir()):
-            raise SnapshotError("this system cannot fork a process")
+            raise SnapshotError("forking is not supported on this platform")
         try:
             _refuse_databases_and_servers()
             requests, self._requests = Pipe(duplex=False)
@@ -102,7 +102,7 @@ class Snapshot:
                 reply = b"" if self._replies.closed else self._replies.recv_bytes()
             result = pickle.loads(reply)  # noqa: S301  (from our own fork)
         except (OSError, EOFError, pickle.UnpicklingError):
-            raise SnapshotError("the forked process has died") from None
+            raise SnapshotError("the forked process exited unexpectedly") from None
         if isinstance(result, SnapshotError):
             raise result
         return result
@@ -160,10 +160,13 @@ def _refuse_databases_and_servers() -> None:
         has_a_name = stat.S_ISREG(file.st_mode) and file.st_nlink > 0
         if has_a_name and fcntl.fcntl(number, fcntl.F_GETFL) & os.O_RDWR:
             name = (_DESCRIPTORS / str(number)).resolve()
-            message = f"{name} is open for reading and writing, which a fork cannot share"
+            message = (
+                f"{name} is open for reading and writing, and cannot be shared with a forked "
+                "process"
+            )
             raise SnapshotError(message)
         if stat.S_ISSOCK(file.st_mode) and _is_listening(number):
-            raise SnapshotError("a server is listening in this process, which a fork cannot share")
+            raise SnapshotError("a listening server socket cannot be shared with a forked process")
 
 
 def _is_listening(number: int) -> bool:
@@ -254,7 +257,7 @@ def _answer(call: tuple[Any, Any], context: object, reply: Any, stacks: Any, end
         result = pickle.dumps(function(context, *args))
     except BaseException as error:  # noqa: BLE001  (the caller reports it)
         words = format_exception_only(error)[-1].strip()
-        result = pickle.dumps(SnapshotError(f"a run in a fork has ended with {words}"))
+        result = pickle.dumps(SnapshotError(f"a forked run raised {words}"))
     reply.write(result)
     reply.flush()
     end.send_bytes(b"")  # a fork made by the call may keep the pipe open

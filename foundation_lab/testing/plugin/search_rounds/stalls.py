@@ -18,7 +18,7 @@ from typing import IO, Final
 DUMP_STACKS: Final[int] = getattr(signal, "SIGURG", 0)
 """The signal on which a fork writes the stacks of its threads; programs ignore it by default."""
 
-BLOCKED: Final = "a run in a fork of pytest is blocked"
+BLOCKED: Final = "a forked pytest process is blocked"
 """The beginning of the explanation of a stall."""
 
 _PROCESSES: Final = Path("/proc")
@@ -63,9 +63,9 @@ def explain_stall(stacks: str) -> str:
     places = {f"{_short(Path(file))}:{line}" for file, line in innermost if _is_foreign(Path(file))}
     where = f" in {' and '.join(sorted(places))}" if places else ""
     return (
-        f"{BLOCKED}{where}. A fork lacks the threads that were started "
-        "before it, such as those of a library that has already computed something. Move such "
-        "work from imports and wider fixtures into the test, and search the test alone"
+        f"{BLOCKED}{where}. Threads started before a fork, such as a library's thread pool, do "
+        "not exist in the child process. Move the code that starts them from imports and "
+        "higher-scoped fixtures into the test, and run the search on this test alone."
     )
 
 

@@ -158,7 +158,7 @@ def test_the_first_find_ends_pytest_with_x(pytester, clock):
 
 @pytest.mark.parametrize(
     ("seconds", "failed", "words"),
-    [(7, 1, "*ended before it could show what happened*"), (14, 0, "*run was confirmed*+hold.*")],
+    [(7, 1, "*ended before it could record a trace*"), (14, 0, "*run was confirmed*+hold.*")],
 )
 @pytest.mark.usefixtures("without_forks")
 def test_a_failure_is_examined_only_in_time(pytester, clock, seconds, failed, words):
@@ -218,7 +218,7 @@ async def cached(cache):
 """
     result = within(12, pytester, tests)
 
-    result.stdout.fnmatch_lines(["E * KeyError*", ">* is busy*", "This failure needs a pause*"])
+    result.stdout.fnmatch_lines(["E * KeyError*", ">* is busy*", "*triggered by a pause*"])
     assert clock.seconds > 10
 
 
@@ -245,7 +245,7 @@ def test_it():
 """
     result = run(pytester, STOCK, TIMED, tests, options=["--lab-search-budget=150"])
 
-    result.stdout.fnmatch_lines(["Run * of the search of first use ended with AssertionError*"])
+    result.stdout.fnmatch_lines(["Run * of the first-use search ended with AssertionError*"])
 
 
 def test_a_number_of_runs_still_limits_each_test(pytester, clock):
@@ -271,7 +271,7 @@ def test_the_setting_starts_the_search_unless_an_option_says_otherwise(pytester,
     [
         (["--lab-search-budget=soon"], "use a number of seconds or a string such as"),
         (["--lab-search-budget=-1"], "0 for no budget"),
-        (["--lab-search-budget=1m", "--lab-flaky=2"], "leave one out"),
+        (["--lab-search-budget=1m", "--lab-flaky=2"], "Use only one of them"),
     ],
 )
 def test_an_invalid_budget_is_refused(pytester, options, message):
