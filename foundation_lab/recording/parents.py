@@ -5,6 +5,20 @@ event is the previous event of its process, and a new process continues from the
 it. Along this chain of causes, starts and ends nest like brackets, however many calls run in
 parallel, take no time or outlive their callers. No times are compared.
 
+For example, two requests enter a bulkhead together, and a backend serves them one after the other::
+
+    sequence   time   event                cause   bracket   parent
+           2      0   bulkhead.permitted       1   (
+           3      0   bulkhead.permitted       1   (
+           4      1   backend.served           2                  5
+           5      1   bulkhead.finished        4   )
+           6      2   backend.served           3                  7
+           7      2   bulkhead.finished        6   )
+
+A call is identified by the event that ends it. Judging by time, call 4 fits inside both bulkhead
+calls. But the causes form two chains, 2-4-5 and 3-6-7, so it can only be inside the bracket that
+event 2 opens and event 5 closes. Its parent is therefore 5.
+
 The publisher of a message does not wait for the consumer. So the call of a consumer belongs to the
 call by which the queue accepted the message, although that one has ended.
 
@@ -34,7 +48,10 @@ if TYPE_CHECKING:
 _NONE: Final = -1
 
 _SMALLEST_WAVE: Final = 0.02
-"""A pass of numpy over all open rows costs as much as matching this share of them one by one."""
+"""A pass of numpy over all open rows costs as much as matching this share of them one by one.
+
+Smaller waves are left to the loop in `_matched`. The value affects only speed, never the result.
+"""
 
 
 def spans_of(recording: Recording, calls: pl.DataFrame, parts: dict[str, CallPart]) -> pl.DataFrame:
@@ -60,6 +77,7 @@ def spans_of(recording: Recording, calls: pl.DataFrame, parts: dict[str, CallPar
     call_of_mark = np.full(len(marks) + 1, _NONE, ends.dtype)
     call_of_mark[:-1][is_call] = np.arange(len(calls), dtype=ends.dtype)
     parents, request = call_of_mark[ends], calls["correlation_id"]
+    # A chain of causes can lead into another request, whose calls are not parents of this one's.
     parents[request[or_null(parents)].ne_missing(request).to_numpy()] = _NONE
 
     wait_fields = {name: part.wait for name, part in parts.items() if part.wait is not None}
@@ -84,6 +102,7 @@ def causes_of(recording: Recording) -> Numbers:
     else:
         for sequence, cause in recording.batches(columns=["sequence", "cause"]):
             causes[sequence.to_numpy()] = cause.fill_null(_NONE).clip(_NONE, size).to_numpy()
+    # A cause must be an earlier event. Dropping any other link ensures that chains have no cycles.
     causes[(causes < _NONE) | (causes >= own)] = _NONE
     return causes
 
@@ -104,6 +123,8 @@ def enclosing_calls(calls: pl.DataFrame) -> pl.Series:
     around: list[tuple[float, Any, int]] = []  # calls that end later, the outermost first
     group = None
     columns = ("row", "correlation_id", "start", "kind", "service", "sequence")
+    # Going backwards by end, every call on the stack ends after the current one. Those that also
+    # start after it cannot enclose it, and are popped.
     for row, correlation_id, start, kind, service, sequence in order.select(columns).iter_rows():
         if correlation_id != group:
             group = correlation_id
@@ -183,15 +204,22 @@ def _matched(
     inside, outer, start, end = (np.full(size, _NONE, befores.format).data for _ in range(4))
     races: dict[int, dict[float, int]] = {}  # the spans of all attempts, by a row of their hedge
     columns = map(np.asarray, (brackets, accepts, resumes, befores, inside, outer, start, end))
+    # Brackets are normally matched with a stack, but chains of causes branch whenever a process
+    # starts another. So the stack is a linked list that branches can share: `inside[row]` is its
+    # top, and `outer` leads to the entry below. Causes come first, so a single pass is enough.
     for row in range(len(befores)) if attempts else _match_in_waves(*columns):
         bracket, before = brackets[row], befores[row]
         span = inside[before]
         if resumes[row]:
+            # A consumer continues inside the call that accepted its message. That call is a single
+            # event, so it is its own end.
             span = before if accepts[before] else span
             while span != _NONE and not accepts[span]:
                 span = outer[span]
             end[span] = span
         elif span in races:
+            # The attempts of a hedge are siblings, so they share `outer` instead of nesting, and
+            # are matched by attempt number instead of by position.
             if abs(bracket) == abs(brackets[span]) and (bracket < 0 or attempts[row] > 1):
                 races[row], outer[row], inside[row] = races[span], outer[span], row
                 first = races[row].setdefault(attempts[row], row)
@@ -204,9 +232,11 @@ def _matched(
             if row in attempts:
                 races[row] = {attempts[row]: row}
             continue
+        # An end pops the stack only if the top is a start of the same kind.
         if bracket and span != _NONE and brackets[span] == -bracket:
             start[row], end[span], span = span, max(row, end[span]), outer[span]
         outer[row] = inside[row] = span
+    # A parent usually ends after its children, so its end can only be looked up now.
     return np.asarray(end)[np.asarray(outer[:-1])], np.asarray(start[:-1])
 
 

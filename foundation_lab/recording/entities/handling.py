@@ -4,6 +4,21 @@ A worker has finished with an item when it passes the same object on, or otherwi
 the next item. The second rule needs three corrections: the worker may be collecting a batch, it may
 alternate between stores, or it may be idle before it asks because it is polling or waiting for a
 slot that the next item needs.
+
+For example, parcels arrive at times 1, 2, 3 and 4. A packer takes two, packs them for 3 time units,
+and repeats. Each of its gets is an *ask*, and it has *resumed* when it makes the next one::
+
+    parcel   asked   answered   resumed   done
+    a            0          1         1      5
+    b            1          2         5      5
+    c            5          5         5      8
+    d            5          5         8      8
+
+The second rule alone would say that a and c took no time. But the packer always takes exactly two
+parcels before it works, so these are batches, and a and c are done together with b and d.
+
+Arrays are indexed either by item or by ask. A missing time is -inf where times are combined with a
+maximum, and inf where they are combined with a minimum, so it never wins.
 """
 
 from __future__ import annotations
@@ -36,7 +51,11 @@ if TYPE_CHECKING:
     from foundation_lab.recording.recording import Recording
 
 _LONGEST_RECIPE: Final = 32
-"""The maximum number of items that an assembler is assumed to take for one product."""
+"""The maximum number of items that an assembler is assumed to take for one product.
+
+It bounds the search for a repeating pattern in `_next_turns`, which makes one pass per candidate
+length. The value is a rule of thumb, not derived.
+"""
 
 
 class Handling(NamedTuple):
@@ -94,6 +113,7 @@ def handling_of(recording: Recording) -> Handling:
         found: Array = np.append(times, -np.inf)[asks.item]
         return found
 
+    # Step 1: find when the worker was ready for more, and which processes it started until then.
     process, item, is_latest = _started_for(recording)
     start = processes.start[process]
     at_once = item[is_latest & (start == items.left[item]) & ~processes.is_awaited[process]]
@@ -103,20 +123,25 @@ def handling_of(recording: Recording) -> Handling:
     was_put_aside = by_item(resumed == asks.answered, np.zeros(size, bool))[item] & is_first
     is_handed = is_latest & ((start <= by_item(resumed, items.left)[item]) | was_put_aside)
     handed = by_ask(largest(size, item[is_handed], start[is_handed]))
+    # Step 2: find when each ask's item was finished. A put of the same object is direct evidence,
+    # so it overrides the inferred times.
     passed_at = _passed_at(recording)
     passed, is_passed = by_ask(passed_at), passed_at > -np.inf
     worked = _before_next_slot(recording, asks, resumed)
     finished = np.where(passed > -np.inf, passed, np.maximum(worked, handed))
+    # Step 3: an ask after which the worker did nothing may belong to a batch with the next one.
     is_final = (worked > asks.answered) | (handed > -np.inf) | (passed == asks.answered)
     last = _last_of_batches(recording, asks, is_final, passed, np.maximum(passed, handed) > resumed)
 
     done = np.where(is_passed, passed_at, by_item(finished[last], items.left))
     is_untouched = by_item(_only_waited(recording, asks, finished)[last], is_passed) & ~is_passed
+    # Step 4: pair the items with the processes that continue their journeys.
     # An item from another store is part of the same product if the worker keeps it just as long.
     is_given_away = marked(size, item[is_handed & ~processes.is_awaited[process]])
     until = largest(len(processes.end), process[is_handed], done[item[is_handed]])[process]
     is_joint = ~is_latest & ~is_given_away[item] & (done[item] >= until) & (until > -np.inf)
     chosen = (is_handed | is_joint) & (start <= done[item])
+    # Items that were never taken get distinct negative numbers, so that they share no batch.
     batch = by_item(last, -1 - np.arange(size))
     pairs_found = _for_batches(recording, batch, item[chosen], process[chosen])
     return Handling(done, is_passed, is_untouched, *pairs_found)
@@ -130,6 +155,7 @@ def _started_for(recording: Recording) -> tuple[Array, Array, Array]:
     is_of_worker = is_worker[items.taker[item]] & ~is_worker[process]
     chosen = (item >= 0) & items.is_queued[item] & items.is_taken[item] & is_of_worker
     process, item = process[chosen], item[chosen]
+    # The pairs of one process are adjacent, and the last of them has the latest item.
     return process, item, process != np.append(process[1:], [0])
 
 
@@ -180,6 +206,8 @@ def _has_next(asks: _Asks) -> Array:
 def _resumed(recording: Recording, asks: _Asks) -> Array:
     """Return when the taker was ready for another item after each ask."""
     processes, has_next = processes_of(recording), _has_next(asks)
+    # Asks are sorted by taker and store, so the next row is the next ask at the same store. A
+    # worker with several stores may be ready sooner, when it turns to another one.
     resumed = np.where(has_next, np.roll(asks.asked, -1), _stopped(recording, asks))
     stores = np.bincount(asks.taker[~has_next], minlength=len(processes.end))
     for taker in np.flatnonzero((stores > 1) & roles_of(recording).is_worker[processes.kind]):
@@ -211,11 +239,16 @@ def _next_turns(asks: _Asks) -> Array:
     """Return when a worker that serves several stores next returned to one after working."""
     stores, size = asks.store, len(asks.store)
     lengths = range(2, min(size // 2, _LONGEST_RECIPE) + 1)
+    # An assembler visits its stores in a fixed cycle: frame, wheel, wheel, frame, wheel, wheel
+    # equals itself shifted by 3. A worker that merely takes what is available could show a cycle
+    # too, but it would never have to wait for an item.
     recipe = next((each for each in lengths if (stores[each:] == stores[:-each]).all()), None)
     if recipe and (asks.answered > asks.asked).any():  # these items all go into one product
         next_product = (np.arange(size) // recipe + 1) * recipe
         asked_again: Array = np.append(asks.asked, np.inf)[next_product.clip(max=size)]
         return asked_again
+    # Otherwise, a gap between all answers so far and the next ask is work. The reversed running
+    # minimum assigns each ask the end of the first such gap after it.
     next_ask = np.append(asks.asked[1:], np.inf)
     after_work = np.where(next_ask > np.maximum.accumulate(asks.answered), next_ask, np.inf)
     return np.minimum.accumulate(after_work[::-1])[::-1]
@@ -236,6 +269,7 @@ def _before_next_slot(recording: Recording, asks: _Asks, resumed: Array) -> Arra
     requests = requests_of(recording)
     is_kept = (requests.asked < requests.answered) & (requests.answered < requests.released)
     kept = np.flatnonzero((requests.action == SLOT) & requests.is_granted & is_kept)
+    # A slot that was granted just as the worker asked again, and then held, is for the next item.
     slot = Timeline(requests.principal[kept], requests.answered[kept], kept).at(asks.taker, resumed)
     is_for_next = (slot >= 0) & (requests.asked[slot] >= asks.answered)
     return np.where(is_for_next, requests.asked[slot], resumed)
@@ -258,10 +292,14 @@ def _last_of_batches(
         is_kept: Whether the worker handed the item on after asking again, which proves a batch.
     """
     places = np.arange(len(is_final))
+    # Cut the asks into candidate batches. For the parcels in the module docstring, `is_final` is
+    # [no, yes, no, yes], so `batch` is [0, 0, 1, 1] and `sizes` is [2, 2].
     is_last = is_final | ~_has_next(asks)
     lasts = np.flatnonzero(is_last)
     batch: Array = np.cumsum(is_last) - is_last
     sizes = np.bincount(batch[asks.item >= 0], minlength=len(lasts))
+    # A crew is all workers of one kind at one store. They run the same code, so they are judged
+    # together, and the largest candidate among them is taken as the full batch size.
     kinds = processes_of(recording).kind[asks.taker[lasts]]
     _, crew = np.unique(
         kinds * (asks.store.max(initial=0) + 1) + asks.store[lasts], return_inverse=True
@@ -274,6 +312,7 @@ def _last_of_batches(
     is_explained = (sizes == full[crew]) | (asks.item[lasts] < 0)
     is_explained |= asks.was_last[lasts] & ~waits_for_more[crew]
     is_explained &= passed[lasts] == -np.inf  # otherwise it would pass the others on, too
+    # One short candidate without an explanation suggests discarding, and rules out the whole crew.
     has_batches = (full > 0) & ~marked(crews, crew[is_complete & ~is_explained])
     has_batches |= marked(crews, crew[batch[is_kept]])
     return np.where(has_batches[crew[batch]], lasts[batch], places)
@@ -299,6 +338,7 @@ def _for_batches(
     order = np.argsort(batch, kind="stable")
     first, end = (batch[order].searchsorted(batch[item], side) for side in ("left", "right"))
     sizes = end - first
+    # Concatenate range(size) for all pairs: sizes [2, 3] become [0, 1, 0, 1, 2].
     within = np.arange(sizes.sum()) - (np.cumsum(sizes) - sizes).repeat(sizes)
     item, process = order[first.repeat(sizes) + within], process.repeat(sizes)
     receivers, numbers = pairs(relations_of(recording).started_with)

@@ -1,5 +1,22 @@
 """A heuristic for whether unfinished work is stuck or was merely cut off by the end of the run.
 
+For example, 59 requests finish in a 60 s run. Most take 0.5 s, but five take 1 to 5 s. One more
+request is still in flight at the end, and the verdict depends on its age:
+
+>>> durations = np.full(59, 0.5)
+>>> durations[9::10] = [1, 2, 3, 4, 5]
+>>> ended = Ended(times=np.arange(1.0, 60), durations=durations)
+>>> for age in (8, 15, 40):
+...     verdict = judge(np.array([60.0 - age]), ended, horizon=(0, 60))
+...     print(f"{age} s: doubtful={verdict.doubtful}, overdue={verdict.overdue}")
+8 s: doubtful=0, overdue=0
+15 s: doubtful=1, overdue=0
+40 s: doubtful=0, overdue=1
+
+An age of 8 s is normal, because it is less than twice the longest duration. The fitted tail says
+that 1 in 2,400 healthy requests exceeds 15 s, which could still happen to one of the dozens that
+started early enough. Only 1 in 23,000 exceeds 40 s, so that request is stuck.
+
 If the simulation can be continued, the heuristic triggers a drain phase, whose verdict may replace
 it (see `drain_results`). For imported telemetry, and for simulations that the user drives directly,
 the heuristic is final.
@@ -24,10 +41,10 @@ stalled (a *standstill*), and all of its in-flight work is stuck.
 
 Aggregates do not keep individual ages, so `estimate` applies the rule to the mean age.
 
-The docstring of each threshold reports the effect of halving, doubling or removing it in a trial on
-873 groups with in-flight work, 339 of which had lost some. The groups came from 500 healthy queues,
-300 queues that hang or lose responses late in the run, 300 runs of random systems and 60 runs of
-ordinary programs.
+The thresholds are empirical. The docstring of each reports the effect of halving, doubling or
+removing it in a trial on 873 groups with in-flight work, 339 of which had lost some. The groups
+came from 500 healthy queues, 300 queues that hang or lose responses late in the run, 300 runs of
+random systems and 60 runs of ordinary programs.
 """
 
 from __future__ import annotations
@@ -248,6 +265,8 @@ def estimate(work: Counted, horizon: tuple[float, float], groups: int = 1) -> Op
 
     silence = now - work.last_end
     is_silent = work.last_start >= work.last_end and silence > _SILENT_INTERVALS * work.interval
+    # If work has piled up at a steady rate, the oldest item has about twice the mean age. Any
+    # silence before that item started was idle time, not a stall.
     is_long = _is_clearly_a_standstill(min(silence, 2 * mean_age), usual, horizon)
     if is_silent and (is_overdue or is_long):
         return OpenWork(work.open, work.last_end, total_age)
@@ -328,6 +347,8 @@ class _Tail(NamedTuple):
         fitted = self.longest[: min(_TAIL_SAMPLE_SIZE, self.size // 2 + 1)]
         least = fitted[-1]
         index = max(len(fitted) / (np.log(fitted / least).sum() + 1 / 2), 1)
+        # Up to `least`, use the observed share. Beyond it, extrapolate with the power law: with an
+        # index of 2, twice the age is a quarter as likely. Negation makes `longest` ascending.
         longer = np.searchsorted(-self.longest, -np.minimum(ages, least), side="right")
         shares: Floats = longer / (self.size + 1) * (least / np.maximum(ages, least)) ** index
         return shares
@@ -360,6 +381,8 @@ def _overdue_since_overtaken(open_starts: Floats, ended: Ended, now: float, chan
         return 0
     order = np.argsort(starts, kind="stable")
     starts, ends, durations = starts[order], ended.times[order], ended.durations[order]
+    # The reversed running minimum is the first end among an item and all later ones. Ends of [9, 3,
+    # 4] become [3, 3, 4]: the first item was overtaken at 3, and lagged by 6.
     first_later_end = np.minimum.accumulate(ends[::-1])[::-1]
     overtaken_at = first_later_end[np.searchsorted(starts, open_starts[open_starts < starts[-1]])]
     # Work that was never overtaken has no lag, so add the median duration as a tolerance.
@@ -405,6 +428,7 @@ def _cap_worst_episode(starts: Floats, durations: Floats) -> Floats:
 
     def cap_without(first: int, last: int) -> float:
         before, after = fast[fast < first], fast[fast > last]
+        # Without a fast item after it, the episode is not over, and may be the new normal.
         if not len(after):
             return math.inf
         earlier = before[-1] + 1 if len(before) else 0
@@ -418,6 +442,8 @@ def _cap_worst_episode(starts: Floats, durations: Floats) -> Floats:
     others = np.sort(durations[durations > cap])[:-1]
     possible = np.searchsorted(starts, (starts + durations).max() - others, side="right")
     within_stall = np.minimum(possible, last + 1) - first
+    # The product is the probability that all of them started within the stall by coincidence. If
+    # that is plausible, they are evidence of a heavy tail, so only the longest item is set aside.
     if np.prod(within_stall.clip(1) / possible.clip(1)) >= _FALSE_ALARM_RATE:
         cap = cap_without(worst, worst)
     capped: Floats = np.minimum(durations, cap)
@@ -432,6 +458,7 @@ def _stall_around(worst: int, starts: Floats, ends: Floats) -> tuple[int, int]:
     keep getting shorter.
     """
     all_ended = np.maximum.accumulate(ends)
+    # The stall begins with the first item that was still in flight halfway through `worst`.
     first = min(int(np.searchsorted(all_ended, (starts[worst] + ends[worst]) / 2)), worst)
     end, length = ends[worst], ends[worst] - starts[worst]
     while True:
@@ -502,12 +529,14 @@ def _judge_mean_age(
     """Return whether in-flight work of this mean age is unusually old, and whether it is stuck."""
     pause = now - work.last_start
     if mean_age < pause + work.interval * work.open:  # it may all be behind the oldest
+        # Evenly spaced ages from `pause` up to this value have the given mean.
         ages = np.array([2 * mean_age - pause])
     else:
         ages = np.full(min(work.open, _ESTIMATE_SAMPLE_SIZE), mean_age)
     old_ranks = _unusually_old(ages, tail)
     if not len(old_ranks):
         return False, False
+    # As in `_judge_ages`, but the start times are unknown, so assume that they are evenly spaced.
     every_age = np.linspace(now - work.first_start, pause, _ESTIMATE_SAMPLE_SIZE)
     of_earlier = tail.share_beyond(every_age[every_age > ages[0]]).sum() / _ESTIMATE_SAMPLE_SIZE
     expected = of_earlier * work.started + tail.share_beyond(ages).cumsum()
