@@ -184,7 +184,7 @@ def test_standstill_of_one_client_vetoes_only_its_own_limits(keep):
 
     verdicts = gate({"at_least": {"success": 0.99, "robots.success": 0.99}}, two_clients)
     assert [objective.verdict for objective in verdicts.objectives] == ["met", "no verdict"]
-    assert "requests of robots stood still" in verdicts.results.cautions[0]
+    assert "`robots` requests stalled" in verdicts.results.cautions[0]
 
 
 @KEEP
