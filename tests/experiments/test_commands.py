@@ -123,7 +123,7 @@ def test_validate_names_the_line_of_a_wrong_sweep(run, vary, text):
 
 def test_validate_refuses_a_sweep_with_too_many_runs(run):
     done = run("validate", "sweep: {seeds: 600000, variants: [failing]}")
-    assert re.search(r"shop.yaml:12:\d+: sweep: 1,200,000 runs are more", done.stderr)
+    assert re.search(r"shop.yaml:12:\d+: sweep: 1,200,000 runs exceed", done.stderr)
 
 
 def test_results_are_printed_if_their_table_does_not_fit_on_the_disk(run, monkeypatch):

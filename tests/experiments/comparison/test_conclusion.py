@@ -48,7 +48,7 @@ HEADLINES = {
     "With `plan=b`, p99 latency fell from 500 ms to 100 ms, but many requests failed.": plans(
         served(0.5), served(0.5, p99=0.1)
     ),
-    "The sweep is incomplete: 1 of 2 runs gave results.": over_n(served(), Outcome("Broken")),
+    "The sweep is incomplete: 1 of 2 runs produced results.": over_n(served(), Outcome("Broken")),
 }
 
 

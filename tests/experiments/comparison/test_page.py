@@ -83,7 +83,7 @@ def test_page_names_the_changes_of_variants_and_shows_the_figures_of_single_runs
 def test_table_marks_every_difference():
     shown = text(sweep_here(lambda seed, x: x, {"x": range(9)}, seeds=2).view())
     assert shown.count("(higher)") == 8
-    assert "significant at 95 %" in shown
+    assert "significant at the 95 % level" in shown
 
 
 def test_page_counts_runs_without_a_value():

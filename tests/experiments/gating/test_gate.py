@@ -155,6 +155,8 @@ def test_command_can_be_repeated_and_replaces_its_summaries(run, tmp_path):
     assert re.search(r"web success rate at least 90 % +missed +0 of 2 .* % +3, 4", done.stdout)
     assert "`shop (failing)` failed" in (tmp_path / "gate.md").read_text()
     assert ET.parse(tmp_path / "reports/gate.xml").getroot().get("failures") == "1"
+    names = cases((tmp_path / "reports/gate.xml").read_bytes())
+    assert "success of web at least 90 %" in names  # CI servers track a test case by its name
     assert not (tmp_path / "runs").exists()
 
 
