@@ -44,7 +44,7 @@ def test_fields_of_an_absent_event_can_be_measured(run):
         ("shop.refunds", "but 'shop.refunded' was"),
         ("shop.order.piad", "but 'shop.order.paid' was"),
         ("order.paid", "but 'shop.order.paid' was"),
-        ("shop.order", r"write 'shop.order.\*\*'"),
+        ("shop.order", r"use 'shop.order.\*\*'"),
         ("shop.ordered.*", "but 'shop.order.paid' was"),
         ("circuit_breaker.opened", "no event is called"),
     ],
