@@ -13,7 +13,7 @@ import threading
 import weakref
 from collections.abc import Iterator
 from contextlib import suppress
-from itertools import pairwise
+from itertools import chain, pairwise
 from types import ModuleType, SimpleNamespace
 from typing import Any, Final
 
@@ -24,7 +24,7 @@ class LocalValues:
     """The values that one virtual thread has in all such objects."""
 
     def __init__(self) -> None:
-        self._locals = _existing()
+        self._locals = existing_locals()
         self._values: list[tuple[dict[str, Any], dict[str, Any]]] = [
             (_Local.__getattribute__(local, "__dict__"), {}) for local in self._locals
         ]
@@ -64,17 +64,22 @@ def owner_of_values() -> threading.Thread:
     return threading.current_thread()
 
 
-def _existing() -> list[Any]:
+def existing_locals() -> list[Any]:
     """Return all objects; search the heap only if the references to their classes have changed."""
     kinds = list(_kinds(_Local))
     references = sum(map(sys.getrefcount, kinds))
     found = [known() for known in _SEARCH.found]
     if references != _SEARCH.references or any(local is None for local in found):
         # The garbage collector does not list the objects that `gc.freeze` has hidden from it.
-        frozen = [*found, *_variables_of_modules()] if gc.get_freeze_count() else []
-        candidates = (*gc.get_referrers(*kinds), *frozen)
+        # Finding those in the modules is slow, but only needed once per freeze: if the marker
+        # from the previous search is still listed, nothing has been frozen since.
+        listed = gc.get_referrers(*kinds, _SEARCH)
+        is_up_to_date = any(each is _SEARCH.marker for each in listed)
+        frozen = _variables_of_modules() if not is_up_to_date and gc.get_freeze_count() else ()
+        candidates = chain(listed, found, frozen)
         found = list({id(each): each for each in candidates if type(each) in kinds}.values())
         _SEARCH.references, _SEARCH.found = references, list(map(weakref.ref, found))
+        _SEARCH.marker = [_SEARCH]
     return found
 
 
@@ -99,4 +104,4 @@ def _arguments_of(local: Any) -> tuple[tuple[Any, ...], dict[str, Any]]:
     return (), {}
 
 
-_SEARCH: Final = SimpleNamespace(references=0, found=[])
+_SEARCH: Final = SimpleNamespace(references=0, found=[], marker=None)

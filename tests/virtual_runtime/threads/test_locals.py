@@ -6,6 +6,7 @@ import weakref
 
 from foundation_lab import Simulation
 from foundation_lab.testing import virtual_time
+from foundation_lab.virtual_runtime.threads import locals as thread_locals
 from tests.virtual_runtime.blocks import in_a_thread
 
 
@@ -46,6 +47,17 @@ def test_objects_are_found_after_gc_freeze(monkeypatch):
         local.name = "main"
     with virtual_time(Simulation()):
         assert [in_a_thread(hasattr, local, "name") for local in both] == [False, False]
+
+
+def test_modules_are_searched_only_once_per_freeze(monkeypatch):
+    searches = []
+    gc.freeze()
+    first = threading.local()
+    assert first in thread_locals.existing_locals()
+    monkeypatch.setattr(thread_locals, "_variables_of_modules", lambda: searches.append(1) or ())
+    new = threading.local()
+    assert new in thread_locals.existing_locals()
+    assert not searches
 
 
 def test_heap_is_not_searched_for_each_thread(virtual, monkeypatch):

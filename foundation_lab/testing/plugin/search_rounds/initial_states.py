@@ -182,3 +182,4 @@ def _load_the_runtime() -> None:
     import_module("foundation_lab.testing.plugin.virtual_session")
     with VirtualRuntime(Trial(0).simulation(), start=0, read_cost=0).installed():
         pass
+    import_module("foundation_lab.virtual_runtime.threads.locals").existing_locals()
