@@ -112,7 +112,7 @@ def test_each_of_many_aligned_services_keeps_its_own_counts():
 def test_of_too_many_services_those_with_the_most_rows_are_correlated(monkeypatch):
     monkeypatch.setattr(compared_series, "MOST_GROUPS", 2)
     rows = pl.DataFrame({"time": range(60), "service": list("abbccc") * 10})
-    with pytest.warns(UserWarning, match="has 3 values, .* of the 2 with the most rows"):
+    with pytest.warns(UserWarning, match="has 3 values, .* the 2 largest groups"):
         pairs = analytics.correlations(rows, by="service", window=1)
     assert pairs.select("first", "second").rows() == [("b", "c")]
 
