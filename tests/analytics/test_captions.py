@@ -20,7 +20,7 @@ def names(pairs):
 def test_a_client_is_not_correlated_with_what_it_calls():
     pairs = analytics.correlations(kinds.nested().calls)
     assert names(pairs) == {"api", "db", "index"}
-    assert "Left out: readers" in caption(pairs)
+    assert "Excluded readers" in caption(pairs)
 
 
 def test_with_a_window_the_client_stays_and_the_caption_says_what_it_is():
