@@ -7,7 +7,7 @@ work in flight, which is harmless as long as that work is ordinary. It is not or
 - It is already older than the p99 latency, so it certainly belongs to the tail.
 
 The rule sees only a whole stream and an interval, so no analysis, grouping or choice of quantiles
-can change its answer. `wording.unfinished` turns that answer into caveats.
+can change its answer. `explore.wording.unfinished` turns that answer into caveats.
 """
 
 from __future__ import annotations
