@@ -135,7 +135,7 @@ def test_work_that_outlasts_the_run_leaves_open_only_the_limits_that_it_could_mi
     verdicts = gate(**values)
     assert not verdicts
     assert verdicts.headline == "shop has no verdict: requests take too long for this run to judge."
-    assert "100 % take too long" in " ".join(verdicts.results.cautions)
+    assert any("100 %" in each and "take too long" in each for each in verdicts.results.cautions)
     assert gate({"at_least": {"success": 0.95}}, **values)
     assert gate({"at_most": {"p50": 1}}, **values)
     assert not gate({"at_most": {"p99": 1}}, **values)
