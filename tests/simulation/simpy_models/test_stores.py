@@ -368,7 +368,7 @@ def test_sweep_shows_the_items_of_a_queue_and_not_its_idle_workers():
         *of_items,
         *of_workers,
     ]
-    assert "Of the items in it, only 40 % (clerks=1) were taken" in results.cautions[0]
+    assert "Only 40 % (clerks=1) of the items in it were taken" in results.cautions[0]
 
 
 def test_find_counts_the_items_that_were_never_taken():
