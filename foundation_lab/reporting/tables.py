@@ -83,7 +83,7 @@ def _with_measured_latencies(clients: Table, recording: Recording, summary: Summ
         for name in LATENCIES:
             value = getattr(metrics, name)
             cells[METRICS[name].label] = None if math.isnan(value) else value
-        rows.append(tuple(cells.values()))
+        rows.append(tuple(cells[heading] for heading in headings))
     return clients._replace(rows=tuple(rows))
 
 

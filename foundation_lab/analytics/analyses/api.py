@@ -2,13 +2,9 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable
 from dataclasses import replace
 from functools import partial
-from typing import Any, Literal, TypeAlias
-
-import polars as pl
-from numpy.typing import ArrayLike
+from typing import Literal
 
 from foundation_lab._interface.suggestions import explains_keywords
 from foundation_lab.analytics.analyses import referrals
@@ -17,12 +13,10 @@ from foundation_lab.analytics.analyses.correlations import analysis as _correlat
 from foundation_lab.analytics.analyses.percentiles import analysis as _percentiles
 from foundation_lab.analytics.analyses.trends import analysis as _trends
 from foundation_lab.analytics.explore.dispatch import study_of
-from foundation_lab.analytics.explore.query import Data, Names, Query, as_names
+from foundation_lab.analytics.explore.query import Data, Failed, Names, Query, as_names
 from foundation_lab.analytics.explore.result import Analysis
 from foundation_lab.analytics.stats.quantiles import NumberList, as_quantiles, quantile_names
 from foundation_lab.clock import Moment
-
-Failed: TypeAlias = str | pl.Expr | ArrayLike | Callable[[Any], Any] | None
 
 
 @explains_keywords

@@ -2,10 +2,13 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from dataclasses import dataclass, field
 from datetime import datetime
 from typing import Any, Final, TypeAlias
+
+import polars as pl
+from numpy.typing import ArrayLike
 
 from foundation_lab.analytics.explore.subjects import Label
 from foundation_lab.analytics.explore.user_call import UserCall
@@ -19,6 +22,7 @@ from foundation_lab.recording import dataframes
 
 Data: TypeAlias = Rows[Any] | Runs[Any] | Sweep
 Names: TypeAlias = str | Sequence[str] | None
+Failed: TypeAlias = str | pl.Expr | ArrayLike | Callable[[Any], Any] | None
 
 STREAM: Final = "stream"
 SERIES: Final = "series"

@@ -54,6 +54,11 @@ class PlotData(NamedTuple):
     quantity: str
     columns: Sequence[tuple[str, str]] = ()
 
+    @property
+    def title(self) -> str:
+        """The name of the analysis as a heading."""
+        return self.analysis.replace("_", " ").capitalize()
+
 
 @dataclass(frozen=True, eq=False, repr=False)
 class Analysis(Tabular):

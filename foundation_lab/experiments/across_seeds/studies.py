@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections.abc import Callable, Hashable
 from dataclasses import replace
 from functools import partial
 from typing import TYPE_CHECKING, Any, Final, NamedTuple, TypeAlias
@@ -33,7 +33,7 @@ class _Examined(NamedTuple):
 
 
 _Examiner: TypeAlias = Callable[[Source], Any]
-_Studies: TypeAlias = dict[tuple[Query, _Examiner], Study[_Examined]]
+_Studies: TypeAlias = dict[tuple[Query, Hashable], Study[_Examined]]
 
 _STUDIES: Final[WeakKeyDictionary[Results, _Studies]] = WeakKeyDictionary()
 
@@ -43,9 +43,10 @@ def study_of_sweep(
 ) -> Study[Summary]:
     """Return the summaries for one analysis. Runs that it rejects are skipped, with a caveat."""
     studies = _STUDIES.setdefault(results, {})
-    if (query, examine) not in studies:
-        studies[query, examine] = _rerun(results, query, examine)
-    whole: Study[Any] = studies[query, examine]
+    key = (query, _identity(examine))
+    if key not in studies:
+        studies[key] = _rerun(results, query, examine)
+    whole: Study[Any] = studies[key]
     variants, errors = [], []
     for variant in whole.variants:
         summaries = [run.summary for run in variant.replicates]
@@ -56,6 +57,13 @@ def study_of_sweep(
         raise errors[0]
     skipped = [f"{count_text(len(errors), 'run')} could not be analysed: {e}" for e in errors[:1]]
     return replace(whole, variants=variants, cautions=[*whole.cautions, *skipped])
+
+
+def _identity(examine: _Examiner) -> Hashable:
+    """Return a cache key for a function. Two partials are never equal, so compare their parts."""
+    if isinstance(examine, partial):
+        return examine.func, examine.args, *examine.keywords.items()
+    return examine
 
 
 def _rerun(results: Results, query: Query, examine: _Examiner) -> Study[_Examined]:

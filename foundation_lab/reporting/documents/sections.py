@@ -247,7 +247,7 @@ def _in_cells(item: Any, title: str) -> tuple[str, list[Table]]:
     """Return what a workbook has of an item: a text, and tables."""
     if isinstance(item, Analysis):
         words = replace(item._card.without_advice(), table=TextTable())
-        return plain(words.text()), [table_of(item.frame, item._plot.analysis.capitalize())]
+        return plain(words.text()), [table_of(item.frame, item._plot.title)]
     if isinstance(item, Changes):
         item = comparison(item)
     if isinstance(item, View) and item.opening is not None:

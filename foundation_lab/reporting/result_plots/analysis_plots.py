@@ -10,9 +10,10 @@ import polars as pl
 
 from foundation_lab.analytics.display import About, described, statistics_of
 from foundation_lab.analytics.explore.study import ROW_UNIT
+from foundation_lab.analytics.explore.wording.phrases import column_label
 from foundation_lab.formatting import unit_of
 from foundation_lab.presentation.prose import plain
-from foundation_lab.presentation.values import NUMBER, PER_SECOND, SECONDS, SHARE
+from foundation_lab.presentation.values import NUMBER, PER_SECOND, SECONDS, SHARE, TEXT
 from foundation_lab.reporting.drawing.canvas import empty_chart
 from foundation_lab.reporting.drawing.chart import Axis
 from foundation_lab.reporting.drawing.marks import Line, Marker, period
@@ -39,19 +40,21 @@ _LEAST_HEIGHT: Final = 140
 def analysis_chart(result: Analysis) -> Chart:
     """Return the chart of a result, with its headline as the title."""
     data, card = result._plot, result._card.without_advice()
-    title = data.analysis.capitalize()
+    has_numbers = len(result.frame) > 0 and any(unit != TEXT for _, unit in data.columns)
     if data.curves:
         chart = _over_time(data)
     elif data.analysis == "percentiles" and len(result.frame):
         chart = _percentiles(result.frame, data)
     elif data.analysis == "breakdown" and len(result.frame):
         chart = breakdown_chart(result.frame, data)
-    elif result.outcome is None and len(result.frame):
+    elif result.outcome is None and has_numbers:
         chart = _bars(result.frame, data)
     else:
-        chart = empty_chart(title, "There are no values to plot.")
+        chart = empty_chart(data.title, "There are no values to plot.")
     notes = tuple(filter(None, map(plain, [*card.cautions, *card.footer, *chart.notes])))
-    return replace(chart, title=title, finding=plain(card.headline).removesuffix("."), notes=notes)
+    return replace(
+        chart, title=data.title, finding=plain(card.headline).removesuffix("."), notes=notes
+    )
 
 
 def _percentiles(frame: pl.DataFrame, data: PlotData) -> Chart:
@@ -77,10 +80,17 @@ def _percentiles(frame: pl.DataFrame, data: PlotData) -> Chart:
 def _bars(frame: pl.DataFrame, data: PlotData) -> Chart:
     """Draw a descriptive analysis that has no plot of its own, with a panel for each column."""
     row_unit = data.units[0] if len(set(data.units)) == 1 else NUMBER
-    units = {name: row_unit if unit == ROW_UNIT else unit for name, unit in data.columns}
-    seconds = [name for name, unit in units.items() if unit == SECONDS]
-    about = About(groups=("name",), seconds=() if data.scope.write.in_model_time else seconds)
-    return figures_of_groups(frame.select(*units, name=pl.Series(data.names)), about, None)
+    columns, seconds = [pl.Series("_subject", data.names)], []
+    for name, declared in data.columns:
+        label, unit = column_label(name), row_unit if declared == ROW_UNIT else declared
+        if unit == SHARE:
+            columns.append((100 * frame[name]).alias(f"{label} (%)"))
+        else:
+            columns.append(frame[name].alias(label))
+        if unit == SECONDS and not data.scope.write.in_model_time:
+            seconds.append(label)
+    about = About(groups=("_subject",), seconds=seconds)
+    return figures_of_groups(pl.DataFrame(columns), about, None)
 
 
 def _over_time(data: PlotData) -> Chart:

@@ -5,6 +5,10 @@ import pytest
 import simpy
 
 from foundation_lab import lab
+from foundation_lab.analytics.explore.dispatch import study_of
+from foundation_lab.analytics.explore.query import Query
+from foundation_lab.analytics.explore.study import Row
+from foundation_lab.presentation.values import SHARE, TEXT
 from tests.manual.blocks import blocks_of
 from tests.reporting.pages import sheets
 
@@ -67,3 +71,18 @@ def test_result_becomes_a_sheet_of_a_workbook(jitter, tmp_path):
     lab.report(lab.run("first_run", until=2), path, sections=[jitter(LOG)])
     rows = [row for sheet in sheets(path).values() for row in sheet]
     assert pytest.approx([2, 0.15]) in [row[1:3] for row in rows]
+
+
+def result_with(columns, values):
+    study = study_of("slow_share", LOG, Query(), lambda source: {source.subjects[0].label: None})
+    rows = [Row(variant, label, values, label.unit) for variant, label, _ in study.by_subject(dict)]
+    return study.result("slow_share", "a headline", columns, rows)
+
+
+def test_fraction_is_drawn_as_a_percentage_and_text_is_omitted():
+    result = result_with({"name": TEXT, "too_slow": SHARE}, {"name": "x", "too_slow": 0.25})
+    assert list(bars(result).values()) == [25]
+
+
+def test_result_with_only_text_has_an_empty_plot():
+    assert lab.plot(result_with({"grade": TEXT}, {"grade": "A"})).data == ()

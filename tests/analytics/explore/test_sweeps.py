@@ -1,10 +1,13 @@
 """Intervals and cautions for sweeps whose runs are written by hand."""
 
+from unittest.mock import Mock
+
 import numpy as np
 import pytest
 
 from foundation_lab import analytics, lab
 from foundation_lab.analytics.analyses.correlations.wording import on_doubt
+from foundation_lab.experiments.across_seeds import studies
 from foundation_lab.recording.aggregates import intervals
 from foundation_lab.recording.aggregates.sketch import Sample
 from tests.experiments.models import sweep_here
@@ -34,3 +37,12 @@ def test_only_an_undecided_correlation_has_a_caution(spreads, outcome):
     assert found.outcome == outcome
     has_caution = on_doubt(is_sweep=True).statement in " ".join(found.cautions).lower()
     assert has_caution is (outcome == "undecided")
+
+
+def test_an_analysis_with_bound_arguments_reruns_a_sweep_once_for_each(monkeypatch):
+    reruns = Mock(wraps=studies.repeat)
+    monkeypatch.setattr(studies, "repeat", reruns)
+    results = lab.sweep("first_run", seeds=2, until=1, workers=0)
+    for stream in (None, "shop", None, "shop"):
+        lab.breakdown(results, stream=stream)
+    assert reruns.call_count == 2
