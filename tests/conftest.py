@@ -176,7 +176,6 @@ NEEDS = ("browser", "server", "download", "trials")
 
 FIRST = (
     "tests/virtual_runtime/threads/test_preexisting_locks.py",  # waits for leftover threads
-    "tests/simulation/asyncio_loop/clocks/test_kept_times.py",  # searches the whole heap
     "tests/testing/plugin/",  # these two fork the process, with all its memory
     "tests/testing/race_search/",
 )
