@@ -1,6 +1,6 @@
 import pytest
 
-from foundation_lab.testing.following import real_time
+from foundation_lab.testing.following import real_time, real_work
 
 
 class Wall:
@@ -20,7 +20,14 @@ class Wall:
 
 
 @pytest.fixture
-def wall(monkeypatch):
+def wall(wall_with_children, earlier_threads_are_hidden):
+    """For tests without child processes. Listing those in each of thousands of polls is slow."""
+    earlier_threads_are_hidden.setattr(real_work, "child_processes", set)
+    return wall_with_children
+
+
+@pytest.fixture
+def wall_with_children(monkeypatch):
     wall = Wall()
     monkeypatch.setattr(
         real_time, "CLOCKS", {"perf_counter": lambda: wall.now, "sleep": wall.sleep}

@@ -299,7 +299,7 @@ def test_waits_for_idle_or_unrelated_threads_leave_the_clock_to_a_later_model(si
     assert sim.now == 0
 
 
-def test_refutation_warns_of_a_child_process_that_its_block_starts(wall):
+def test_refutation_warns_of_a_child_process_that_its_block_starts(wall_with_children):
     if sys.platform != "linux":
         pytest.skip("only Linux lists the children that `subprocess` starts")
     command = [sys.executable, "-S", "-c", "import sys; sys.stdin.read()"]
