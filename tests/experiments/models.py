@@ -6,7 +6,8 @@ import threading
 from functools import partial
 from pathlib import Path
 
-import numpy as np
+from numpy import minimum
+from numpy.random import default_rng
 
 from foundation_lab import Backend, Simulation, Workload, exponential, lab, poisson
 
@@ -58,6 +59,8 @@ def troubled(folder, trouble, seed, slots):
 
 def waits(seed, count, arrivals=0.8, services=1.0):
     """Return the waits in an M/M/1 queue that starts empty (Lindley's recursion)."""
-    draw = np.random.default_rng(seed).standard_exponential
-    walk = np.cumsum(draw(count) / services - draw(count) / arrivals)
-    return walk - np.minimum.accumulate(np.minimum(walk, 0))
+    # Each run pickles its model. For a function that names a package, such as `np`, cloudpickle
+    # scans all of `sys.modules`, which in this suite takes longer than the run.
+    draw = default_rng(seed).standard_exponential
+    walk = (draw(count) / services - draw(count) / arrivals).cumsum()
+    return walk - minimum.accumulate(minimum(walk, 0))

@@ -11,6 +11,7 @@ from functools import partial
 
 import numpy as np
 import pytest
+from numpy import quantile  # see `waits`
 from scipy import stats
 
 from foundation_lab import lab
@@ -86,7 +87,7 @@ def test_many_equal_settings_are_not_marked():
 
 
 def p99_wait(repetition, seed, size):
-    return np.quantile(waits([repetition, seed], 5000, 0.7, 0.85 + 0.03 * size), 0.99)
+    return quantile(waits([repetition, seed], 5000, 0.7, 0.85 + 0.03 * size), 0.99)
 
 
 @pytest.mark.timeout(600)
