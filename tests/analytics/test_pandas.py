@@ -259,6 +259,7 @@ def assert_same(found, expected, origin=None):
 
 
 @pytest.mark.parametrize("name", [*OF_CALLS, *OF_OTHER_FRAMES])
+@pytest.mark.grid
 def test_every_form_of_a_frame_gives_the_same_values(name):
     for title, form in FORMS.items():
         found, expected = run(name, form), expected_of(name)

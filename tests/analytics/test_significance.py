@@ -56,6 +56,7 @@ def assert_rare(trial, level=0.05):
 
 
 @pytest.mark.parametrize("kind", [*NOISE, "queue"])
+@pytest.mark.grid
 def test_equal_runs_rarely_differ(kind):
     def trial(chance):
         runs = (frame(NOISE.get(kind, waits)(chance, 5000)) for _ in range(2))
@@ -89,6 +90,7 @@ def test_interval_of_a_percentile_of_waits_holds_the_closed_form():
 
 
 @pytest.mark.parametrize("kind", NOISE)
+@pytest.mark.grid
 def test_noise_rarely_has_a_change_point(kind):
     assert_rare(lambda chance: bool(changes(NOISE[kind](chance, 200))))
 
@@ -114,6 +116,7 @@ STEPS = {
 
 
 @pytest.mark.parametrize("kind", STEPS)
+@pytest.mark.grid
 def test_step_is_found_as_often_as_by_plain_least_squares(kind):
     def trial(chance):
         values = STEPS[kind](chance)
@@ -135,12 +138,14 @@ def move_together(first, second):
 
 
 @pytest.mark.parametrize("kind", [*NOISE, "queue"])
+@pytest.mark.grid
 def test_independent_series_rarely_move_together(kind):
     noise = NOISE.get(kind, waits)
     assert_rare(lambda chance: move_together(noise(chance, 200), noise(chance, 200)))
 
 
 @pytest.mark.parametrize("kind", NOISE)
+@pytest.mark.grid
 def test_series_with_a_common_part_move_together(kind):
     def trial(chance):
         common, own = (NOISE[kind](chance, 200) for _ in range(2))

@@ -61,6 +61,7 @@ SHAPES = (
 
 
 @pytest.mark.parametrize("shape", SHAPES)
+@pytest.mark.grid
 def test_bottleneck_of_each_shape_is_the_best_to_double(program, shape):
     bottlenecks = program("bottlenecks")
     expected = bottlenecks.NONE if shape == "healthy" else bottlenecks.BEST

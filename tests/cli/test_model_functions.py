@@ -32,6 +32,7 @@ def typed(line, folder):
 
 @pytest.mark.parametrize("model", [f"{SHOP} --until 6 --set tills=3", f"monday --model {SHOP}"])
 @pytest.mark.parametrize("command", COMMANDS)
+@pytest.mark.grid
 def test_command_takes_a_function_or_its_run(folder, command, model):
     done = typed(f"{command.format(model)} --seed 4 --set rate=5 --set api_key={KEY}", folder)
     assert done.returncode == 0, done.stderr

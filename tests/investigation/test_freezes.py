@@ -57,6 +57,7 @@ def traced(frozen, workers, *, opened=2, has_gateway=False, has_db_spans=False):
         ("postgresql", 99, 2),
     ],
 )
+@pytest.mark.grid
 def test_the_one_that_stood_still_is_named(frozen, workers, opened, more, tmp_path):
     found = analytics.investigate(traced(frozen, workers, opened=opened, **more).read(tmp_path))
     assert found.incidents["service"].to_list() == [frozen], found

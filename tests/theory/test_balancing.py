@@ -35,6 +35,8 @@ WARM_UP = 500.0
 UNTIL = 2100.0
 """Seconds; the mean service time is one second."""
 
+SHORT = {"warm_up": 80, "until": 330}
+
 
 @cache
 def lengths(
@@ -59,7 +61,7 @@ def lengths(
 
     sim.process(look(), daemon=True)
     # With least_loaded, a shorter run is enough, because queues reach their steady state quickly.
-    sim.run(until=900 if algorithm == "least_loaded" else until)
+    sim.run(until=min(900, until) if algorithm == "least_loaded" else until)
     sim.check_invariants()
     return means, tails
 
@@ -71,7 +73,7 @@ def supermarket(k: int, choices: int = 2) -> float:
 
 
 def test_short_run_with_two_choices_agrees_with_the_supermarket_model() -> None:
-    _, tails = lengths("power_of_two", 1, warm_up=80, until=330)
+    _, tails = lengths("power_of_two", 1, **SHORT)
     assert all(agrees(tails[k], supermarket(k), 0.8, 10) for k in (1, 2, 3))
 
 
@@ -79,7 +81,7 @@ def test_short_run_with_two_choices_agrees_with_the_supermarket_model() -> None:
 @pytest.mark.parametrize(
     ("algorithm", "choices", "seed"), [("random", 1, 2), ("power_of_two", 2, 1)], ids=["one", "two"]
 )
-@pytest.mark.grid
+@pytest.mark.trials
 def test_queue_length_distribution_agrees_with_the_supermarket_model(
     algorithm: str, choices: int, seed: int, k: int
 ) -> None:
@@ -87,6 +89,7 @@ def test_queue_length_distribution_agrees_with_the_supermarket_model(
     assert agrees(tails[k], supermarket(k, choices), 0.8, 20)
 
 
+@pytest.mark.trials
 def test_mean_queue_length_agrees_with_the_supermarket_model() -> None:
     two = sum(supermarket(k) for k in range(1, 60))
     assert two == pytest.approx(2.353, abs=0.001)
@@ -94,9 +97,12 @@ def test_mean_queue_length_agrees_with_the_supermarket_model() -> None:
     assert agrees(lengths("random", 2)[0], RHO / (1 - RHO), 0.8, 20)
 
 
-def test_more_choices_give_shorter_queues() -> None:
+@pytest.mark.parametrize(
+    "period", [SHORT, pytest.param({}, marks=pytest.mark.trials)], ids=["short", "long"]
+)
+def test_more_choices_give_shorter_queues(period: dict[str, float]) -> None:
     best, two, one = (
-        confidence_interval(batch_means(lengths(algorithm, seed)[0]), confidence=0.999)
+        confidence_interval(batch_means(lengths(algorithm, seed, **period)[0]), confidence=0.999)
         for algorithm, seed in (("least_loaded", 3), ("power_of_two", 1), ("random", 2))
     )
     assert best.high < two.low

@@ -20,8 +20,18 @@ QUICK = range(3)
 SEEDS = range(*map(int, os.environ.get("RANDOM_TWINS", "0:9").split(":")))
 COSTLY = ("change", "gate")
 
+
+def default_seed(name):
+    """Return the quick seed on which a way runs by default.
+
+    Three successive ways share a seed, so that `questions_for` asks each costly question about it.
+    """
+    seeds = [seed for seed in QUICK if WAYS[name].needs <= draw_system(seed, slow=True).traits]
+    return seeds[list(WAYS).index(name) // 3 % len(seeds)]
+
+
 TWINS = [
-    pytest.param(seed, name, marks=() if seed in QUICK else pytest.mark.trials)
+    pytest.param(seed, name, marks=() if seed == default_seed(name) else pytest.mark.trials)
     for seed in SEEDS
     for name, way in WAYS.items()
     if way.needs <= draw_system(seed, slow=True).traits

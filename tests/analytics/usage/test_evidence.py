@@ -19,6 +19,7 @@ from tests.analytics.usage.plant import Plant
 @pytest.mark.parametrize(
     ("painting", "fitting", "expected"), [(3, 1, "frames"), (1.9, 3, "painted"), (1, 1, None)]
 )
+@pytest.mark.grid
 def test_surplus_part_and_its_line_are_never_the_bottleneck(
     painting, fitting, expected, order, room
 ):

@@ -48,6 +48,7 @@ def cautions(until=60, **values):
     ("resource", "name"),
     [("backend", "db"), ("pool", "pool"), ("lock", "lock"), ("consumer", "consumers of jobs")],
 )
+@pytest.mark.grid
 def test_saturated_resource_is_named_and_a_quiet_one_is_not(resource, name, keep):
     assert f"The utilisation of {name} was 9" in cautions(load=1, keep=keep, resource=resource)
     assert cautions(load=0.4, keep=keep, resource=resource) == ""

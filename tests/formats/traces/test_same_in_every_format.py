@@ -44,6 +44,7 @@ def as_otlp(tmp_path_factory):
 
 
 @pytest.mark.parametrize("writer", WRITERS)
+@pytest.mark.grid
 def test_format_gives_the_calls_and_the_answer_of_otlp(as_otlp, writer, tmp_path):
     spans, expected, answer = as_otlp[writer is not write.zipkin]  # Zipkin has no links
     recording = spans.read(tmp_path, writer)

@@ -54,5 +54,6 @@ def check(seed):
 
 
 @pytest.mark.parametrize("seed", range(60))
+@pytest.mark.grid
 def test_journeys_equal_the_stopwatches_of_the_model(seed):
     check(seed)

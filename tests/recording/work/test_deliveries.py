@@ -19,6 +19,7 @@ def published(spans, count=200):
 @pytest.mark.parametrize(
     "key", ["destination.name", "source.name", "consumer.group.name", "kafka.consumer_group", None]
 )
+@pytest.mark.grid
 def test_subscriptions_of_one_service_are_told_apart(key, tmp_path):
     spans = Spans()
     for now, sent in published(spans):

@@ -48,11 +48,14 @@ def test_p_value_of_a_long_series_agrees_with_the_mann_kendall_formula() -> None
     assert trend(series(values)).p_value == pytest.approx(expected, rel=1e-6)
 
 
-def test_false_positive_rate_matches_the_confidence_level() -> None:
+@pytest.mark.parametrize(
+    ("count", "fewest", "most"), [(80, 1, 10), pytest.param(400, 8, 34, marks=pytest.mark.trials)]
+)
+def test_false_positive_rate_matches_the_confidence_level(count, fewest, most) -> None:
     rng = np.random.default_rng(SEED)
-    found = [trend(series(rng.normal(size=30).tolist())).direction for _ in range(400)]
+    found = [trend(series(rng.normal(size=30).tolist())).direction for _ in range(count)]
     false_alarms = sum(direction != "none" for direction in found)
-    assert 8 <= false_alarms <= 34  # binomial(400, 0.05): mean 20, three standard deviations 13
+    assert fewest <= false_alarms <= most  # about three standard deviations around 5 %
 
 
 def test_slope_is_robust_to_an_outlier() -> None:
