@@ -86,7 +86,7 @@ def test_frame_and_diagram_have_the_same_filters(recording, filters, times):
 
 @pytest.mark.parametrize("name", ["agent", "request"])
 def test_unknown_name_in_a_filter_is_refused(recording, name):
-    with pytest.raises(ValueError, match=f"{name}='zoe'; give"):
+    with pytest.raises(ValueError, match=f"No messages found for {name}='zoe'"):
         sequence_diagram(recording, **{name: "zoe"})
 
 
