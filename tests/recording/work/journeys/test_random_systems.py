@@ -12,7 +12,7 @@ from tests.recording.work.journeys.systems import System
 
 FIRST, LAST = map(int, os.environ.get("RANDOM_JOURNEYS", "0:12").split(":"))
 
-pytestmark = pytest.mark.parametrize("seed", range(FIRST, LAST))
+pytestmark = [pytest.mark.parametrize("seed", range(FIRST, LAST)), pytest.mark.grid]
 
 
 @cache
