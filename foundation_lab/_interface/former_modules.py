@@ -120,6 +120,7 @@ MOVED: Final = {
     "reporting.of_results": "reporting.result_plots",
     "reporting.of_results.guesses": "reporting.result_plots.inference",
     "reporting.picture": "reporting.svg",
+    "reporting.picture.inline": "reporting.views.inline",
     "reporting.picture.shades": "reporting.svg.colour_scale",
     "reporting.summary": "summary",
     "reporting.svg.placing": "reporting.svg.coordinates",

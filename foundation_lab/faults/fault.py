@@ -133,7 +133,7 @@ def number_is_wrong(name: str, value: float, *, zero: bool = False) -> Iterator[
 
 
 def seconds_are_wrong(
-    name: str, value: float | Distribution | None, *, zero: bool = True
+    name: str, value: float | str | Distribution | None, *, zero: bool = True
 ) -> Iterator[Wrong]:
     """Return an error if a number of seconds is invalid; distributions are always valid."""
     if isinstance(value, str):

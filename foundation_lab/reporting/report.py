@@ -540,7 +540,7 @@ def _picture(evidence: Evidence, clock: Clock) -> list[Section]:
 
 def _drawn(anchor: str, chart: Chart, evidence: Evidence, clock: Clock) -> Section:
     """Return a chart on the page's clock, with the incidents that the page lists."""
-    from foundation_lab.reporting.svg.inline import inline
+    from foundation_lab.reporting.views.inline import inline
 
     if not chart.marks:
         return Section(anchor, chart.title, "<p>There is no data.</p>")

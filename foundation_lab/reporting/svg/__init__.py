@@ -3,8 +3,8 @@
 Start with `frame`, which draws the contents of a panel at any size.
 
 - `page`: arranges panels in a single image, for exported notebooks and the documentation.
-- `inline`: arranges the same panels in HTML with zoom and tooltips, for reports.
 - `elements`: basic shapes, colours and text escaping.
-- `panels`, `time_axis`: the HTML axes, bands and legends that `inline` shares with the views.
+- `panels`, `time_axis`: the HTML axes, bands and legends of views and of a report's charts,
+  which `views.inline` assembles.
 - `paths`: compact curves for the sliders of a sweep.
 """

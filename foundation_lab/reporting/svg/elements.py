@@ -14,6 +14,9 @@ if TYPE_CHECKING:
 
     from foundation_lab.reporting.drawing.marks import Dash, Edge, Side, Symbol
 
+PICTURE_WIDTH: Final = 900
+"""The pixels of a picture, which is about the width of a notebook's cell."""
+
 _FILL_OPACITY: Final = 0.45
 """The opacity of the area below a line, through which the grid and faults remain visible."""
 

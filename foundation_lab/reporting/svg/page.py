@@ -14,7 +14,6 @@ from foundation_lab.reporting.svg.coordinates import Plot, plots_of
 from foundation_lab.reporting.svg.elements import text
 from foundation_lab.reporting.svg.frame import Frame
 from foundation_lab.reporting.svg.legend import KEY_WIDTH, keys_of
-from foundation_lab.reporting.views.view import PICTURE_WIDTH
 
 _X_TICKS: Final = 8
 _Y_TICKS: Final = 6
@@ -80,7 +79,7 @@ def picture(chart: Chart) -> str:
     """Return a chart as an SVG document. It is dark where a dark colour scheme is preferred."""
     chart = with_incidents_drawn(with_heading_wrapped(chart))
     plots = plots_of(chart)
-    width = chart.width or PICTURE_WIDTH
+    width = chart.width or elements.PICTURE_WIDTH
     whole = _area_of_panels(chart, plots, width)
     legend, height = _legend(chart, width, whole.bottom + _LEGEND_BELOW)
     title_x = min(whole.left, USUAL_MARGINS.left)

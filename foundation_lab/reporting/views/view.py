@@ -16,7 +16,7 @@ from foundation_lab.output.ownership import VIEW
 from foundation_lab.output.pages import write_page
 from foundation_lab.output.reservation import expanded, reserved
 from foundation_lab.presentation.markup import inline
-from foundation_lab.reporting.svg.elements import safe
+from foundation_lab.reporting.svg.elements import PICTURE_WIDTH, safe
 from foundation_lab.reporting.workbook import workbook
 
 if TYPE_CHECKING:
@@ -27,8 +27,6 @@ if TYPE_CHECKING:
     from foundation_lab.presentation.card import Card
     from foundation_lab.reporting.tables import Table
 
-PICTURE_WIDTH: Final = 900
-"""The pixels of a picture, which is about the width of a notebook's cell."""
 
 MESSAGE_HEIGHT: Final = 50
 """The pixels of a view that has one sentence instead of a figure."""

@@ -9,7 +9,7 @@ from foundation_lab.reporting.drawing.chart import Axis, Chart, Panel
 from foundation_lab.reporting.drawing.marks import Line
 from foundation_lab.reporting.palette import BLUE
 from foundation_lab.reporting.plotly.figure import figure_of
-from foundation_lab.reporting.svg.inline import inline
+from foundation_lab.reporting.views.inline import inline
 
 
 def stack(count):
