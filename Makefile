@@ -5,6 +5,7 @@ BIN ?= $(if $(wildcard .venv/bin/python),.venv/bin/,)
 MANUAL_TESTS = tests/manual tests/test_readme.py tests/cli/test_examples.py \
                tests/agents/recipes/test_recipes.py tests/collecting/test_real_sdk.py
 WITHOUT_MANUAL = $(addprefix --deselect ,$(MANUAL_TESTS))
+ONLY_TRIALS = trials and not (browser or server or download)
 
 # The README's examples, and the tests that touch the system: child processes, signals, files,
 # encodings, sockets and the plugin. The first list is the short part that CI runs under Wine.
@@ -33,7 +34,7 @@ ACTIONLINT = $(or $(XDG_CACHE_HOME),$(HOME)/.cache)/foundation_lab/actionlint
 .DEFAULT_GOAL := help
 .PHONY: help setup core run check static format format-check lint types pyright contracts sleeps test test-special \
         test-manual test-light test-downloads test-newer test-internals test-windows test-windows-short workflows \
-        release-check test-newer-all search verdicts coverage coverage-report floors latest bench docs manual outputs approve gallery \
+        release-check test-trials floors-all test-newer-all search verdicts coverage coverage-report floors latest bench docs manual outputs approve gallery \
         check-service check-analysis check-protocol notebooks notebook-pages schema constraints clean
 
 help:  ## list the targets
@@ -52,7 +53,7 @@ run:  ## run the first scenario
 
 check: static test  ## the static checks and the default tests
 
-release-check:  ## the release jobs: search, latest, test-newer-all, coverage and verdicts; repeat it to resume
+release-check:  ## the release jobs; repeat it to resume
 	.ci/release
 
 check-service: schema manual  ## the tests that concern a new service: make check-service NAME=hedge
@@ -100,8 +101,12 @@ workflows:  ## check the workflows in .github with actionlint, which micromamba 
 test:  ## the tests, without those that need a browser, a server, a download or many trials
 	$(BIN)pytest -n auto
 
-test-special:  ## those other tests, but not those of the manual and downloads
-	$(BIN)pytest -q -n auto -m 'special and not download' $(WITHOUT_MANUAL)
+test-special:  ## the tests that need a browser or a server, and all cases of the notebooks and releases
+	$(BIN)pytest -q -n auto -m '(browser or server) and not download' $(WITHOUT_MANUAL)
+	$(BIN)pytest -q -n auto -m '$(ONLY_TRIALS)' tests/notebooks tests/released
+
+test-trials:  ## the tests with many more seeds or cases
+	$(BIN)pytest -q -n auto -m '$(ONLY_TRIALS)' $(WITHOUT_MANUAL)
 
 test-manual:  ## the examples and commands of README.md, the manual and --help, from the installed wheel
 	CI=true .ci/manual $(BIN)python -n auto $(MANUAL_TESTS)
@@ -145,6 +150,9 @@ coverage-report:
 	$(BIN)coverage report
 
 floors:  ## the installed package with the oldest Python and the lowest versions that are allowed
+	.ci/installed lowest-direct 3.11 short
+
+floors-all:  ## the same, including the tests of analyses, recordings and reports
 	.ci/installed lowest-direct 3.11
 
 latest:  ## the same with the newest versions, without constraints.txt, on the newest Python or on PYTHON=3.13

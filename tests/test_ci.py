@@ -98,6 +98,14 @@ def test_the_jobs_share_the_cores(ci, cores, jobs, workers):
     assert f"docs has {workers} workers" in done.stdout
 
 
+def test_the_default_tests_get_all_cores_before_the_other_jobs_start(ci, tmp_path):
+    readme = README.replace("echo '=== 3 passed ==='", "printenv PYTEST_XDIST_AUTO_NUM_WORKERS")
+    (tmp_path / "README.md").write_text(readme, encoding="utf-8")
+    done = ci("docs", "floors", "test", cores=8)
+    assert done.stdout.split("======== ")[1].split() == ["test", "installed", "8"]
+    assert "docs has 4 workers" in done.stdout
+
+
 def test_an_unknown_job_is_refused_before_anything_runs(ci):
     done = ci("static", "doc")
     assert (done.returncode, done.stdout) == (2, "")

@@ -21,7 +21,7 @@ echo "ran $*"
 if [ "$*" = "$PART" ]; then eval "$ACTION"; fi
 """
 BLOCKS = [f"verdicts RANDOM_SYSTEMS={start}:{start + 200}" for start in range(0, 1000, 200)]
-PARTS = ["search", "latest", "test-newer-all", "coverage", *BLOCKS]
+PARTS = ["search", "latest", "test-newer-all", "coverage", "floors-all", "test-trials", *BLOCKS]
 COMMIT = "git add --all && git -c user.name=test -c user.email=test@example.com commit -m test"
 
 

@@ -15,7 +15,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        job: [search, latest, coverage, verdicts]
+        job: [search, latest, coverage, floors-all, test-trials, verdicts]
     steps:
       - uses: actions/checkout@v7
         with:
