@@ -6,6 +6,7 @@ the same fragments. Start with `view`.
 
 - `services`: the playback view, with data from `activity`.
 - `latencies`: the latency explorer, built from `filters`, `examples`, `listing` and `waterfalls`.
+- `inline`: a chart in a report, with zoom and tooltips.
 - `live`: a running simulation.
 - `incidents`: the incident timeline.
 - `resources`: the queues of a SimPy model.
