@@ -1,7 +1,7 @@
 """Save the files of a release for compatibility tests.
 
 Run ``python -m tests.released.add VERSION`` with that version. It writes the interface, the changed
-scenarios and some recordings to a folder of that name. The keys of scenario files and the programs
+scenarios, pickles and some recordings to a folder of that name. The scenario keys and the programs
 must be written by hand first: see README.md.
 """
 
@@ -18,7 +18,7 @@ from pathlib import Path
 from tempfile import TemporaryDirectory
 
 from foundation_lab import Event, Label, Recording, Seconds, Simulation, formats, lab
-from tests.released import members
+from tests.released import members, pickles
 from tests.released.interface import described
 from tests.released.recordings import fingerprints
 from tests.released.releases import parts
@@ -38,6 +38,7 @@ def add(release: Path) -> None:
     (release / "interface.json.gz").write_bytes(gzip.compress(interface, mtime=0))
     reachable = json.dumps(members.described(), sort_keys=True).encode()
     (release / "members.json.gz").write_bytes(gzip.compress(reachable, mtime=0))
+    pickles.save(pickles.results(), release / "pickles.tar.xz")
     with TemporaryDirectory() as temporary:
         folder = Path(temporary)
         save_samples(release, folder)

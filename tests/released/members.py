@@ -54,12 +54,13 @@ def results():
         history = alerting.backtest_series([depth], rules, until=180)
         slots = {"services.db.concurrency": [2, 4]}
         seeds = lab.sweep(shop, seeds=3, until=25, **here)
+        sweep = lab.sweep(shop, {"slots": [1, 2]}, seeds=2, until=4, **here)
         return {
             "run": run,
             "impact": lab.impact(run),
             "aggregate": lab.aggregate("first_run", until=1),
             "reproduce": lab.reproduce(calm),
-            "sweep": lab.sweep(shop, {"slots": [1, 2]}, seeds=2, until=4, **here),
+            "sweep": sweep,
             "sweep of a scenario": lab.sweep("first_run", slots, seeds=2, until=1, **here),
             "sweep of sessions": lab.sweep("agents_vote", seeds=1, until=20, **here),
             "find": lab.find(shop, "slots", [1, 4], at_most={"mean": 1}, until=2, **here),
@@ -79,6 +80,9 @@ def results():
             "lab correlations": lab.correlations(run),
             "lab anomalies": lab.anomalies(run),
             "lab breakdown": lab.breakdown(run),
+            "objectives": run.with_objectives(at_most={"web.error_rate": "1%"}),
+            "best": sweep.best("p99"),
+            "warm_up across seeds": analytics.warm_up(seeds),
             "mmck": analytics.mmck(1, 2, 1, 1),
             "backtest": history,
             "assess": alerting.assess(history, [(40, 150, "stalled consumer")]),
