@@ -57,7 +57,7 @@ def cost(step: Callable[[Recording], object], servers: int) -> float:
 
 
 def main(rounds: int = 5) -> None:
-    warnings.filterwarnings("ignore", ".*too many to compare in pairs")
+    warnings.filterwarnings("ignore", ".*too many to compare pairwise")
     for name, step in STEPS.items():
         cost(step, FEW)  # the first use also imports
         pairs = [(cost(step, FEW), cost(step, MANY)) for _ in range(rounds)]

@@ -272,14 +272,14 @@ def test_text_that_is_no_length_of_time_is_refused_before_the_run() -> None:
     ],
 )
 def test_size_that_cannot_be_created_is_refused_with_the_limit(name: str, argument: str) -> None:
-    with pytest.raises(ValueError, match=rf"{argument}=100000000.* give at most 10+"):
+    with pytest.raises(ValueError, match=rf"{argument}=100000000.* Use at most 10+"):
         built(name, argument, 10**8)
 
 
 def test_size_is_limited_only_where_its_objects_are_created() -> None:
     sim = Simulation(seed=1)
     assert services.ConnectionManager(sim, "lazy", size=10**8, min_idle=0).size == 10**8
-    with pytest.raises(ValueError, match="give at most"):
+    with pytest.raises(ValueError, match="Use at most"):
         services.ConnectionManager(sim, "pool", size=1).resize(10**8)
     with pytest.raises(ValueError, match="Scale all weights"):
         services.LoadBalancer(sim, "lb", algorithm="consistent_hash").add("a", nothing, weight=1e8)
@@ -288,7 +288,7 @@ def test_size_is_limited_only_where_its_objects_are_created() -> None:
 def test_scenario_sections_refuse_the_same_sizes() -> None:
     pool = {"kind": "connection_manager", "size": 10**8}
     assert ConnectionManagerSpec(**pool, min_idle=0).size == 10**8
-    with pytest.raises(ValueError, match="give at most 1000000"):
+    with pytest.raises(ValueError, match="Use at most 1000000"):
         ConnectionManagerSpec(**pool)
     with pytest.raises(ValueError, match="Scale all weights"):
         LoadBalancerSpec(

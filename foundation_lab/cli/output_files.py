@@ -55,11 +55,12 @@ def _save(write: Callable[[Output], Path], output: Output, kind: Kind) -> Saved:
         )
         return Saved(path)
     except OSError as error:
+        problem = str(error).removesuffix(".")
         try:
             path = _save_elsewhere(write, Path(tempfile.gettempdir(), output.path.name), kind)
         except OSError:
-            return Saved(None, f"{error}. The run was not saved.")
-        return Saved(path, f"{error}. The run was saved to {path}")
+            return Saved(None, f"{problem}. The run was not saved.")
+        return Saved(path, f"{problem}. The run was saved to {path}")
 
 
 def _save_elsewhere(write: Callable[[Output], Path], path: Path, kind: Kind) -> Path:

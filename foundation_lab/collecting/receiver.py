@@ -57,14 +57,14 @@ class Receiver:
     ) -> None:
         kept = None if keep is None else seconds(keep, "keep")
         if kept is not None and not kept > 0:
-            raise ValueError(f"keep={keep!r}; give a time above 0, such as 2h")
+            raise ValueError(f"keep={keep!r}; use a positive duration, such as 2h")
         if whole("port", port, least=0) > _HIGHEST_PORT:
-            raise ValueError(f"port={port}; give a port up to {_HIGHEST_PORT}, or 0 for a free one")
+            raise ValueError(f"port={port}; use a port up to {_HIGHEST_PORT}, or 0 for a free one")
         self.folder = expanded(folder)
         try:
             self._server = Server(port)
         except OSError as error:
-            remedy = "give another port, or 0 for a free one"
+            remedy = "use another port, or 0 for a free one"
             raise OSError(f"{HOST}:{port}: {error.strerror}; {remedy}") from None
         try:
             self._spool = self._server.spool = Spool(self.folder, kept)

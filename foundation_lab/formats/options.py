@@ -77,5 +77,5 @@ class Options:
             try:
                 ZoneInfo(zone)
             except (KeyError, ValueError, OSError):
-                message = f"time_zone={zone!r} is unknown; give a name such as Europe/Berlin"
+                message = f"time_zone={zone!r} is unknown; use a name such as Europe/Berlin"
                 raise ValueError(message) from None

@@ -245,7 +245,7 @@ def read(
         )
     if not any(map(is_url, (path, *more))):
         if last is not None or metric:
-            raise InvalidFile("last and metric apply to the URL of a server; for files, give start")
+            raise InvalidFile("last and metric apply to the URL of a server; for files, use start")
         if service:
             raise InvalidFile(
                 "service chooses traces at the URL of Jaeger; to name the column of a table, use "
@@ -311,7 +311,7 @@ def read_calls(
     In **access logs**, the operation is the method and path, such as ``GET /cart``. A request
     without a duration counts for rates and failures; its `duration` is null. W3C's `time-taken` is
     in seconds if it has decimals or comes from CloudFront or Tomcat, else in milliseconds. In the
-    common and combined formats, the duration is an appended field; give `format` to be sure.
+    common and combined formats, the duration is an appended field; pass `format` to be sure.
     A list of nginx's attempts
     (``0.401, 0.404``) is one field. Pass ``start="time"`` or ``time="time"`` to say whether the
     logged time is the request's start or end; otherwise the field's form decides:
@@ -348,8 +348,8 @@ def read_calls(
         sample_rate: As for `read`.
         format: The format of a log in text. That of nginx, Apache, gunicorn, HAProxy or Envoy may
             be pasted from the configuration, with or without its directive and its quotation marks.
-            Or give the file, as ``"nginx.conf:main"``; without a name, the format that fits the
-            lines is taken. For an application, give a pattern such as
+            Or pass the file, as ``"nginx.conf:main"``; without a name, the format that fits the
+            lines is taken. For an application, pass a pattern such as
             ``"{method} {path} {status} in {duration}ms"``, in which ``{}`` skips a word and ``...``
             any text, or a regular expression with named groups. Its fields are named as columns
             are, and without ``{time}`` a line has the time of its log record.
@@ -474,7 +474,7 @@ def _read(
     execution: Execution,
 ) -> Recording:
     if any(map(is_url, sources)):
-        raise InvalidFile("give the URL of a server alone, and without options for tables")
+        raise InvalidFile("pass a server URL on its own, without table options")
     with Pipes() as pipes:
         try:
             inputs: list[File | pl.DataFrame] = distinct(
@@ -522,7 +522,8 @@ def _read_period(
     try:
         clock = read_only(Selection())[0].clock
     except TooLarge as error:
-        raise TooLarge(f"{error}. Write start and end with their dates") from None
+        problem = str(error).removesuffix(".")
+        raise TooLarge(f"{problem}. Include the date in start and end.") from None
     try:
         dated = period.dated(clock)
     except ValueError as error:
@@ -614,6 +615,6 @@ def _execution(
 def _frame(source: object) -> pl.DataFrame:
     if not dataframes.is_frame(source):
         raise TypeError(
-            f"give paths or dataframes of polars or pandas, not a {type(source).__name__}"
+            f"pass paths, or polars or pandas dataframes, not a {type(source).__name__}"
         )
     return dataframes.to_polars(source)

@@ -222,7 +222,7 @@ _DOCUMENTS: Final = (
 _NOT_READ: Final = {
     rb'(?:Type|Method)"?,"?Name"?,"?(?:Request Count|# requests|Error"?,"?Occur)'
     rb'|"num_none_requests"\s*:': (
-        "totals of Locust, without the times of requests; give its file NAME_stats_history.csv"
+        "totals of Locust, without the times of requests; use its file NAME_stats_history.csv"
     ),
     rb"\A.{0,20}\x06Result.{0,200}BytesOut": (
         "binary results of vegeta; convert them with: vegeta encode --to json"
@@ -249,7 +249,7 @@ _OBJECT: Final = r'^(?:\[?\{|"[^"]*"\s*:)'
 """A line of JSON."""
 
 _UNKNOWN: Final = (
-    "not a known format; give an access log, a log with a time on each line, JSON lines, logfmt, "
+    "not a known format; use an access log, a log with a time on each line, JSON lines, logfmt, "
     "HAR, traces (OpenTelemetry, Tempo, Jaeger, Zipkin, X-Ray, Elastic APM), results of a load "
     "test, metrics of Prometheus, or a table with headings"
 )
@@ -404,7 +404,7 @@ def _read_in_given_format(
         if are_objects and is_inside:
             raise
         if are_objects and requests.is_empty():  # the format may be meant for another file
-            raise InvalidFile(f"{error}. Also, {problem}") from None
+            raise InvalidFile(f"{str(error).removesuffix('.')}. Also, {problem}") from None
         raise InvalidFile(f"{path}: {problem}") from None
     if agreed("has the format", contents.has_note(path, names), any):
         return

@@ -82,7 +82,7 @@ class AskedPeriod:
             ValueError: The telemetry has no dates, or a time of day occurs on several of its days.
         """
         if clock.start is None:
-            raise ValueError("the times have no dates; give start and end as numbers of seconds")
+            raise ValueError("the times have no dates; specify start and end in seconds")
         local = Clock.of(clock.start.astimezone(self.zone), clock.length)
 
         def as_date(moment: Moment | None, argument: str) -> datetime | None:
@@ -225,7 +225,7 @@ def _share(value: float | str | None) -> float:
         share = 0.0
     if isinstance(value, bool) or not 0 < share <= 1:
         raise ValueError(
-            f"sample_rate={value!r} is not a share above 0 and up to 1; for 1 in 100, give 0.01"
+            f"sample_rate={value!r} must be above 0 and at most 1; for 1 in 100, use 0.01"
         )
     return share
 

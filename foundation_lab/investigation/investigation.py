@@ -275,7 +275,7 @@ def _read_period(
     """Return the period that the arguments state; for `at`, about a minute on each side."""
     if at is not None:
         if start is not None or end is not None:
-            raise ValueError("give either at, or start and end")
+            raise ValueError("pass either at, or start and end")
         margin = max(min(_MINUTE, clock.length / 10), clock.length / _WINDOWS / 2)
         middle = clock.seconds(at, "at")
         first, last, given = middle - margin, middle + margin, f"at={at!r}"
@@ -286,10 +286,10 @@ def _read_period(
         last = math.inf if end is None else clock.seconds(end, "end")
         given = f"start={start!r}, end={end!r}"
         if last <= first:
-            raise ValueError(f"{given}: give an end after the start")
+            raise ValueError(f"{given}: end must be after start")
     if last < 0 or first > clock.length:
         whole = clock.period(0, clock.length, date=True)
-        raise ValueError(f"{given} is outside the recording; give a time from {whole}")
+        raise ValueError(f"{given} is outside the recording; pass a time from {whole}")
     return Period(max(first, 0.0), min(last, clock.length))
 
 

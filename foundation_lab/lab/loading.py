@@ -52,7 +52,7 @@ def load(folder: str | Path, model: ModelFunction | None = None) -> Any:
     for name in (APPLICATION_FOLDER, RUN_FOLDER.format(2)):
         if is_saved(other := expanded(folder) / name):
             warn_without_failing(
-                f"{folder} holds several recordings, and only the first model's was loaded. "
+                f"{folder} contains several recordings, but only the first model's was loaded. "
                 f"Load the others from its subfolders, as in lab.load({str(other)!r})."
             )
     if model is None:

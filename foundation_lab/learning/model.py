@@ -252,12 +252,12 @@ class Model:
         users: int | None = None,
     ) -> None:
         if form not in {"exact", "readable"}:
-            raise ValueError(f"form={form!r}; give 'exact' or 'readable'")
+            raise ValueError(f"form={form!r} is invalid; use 'exact' or 'readable'")
         if sample_rate is not None and not 0 < sample_rate <= 1:
-            message = f"sample_rate={sample_rate!r}; give the share of traces kept: 0.1 for 1 in 10"
+            message = f"sample_rate={sample_rate!r}; pass the share of traces kept: 0.1 for 1 in 10"
             raise ValueError(message)
         if not max_requests >= _FEWEST_SAMPLED:
-            raise ValueError(f"max_requests={max_requests!r}; give at least {_FEWEST_SAMPLED}")
+            raise ValueError(f"max_requests={max_requests!r} must be at least {_FEWEST_SAMPLED}")
         if users is not None:
             users = many("users", users, 1)
         if not isinstance(recording, Recording):

@@ -53,7 +53,7 @@ def test_text_is_rather_a_log_if_it_is_ragged_or_its_headings_are_a_message(text
 @pytest.mark.parametrize(
     ("text", "reason"),
     [
-        ("Dear all\nhello", "not a known format; give an access log, .*It begins with 'Dear all'"),
+        ("Dear all\nhello", "not a known format; use an access log, .*It begins with 'Dear all'"),
         ("ready\nGET /a fine", "a log without times; log the time at the start of each line"),
         ("ready at 1700000000\nGET /a fine", "its lines name requests; .*method=GET . path=/a;"),
         ("x\n# Query_time: 0.5  Lock_time: 0.1", "a slow query log of MySQL"),

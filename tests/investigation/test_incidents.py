@@ -63,7 +63,7 @@ def test_incidents_are_given_to_the_assessment_of_rules_as_they_are(troubled):
         found = assess(history, frame).incidents
         assert found["alerts"].to_list() == [0, 1, 0]
         assert found["incident"][1].startswith("requests were slower")
-    with pytest.raises(ValueError, match="need the columns start and end"):
+    with pytest.raises(ValueError, match="'start' and 'end' columns"):
         assess(history, troubled.incidents.drop("end"))
 
 

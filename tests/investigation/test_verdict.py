@@ -108,7 +108,7 @@ def test_time_stands_for_a_minute_on_each_side_within_the_recording(length, give
 
 @pytest.mark.parametrize(
     ("given", "words"),
-    [((None, 5, 5), "after the start"), ((None, 101, None), "outside"), ((5, 5, None), "either")],
+    [((None, 5, 5), "after start"), ((None, 101, None), "outside"), ((5, 5, None), "either")],
 )
 def test_impossible_period_is_refused(given, words):
     with pytest.raises(ValueError, match=words):

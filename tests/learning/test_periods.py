@@ -126,7 +126,7 @@ def test_arrivals_behind_a_queue_at_the_entry_are_rates(learn):
 
 
 def test_too_small_a_sample_is_refused_and_the_collector_runs_again(learn):
-    with pytest.raises(ValueError, match="max_requests=10; give at least 1000"):
+    with pytest.raises(ValueError, match="max_requests=10 must be at least 1000"):
         learn(request(0, 1), most=10)
     was_enabled = gc.isenabled()
     learn(request(0, 1))

@@ -40,7 +40,7 @@ class Secret:
             raise ValueError(f"The secret from {origin} is empty")
         if re.search(r"[\r\n]", self._value):
             raise ValueError(
-                f"The secret from {origin} has several lines. It must be a single line."
+                f"The secret from {origin} contains a line break. It must be a single line."
             )
 
     @classmethod

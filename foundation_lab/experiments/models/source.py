@@ -170,7 +170,7 @@ def with_function(run: Any, model: ModelFunction, overrides: Overrides = ()) -> 
     is_model = reference_in(run) or not isinstance(run, str | PathLike | Recording)
     if is_model:
         raise TypeError(
-            "The second argument, model, is only for supplying a saved run's function. Pass the "
+            "The second argument (model) applies only when rerunning a saved run. Pass the "
             "end time as until=..., and parameters as overrides={'model': value}."
         )
     return stored.joined(opened(run), function_of(model), arguments_in(overrides))

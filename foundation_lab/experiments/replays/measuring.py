@@ -72,7 +72,7 @@ def impact(
         work = work_named(run, work).kind.name  # refuses an unknown name
         if work in DERIVED:
             raise ValueError(
-                f"impact() cannot measure {work} separately. Omit `work`; they are included "
+                f"impact() cannot measure {work} separately. Omit `work`: {work} are included "
                 "automatically if they show degradation that the other streams do not."
             )
     model_for_counterfactuals(run)  # refuses a run that cannot be repeated

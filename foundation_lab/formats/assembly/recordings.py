@@ -93,7 +93,7 @@ def require_rows(files: Sequence[Path], contents: Contents, rows: int) -> None:
     if selection.is_period and contents.dated == {not selection.has_dates}:
         if not selection.has_dates:
             raise TimesAreDates(f"{files[0]}: the times are dates")
-        remedy = "give start and end as numbers of seconds"
+        remedy = "specify start and end in seconds"
         raise InvalidFile(f"{files[0]}: the times have no dates; {remedy}")
     if not rows:
         sample = f" in a sample of {selection.sample_rate:g}" if selection.sample_rate < 1 else ""

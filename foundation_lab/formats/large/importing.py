@@ -109,7 +109,7 @@ class LargeImport:
             raise TooLarge(
                 f"{largest.file.path}: needs about {bytes_text(needed)} of memory, and "
                 f"{bytes_text(free)} are available. This format is read a file at a time; export "
-                f"it as {int(_MARGIN * needed / free) + 1} or more files, and give their folder"
+                f"it as {int(_MARGIN * needed / free) + 1} or more files, and pass their folder"
             )
         if free < min(PER_WORKER, _MARGIN * size.memory * selection.sample_rate):
             rate = _round_down(free / _MARGIN / size.memory)
@@ -250,7 +250,7 @@ class LargeImport:
             if (count := count + len(rows)) > _MOST_SHARED:
                 raise TooLarge(
                     f"{first}: more than {_MOST_SHARED:,} rows have correlation ids that last for "
-                    "a long time, as those of sessions do. Give a start and an end, or for a log "
+                    "a long time, as those of sessions do. Pass a start and an end, or for a log "
                     "or a table correlation_id=none"
                 )
         return pl.concat(frames, how="diagonal")

@@ -80,7 +80,7 @@ class Workers:
                 yield submitted.popleft().result()
         except BrokenExecutor as error:
             raise TooLarge(
-                "a worker of the import died, probably for lack of memory; give fewer workers, a "
+                "a worker of the import died, probably for lack of memory; use fewer workers, a "
                 "sample_rate, or smaller files"
             ) from error
         finally:

@@ -100,7 +100,7 @@ def read_metric_table(table: Table, options: Options, contents: Contents) -> Non
     if ids and not numeric:
         raise InvalidFile(
             f"{table.path}: a log of events: its only numbers are ids ({', '.join(ids)}). For "
-            "calls, give a row for each with its start and its end; for metrics, use read_series "
+            "calls, use one row per call with its start and end; for metrics, use read_series "
             "or import --series"
         )
     if not numeric:

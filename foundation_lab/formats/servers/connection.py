@@ -117,7 +117,7 @@ def address_of(source: object) -> httpx.URL:
     text = re.sub(r":/+", "://", str(source).replace("\\", "/"), count=1).rstrip("/")
     if re.search("[@?#]", text):
         raise InvalidFile(
-            "the URL has a user, a password or a query; give only the server's address, such as "
+            "the URL has a user, a password or a query; pass only the server's address, such as "
             f"http://localhost:9090, and put credentials in {HEADERS}='Authorization=Basic ...'"
         )
     try:
@@ -255,13 +255,13 @@ class Connection:
     def _problem(self, status: int, body: bytes) -> str:
         """Return what is wrong with an answer if another attempt may help; otherwise, raise it."""
         if status in (401, 403):
-            remedy = "the server does not accept" if self._headers else "give credentials in"
+            remedy = "the server does not accept" if self._headers else "set credentials in"
             raise Denied(
                 f"{self.url}: HTTP {status}; {remedy} {HEADERS}, which has the form "
                 "'Authorization=Bearer TOKEN,X-Scope-OrgID=TENANT'"
             )
         if 300 <= status < 400:
-            reason = f"HTTP {status}; redirects are not followed, so give the address of the API"
+            reason = f"HTTP {status}; redirects are not followed, so use the address of the API"
             raise Refused(self.url, status, reason)
         words = _error_in(body)
         reason = f"HTTP {status}: {self.shown(words)}".removesuffix(": ")

@@ -85,7 +85,7 @@ def read_server(
             _add_samples(server, period, metrics, Source(file, "answer"), contents)
             recording, notes, problems = recording_of_samples([file], contents), [], []
         elif metrics:
-            raise InvalidFile(f"{connection.url} is Jaeger, which has no metrics; give none")
+            raise InvalidFile(f"{connection.url} is Jaeger, which has no metrics; omit metric")
         else:
             _write_traces(server, connection.url, period, file)
             recording, notes, problems = read_file(file), server.notes, server.problems
@@ -104,7 +104,7 @@ def _server_at(connection: Connection, services: Sequence[str]) -> Prometheus | 
                 raise first from None
             raise RequestFailed(
                 f"{connection.url} has neither the API of Prometheus nor that of Jaeger "
-                f"({second.reason}); give the address in front of /api, or save an answer as a file"
+                f"({second.reason}); use the address in front of /api, or save an answer as a file"
             ) from None
 
 
@@ -136,7 +136,7 @@ def _add_samples(
                         room -= len(times)
                 if room < 0:
                     raise TooLarge(
-                        f"{url}: the samples of {selector} would not fit into the memory; give a "
+                        f"{url}: the samples of {selector} would not fit in memory; use a "
                         "shorter period, or labels that fewer series have"
                     )
                 share = (chunk.last - period.start) / (period.end - period.start)
@@ -166,7 +166,7 @@ def _write_traces(server: Jaeger, url: str, period: Period, file: Path) -> None:
             if lines.tell() > room:
                 raise TooLarge(
                     f"{url}: the traces need more than {room:,.0f} bytes, half of the free space "
-                    f"in {file.parent.parent}; give a shorter period"
+                    f"in {file.parent.parent}; use a shorter period"
                 )
         if not lines.tell():
             nothing = f"{url}: Jaeger has no traces {_text(period)}"

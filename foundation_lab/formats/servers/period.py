@@ -45,7 +45,7 @@ class Period(NamedTuple):
         """
         if (last is None) == (start is None):
             raise InvalidFile(
-                "a server needs a period: give either last, such as --last 1h, or start, such as "
+                "a server needs a period: pass either last, such as --last 1h, or start, such as "
                 "--start 2026-03-02T12:00; learn and compare take them as --set last=1h"
             )
         present = datetime.fromtimestamp(now(), UTC)
@@ -59,7 +59,7 @@ class Period(NamedTuple):
             length = (_millisecond(until) - _millisecond(first)) / 1000
         if not 0.001 <= length <= _LONGEST:
             argument = f"start={start!r}" if last is None else f"last={last!r}"
-            raise InvalidFile(f"{argument}: give a period in the past, of at most five years")
+            raise InvalidFile(f"{argument}: use a period in the past, of at most five years")
         return cls(_millisecond(until) - round(length * 1000), _millisecond(until))
 
     @property

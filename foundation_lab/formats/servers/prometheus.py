@@ -187,7 +187,7 @@ class Prometheus:
             except Refused as error:
                 if error.status != _INVALID:
                     raise
-                remedy = 'give a metric with or without labels, such as up{job="shop"}'
+                remedy = 'specify a metric with or without labels, such as up{job="shop"}'
                 reason = f"{selector} is not a selector; {remedy} ({error.reason})"
                 raise Refused(self.connection.url, error.status, reason) from None
             # In Prometheus 2, a window includes the millisecond before `first`.

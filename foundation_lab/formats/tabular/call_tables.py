@@ -280,7 +280,7 @@ def _require_times(table: Table, found: Mapping[str, str], *, timed: bool) -> No
     headings = ", ".join(table.headings)[:1000]
     if not found and any(len(each.split()) >= _SENTENCE for each in table.headings):
         raise InvalidFile(
-            f"{table.path}: not a known format; give an access log, JSON lines or logfmt, or, if "
+            f"{table.path}: not a known format; use an access log, JSON lines or logfmt, or, if "
             f"this is a table, name the heading of its times with time=. It begins with {headings}"
         )
     if found.keys().isdisjoint(TIMES) and re.match(r"\d{4}", headings):
@@ -354,7 +354,7 @@ def _times(
     if len(read) == 2:
         if dated != read[1][1]:
             message = f"{found['start']!r} and {found['time']!r} are a date and a number"
-            table.refuse(0, f"{message}; leave one of them out, and give duration=")
+            table.refuse(0, f"{message}; omit one of them, and pass duration=")
         end = read[1][0]
         table.refuse_first(end < first, "the call ends before it starts; correct start or time")
         return pl.DataFrame({"start": first, "end": end}), dated

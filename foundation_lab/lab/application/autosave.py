@@ -124,7 +124,7 @@ class Autosave:
         models = [_last_snapshot(model) for model in self._models]
         with self._writing:
             error = self._write(application, models, is_final=is_final)
-        self._warn(error, "The folder holds the last checkpoint.")
+        self._warn(error, "The folder contains the last checkpoint.")
 
     def _keep_saving(self, stopping: Any) -> None:
         while not acquire_really(stopping, timeout=INTERVAL) and not self._is_finished:

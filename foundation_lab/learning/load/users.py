@@ -102,7 +102,7 @@ def fit_users(number: int, requests: pl.DataFrame, seconds: float) -> Users:
     if round(waiting) > number:
         raise InvalidRecording(
             f"users={number}, but {waiting:.1f} requests were in progress on average, and a user "
-            "waits for one at a time; give the number of users of the load test"
+            "waits for one at a time; pass the number of users in the load test"
         )
     think_time = (number - waiting) * seconds / len(requests)
     counts = requests.group_by("target", maintain_order=True).len()

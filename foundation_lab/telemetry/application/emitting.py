@@ -169,7 +169,7 @@ def span(name: str, /, **fields: Any) -> ApplicationSpan:
         ['order-17']
     """
     if isinstance(cast("object", name), FunctionType):
-        raise TypeError('A span needs a name. Write `@telemetry.span("name")`.')
+        raise TypeError('A span needs a name. Use `@telemetry.span("name")`.')
     return ApplicationSpan(name, fields)
 
 

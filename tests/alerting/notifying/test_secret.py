@@ -26,7 +26,7 @@ def test_secret_is_read_from_a_file(tmp_path: Path) -> None:
 
 @pytest.mark.parametrize(
     ("content", "problem"),
-    [(b"\n", "is empty"), (b"S3CRET\nb", "has several lines"), (b"S3CRET\xff", "not valid UTF-8")],
+    [(b"\n", "is empty"), (b"S3CRET\nb", "line break"), (b"S3CRET\xff", "not valid UTF-8")],
 )
 def test_unusable_file_is_refused_without_its_content(
     tmp_path: Path, content: bytes, problem: str

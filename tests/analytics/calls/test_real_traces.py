@@ -166,9 +166,9 @@ def test_time_or_period_can_be_given(two_faults, arguments, service, text):
 @pytest.mark.parametrize(
     ("arguments", "text"),
     [
-        ({"at": "15:00"}, "outside the recording; give a time from 2026-03-02 12:00:00 to 12:09"),
+        ({"at": "15:00"}, "outside the recording; pass a time from 2026-03-02 12:00:00 to 12:09"),
         ({"at": 1, "end": 2}, "either at"),
-        ({"start": "12:06", "end": "12:05"}, "an end after the start"),
+        ({"start": "12:06", "end": "12:05"}, "end must be after start"),
     ],
 )
 def test_impossible_period_is_refused(two_faults, arguments, text):

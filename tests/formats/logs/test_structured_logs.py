@@ -82,7 +82,7 @@ def test_line_without_pairs_is_listed_and_the_others_keep_their_numbers(read):
 
 def test_sentences_with_two_pairs_are_not_logfmt(tmp_path):
     path = write_lines(tmp_path / "notes", f"started with time={T} msg=up")
-    with pytest.raises(InvalidFile, match="not a known format; give"):
+    with pytest.raises(InvalidFile, match="not a known format; use"):
         formats.read(path)
 
 

@@ -80,7 +80,7 @@ def test_neither_a_redirect_nor_a_proxy_gets_a_request(monkeypatch):
 def test_missing_credentials_are_named():
     with (
         front(lambda _: (401, b"")) as (url, _),
-        pytest.raises(RequestFailed, match="HTTP 401; give credentials in FOUNDATION_LAB_HEADERS"),
+        pytest.raises(RequestFailed, match="HTTP 401; set credentials in FOUNDATION_LAB_HEADERS"),
     ):
         formats.read(url, last="1h")
 

@@ -58,7 +58,7 @@ def test_missing_metric_is_answered_with_the_names(metrics, metric, words):
 
 @pytest.mark.server
 def test_expression_in_place_of_a_metric_gets_a_remedy(metrics):
-    with pytest.raises(OSError, match="is not a selector; give a metric"):
+    with pytest.raises(OSError, match="is not a selector; specify a metric"):
         formats.read(metrics, metric="rate(depth[1m])", **PERIOD)
 
 

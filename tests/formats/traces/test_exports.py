@@ -183,8 +183,8 @@ def test_start_may_be_relative_to_now(tmp_path, start, minutes):
 @pytest.mark.parametrize(
     ("form", "start", "problem"),
     [
-        ("otlp", "noon", "start='noon'; give a time"),
-        ("otlp", "1960-01-01", "give a time"),
+        ("otlp", "noon", "start='noon' is not a valid start time"),
+        ("otlp", "1960-01-01", "not a valid start time"),
         ("csv", "now", "only to the otlp format"),
     ],
 )

@@ -115,7 +115,7 @@ def test_check_runs_the_users_of_the_other_period():
     model, busier = model_of(12, 12), load_test(24)
     assert lab.check(model, busier, users=24, **ONE_RUN)
     assert "The model ran with 12 users" in lab.check(model, busier, **ONE_RUN).cautions[0]
-    with pytest.raises(ValueError, match="learned without users"):
+    with pytest.raises(ValueError, match=r"users=24.* without a user count"):
         lab.check(model_of(12, None), busier, users=24)
 
 

@@ -151,14 +151,14 @@ def test_an_invalid_marker_fails_with_the_remedy(
         ("lab(leaks='some')", "leaks must be 'allow', 'lost' or 'forbid', got 'some'"),
         ("lab(schedule='random')", "Unknown schedule 'random'. Available: fifo, shuffle, pct."),
         ("lab(jitter=1)", "jitter must be at least 0 and less than 1 (0.05 means 5%), got 1"),
-        ("lab(failures='some')", "@pytest.mark.lab: failures='some'; give exception types"),
+        ("lab(failures='some')", "@pytest.mark.lab: failures='some' is invalid. Pass a tuple"),
         (
             "lab(failures=Exception)",
-            "@pytest.mark.lab: failures=<class 'Exception'> covers interrupts",
+            "@pytest.mark.lab: failures=<class 'Exception'> would also match interrupts",
         ),
         (
             "lab(failures={OSError: 'late'})",
-            "@pytest.mark.lab: failures={OSError: 'late'}: there is no such outcome; give 'error'",
+            "@pytest.mark.lab: failures={OSError: 'late'}: unknown outcome. Valid outcomes:",
         ),
     ],
 )

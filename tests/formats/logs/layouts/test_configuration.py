@@ -99,9 +99,9 @@ def test_file_has_its_own_formats_before_the_predefined_ones(found, tmp_path, co
         (
             "root $a;\nroot $b;",
             "",
-            "no format of a log; give a file that it includes, or the format",
+            "no format of a log; pass a file that it includes, or the format",
         ),
-        (TWO + "\n", "", "too large for a configuration; give the server's, not its log"),
+        (TWO + "\n", "", "too large for a configuration; pass the server's, not its log"),
     ],
 )
 def test_file_without_the_format_is_refused(monkeypatch, tmp_path, content, name, reason):
