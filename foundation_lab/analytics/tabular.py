@@ -59,6 +59,16 @@ class Tabular(Redirecting):
         def __len__(self) -> NoReturn:
             raise TypeError(_not_a_frame(self))
 
+        def __lt__(self, other: object) -> bool:
+            if not isinstance(other, int | float | str):
+                return NotImplemented
+            raise TypeError(
+                f"Cannot compare {type(self).__name__} with {other!r}, because it is a whole "
+                f"table. Select a value first. {frame_hint(self, 'p99')}"
+            )
+
+        __le__ = __gt__ = __ge__ = __lt__
+
         def __bool__(self) -> bool:
             return True  # otherwise `if result:` would call `__len__`
 

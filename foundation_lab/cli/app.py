@@ -64,6 +64,8 @@ class Commands(TyperGroup):
 
     def resolve_command(self, ctx: Any, args: list[str]) -> Any:
         """Find a command; on Windows, whose shells do not, expand the wildcards of its paths."""
+        if args[0].endswith((".yaml", ".yml", ".py")) and not ctx.resilient_parsing:
+            ctx.fail(f"Missing command. To run this file, use 'foundation-lab run {args[0]}'.")
         name, command, arguments = super().resolve_command(ctx, args)
         if _IS_WINDOWS and command is not None:
             arguments = _with_paths_expanded(command, arguments)

@@ -130,7 +130,8 @@ def inject(
     if when is not None and not isinstance(when, When):
         raise TypeError(
             f"when={when!r} is invalid. "
-            "Pass a schedule, such as Once(at=60) or Window(start=60, duration=30)."
+            "Pass a schedule, such as Once(at=60) or Window(start=60, duration=30). "
+            "For several schedules, call inject() once for each."
         )
     planned = [
         [

@@ -181,7 +181,13 @@ def write_report(
         notebook views still use every call. Imports are sampled in the same way above 1.5 million
         calls, and above 5 million requests the whole report is based on a sample.
     """
-    target = expanded(path)
+    try:
+        target = expanded(path)
+    except TypeError:
+        raise TypeError(
+            f"path must be a file name, got {type(path).__name__}. Pass the run first and the "
+            "file name second, as in lab.report(run, 'report.html')."
+        ) from None
     if target.is_dir():
         raise IsADirectoryError(
             f"{target} is a folder. Specify a file, such as {target}/report.html."

@@ -9,6 +9,7 @@ from foundation_lab.errors import SimulationFailed
 from foundation_lab.output.progress import Progress
 from foundation_lab.output.reservation import at_first_interrupt
 from foundation_lab.simulation.invocation import advice_on_uncaught
+from foundation_lab.simulation.mistakes import hint_for
 from foundation_lab.telemetry.application.ownership import Scope
 
 if TYPE_CHECKING:
@@ -60,6 +61,8 @@ def complete(
         message = f"The simulation failed at t={sim.now:g} s: {sim.failure}"
         if isinstance(error, sim.failures):
             message += f". {advice_on_uncaught(error)}"
+        elif hint := hint_for(error):
+            message += f". {hint}"
         sim._ending.conclude()
         if sim.keep == "events":
             raise SimulationFailed(message, sim.recording) from error

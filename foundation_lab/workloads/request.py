@@ -9,11 +9,17 @@ from __future__ import annotations
 
 import math
 from functools import partial
-from inspect import getgeneratorlocals, iscoroutinefunction, isgeneratorfunction
+from inspect import getgeneratorlocals
 from typing import TYPE_CHECKING, Any, ClassVar
 
 from foundation_lab.instants import reached
 from foundation_lab.simulation.invocation import error_name, invoke
+from foundation_lab.simulation.mistakes import (
+    hint_for,
+    unstarted_call_in,
+    warn_if_uncalled,
+    warn_of_listed_calls,
+)
 from foundation_lab.telemetry import events
 from foundation_lab.telemetry.context import NO_CAUSE, Context
 from foundation_lab.workloads.attributes import Attributes, drawing
@@ -91,15 +97,18 @@ def entered(ledger: Ledger, call: Callable[[], Any]) -> Generator[Any, Any, str]
         result = yield from invoke(call)
         if result is not None:
             if callable(result) and reached(sim.now, started):
-                _warn_if_uncalled(sim, client, result)
+                warn_if_uncalled(sim, f"A request from {client!r}", result, "lambda: db.request()")
+            listed = unstarted_call_in(result) if type(result) in {list, tuple} else None
             del result
+            if listed is not None and listed() is None:
+                warn_of_listed_calls(sim, client)
     except sim.endings as error:
         failure = error
     except BaseException as error:
         ledger.finished += 1
         del ledger
         finishes(client, sim.outcome_of(error), error_name(error), sim.now - started)
-        if isinstance(error, Exception):
+        if isinstance(error, Exception) and not hint_for(error):
             error.add_note(
                 f"Raised in a request from {client!r} at t={sim.now:g} s. Unexpected exceptions "
                 "are treated as bugs and stop the run. To simulate a failure, raise a ServiceError "
@@ -115,23 +124,6 @@ def entered(ledger: Ledger, call: Callable[[], Any]) -> Generator[Any, Any, str]
     outcome = sim.outcome_of(failure)
     finishes(client, outcome, error_name(failure), sim.now - started)
     return outcome
-
-
-class UncalledFunction(RuntimeWarning):
-    """A request returned a function instead of calling it, as in ``lambda: db.request``."""
-
-
-def _warn_if_uncalled(sim: Simulation, client: str, result: Any) -> None:
-    """Warn if an instant request returned a function that would have done the simulated work."""
-    name = getattr(result, "__name__", "function")
-    owner = getattr(result, "__self__", None)
-    is_service_call = name in {"request", "call"} and hasattr(owner, "sim")
-    if is_service_call or isgeneratorfunction(result) or iscoroutinefunction(result):
-        sim._ending.advise(
-            f"A request from {client!r} returned the function {name!r} without calling it, "
-            "so it succeeded instantly. Add the parentheses, as in 'lambda: db.request()'.",
-            UncalledFunction,
-        )
 
 
 def is_open(generator: Any, ledger: Ledger) -> bool:

@@ -406,8 +406,8 @@ class FunctionSource:
         if not is_run:
             raise UnusableModel(
                 f"Cannot apply until=, because {self.name} returns a value of type "
-                f"{type(returned).__name__}. Set the end time inside the function, or return the "
-                "simulation without running it."
+                f"{type(returned).__name__}. Return only the simulation or SimPy environment, "
+                "without running it, or set the end time inside the function."
             )
         self._require_end_at(returned.facts.until)
         return returned

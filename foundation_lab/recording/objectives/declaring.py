@@ -115,8 +115,7 @@ def entries_of(at_most: Limits | None, at_least: Limits | None) -> Iterator[tupl
     for side, limits in (("at_most", at_most), ("at_least", at_least)):
         if not isinstance(limits, Mapping | None):
             raise TypeError(
-                f"{side} must map metric names to limits, as in {{'p99': {limits!r}}}, got "
-                f"{limits!r}"
+                f"{side} must map metric names to limits, as in {{'p99': '500ms'}}, got {limits!r}"
             )
         for name, limit in (limits or {}).items():
             yield side, name, limit

@@ -119,6 +119,11 @@ def read_manifest(folder: Path) -> Manifest:
         raise InvalidRecording(
             "Cannot load a recording from a URL. Import it first with 'foundation-lab import URL'."
         )
+    if folder.suffix in {".yaml", ".yml", ".py"} and folder.is_file():
+        raise InvalidRecording(
+            f"{folder} is not a recording. If it is a model, run it first with "
+            f"'foundation-lab run {folder}', then specify the folder of the saved run."
+        )
     if not folder.is_dir():
         remove_abandoned(folder.parent)  # restores a folder that a killed process was replacing
     if not folder.is_dir():

@@ -20,7 +20,7 @@ from foundation_lab.analytics.changes.result import Changes
 from foundation_lab.analytics.display import about_of
 from foundation_lab.analytics.explore.result import Analysis
 from foundation_lab.analytics.result_frame import units_of
-from foundation_lab.errors import warn
+from foundation_lab.errors import warn, warn_without_failing
 from foundation_lab.presentation.card import Card
 from foundation_lab.presentation.cells import with_frame
 from foundation_lab.presentation.prose import plain
@@ -162,6 +162,11 @@ def _flattened(given: Any) -> Iterator[Any]:
     if given is None:
         raise TypeError(
             "A report section is None. Pass the figure or table itself, without calling .show()."
+        )
+    if inspect.isfunction(given) or inspect.ismethod(given):
+        warn_without_failing(
+            f"A report section is the function {given.__name__!r}, so the report "
+            "shows only its name. Call it and pass the result, as in lab.percentiles(run)."
         )
     if isinstance(given, Mapping):
         for title, content in given.items():

@@ -100,6 +100,10 @@ def _findings(error: ErrorDetails, data: Data, schema: dict[str, Any]) -> Iterat
         if found.expected == "a mapping" and (kinds := known_tags(schema, path, data)):
             hint = found.hint or "use {kind: …} with one of the kinds below"
             found = replace(found, hint=hint, known=kinds)
+        elif found.expected == "a mapping" and not found.hint:
+            keys = tuple(known_keys(schema, path, data))
+            hint = "write `key: value` pairs with the keys below" if keys else ""
+            found = replace(found, hint=hint, known=keys)
         yield found
 
 
@@ -245,7 +249,7 @@ def _remedy(expected: str, value: Data) -> str:
             and isinstance(value, given)
             and re.fullmatch(pattern, str(value), re.DOTALL)
         ):
-            entries = ", ".join(each.strip() for each in str(value).split(","))
+            entries = ", ".join(each.strip() for each in re.split(_SEPARATOR, str(value)))
             return hint.format(shortened(value), entries=entries)
     if isinstance(value, str) and expected in {"a number", "an integer"}:
         return _without_unit(value, whole=expected != "a number")
@@ -375,6 +379,9 @@ _FOR_SCHEDULES = {
 }
 """Hints for an unknown kind that means a schedule, by a kind that is valid in its place."""
 
+_SEPARATOR = ",|--?>|=>|→"
+"""What users write between the entries of a list that has no brackets."""
+
 _NO_SPACE = "add a space after the colon"
 
 # Pattern of the expected value, type and pattern of the given value, and the hint.
@@ -405,10 +412,16 @@ _MISTAKES: tuple[tuple[str, type | UnionType, str, str], ...] = (
             "'start'"
         ),
     ),
+    (
+        f"{_SECONDS}|a mapping",
+        str,
+        r"\w+\(.*\)",
+        "YAML has no function calls. Write f(x=1) as {{kind: f, x: 1}}",
+    ),
     (_SECONDS, str, r".*\d.*", HOW_TO_WRITE_SECONDS),
     ("an integer", float, r".*\.0", "write it without .0"),
     ("a string", bool | int | float, ".*", "put it in quotes"),
-    ("a list", str, r"[^,]+(,[^,]+)+", "write it as a list: [{entries}]"),
+    ("a list", str, f".+({_SEPARATOR})[^,]+", "write it as a list: [{entries}]"),
     ("a list", bool | int | float | str, ".*", "write it as a list: [{}]"),
     ("a list", dict, ".*", "begin each entry with a dash"),
     ("a mapping", list, ".*", "write `key: value` lines, without dashes"),

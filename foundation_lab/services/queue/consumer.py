@@ -18,6 +18,7 @@ from foundation_lab.simulation.arguments import a_function, with_method
 from foundation_lab.simulation.ending.foreign import warn_if_foreign
 from foundation_lab.simulation.invocation import error_name, waiting_for
 from foundation_lab.simulation.kernel.waiting import Changes
+from foundation_lab.simulation.mistakes import warn_if_uncalled
 from foundation_lab.simulation.queues.slots import Slots
 from foundation_lab.simulation.queues.usage_log import Span
 from foundation_lab.telemetry.resource_facts import BUFFERED, HOLDING
@@ -238,7 +239,7 @@ class Consumer(Service):
                 before = begin_on_behalf(telemetry, message, delivery.cause)
                 try:
                     steps = self.handler(message)
-                    yield from steps if steps.__class__ is GeneratorType else waiting_for(steps)
+                    yield from steps if steps.__class__ is GeneratorType else self._wait(steps)
                 except sim.endings as error:
                     if worker in workers:
                         delivery.nack(requeue=not self._is_final(error), reason=error_name(error))
@@ -258,6 +259,13 @@ class Consumer(Service):
                     yield sim.at(sim.now + pause)
         except _WorkerStopped:
             return
+
+    def _wait(self, result: object) -> Generator[Any, Any, Any]:
+        """Return the generator that waits for what the handler returned."""
+        if callable(result):
+            subject = f"The handler of consumer {self.name!r}"
+            warn_if_uncalled(self.sim, subject, result, "lambda message: db.request()")
+        return waiting_for(result)
 
     def _loop_key(self, message: Message) -> Hashable | None:
         """Return what identifies a handled message if it can return at once, again and again."""

@@ -154,7 +154,7 @@ class Resource(resource.Resource):
     _is_plain = False
 
     def __init__(self, env: Environment, capacity: int = 1) -> None:
-        _require_simulation(self, env)
+        _check_arguments(self, env, capacity)
         super().__init__(env, capacity)
         self._serve = self._trigger_put
         self._return = _Return(env)
@@ -283,7 +283,7 @@ class Store(store.Store):
     """
 
     def __init__(self, env: simpy.Environment, capacity: float = math.inf) -> None:
-        _require_simulation(self, env)
+        _check_arguments(self, env, capacity)
         super().__init__(env, capacity)
 
     def put(self, item: Any) -> StorePut:  # type: ignore[override]
@@ -347,7 +347,7 @@ class Container(container.Container):
     """
 
     def __init__(self, env: simpy.Environment, capacity: float = math.inf, init: float = 0) -> None:
-        _require_simulation(self, env)
+        _check_arguments(self, env, capacity)
         super().__init__(env, capacity, init)
 
     def put(self, amount: float) -> ContainerPut:  # type: ignore[override]
@@ -359,7 +359,12 @@ class Container(container.Container):
         return ContainerGet(self, amount)
 
 
-def _require_simulation(resource: object, env: object) -> None:
-    """Reject a capacity or a name in place of the simulation; SimPy fails only on first use."""
+def _check_arguments(resource: object, env: object, capacity: object) -> None:
+    """Reject a missing simulation or a name, for which SimPy's errors are late or obscure."""
     if isinstance(env, (int, float, str)):
         raise missing_simulation(type(resource).__name__, env, ["capacity"])
+    if isinstance(capacity, str):
+        raise TypeError(
+            f"capacity must be a number, got {capacity!r}. As in SimPy, resources do not accept "
+            f"a name, so use {type(resource).__name__}(sim, capacity=...)."
+        )

@@ -1,0 +1,145 @@
+"""Hints for common mistakes in the functions that a simulation calls.
+
+Python reports most of them in its own terms, such as "takes 0 positional arguments but 1 was
+given". The hints are added to such an error and do not replace it, because recordings store its
+text. They are looked up only after a run has failed, so correct models do not pay for them.
+"""
+
+from __future__ import annotations
+
+import re
+from inspect import GEN_CREATED, getgeneratorstate, iscoroutinefunction, isgeneratorfunction
+from traceback import walk_tb
+from types import GeneratorType
+from typing import TYPE_CHECKING, Any, Final
+from weakref import ref
+
+from foundation_lab._user_code.own_code import PRODUCT, PRODUCT_FOLDER
+
+if TYPE_CHECKING:
+    from collections.abc import Sequence
+
+    from foundation_lab.simulation.engine import Simulation
+
+_BY_MESSAGE: Final = {
+    r"missing 1 required positional argument: 'self'": (
+        "The method was called on its class. Create an instance, and use the instance's method."
+    ),
+    r"\.run\(\) missing 1 required positional argument: 'session'": (
+        "Pass a protocol instance instead of its class, as in MajorityVote(question, choices)."
+    ),
+    r"'Message' object has no attribute 'n?ack'": (
+        "A consumer acknowledges a message when the handler returns, and requeues it when the "
+        "handler raises a ServiceError. Remove this call."
+    ),
+    r"'Message' object (is not subscriptable|has no attribute)": (
+        "A handler receives a Message. Use message.body to get the value that was sent."
+    ),
+    r"'method' object does not support the context manager": (
+        "Call the method, as in 'with resource.request() as request:'."
+    ),
+    r"'(method|function)' object is not iterable": (
+        "Add the parentheses to call it, as in 'yield from db.request()'."
+    ),
+    r"'(Timeout|Process|Request|Event|AllOf|AnyOf|Store(Get|Put))' object is not iterable": (
+        "To wait for an event, use 'yield' instead of 'yield from'."
+    ),
+    r"(?<!>)\.\w+\(\) takes 0 positional arguments but 1": (
+        "Add 'self' as the method's first parameter."
+    ),
+}
+
+_WRONG_COUNT: Final = r"\(\) (takes .* positional arguments? but|missing \d+ required positional)"
+
+_BY_CALLER: Final = {
+    f"{PRODUCT}.services.queue.consumer": (
+        "A consumer's handler must accept one argument, as in 'lambda message: db.request()'."
+    ),
+    f"{PRODUCT}.services.server.server": (
+        "An endpoint's handler must accept one argument, as in 'lambda call: db.request()'."
+    ),
+    f"{PRODUCT}.agents.agent": (
+        "An agent's behaviour must accept (agent, message). Its on_start, main and probe functions "
+        "must accept (agent)."
+    ),
+    f"{PRODUCT}.simulation.invocation": (
+        "Workloads and policies call their function without "
+        "arguments, so supply any in a lambda, as in 'lambda: checkout(db)'."
+    ),
+}
+"""Hints for a function with the wrong number of parameters, by the module that called it."""
+
+
+def hint_for(error: BaseException) -> str | None:
+    """Return how to fix the error that ended a run, if it is a common mistake."""
+    if not isinstance(error, TypeError | AttributeError):
+        return None
+    for pattern, hint in _BY_MESSAGE.items():
+        if re.search(pattern, str(error)):
+            return hint
+    if isinstance(error, AttributeError):
+        return _for_attribute(error.obj, error.name)
+    # A call with the wrong arguments never gets a frame, so the last frame is its caller's.
+    *_, (frame, _) = walk_tb(error.__traceback__)
+    if re.search(_WRONG_COUNT, str(error)):
+        return _BY_CALLER.get(frame.f_globals.get("__name__", ""))
+    if "not supported between" in str(error) and hasattr(frame.f_locals.get("delay"), "sample"):
+        return (
+            "A delay must be a number of seconds. To draw one from a distribution, use "
+            "distribution.sample(sim.stream('delays'))."
+        )
+    return None
+
+
+_GUESSES: Final = {
+    "sim": {"env", "simulation"},
+    "publish": {"put", "send", "push", "enqueue", "append", "add", "request"},
+    "receive": {"get", "pop", "dequeue", "consume"},
+    "request": {"call", "query", "get", "handle", "process", "send"},
+    "call": {"request", "run", "execute"},
+}
+"""For some attributes of components, the names that users guess."""
+
+
+def _for_attribute(owner: object, name: str | None) -> str | None:
+    known = dir(owner)
+    meant = [each for each, guesses in _GUESSES.items() if each in known and name in guesses]
+    return f"Did you mean {meant[0]!r}?" if meant and "sim" in known else None
+
+
+class UncalledFunction(RuntimeWarning):
+    """A request or handler returned its work without starting it, as in ``lambda: db.request``."""
+
+
+def unstarted_call_in(items: Sequence[object]) -> ref[Any] | None:
+    """Return a weak reference to the first item, if it is a service call that has not started.
+
+    If the reference dies with the list, nothing can start the call any more.
+    """
+    first = items[0] if items else None
+    if not isinstance(first, GeneratorType) or getgeneratorstate(first) != GEN_CREATED:
+        return None
+    is_of_a_service = first.gi_code.co_filename.startswith(str(PRODUCT_FOLDER / "services"))
+    return ref(first) if is_of_a_service else None
+
+
+def warn_of_listed_calls(sim: Simulation, client: str) -> None:
+    """Warn of a request such as ``lambda: [auth.request(), db.request()]``."""
+    sim._ending.advise(
+        f"A request from {client!r} returned a list or tuple of calls, which never started. Write "
+        "a function that makes each call with 'yield from', as in 'yield from db.request()'.",
+        UncalledFunction,
+    )
+
+
+def warn_if_uncalled(sim: Simulation, subject: str, result: object, example: str) -> None:
+    """Warn if `subject` instantly returned a function that would have done the simulated work."""
+    name = getattr(result, "__name__", "function")
+    owner = getattr(result, "__self__", None)
+    is_service_call = name in {"request", "call"} and hasattr(owner, "sim")
+    if is_service_call or isgeneratorfunction(result) or iscoroutinefunction(result):
+        sim._ending.advise(
+            f"{subject} returned the function {name!r} without calling it, "
+            f"so it succeeded instantly. Add the parentheses, as in {example!r}.",
+            UncalledFunction,
+        )

@@ -1,0 +1,139 @@
+"""Mistakes that Python reports in its own terms, or not at all, get a hint."""
+
+import re
+
+import pytest
+from typer.testing import CliRunner
+
+import foundation_lab as fl
+from foundation_lab import lab
+from foundation_lab.agents import AgentRegistry, Coordinator, MajorityVote, Network
+from foundation_lab.cli.app import app
+from foundation_lab.errors import InvalidFile, InvalidRecording
+from foundation_lab.simulation.mistakes import UncalledFunction
+
+pytestmark = pytest.mark.filterwarnings("error")
+
+
+class Shop:
+    def __init__(self):
+        self.sim = fl.Simulation(seed=1)
+        self.db = fl.Backend(self.sim, "db", service_time=0.1)
+        self.queue = fl.Queue(self.sim, "orders")
+
+    def send(self, call):
+        fl.Workload(self.sim, "web", fl.timestamps([0]), call)
+
+    def consume(self, handler):
+        self.send(lambda: self.queue.publish({"id": 1}))
+        fl.Consumer(self.sim, "worker", self.queue, handler)
+
+    def vote(self, protocol, **options):
+        agents = AgentRegistry(self.sim, network=Network(self.sim))
+        agents.register("ada", **options)
+        Coordinator(self.sim, agents).repeat(["ada"], protocol, interval=5, timeout=1)
+
+
+def built(setup):
+    setup(shop := Shop())
+    return shop.sim
+
+
+@pytest.mark.parametrize(
+    ("setup", "hint"),
+    [
+        (lambda s: s.consume(s.db.request), "lambda message:"),
+        (lambda s: s.consume(lambda message: message["id"]), "message.body"),
+        (lambda s: s.consume(lambda message: message.ack()), "when the handler returns"),
+        (lambda s: s.send(lambda db: db), "lambda: checkout"),
+        (lambda s: s.send(fl.Server(s.sim, "api").endpoint(lambda: 1, "get")), "lambda call:"),
+        (lambda s: s.send(fl.Backend.request), "Create an instance"),
+        (lambda s: s.send(lambda: s.queue.put(1)), "'publish'"),
+        (lambda s: s.send(lambda: s.sim.timeout(fl.exponential(1))), "sample"),
+        (lambda s: s.send(lambda: (yield from s.db.request)), "parentheses"),
+        (lambda s: s.send(lambda: (yield from s.sim.timeout(1))), "use 'yield'"),
+        (lambda s: s.vote(MajorityVote), "protocol instance"),
+        (lambda s: s.vote(MajorityVote("?", ["a", "b"]), main=lambda: 1), "agent, message"),
+    ],
+)
+def test_a_failed_run_has_a_hint_that_is_not_recorded(setup, hint):
+    sim = built(setup)
+    with pytest.raises(fl.SimulationFailed, match=hint):
+        lab.run(sim, until=2)
+    assert hint not in sim.failure
+    with pytest.raises((TypeError, AttributeError)) as caught:
+        built(setup).run(2)
+    assert hint in caught.value.__notes__[-1]
+
+
+def test_a_wrong_call_inside_a_handler_is_not_blamed_on_its_parameters():
+    with pytest.raises(TypeError) as caught:
+        built(lambda s: s.consume(lambda _: s.db.request(1))).run(2)
+    assert "lambda message:" not in str(vars(caught.value))
+
+
+@pytest.mark.parametrize(
+    "setup",
+    [
+        lambda s: s.consume(lambda _: s.db.request),
+        lambda s: s.send(lambda: [s.db.request(), s.db.request()]),
+    ],
+    ids=["function", "list"],
+)
+def test_work_that_is_returned_but_never_started_warns(setup):
+    with pytest.warns(UncalledFunction):
+        lab.run(built(setup), until=2)
+
+
+@pytest.mark.parametrize(
+    "setup",
+    [
+        lambda s: s.consume(lambda _: print),
+        lambda s: s.send(list),
+        lambda s: s.send(lambda: [(letter for letter in "data")]),
+        lambda s: s.send(lambda: [call := s.db.request(), s.sim.process(call)]),
+    ],
+    ids=["function", "empty", "data", "started later"],
+)
+def test_other_return_values_do_not_warn(setup, recwarn):
+    lab.run(built(setup), until=2)
+    assert not recwarn.list
+
+
+@pytest.mark.parametrize("kind", [fl.Resource, fl.Store, fl.Container])
+def test_a_resource_has_no_name(kind):
+    with pytest.raises(TypeError, match="capacity="):
+        kind(fl.Simulation(), "nurse")
+
+
+def test_mistakes_with_results(tmp_path):
+    run = lab.run(built(lambda s: s.send(s.db.request)), until=2)
+    with pytest.raises(TypeError, match=r"result\.frame"):
+        assert lab.percentiles(run) < 0.5
+    with pytest.raises(TypeError, match="run first"):
+        lab.report("report.html", run)
+    with pytest.warns(UserWarning, match="'trends'"):
+        lab.report(run, tmp_path / "report.html", sections=[lab.trends])
+
+
+@pytest.mark.parametrize(
+    ("text", "hint"),
+    [
+        ("workloads: {web: {call: a -> b}}", "[a, b]"),
+        ("workloads: {web: {arrivals: poisson(rate=5)}}", "{kind: f, x: 1}"),
+        ("objectives: [p99 < 1]", "at_most"),
+    ],
+)
+def test_yaml_hints(tmp_path, text, hint):
+    (file := tmp_path / "shop.yaml").write_text(text, encoding="utf-8")
+    with pytest.raises(InvalidFile, match=re.escape(hint)):
+        lab.run(file)
+
+
+def test_a_scenario_must_be_run(tmp_path):
+    (file := tmp_path / "shop.yaml").touch()
+    with pytest.raises(InvalidRecording, match="foundation-lab run"):
+        fl.Recording.load(file)
+    result = CliRunner().invoke(app, ["shop.yaml"])
+    assert result.exit_code == 2
+    assert "run shop.yaml" in result.output
