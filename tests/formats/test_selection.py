@@ -153,7 +153,7 @@ def test_analyses_that_count_the_calls_of_a_sample_say_so(files):
     assert "sample" not in analytics.service_map(whole.calls)._repr_html_()
 
 
-@pytest.mark.filterwarnings("ignore:the calls are a sample")
+@pytest.mark.filterwarnings("ignore:.* calls are a sample")
 @pytest.mark.parametrize(
     "shown",
     [

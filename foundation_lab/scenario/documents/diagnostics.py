@@ -150,5 +150,5 @@ def refuse(problems: Iterable[tuple[DataPath, str]]) -> None:
     """
     found = list(problems)
     if found:
-        text = "; ".join(f"{dotted(path)}: {message.removesuffix('.')}" for path, message in found)
+        text = "\n".join(f"{dotted(path)}: {message}" for path, message in found)
         raise PydanticCustomError("references", "{text}", {"text": text, "problems": found})
