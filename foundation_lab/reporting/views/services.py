@@ -19,13 +19,12 @@ from foundation_lab.formatting import duration_text
 from foundation_lab.recording.overview import sample_text
 from foundation_lab.recording.recording import opened
 from foundation_lab.reporting.drawing.layout import Layout, Room, layers
-from foundation_lab.reporting.svg.elements import safe, stretched
+from foundation_lab.reporting.svg.elements import PICTURE_WIDTH, safe, stretched
 from foundation_lab.reporting.svg.panels import area, cells, legend, settled
 from foundation_lab.reporting.svg.time_axis import Windows, fault_legend
 from foundation_lab.reporting.views.activity import activity, add_states, with_groups
 from foundation_lab.reporting.views.view import (
     MESSAGE_HEIGHT,
-    PICTURE_WIDTH,
     View,
     require_recording,
 )
