@@ -243,7 +243,10 @@ class UnknownName(FoundationLabError, ValueError):
         """
         known = list(known)
         near, hint = nearest(name, known), ""
-        if near:
+        parts = [part.strip() for part in str(name).split(",")]
+        if len(parts) > 1 and all(part in known for part in parts):
+            hint = f"; pass one name, or a list such as {parts!r} where several are accepted"
+        elif near:
             hint = f"; did you mean {' or '.join(repr(n) for n in near)}?"
         elif 0 < len(known) <= _FEW:
             hint = f"; use one of {', '.join(known)}"

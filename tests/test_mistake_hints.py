@@ -34,6 +34,11 @@ class Shop:
         Coordinator(self.sim, agents).repeat(["ada"], protocol, interval=5, timeout=1)
 
 
+class Uninitialised(fl.CustomService):
+    def __init__(self):
+        pass
+
+
 def built(setup):
     setup(shop := Shop())
     return shop.sim
@@ -52,6 +57,9 @@ def built(setup):
         (lambda s: s.send(lambda: s.sim.timeout(fl.exponential(1))), "sample"),
         (lambda s: s.send(lambda: (yield from s.db.request)), "parentheses"),
         (lambda s: s.send(lambda: (yield from s.sim.timeout(1))), "use 'yield'"),
+        (lambda s: s.send(lambda: s.sim.now() + 1), "property"),
+        (lambda s: s.send(lambda: s.db.request()[0]), "yield from"),
+        (lambda s: s.send(Uninitialised().request), "super"),
         (lambda s: s.vote(MajorityVote), "protocol instance"),
         (lambda s: s.vote(MajorityVote("?", ["a", "b"]), main=lambda: 1), "agent, message"),
     ],
@@ -104,6 +112,68 @@ def test_other_return_values_do_not_warn(setup, recwarn):
 def test_a_resource_has_no_name(kind):
     with pytest.raises(TypeError, match="capacity="):
         kind(fl.Simulation(), "nurse")
+
+
+def test_a_cached_lookup_may_return_a_function(recwarn):
+    shop = Shop()
+
+    def discover():
+        if shop.sim.now < 1:
+            yield from shop.db.request()
+        return shop.db.request
+
+    fl.Workload(shop.sim, "web", fl.timestamps([0, 1]), discover)
+    lab.run(shop.sim, until=2)
+    assert not recwarn.list
+
+
+class Settings(dict):
+    __getattr__ = dict.__getitem__
+
+    def ping(self):
+        pass
+
+
+def test_a_method_of_any_object_can_be_the_request(recwarn):
+    for owner in (Settings(), Settings(sim=fl.Simulation())):
+        Shop().send(owner.ping)
+    assert not recwarn.list
+
+
+def test_looking_for_a_hint_does_not_mask_the_error():
+    class Proxy:
+        def __dir__(self):
+            raise RuntimeError
+
+    with pytest.raises(AttributeError, match="missing"):
+        built(lambda s: s.send(lambda: Proxy().missing)).run(2)
+
+
+@pytest.mark.parametrize(
+    ("mistake", "error", "hint"),
+    [
+        (lambda _: fl.Workload(fl.Simulation(), "a", rate=5), TypeError, "poisson(5)"),
+        (lambda _: fl.Workload(fl.Simulation(), "a", vus=5), TypeError, "users=5"),
+        (lambda _: fl.Workload(fl.Simulation(), "a", target=id), TypeError, "call?"),
+        (lambda _: fl.Queue(fl.Simulation(), "a", maxsize=5), TypeError, "capacity?"),
+        (
+            lambda _: lab.gate(lambda seed: fl.Simulation(seed), until=1, thresholds={}),
+            TypeError,
+            "add_objectives",
+        ),
+        (lambda _: fl.Queue(fl.Simulation(), "a", workers=2), TypeError, "Consumer("),
+        (lambda _: fl.poisson(5) * 2, TypeError, "rate * 2"),
+        (lambda _: 3 * fl.constant_rate(5), TypeError, "rate * 3"),
+        (lambda run: run.with_objectives({}), TypeError, "at_most"),
+        (lambda run: run.metrics, AttributeError, "lab.percentiles"),
+        (lambda run: lab.trends(run, stream="web, orders"), ValueError, "['web', 'orders']"),
+        (lambda run: lab.trends(run, stream="db"), ValueError, 'by="service"'),
+    ],
+)
+def test_guesses_from_other_tools(mistake, error, hint):
+    run = lab.run(built(lambda s: s.consume(lambda _: s.db.request())), until=2)
+    with pytest.raises(error, match=re.escape(hint)):
+        mistake(run)
 
 
 def test_mistakes_with_results(tmp_path):

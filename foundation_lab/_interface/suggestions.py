@@ -56,6 +56,8 @@ _CALLS: Final = {
         "waiting_time waiting_times"
     ),
     "analytics.percentiles(run.work())": "latency latencies quantile quantiles p50 p95 p99 median",
+    "lab.percentiles(run).frame for each stream's latency, error rate and throughput, or "
+    "run.series or charts.metric for a Prometheus-style metric": "metrics",
     "analytics.anomalies(run)": "outliers",
     "analytics.causes(run, name), with a request's correlation_id or a session_id": (
         "why explain why_failed"
@@ -103,7 +105,7 @@ _OF_ALL_CALLS: Final = (
 
 _SYNONYMS: Final = (
     "until duration horizon",
-    "concurrency capacity slots workers servers size",
+    "concurrency capacity slots workers servers size maxsize",
     "max_attempts attempts retries max_retries",
     "rate probability lam per_second",
     "share fraction proportion ratio",
@@ -114,6 +116,8 @@ _SYNONYMS: Final = (
     "start since from_ begin",
     "end until to stop",
     "client workload",
+    "users vus",
+    "call target handler fn func function",
     "request correlation_id sequence request_id trace_id session session_id id",
 )
 """Keywords that users write for each other. A function suggests the one that it has."""
@@ -158,7 +162,21 @@ _OTHER_FUNCTIONS: Final = {
     **{
         (function, keyword): f"to declare objectives, call {_DECLARING}"
         for function in ("run", "report", "record", "gate", "sweep", "Simulation")
-        for keyword in ("objectives", "slo", "slos", "at_most", "at_least")
+        for keyword in ("objectives", "slo", "slos", "thresholds", "at_most", "at_least")
+    },
+    **{
+        ("Workload", keyword): "to set the request rate, pass arrivals=poisson({!r})"
+        for keyword in ("rate", "rps", "qps")
+    },
+    **{
+        ("Workload", keyword): (
+            "for a fixed number of users, use ClosedLoop(sim, name, users={!r}, call=...)"
+        )
+        for keyword in ("users", "vus")
+    },
+    **{
+        ("Queue", keyword): "to process its messages, add Consumer(sim, name, queue, handler)"
+        for keyword in ("consumer", "consumers", "handler", "workers", "concurrency")
     },
     ("plot", "client"): "to plot a single stream, use lab.plot(run, {!r})",
     ("plot", "window"): "plot analytics.time_series(run, window={!r}) instead",

@@ -593,6 +593,7 @@ class Recording:
             )
         return period_between(self, first, stop)
 
+    @explains_keywords
     def with_objectives(
         self,
         *,

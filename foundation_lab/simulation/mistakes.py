@@ -44,12 +44,20 @@ _BY_MESSAGE: Final = {
     r"'(Timeout|Process|Request|Event|AllOf|AnyOf|Store(Get|Put))' object is not iterable": (
         "To wait for an event, use 'yield' instead of 'yield from'."
     ),
+    r"'generator' object is not subscriptable|object of type 'generator' has no len": (
+        "If this is a simulated call, wait for its result with 'yield from', as in "
+        "'jobs = yield from self.wait_for_jobs()'."
+    ),
+    r"object has no attribute '_CustomService__": (
+        "Call super().__init__(sim, name) in the service's __init__ method."
+    ),
     r"(?<!>)\.\w+\(\) takes 0 positional arguments but 1": (
         "Add 'self' as the method's first parameter."
     ),
 }
 
 _WRONG_COUNT: Final = r"\(\) (takes .* positional arguments? but|missing \d+ required positional)"
+_CALLED_NUMBER: Final = r"'(float|int)' object is not callable"
 
 _BY_CALLER: Final = {
     f"{PRODUCT}.services.queue.consumer": (
@@ -79,10 +87,16 @@ def hint_for(error: BaseException) -> str | None:
             return hint
     if isinstance(error, AttributeError):
         return _for_attribute(error.obj, error.name)
+    return _for_type_error(error)
+
+
+def _for_type_error(error: TypeError) -> str | None:
     # A call with the wrong arguments never gets a frame, so the last frame is its caller's.
     *_, (frame, _) = walk_tb(error.__traceback__)
     if re.search(_WRONG_COUNT, str(error)):
         return _BY_CALLER.get(frame.f_globals.get("__name__", ""))
+    if re.match(_CALLED_NUMBER, str(error)) and "now" in frame.f_code.co_names:
+        return "If you called sim.now(), remove the parentheses: it is a property."
     if "not supported between" in str(error) and hasattr(frame.f_locals.get("delay"), "sample"):
         return (
             "A delay must be a number of seconds. To draw one from a distribution, use "
@@ -102,7 +116,10 @@ _GUESSES: Final = {
 
 
 def _for_attribute(owner: object, name: str | None) -> str | None:
-    known = dir(owner)
+    try:
+        known = dir(owner)
+    except Exception:  # noqa: BLE001  (a proxy's `__dir__` must not mask the model's error)
+        return None
     meant = [each for each, guesses in _GUESSES.items() if each in known and name in guesses]
     return f"Did you mean {meant[0]!r}?" if meant and "sim" in known else None
 

@@ -43,10 +43,22 @@ class Arrivals(Protocol):
         """Yield the virtual times of the arrivals after `start`."""
 
 
+def _explain_scaling(_arrivals: object, factor: object) -> object:
+    if isinstance(factor, int | float):
+        raise TypeError(
+            "An arrival process cannot be multiplied. Multiply its rate instead, as in "
+            f"poisson(rate * {factor})."
+        )
+    return NotImplemented
+
+
 class ConstantRate(msgspec.Struct, frozen=True):
     """One arrival every ``1 / rate`` seconds."""
 
     rate: float
+
+    if not TYPE_CHECKING:  # type checkers should still reject the operator
+        __mul__ = __rmul__ = _explain_scaling
 
     def times(self, stream: random.Random, start: float) -> Iterator[float]:  # noqa: ARG002
         """Yield ``start + k / rate`` for k = 1, 2, ..."""
@@ -57,6 +69,9 @@ class Poisson(msgspec.Struct, frozen=True):
     """A Poisson process with a constant rate."""
 
     rate: float
+
+    if not TYPE_CHECKING:  # type checkers should still reject the operator
+        __mul__ = __rmul__ = _explain_scaling
 
     def times(self, stream: random.Random, start: float) -> Iterator[float]:
         """Yield arrival times with exponential gaps."""

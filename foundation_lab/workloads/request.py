@@ -38,7 +38,7 @@ class Ledger:
     `draw` returns the attributes of a new request, if requests have any.
     """
 
-    __slots__ = ("client", "finished", "finishes", "sent", "sim", "starts")
+    __slots__ = ("client", "finished", "finishes", "returns_functions", "sent", "sim", "starts")
 
     def __init__(
         self, sim: Simulation, client: str, draw: Callable[[], dict[str, str]] | None = None
@@ -47,6 +47,7 @@ class Ledger:
         self.client = client
         self.sent = 0
         self.finished = 0
+        self.returns_functions = False
         self.starts: Callable[[str], object] = sim.telemetry.emitting(events.request.Started)
         if draw is not None:
             self.starts = partial(_start_described, sim, draw)
@@ -87,6 +88,15 @@ def request(sim: Simulation, client: str, call: Callable[[], Any]) -> Generator[
         return (yield from entered(Ledger(sim, client), call))
 
 
+def _check_returned_function(ledger: Ledger, result: object, started: float) -> None:
+    # A client that has spent time to obtain a function, as in service discovery, means it as a
+    # value. Its instant requests are then cache hits, not missing parentheses.
+    ledger.returns_functions |= not reached(ledger.sim.now, started)
+    if not ledger.returns_functions:
+        subject = f"A request from {ledger.client!r}"
+        warn_if_uncalled(ledger.sim, subject, result, "lambda: db.request()")
+
+
 def entered(ledger: Ledger, call: Callable[[], Any]) -> Generator[Any, Any, str]:
     """Make one request, as `request` does, and count its end in a ledger."""
     sim, client, finishes = ledger.sim, ledger.client, ledger.finishes
@@ -96,8 +106,8 @@ def entered(ledger: Ledger, call: Callable[[], Any]) -> Generator[Any, Any, str]
     try:
         result = yield from invoke(call)
         if result is not None:
-            if callable(result) and reached(sim.now, started):
-                warn_if_uncalled(sim, f"A request from {client!r}", result, "lambda: db.request()")
+            if callable(result):
+                _check_returned_function(ledger, result, started)
             listed = unstarted_call_in(result) if type(result) in {list, tuple} else None
             del result
             if listed is not None and listed() is None:

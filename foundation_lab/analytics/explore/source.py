@@ -161,7 +161,13 @@ def _unknown_stream(source: Source, name: str, known: list[str]) -> UnknownName:
         error.add_note("`series` replaces the run's streams, so omit `stream`.")
     elif isinstance(source.data, Recording) and refers_to_events(source.data, name):
         error.add_note('To analyse a field of an event, pass `series="EVENT.FIELD"`.')
+    elif not source.query.by and _is_service(source.data, name):
+        error.add_note(f'{name!r} is a service. To analyse its calls, also pass `by="service"`.')
     return error
+
+
+def _is_service(data: object, name: str) -> bool:
+    return isinstance(data, Recording) and not data.calls.filter(service=name).is_empty()
 
 
 # -- Event fields ----------------------------------------------------------------------------------

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Any, NamedTuple
 
+from foundation_lab.errors import nearest
 from foundation_lab.scenario.documents.diagnostics import dotted
 
 if TYPE_CHECKING:
@@ -67,8 +68,14 @@ def full_path_hint(data: Data, ending: DataPath) -> str:
 
     >>> full_path_hint({"services": {"db": {"size": 4}}}, ("db", "size"))
     'did you mean services.db.size?'
+    >>> full_path_hint({"services": {"db": {"size": 4}}}, ("db", "sise"))
+    'did you mean services.db.size?'
     """
     found = [path for path in _paths(data) if path[1:][-len(ending) :] == ending]
+    if not found and len(ending) > 1:  # the last key may also be misspelt
+        siblings = [path for path in _paths(data) if path[1:][-len(ending) : -1] == ending[:-1]]
+        meant = nearest(str(ending[-1]), (str(path[-1]) for path in siblings), 1)
+        found = [path for path in siblings if path[-1] in meant]
     return f"did you mean {dotted(found[0])}?" if len(found) == 1 else ""
 
 

@@ -42,7 +42,9 @@ class ForeignComponent(RuntimeWarning):
 def warn_if_foreign(sim: Simulation, *components: object) -> None:
     """Warn if any of the components belongs to a simulation other than `sim`."""
     for component in components:
-        owner = getattr(component, "sim", sim)
+        # Only components have a `kind`. Any other object may raise from its `__getattr__`, or be a
+        # test harness whose `sim` has not been updated yet.
+        owner = getattr(component, "sim", sim) if hasattr(type(component), "kind") else sim
         if owner is not sim and hasattr(owner, "_ending"):
             _warn(sim, f"The {_title(component)} belongs to a different simulation.")
 
