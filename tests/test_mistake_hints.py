@@ -157,7 +157,7 @@ def test_looking_for_a_hint_does_not_mask_the_error():
         (lambda _: fl.Workload(fl.Simulation(), "a", target=id), TypeError, "call?"),
         (lambda _: fl.Queue(fl.Simulation(), "a", maxsize=5), TypeError, "capacity?"),
         (
-            lambda _: lab.gate(lambda seed: fl.Simulation(seed), until=1, thresholds={}),
+            lambda _: lab.gate(lambda seed: fl.Simulation(seed=seed), until=1, thresholds={}),
             TypeError,
             "add_objectives",
         ),
