@@ -46,7 +46,7 @@ _CALLS: Final = {
         "df data dataframe table to_frame to_polars"
     ),
     "analytics.moving_average(run.work(), 'duration', window='30s')": "rolling smooth",
-    "analytics.red_metrics(run.work()) for request rate, errors and latency": (
+    "lab.percentiles(run) for throughput, error rate and latency": (
         "throughput rate error_rate failure_rate success_rate availability"
     ),
     "analytics.resource_usage(run) for utilisation, queue lengths, waits and the bottleneck (add "
@@ -55,10 +55,12 @@ _CALLS: Final = {
         "queue_length queue_lengths queue_size queue_depth backlog waits wait_time wait_times "
         "waiting_time waiting_times"
     ),
-    "analytics.percentiles(run.work())": "latency latencies quantile quantiles p50 p95 p99 median",
+    "lab.percentiles(run)": "percentiles latency latencies quantile quantiles p50 p95 p99 median",
     "lab.percentiles(run).frame for each stream's latency, error rate and throughput, or "
     "run.series or charts.metric for a Prometheus-style metric": "metrics",
-    "analytics.anomalies(run)": "outliers",
+    "lab.anomalies(run)": "anomalies outliers",
+    "lab.trends(run)": "trends",
+    "lab.correlations(run)": "correlations",
     "analytics.causes(run, name), with a request's correlation_id or a session_id": (
         "why explain why_failed"
     ),
@@ -79,7 +81,7 @@ _CALLS: Final = {
     "run.work('messages') for queue messages, or analytics.messages(run) for agent messages": (
         "messages"
     ),
-    "analytics.investigate(run)": "root_cause blame diagnose",
+    "lab.investigate(run)": "root_cause blame diagnose",
     "lab.plot(run, request=session_id), with an id from run.sessions": (
         "sequence diagram show_session"
     ),

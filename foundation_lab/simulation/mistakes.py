@@ -91,6 +91,8 @@ def hint_for(error: BaseException) -> str | None:
 
 
 def _for_type_error(error: TypeError) -> str | None:
+    if error.__traceback__ is None:  # it was never raised, as in `event.fail(TypeError())`
+        return None
     # A call with the wrong arguments never gets a frame, so the last frame is its caller's.
     *_, (frame, _) = walk_tb(error.__traceback__)
     if re.search(_WRONG_COUNT, str(error)):

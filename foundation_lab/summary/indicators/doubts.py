@@ -1,4 +1,4 @@
-"""The caveats on objectives whose entities, spans or custom services may be misread."""
+"""The caveats on objectives whose limit, entities, spans or custom services may be misread."""
 
 from __future__ import annotations
 
@@ -13,6 +13,7 @@ from foundation_lab.recording.work.custom_services import doubtful_utilisations
 from foundation_lab.recording.work.declared.doubts import doubts_of
 from foundation_lab.recording.work.declared.span_outcomes import doubtful_successes
 from foundation_lab.summary.indicators.subjects import Unmeasurable, stream_of
+from foundation_lab.telemetry.events.simpy import is_simpy_model
 
 if TYPE_CHECKING:
     from foundation_lab.presentation.prose import Note
@@ -34,6 +35,21 @@ def doubt_on(run: Recording, objective: Objective) -> Note | None:
         return doubtful_successes(whole_run(run)).get(work.kind.name)
     doubts = doubts_of(whole_run(run))
     return next((doubt for name, doubt in doubts.items() if group in {None, name}), None)
+
+
+def on_limits_beyond_the_run(run: Recording, objectives: list[Objective]) -> list[str]:
+    """Flag a latency limit that is longer than the run, such as 500 meant as milliseconds."""
+    length = run.horizon[1] - run.horizon[0]
+    limits = [each.at_most for each in objectives if names.quantile_of(each.key) is not None]
+    longest = max((limit for limit in limits if limit is not None), default=0)
+    if longest <= length or is_simpy_model(run.counts):  # SimPy time has no unit
+        return []
+    return [
+        (
+            f"the latency limit of {longest:g} s is longer than the run; plain numbers are "
+            f'seconds, so write `"{longest:g}ms"` for milliseconds'
+        )
+    ]
 
 
 def on_unnamed_work(run: Recording, objectives: list[Objective]) -> list[str]:

@@ -13,7 +13,11 @@ from foundation_lab.presentation.table import Phrase, Strong, TextTable
 from foundation_lab.recording.objectives import names
 from foundation_lab.recording.objectives.declaring import OF_JOURNEYS
 from foundation_lab.recording.objectives.stored import objectives_in
-from foundation_lab.summary.indicators.doubts import doubt_on, on_unnamed_work
+from foundation_lab.summary.indicators.doubts import (
+    doubt_on,
+    on_limits_beyond_the_run,
+    on_unnamed_work,
+)
 from foundation_lab.summary.slos.error_budget import (
     DIGITS,
     UNATTRIBUTED,
@@ -64,7 +68,8 @@ def verdict_table(run: Recording, faults: MeasuredFaults | None = None) -> Verdi
     verdicts = lazy_summary(run).objectives
     splits = {} if faults is None else splits_of(run, faults.findings, faults.counterfactual)
     doubts = dict.fromkeys(filter(None, (doubt_on(run, objective) for objective in objectives)))
-    return table_of(verdicts, run.clock, splits, [*doubts, *on_unnamed_work(run, objectives)])
+    others = [*on_limits_beyond_the_run(run, objectives), *on_unnamed_work(run, objectives)]
+    return table_of(verdicts, run.clock, splits, [*doubts, *others])
 
 
 def table_of(
