@@ -29,7 +29,7 @@ def test_chart_of_a_result_names_the_function_that_gives_it(chart, remedy):
 
 
 def test_each_of_several_error_budgets_is_checked():
-    with pytest.raises(TypeError, match=r"budgets\['b'\] is a Recording"):
+    with pytest.raises(TypeError, match=r"budgets\['b'\] .*got Recording"):
         charts.error_budget({"a": BUDGET, "b": bank()})
     assert list(charts.error_budget([("a", BUDGET.lazy())]).data[0].y) == [100, 50]
 

@@ -106,7 +106,7 @@ def test_short_recording_gets_no_weekly_number_and_whole_headings(folder: Path) 
     done = command_line(*arguments, folder=folder, COLUMNS="80")
     assert "…" not in done.stdout
     assert re.search(r"rules\.yaml +1 of 1", done.stdout)
-    assert done.stdout.count("a week") == 1
+    assert "a week" not in done.stdout
     assert "at least 3 days" in done.stdout
 
 

@@ -228,6 +228,7 @@ def test_wrong_value_of_any_attribute_raises_an_exception_or_is_harmless(value):
     for place, example in enumerate(objects()):
         for name, _ in inspect.getmembers(type(example), inspect.ismemberdescriptor):
             found = objects()
+            original = getattr(found[place], name, None)
             if value is DELETED:
                 with contextlib.suppress(AttributeError):  # a slot may have no value yet
                     delattr(found[place], name)
@@ -237,6 +238,7 @@ def test_wrong_value_of_any_attribute_raises_an_exception_or_is_harmless(value):
                 run_loop.process_events(found[0], repeat(None, 30))
             except (*ERRORS, simpy.Interrupt, simpy.core.EmptySchedule):
                 raised += 1
+            setattr(found[place], name, original)  # later runs inspect earlier simulations
     assert raised > 10
 
 

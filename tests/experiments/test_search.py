@@ -96,7 +96,7 @@ def test_value_has_the_worst_verdict_of_its_limits_and_failures_are_named():
     found = find(lambda seed, n: {"a": 1 / n, "b": n}, "n", [0, 1], at_least={"a": 0.5, "b": 1})
     (failures,) = found.cautions
     assert failures.startswith("5 of 25 runs failed")
-    assert "n=0 and seed 0: ZeroDivisionError: division by zero" in failures
+    assert "(n=0 and seed 0): ZeroDivisionError: division by zero" in failures
     assert found.value == 1
     assert found.headline.endswith("a at least 0.5 and b at least 1, but 5 runs failed.")
 

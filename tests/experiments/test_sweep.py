@@ -146,7 +146,7 @@ def test_columns_are_typed_and_names_do_not_collide():
 
 
 @pytest.mark.parametrize(
-    ("result", "text"), [(None, "returned nothing"), ({"x": {}}, "'x' is a dict")]
+    ("result", "text"), [(None, "returned nothing"), ({"x": {}}, "'x' has unsupported type dict")]
 )
 @with_failing_runs
 def test_unusable_result_is_a_failed_row(result, text):

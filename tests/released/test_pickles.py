@@ -27,5 +27,6 @@ def test_pickled_result_keeps_its_values_and_is_displayed(name):
     assert repr(result)
     assert str(result)
     assert not hasattr(result, "_repr_html_") or result._repr_html_()
-    if any(kind in name for kind in PLOTTED):
+    # A pickled dataframe is a plain one, and that of `warm_up` has no curves left to plot.
+    if any(kind in name for kind in PLOTTED) and "warm_up" not in name:
         assert lab.plot(result).to_json()

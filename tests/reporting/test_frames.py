@@ -154,7 +154,7 @@ def test_huge_run_shows_its_totals_and_says_where_the_rest_is(monkeypatch):
     page = run._repr_html_()
 
     assert ">succeeded<" in page
-    assert "<code>lab.report(run, path)</code> gives it" in page
+    assert "<code>lab.report(run, path)</code> to see it" in page
 
 
 def overloaded_mailer():

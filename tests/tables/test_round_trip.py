@@ -51,7 +51,7 @@ def read_back(columns: dict[str, list[str]], separator: str, **remedies: Any) ->
                     return table.numbers(name, "column").to_list()
                 return table.times(name, "column").seconds.to_list()
             except InvalidFile as error:
-                asked = [key for key in remedies if f"set {key}" in str(error)]
+                asked = [key for key in remedies if f"set {key}" in str(error).lower()]
                 if not asked:
                     raise
                 options[asked[0]] = remedies.pop(asked[0])

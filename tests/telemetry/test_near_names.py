@@ -10,7 +10,7 @@ from foundation_lab.telemetry.spelling import is_inflected
     ("pattern", "offered", "hint"),
     [
         ("*", (), "** to match any name"),
-        ("shop", (), "write 'shop.**'"),
+        ("shop", (), "'shop.**'"),
         ("shpo.paid", (), "but 'shop.paid' was"),
         ("bakend.served", (), "backend.served"),
         ("retries.made", ["retry"], "no event is called"),

@@ -317,7 +317,7 @@ def test_a_property_without_hits_fails_the_sweep(pytester: Pytester) -> None:
     result.stdout.fnmatch_lines(
         [
             "*test_orders.py::test_it: 0 properties violated, 1 never hit, in 10 runs",
-            "sometimes shop.late(): never hit in seeds 0, 1, 2, ... (10 in all)",
+            "sometimes shop.late(): never hit in seeds 0, 1, 2, ... (10 in total)",
         ]
     )
 

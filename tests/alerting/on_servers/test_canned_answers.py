@@ -90,4 +90,4 @@ def test_no_rule_is_evaluated_before_the_first_sample():
 
 def test_misspelt_metric_gets_a_note():
     history = history_of(RuleGroup("new", [AlertRule("A", "dept > 1")], 60))
-    assert history.failures == ("unknown metric 'dept'. Did you mean 'depth'? (in 'A')",)
+    assert history.failures == ("unknown metric 'dept'; did you mean 'depth'? (in 'A')",)

@@ -82,7 +82,7 @@ def test_malformed_count_is_left_out_and_reported(tracer, count, tmp_path):
 
 def test_repeated_column_must_have_equal_values(tmp_path):
     pd.DataFrame(langsmith(1) | TIMES).rename_axis("id").to_csv(tmp_path / "runs.csv")
-    with pytest.raises(InvalidFile, match="both called 'id'"):
+    with pytest.raises(InvalidFile, match="both named 'id'"):
         formats.read(tmp_path / "runs.csv")
 
 

@@ -325,7 +325,7 @@ def test_a_log_without_years_follows_the_file_before_it(tmp_path, in_parts):
         (
             [f"{'13/03' if n < 180 else '03/14'}/2026 {at:%H:%M:%S},1" for n, at in moments()],
             {},
-            "in another order",
+            "day/month order",
         ),
         ([f"{at:%Y-%m-%d %H:%M:%S},1" for _, at in night(10)], BERLIN, "occurred twice"),
     ],

@@ -229,12 +229,12 @@ def test_a_slow_client_excuses_no_hang_of_a_fast_one_also_after_saving(tmp_path)
 @pytest.mark.parametrize("name", ["percentiles", "trend", "anomalies", "correlations", "cdf"])
 def test_caption_of_an_analysis_counts_the_overdue_work(name):
     hung, healthy = (lab.run(two_clients, until=until) for until in (100, 79))
-    words = f"overdue work: {len(main_work(hung).overdue)} requests"
+    words = f"excluded: {len(main_work(hung).overdue)} requests"
     analysis = getattr(analytics, name)
     sources = {"correlations": [hung], "anomalies": [hung.requests, hung.work()]}
     for given in sources.get(name, [hung, hung.requests, hung.work()]):
         assert words in analysis(given)._repr_html_()
-    assert "overdue" not in analysis(healthy)._repr_html_()
+    assert "stuck" not in analysis(healthy)._repr_html_().lower()
 
 
 def test_a_delayed_message_is_not_overdue_before_its_time():

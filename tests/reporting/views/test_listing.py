@@ -173,7 +173,7 @@ def test_later_requests_lose_calls_and_early_causes_until_the_list_fits(room, ca
     assert output_bytes(html, data) <= room
     complete, later = data["falls"][2:4]
     assert [len(each[0].split()) for each in (complete, later)] == [50, calls]
-    assert (complete[3], "lacks 47 shorter calls" in later[3]) == ("", calls < 50)
+    assert (complete[3], "47 shorter calls" in later[3]) == ("", calls < 50)
     page = parsed(html)
     assert (len(page[3].find("ol")), text_of(page[3].find("ol")[-1])[:4]) == (causes, "39 s")
     assert "The last events" in text_of(page[3])

@@ -77,7 +77,7 @@ def test_specs_cover_every_distribution_kind() -> None:
 
 
 WRONG = [
-    ("{kind: gama, mean: 1}", "kind", "did you mean 'gamma'?"),
+    ("{kind: gama, mean: 1}", "kind", "Did you mean 'gamma'?"),
     ("{kind: gamma, mean: 1, shape: 0}", "shape", "at least 0.01"),
     ("{kind: weibull, scale: 0, shape: 1}", "scale", "greater than 0"),
     ("{kind: pareto, smallest: 1, shape: 1}", "shape", "Use a shape greater than 1, or"),

@@ -328,7 +328,7 @@ def test_a_failed_expectation_hides_internal_frames(pytester: Pytester) -> None:
     result.assert_outcomes(failed=1)
     result.stdout.fnmatch_lines(
         [
-            "E *AssertionError: no foundation.circuit_breaker.state_change(to='open') in *",
+            "E *AssertionError: no foundation.circuit_breaker.state_change(to='open') during *",
             "*.py:2: AssertionError",
         ]
     )

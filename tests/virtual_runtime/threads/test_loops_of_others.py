@@ -151,7 +151,7 @@ def test_existing_loop_with_nothing_pending_raises_deadlock_error(
 
 def test_calling_a_service_from_a_foreign_loop_raises(sim: Simulation, older: Any) -> None:
     service = Backend(sim, "db", service_time=1)
-    with pytest.raises(RuntimeError, match=r"sim\.run_async\(\.\.\.\), or .*'virtual_time'"):
+    with pytest.raises(RuntimeError, match=r"sim\.run_async\(\.\.\.\) or.*'virtual_time'"):
         older.run_until_complete(sim.do(service.request()))
 
 
