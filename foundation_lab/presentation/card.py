@@ -57,7 +57,7 @@ class Card:
         fit = partial(wrapped, width=width)
         notes = [
             *map(sentence, self.findings),
-            *(f"Caution: {sentence(text)}" for text in self.cautions),
+            *map(_labelled, self.cautions),
             self.footer_line,
         ]
         ending = "\n".join(map(fit, filter(None, notes)))
@@ -74,3 +74,9 @@ class Card:
             *(markup.paragraph(f"⚠ {sentence(text)}") for text in self.cautions),
             markup.small_print(self.footer_line),
         )
+
+
+def _labelled(caution: str) -> str:
+    """Label a caution as such. Those of forecasts already include the label."""
+    text = sentence(caution)
+    return text if text.startswith("Caution") else f"Caution: {text}"

@@ -68,3 +68,8 @@ def test_values_get_their_unit(unit, in_seconds, in_model_time):
 def test_a_slope_suits_the_length_of_the_run(length, text):
     assert Formatter(Clock(None, length)).slope(-0.001, SECONDS) == text
     assert Formatter(Clock(None, length), in_model_time=True).slope(2, SECONDS) == "+2/unit"
+
+
+@pytest.mark.parametrize("caution", ["it is slow", "Caution: It is slow.", "Caution (n=2): Slow."])
+def test_caution_is_labelled_once(caution):
+    assert Card("", cautions=[caution]).text().count("Caution") == 1
