@@ -86,3 +86,7 @@ def test_fraction_is_drawn_as_a_percentage_and_text_is_omitted():
 
 def test_result_with_only_text_has_an_empty_plot():
     assert lab.plot(result_with({"grade": TEXT}, {"grade": "A"})).data == ()
+
+
+def test_plot_states_the_scope_of_the_result(jitter):
+    assert "seed 731" in lab.plot(jitter(lab.run("first_run", seed=731, until=1))).svg()

@@ -152,3 +152,10 @@ def test_a_simulation_without_components_may_collect_events(recwarn):
     collector = Simulation()
     finish(calling(lambda: collector.telemetry.emit("shop.visit")))
     assert not recwarn
+
+
+def test_a_run_may_schedule_work_in_a_simulation_that_has_yet_to_run(recwarn):
+    downstream, upstream = Simulation(), Simulation()
+    upstream.call_at(1, lambda: downstream.timeout(2))
+    upstream.run(until=3)
+    assert not recwarn
