@@ -31,6 +31,7 @@ ONCE_MISJUDGED = (
     107,  # no request begins between the end of the faults and the first calm one
     124,  # one request is slow after a pause, during which a fallback answered at once
     137,  # a pause causes one further election, which succeeds
+    165,  # instant heartbeats after a pause make the run without it a slight regression
     348,  # the requests that an earlier episode lost are still in flight
     358,  # the harmed requests wait for a token before they reach their endpoint
     434,  # the timeouts of a pool hide the requests that were lost

@@ -158,6 +158,7 @@ class Overview:
         scope: A phrase that describes which runs were compared.
         declared: The streams that a SimPy model declares as its entities.
         ignored_failures: The second run's failed calls by service, if no stream shows their rise.
+        has_regression: Whether two single runs differ by enough to fail a comparison.
     """
 
     rows: Sequence[Row]
@@ -170,6 +171,7 @@ class Overview:
     scope: str = ""
     declared: Collection[str] = ()
     ignored_failures: Mapping[str, int] | None = None
+    has_regression: bool = False
 
     @classmethod
     def of(
@@ -217,7 +219,8 @@ class Overview:
         """The changes for the headline: the most important one, or both sides of a trade-off.
 
         Both sides must exceed the tolerance; if only one does, it stands alone. A speed-up that
-        mostly comes from failing slow work is not a side.
+        mostly comes from failing slow work is not a side. A regression has exceeded the tolerance
+        in the statistic that was tested, even if the displayed one has not.
         """
         if not self.moves or self.moves[0].is_harm is None:
             return list(self.moves[:1])
@@ -229,7 +232,7 @@ class Overview:
             if move.row.setting == first.row.setting and move.exceeds_tolerance
             if (move.row, move.metric) not in overstated
         ]
-        if not first.exceeds_tolerance:
+        if not (first.exceeds_tolerance or self.has_regression):
             if not any(move.is_harm is (not first.is_harm) for move in large):
                 return [first]
             first = large[0]

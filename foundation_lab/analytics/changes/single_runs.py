@@ -195,7 +195,8 @@ class TwoRuns:
         can_be_compared = {"latency", "errors"} & {*searched.measures} or not findings
         ranked = sorted(findings, key=lambda one: (not one.is_regression, self._comes_last(one)))
         differs = any(pair.differs for pair in (*self.pairs, *self._end_to_end))
-        is_worse = any(change.is_regression or change.measure == "errors" for change in findings)
+        overview = replace(overview, has_regression=any(one.is_regression for one in findings))
+        is_worse = overview.has_regression or any(change.measure == "errors" for change in findings)
         if self._has_end_to_end and "errors" in self._measures and not is_worse:
             usual, failed = map(failed_calls, self._runs)
             overview = replace(overview, ignored_failures=clearly_more(failed, usual))

@@ -25,3 +25,11 @@ def test_a_speed_up_from_failures_stays_out_of_the_headline():
     found = Overview.of([row], [], [failures, faster], Formatter())
     assert found.leading == [failures, faster]
     assert replace(found, biased=[faster]).leading == [failures]
+
+
+def test_a_regression_leads_even_if_the_displayed_metric_changed_little():
+    row = Row("web", "request", {"mean": (1, 1.1), "error_rate": (0.2, 0)})
+    moves = [Move(row, "mean"), Move(row, "error_rate")]
+    found = Overview.of([row], [], moves, Formatter())
+    assert found.leading == moves[1:]
+    assert replace(found, has_regression=True).leading == moves
