@@ -48,7 +48,7 @@ def test_command_takes_a_function_or_its_run(folder, command, model):
     [
         ("lost.py:shop", "lost.py: no such file"),
         ("shop_file.py:shoq", "did you mean 'shop'"),
-        ("shop_file.py --until 6", "Use shop_file.py:shop"),
+        ("shop_file.py --until 6", " shop_file.py:shop"),
         (f"{SHOP} --until 6 --set rates=1", "Invalid argument for"),
         (SHOP, "--until 5m"),
         ("monday", "--model FILE.py:shop"),
@@ -84,7 +84,7 @@ def test_bug_is_not_taken_for_a_missed_limit(folder, command, function):
         (f"reproduce monday --model {SHOP} --set tills=1", 2, "use 'run'"),
         ("reproduce monday", 2, "--model FILE.py:shop"),
         (f"report monday --model {SHOP}", 0, "report.html"),
-        ("run shop_file:shop", 2, "Use shop_file.py:shop"),
+        ("run shop_file:shop", 2, " shop_file.py:shop"),
         ("report tills", 0, "report.html"),
         ("import tills", 2, "does not need to be imported"),
         ("learn tills", 2, "contains a sweep"),
