@@ -91,7 +91,7 @@ def test_notebooks_command_does_not_overwrite_existing_files(elsewhere: Path) ->
     expected = f"Skipped notebooks/{NOTEBOOKS[0]}, which already exists.\n"
     if find_spec("openai") is None:
         advice = missing("openai", "agent-frameworks", alone=True)
-        expected += f"note: notebooks/04_agents_under_failure.ipynb needs {advice}\n"
+        expected += f"note: notebooks/04_agents_under_failure.ipynb requires {advice}\n"
     assert done.stderr == expected
     assert mine.read_text() == "mine"
     for name in NOTEBOOKS[1:]:

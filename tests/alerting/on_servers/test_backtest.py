@@ -145,7 +145,7 @@ def test_rules_are_uncertain_if_the_search_for_errors_stops(server, tmp_path, mo
         FULL,
     ]
     assert of(server, *rules).uncertain == {"Owned", "Any"}
-    assert "refused parts of the period: Any, Owned." in alerts(server, tmp_path, rules=rules)
+    assert "part of the time range: Any, Owned." in alerts(server, tmp_path, rules=rules)
 
 
 @pytest.mark.server
@@ -173,7 +173,7 @@ def test_proxy_that_allows_only_queries_is_enough(server):
 def test_selectors_without_series_get_notes(server):
     history = of(server, AlertRule("A", 'dept > 1 or owner{team="c"}'))
     assert history.failures == (
-        "unknown metric 'dept'. Did you mean 'depth'? (in 'A')",
+        "unknown metric 'dept'; did you mean 'depth'? (in 'A')",
         """owner{team="c"} matches no series (in 'A')""",
     )
 
