@@ -268,7 +268,7 @@ class Coordinator:
             if not session.running:
                 broken.append(f"session {session.session_id} is open but {session.status.value}")
             broken += [
-                f"{agent.agent_id} is not linked to its session {session.session_id}"
+                f"{agent.agent_id} does not know of its session {session.session_id}"
                 for agent in session.engaged
                 if agent.session is not session
             ]

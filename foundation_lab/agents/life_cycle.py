@@ -86,7 +86,7 @@ def chain_violations(
     ['a went to busy, but its next change is from paused']
     """
     broken = [
-        f"{agent_id} made an illegal transition from {before} to {after}"
+        f"{agent_id} went from {before} to {after}, which is not legal"
         for before, after in changes
         if after not in TRANSITIONS[before]  # type: ignore[index]  # a state equals its text
     ]
@@ -119,7 +119,7 @@ def engagement_violations(
     if state is AgentState.BUSY and not (engaged or working):
         broken.append(f"{agent_id} is busy without a session")
     if engaged and not running:
-        broken.append(f"{agent_id} is engaged in a session that is not running")
+        broken.append(f"{agent_id} is engaged in a session that does not run")
     if engaged and state not in _MAY_BE_ENGAGED:
         broken.append(f"{agent_id} is {state.value} but engaged in a session")
     return broken

@@ -274,9 +274,9 @@ class Cache(Service):
             broken.append(f"{len(self)} keys exceed max_size={self.max_size}")
         for key, loads in self._loads.items():
             if self.single_flight and len(loads) != 1:
-                broken.append(f"key {key!r} has {len(loads)} concurrent loads")
+                broken.append(f"key {key!r} is loaded {len(loads)} times at once")
             if any(load.leader is not None and not load.leader.is_alive for load in loads):
-                broken.append(f"key {key!r} is being loaded by a process that has ended")
+                broken.append(f"the load of key {key!r} belongs to a process that has ended")
         return broken
 
     def on_exit(self, reason: str) -> None:

@@ -149,7 +149,7 @@ class Hedge(CountingService):
         """Return a message for each invariant that does not hold."""
         broken = super().violations()
         if not 0 <= self.running <= self.in_flight * self.max_attempts:
-            broken.append(f"{self.running} attempts are running for {self.in_flight} calls")
+            broken.append(f"{self.running} attempts run for {self.in_flight} calls")
         return broken
 
     # -- private -------------------------------------------------------------------------------

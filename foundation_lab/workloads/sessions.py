@@ -111,7 +111,7 @@ class Sessions(Workload):
         if self.sessions != self.active + ended:
             broken.append(f"{self.sessions} sessions, but {self.active} active and {ended} ended")
         if not 0 <= self.in_flight <= self.active:
-            broken.append(f"{self.in_flight} requests are in flight for {self.active} sessions")
+            broken.append(f"{self.in_flight} requests in flight of {self.active} sessions")
         return broken
 
     # -- private -------------------------------------------------------------------------------

@@ -49,7 +49,7 @@ def test_illegal_transition_error_lists_legal_ones(before: AgentState, after: Ag
 
 def test_illegal_and_inconsistent_state_changes_are_reported() -> None:
     assert chain_violations("a", [("idle", "unregistered")]) == [
-        "a made an illegal transition from idle to unregistered"
+        "a went from idle to unregistered, which is not legal"
     ]
     assert chain_violations("a", [("idle", "busy"), ("busy", "idle")], "busy") == [
         "a is busy, but its last change was to idle"
@@ -63,7 +63,7 @@ def test_illegal_and_inconsistent_state_changes_are_reported() -> None:
         ("paused", "runs", []),
         ("idle", "none", []),
         ("busy", "none", ["a is busy without a session"]),
-        ("busy", "over", ["a is engaged in a session that is not running"]),
+        ("busy", "over", ["a is engaged in a session that does not run"]),
         ("idle", "runs", ["a is idle but engaged in a session"]),
     ],
 )

@@ -423,7 +423,7 @@ def test_invariants_detect_too_many_keys_or_loads() -> None:
     sim.run(until=1)
     sim.check_invariants()
     cache.max_size, cache.single_flight = 1, True
-    assert cache.violations() == ["2 keys exceed max_size=1", "key 'k' has 2 concurrent loads"]
+    assert cache.violations() == ["2 keys exceed max_size=1", "key 'k' is loaded 2 times at once"]
 
 
 def test_invariants_detect_a_load_whose_process_has_ended() -> None:
@@ -432,7 +432,7 @@ def test_invariants_detect_a_load_whose_process_has_ended() -> None:
     cache._loads = {"k": [Load(sim.process(nothing()))]}
     assert cache.violations() == []
     sim.run()
-    assert cache.violations() == ["key 'k' is being loaded by a process that has ended"]
+    assert cache.violations() == ["the load of key 'k' belongs to a process that has ended"]
 
 
 def nothing() -> Generator[Any, Any, None]:

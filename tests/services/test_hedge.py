@@ -388,7 +388,7 @@ def test_metrics_and_invariants_cover_calls_and_attempts() -> None:
     assert hedge.metrics() == {"in_flight": 1, "attempts": 2}
     sim.check_invariants()
     hedge.running = 3
-    assert hedge.violations() == ["3 attempts are running for 1 calls"]
+    assert hedge.violations() == ["3 attempts run for 1 calls"]
     hedge.running, hedge.in_flight = 0, -1
     assert hedge.violations()[0] == "-1 calls in flight"
 

@@ -227,4 +227,4 @@ def test_request_without_a_session_violates_the_invariant() -> None:
     shop = Sessions(sim, "shop", timestamps([0]), [("a", lambda: 1)])
     sim.run()
     shop._ledger.sent += 1
-    assert shop.violations()[1] == "1 requests are in flight for 0 sessions"
+    assert shop.violations()[1] == "1 requests in flight of 0 sessions"

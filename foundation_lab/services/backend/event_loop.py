@@ -201,11 +201,10 @@ class EventLoop(Responder):
         broken = self._slots.violations()
         computing = self._computing + len(self._abandoned_bursts)
         if not computing <= self._slots.used:
-            broken.append(f"{computing} CPU bursts are running on {self._slots.used} workers")
+            broken.append(f"{computing} bursts on {self._slots.used} workers")
         if self._computing + self.ready > self.in_flight:
             broken.append(
-                f"{self._computing} requests are running and {self.ready} are ready, but only "
-                f"{self.in_flight} are in flight"
+                f"{self._computing} compute and {self.ready} are ready of {self.in_flight} requests"
             )
         return broken
 

@@ -186,7 +186,7 @@ class ProcessorSharing(Backend):
         """Return a message for each invariant that does not hold."""
         broken = super().violations()
         if self._shared.jobs > self.serving:
-            broken.append(f"{self._shared.jobs} jobs are running for only {self.serving} requests")
+            broken.append(f"{self._shared.jobs} jobs of {self.serving} requests")
         return broken
 
     def fault_changed(self) -> None:

@@ -104,7 +104,7 @@ class QueueingResponder(Responder):
         """Return a message for each invariant that does not hold."""
         broken = self._slots.violations()
         if self.serving < len(self._holders()):
-            broken.append(f"{len(self._holders())} requests are running in {self.serving} slots")
+            broken.append(f"{len(self._holders())} requests run in {self.serving} slots")
         return broken + self._abandoned_work.violations()
 
     def _refusal(self) -> ServiceError | None:

@@ -155,13 +155,13 @@ class StateMachine:
                 f"{probes.in_flight} of {probes.taken} probes in flight, {probes.permitted} allowed"
             )
         if probes.in_flight > in_flight:
-            broken.append(f"{probes.in_flight} probes are in flight, but only {in_flight} calls")
+            broken.append(f"{probes.in_flight} probes in flight among {in_flight} calls")
         waiting = self.state is State.HALF_OPEN and self._max_wait is not None
         if (self._due is not None) != (waiting or self.state is State.OPEN):
-            broken.append(f"state {self.state} is inconsistent with expiry time {self._due}")
+            broken.append(f"{self.state}, and its time is over at {self._due}")
         timed = waiting or (self.state is State.OPEN and self._automatic)
         if (self._timer is not None) != timed:
-            broken.append(f"state {self.state} has {'no' if timed else 'an unexpected'} timer")
+            broken.append(f"{self.state} {'without a' if timed else 'with a needless'} timer")
         return broken
 
     # -- private -------------------------------------------------------------------------------

@@ -56,7 +56,7 @@ class SlotService(Service):
         """Return a message for each invariant that does not hold."""
         broken = self._slots.violations()
         if not 0 <= self._running <= self.in_use:
-            broken.append(f"{self._running} calls are running in {self.in_use} slots")
+            broken.append(f"{self._running} calls run in {self.in_use} slots")
         return broken
 
     def _resize(self, capacity: int) -> None:
@@ -220,9 +220,7 @@ class Bulkhead(CallLimiter):
         """Return a message for each invariant that does not hold."""
         broken = self._slots.violations()
         if not 0 <= self._running <= self.in_use <= self._capacity:
-            broken.append(
-                f"{self._running} calls are running in {self.in_use} of {self._capacity} slots"
-            )
+            broken.append(f"{self._running} calls run in {self.in_use} slots of {self._capacity}")
         return broken
 
     def fault_changed(self) -> None:

@@ -180,7 +180,7 @@ class LoadShedder(SlotService):
         """Return a message for each invariant that does not hold."""
         broken = super().violations()
         if self.max_waiting is not None and self.waiting > self.max_waiting:
-            broken.append(f"{self.waiting} calls are waiting, but the limit is {self.max_waiting}")
+            broken.append(f"{self.waiting} calls wait, {self.max_waiting} allowed")
         return broken
 
     # -- private -------------------------------------------------------------------------------

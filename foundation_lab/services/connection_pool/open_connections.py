@@ -279,21 +279,16 @@ class OpenConnections:
                 f"{len(self.links)} open + {self.connecting} connecting exceed {self.limit}"
             )
         if self.over_limit and self.spare > 0:
-            broken.append(f"{self.spare} connections are idle although the pool is over its limit")
+            broken.append(f"{self.spare} are idle although there are too many")
         taken = active + busy + self.checking
         if taken > used:
-            broken.append(
-                f"{active} active, {busy} busy and {self.checking} validating connections exceed "
-                f"the {used} slots in use"
-            )
+            broken.append(f"{active} active, {busy} busy, {self.checking} checked in {used} slots")
         if self.slots.waiting and idle > used - taken:
-            broken.append(
-                f"{self.slots.waiting} callers are waiting while {idle} connections are idle"
-            )
+            broken.append(f"{self.slots.waiting} wait while {idle} are idle")
         if not 0 <= len(self.links) - idle - active <= used - active:
             broken.append(f"{len(self.links)} open, but {active} active and {idle} idle")
         if idle > self.size:
-            broken.append(f"{idle} idle connections exceed the pool size of {self.size}")
+            broken.append(f"{idle} idle, of which {self.size} are kept")
         return broken
 
     # -- private -------------------------------------------------------------------------------

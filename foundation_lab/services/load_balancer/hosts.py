@@ -319,13 +319,11 @@ class Rotation:
         """Return a message for each invariant that does not hold, given the balancer's count."""
         everywhere = (*self.hosts.values(), *self.leaving)
         broken = [
-            f"host {host.name!r} has {host.active} active requests"
-            for host in everywhere
-            if host.active < 0
+            f"{host.active} requests in {host.name!r}" for host in everywhere if host.active < 0
         ]
         total = sum(host.active for host in everywhere)
         if total != in_flight:
-            broken.append(f"the hosts have {total} active requests, but {in_flight} are in flight")
+            broken.append(f"{total} requests in the hosts, {in_flight} in flight")
         broken += [
             f"{host.name!r} has no requests and was not removed"
             for host in self.leaving

@@ -269,7 +269,7 @@ class OutlierDetector(Service):
         """Return a message for each invariant that does not hold."""
         out = len(self.ejected())
         allowed = max(self.most_ejected, self._allowed)  # hosts may have been removed since
-        return [f"{out} hosts are ejected, but the limit is {allowed}"] * (out > allowed)
+        return [f"{out} hosts ejected, {allowed} may be"] * (out > allowed)
 
     def on_restart(self) -> None:
         """Reset all counts and return all hosts to rotation."""

@@ -151,10 +151,7 @@ class Consumer(Service):
         """Return a message for each invariant that does not hold."""
         broken = self._handler_slots.violations()
         if not self.handling <= self.holding <= self.prefetch:
-            broken.append(
-                f"handling {self.handling} of {self.holding} held messages, with a prefetch limit "
-                f"of {self.prefetch}"
-            )
+            broken.append(f"{self.handling} handled of {self.holding} held, {self.prefetch} may be")
         return broken
 
     def wind_down(self) -> Generator[Any, Any, object] | None:

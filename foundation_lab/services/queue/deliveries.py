@@ -223,7 +223,7 @@ class Deliveries:
     def violations(self) -> list[str]:
         """Return a message for each invariant that does not hold."""
         if self.receivers and self.queue.delivers and self.store.ready.has_deliverable():
-            return ["consumers are waiting although messages can be delivered"]
+            return ["consumers wait although messages can be delivered"]
         return []
 
     # -- private -------------------------------------------------------------------------------

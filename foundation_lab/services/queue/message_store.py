@@ -123,8 +123,7 @@ class MessageStore:
         kept = {"waiting": len(self.ready), "delayed": self.delayed, "in_flight": self.in_flight}
         states = [message.state for message in self._kept.values()]
         broken = [
-            f"{number} messages are counted as {state}, but the actual number is "
-            f"{states.count(state)}"
+            f"{number} messages are counted as {state}, {states.count(state)} are"
             for state, number in kept.items()
             if number != states.count(state)
         ]
@@ -132,7 +131,7 @@ class MessageStore:
             m.key for m in self._kept.values() if m.state == "in_flight" and m.key is not None
         ]
         broken += [
-            f"two messages with key {key!r} are in flight"
+            f"two messages of key {key!r} are in flight"
             for key in in_flight
             if in_flight.count(key) > 1
         ]

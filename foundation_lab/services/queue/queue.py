@@ -260,10 +260,7 @@ class Queue(Service):
         broken = self._store.violations()
         ended = self.acknowledged + self.dead_lettered + self.dropped + self.redriven
         if self.published != ended + self.depth:
-            broken.append(
-                f"{self.published} messages were published, but {ended} have ended and "
-                f"{self.depth} remain"
-            )
+            broken.append(f"{self.published} published, {ended} ended, {self.depth} kept")
         return broken + self.deliveries.violations()
 
     # -- publishers ----------------------------------------------------------------------------

@@ -159,9 +159,9 @@ class ClientRateLimiter(Service):
         broken = []
         bucket = self._rate.bucket
         if not 0 <= bucket.tokens <= bucket.capacity:
-            broken.append(f"{bucket.tokens:g} tokens in a bucket with capacity {bucket.capacity:g}")
+            broken.append(f"{bucket.tokens:g} tokens in a bucket for {bucket.capacity:g}")
         if self._queue and self._timer is None:
-            broken.append(f"{self.waiting} calls are waiting for a token, but no timer is set")
+            broken.append(f"{self.waiting} calls wait for a token, but no timer is set")
         return broken
 
     def on_exit(self, reason: str) -> None:

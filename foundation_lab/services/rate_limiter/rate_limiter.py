@@ -222,7 +222,7 @@ class RateLimiter(Service):
     def violations(self) -> list[str]:
         """Return a message for each invariant that does not hold."""
         return [
-            f"key {key!r} has {left:g} of {limit.largest:g} permits left"
+            f"key {key!r} has {left:g} permits left of {limit.largest:g}"
             for key, limit in self._limits.items()
             if not -1e-6 <= (left := limit.remaining(self._clock.now)) <= limit.largest + 1e-6
         ]

@@ -292,14 +292,12 @@ class ReplicaSet(Service):
         broken, present = [], self.ready + self.pending
         most = self.desired + (self._surge if self.deploying else 0)
         if present > most:
-            broken.append(f"{present} replicas exceed the maximum of {most}")
+            broken.append(f"{present} replicas, {most} may be")
         if self.up and not self.deploying and present < self.desired:
-            broken.append(f"found {present} replicas, expected {self.desired}")
+            broken.append(f"{present} replicas, {self.desired} should be")
         ready, hosts = {r.name for r in self._replicas.in_state(READY)}, set(self.balancer.hosts)
         if ready != hosts:
-            broken.append(
-                f"the ready replicas are {sorted(ready)}, but the balancer has {sorted(hosts)}"
-            )
+            broken.append(f"ready are {sorted(ready)}, the balancer has {sorted(hosts)}")
         return broken
 
     def on_exit(self, reason: str) -> None:  # noqa: ARG002  (replicas stop with `SHUTDOWN`)

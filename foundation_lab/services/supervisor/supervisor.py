@@ -298,7 +298,7 @@ class Supervisor(Service):
         """Return a message for each invariant that does not hold."""
         restarts = len(self._log)
         if self.up and not self.stopping and restarts > self.intensity:
-            return [f"still up after {restarts} restarts, although the limit is {self.intensity}"]
+            return [f"{restarts} restarts, {self.intensity} allowed, and it is up"]
         return []
 
     # -- decisions -----------------------------------------------------------------------------

@@ -287,8 +287,8 @@ def test_invariants_detect_a_computation_without_a_worker() -> None:
     loop = EventLoop(sim, "node", steps=[Cpu(1)])
     loop._computing = 1
     assert loop.violations() == [
-        "1 CPU bursts are running on 0 workers",
-        "1 requests are running and 0 are ready, but only 0 are in flight",
+        "1 bursts on 0 workers",
+        "1 compute and 0 are ready of 0 requests",
     ]
 
 

@@ -166,7 +166,7 @@ def test_invariants_detect_a_job_without_a_request() -> None:
     sim = Simulation(seed=12)
     backend = ProcessorSharing(sim, "web", service_time=1)
     backend._shared.begin(0.0, 1.0, None)
-    assert backend.violations() == ["1 jobs are running for only 0 requests"]
+    assert backend.violations() == ["1 jobs of 0 requests"]
 
 
 @pytest.mark.parametrize("cores", [0, -1, float("inf")])

@@ -37,7 +37,7 @@ def machine(sim: Simulation) -> StateMachine:
 def test_probe_without_a_call_violates_the_invariants(machine: StateMachine) -> None:
     assert machine.admits()
     assert machine.violations(in_flight=1) == []
-    assert machine.violations(in_flight=0) == ["1 probes are in flight, but only 0 calls"]
+    assert machine.violations(in_flight=0) == ["1 probes in flight among 0 calls"]
 
 
 def test_permit_returned_twice_violates_the_invariants(machine: StateMachine) -> None:
@@ -51,6 +51,6 @@ def test_permit_returned_twice_violates_the_invariants(machine: StateMachine) ->
 def test_half_open_state_without_a_timer_violates_the_invariants(machine: StateMachine) -> None:
     machine.halt()
     assert machine.violations(in_flight=0) == [
-        "state half_open is inconsistent with expiry time None",
-        "state half_open has no timer",
+        "half_open, and its time is over at None",
+        "half_open without a timer",
     ]

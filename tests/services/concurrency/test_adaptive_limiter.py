@@ -255,7 +255,7 @@ def test_invariants_detect_a_wrong_number_of_slots() -> None:
     limiter._running = 2
     limiter._slots.capacity = 7
     assert limiter.violations() == [
-        "2 calls are running in 1 slots",
+        "2 calls run in 1 slots",
         "7 slots, although the limit is 2",
     ]
 

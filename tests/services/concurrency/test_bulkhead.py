@@ -206,4 +206,4 @@ def test_invariants_detect_a_call_without_a_slot() -> None:
     sim.run(until=1)
     sim.check_invariants()
     bulkhead._running = 2
-    assert bulkhead.violations() == ["2 calls are running in 1 of 2 slots"]
+    assert bulkhead.violations() == ["2 calls run in 1 slots of 2"]

@@ -234,7 +234,4 @@ def test_invariants_detect_too_many_running_or_waiting_calls() -> None:
     sim.run(until=1)
     sim.check_invariants()
     shedder._running, shedder.max_waiting = 2, 0
-    assert shedder.violations() == [
-        "2 calls are running in 1 slots",
-        "1 calls are waiting, but the limit is 0",
-    ]
+    assert shedder.violations() == ["2 calls run in 1 slots", "1 calls wait, 0 allowed"]

@@ -376,10 +376,10 @@ def test_invariants_detect_wrong_message_counts() -> None:
     consumer = Consumer(sim, "worker", queue, work(9))
     sim.run()
     queue.deliveries.acknowledged += 1
-    assert queue.violations() == ["0 messages were published, but 1 have ended and 0 remain"]
+    assert queue.violations() == ["0 published, 1 ended, 0 kept"]
     assert queue.metrics() == {"waiting": 0, "delayed": 0, "in_flight": 0}
     consumer.prefetch = -1
-    assert consumer.violations() == ["handling 0 of 0 held messages, with a prefetch limit of -1"]
+    assert consumer.violations() == ["0 handled of 0 held, -1 may be"]
 
 
 # -- random actions ----------------------------------------------------------------------------

@@ -403,8 +403,8 @@ def test_invariants_detect_too_many_tokens_and_a_queue_without_a_timer() -> None
     limiter._rate.bucket.tokens = 9
     limiter._timer = None
     assert limiter.violations() == [
-        "9 tokens in a bucket with capacity 1",
-        "1 calls are waiting for a token, but no timer is set",
+        "9 tokens in a bucket for 1",
+        "1 calls wait for a token, but no timer is set",
     ]
 
 

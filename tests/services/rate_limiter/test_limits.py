@@ -291,7 +291,7 @@ def test_invariants_detect_an_overdrawn_limit() -> None:
     sim = Simulation(seed=11)
     limiter = RateLimiter(sim, "api", lambda: Overdrawn(limit=3, window=1))
     limiter.allow("k")
-    assert limiter.violations() == ["key 'k' has -1 of 3 permits left"]
+    assert limiter.violations() == ["key 'k' has -1 permits left of 3"]
 
 
 def test_reservation_returned_when_due_adds_no_permits_to_later_cycles() -> None:
