@@ -65,6 +65,9 @@ def pause_collector_while_parsing() -> None:
             if was_enabled:
                 gc.enable()
 
+    # The race search would otherwise take this function for code under test.
+    code = parse_without_collections.__code__
+    parse_without_collections.__code__ = code.replace(co_filename=f"<{__name__}>")
     ast.parse = parse_without_collections
 
 
