@@ -38,6 +38,15 @@ def cautions_on_missing_events(facts: Facts) -> tuple[str, ...]:
     return (caution,) if facts.status == INCOMPLETE else ()
 
 
+def cautions_on_run(facts: Facts) -> tuple[str, ...]:
+    """Return the cautions that every analysis of a run repeats."""
+    return (
+        *cautions_on_missing_events(facts),
+        *(defect.text for defect in facts.defects),
+        *(caution.note for caution in facts.cautions),
+    )
+
+
 def sample_text(facts: Facts) -> str | None:
     """Return which share of the traces a recording has, unless it has all."""
     return text_of_sample_rate(facts.sample_rate)

@@ -159,6 +159,7 @@ class Overview:
         declared: The streams that a SimPy model declares as its entities.
         ignored_failures: The second run's failed calls by service, if no stream shows their rise.
         has_regression: Whether two single runs differ by enough to fail a comparison.
+        run_cautions: The defects and cautions of two single runs.
     """
 
     rows: Sequence[Row]
@@ -172,6 +173,7 @@ class Overview:
     declared: Collection[str] = ()
     ignored_failures: Mapping[str, int] | None = None
     has_regression: bool = False
+    run_cautions: tuple[str, ...] = ()
 
     @classmethod
     def of(

@@ -52,6 +52,8 @@ def changed_settings(run: Recording, replay: Recording) -> str:
     if before.function and after.function and is_same_model(before, after):
         changes += [f"an edited {code(name)}" for name in _edits_between(run, replay)]
         changes += _differences(before.function.arguments, after.function.arguments)
+        if "until" not in after.function.arguments and run.horizon != replay.horizon:
+            changes += _differences(before.function.until, after.function.until, ("until",))
     elif before.scenario and after.scenario:
         old, new = (
             {key: value for key, value in each.items() if key not in _IGNORED_KEYS}

@@ -56,9 +56,10 @@ from foundation_lab.analytics.replays.ignored_failures import clearly_more, fail
 from foundation_lab.analytics.replays.shifts import Shift, are_equal_until, shifts_of
 from foundation_lab.analytics.replays.spans import fault_spans
 from foundation_lab.analytics.stats.autocorrelation import BATCHES
-from foundation_lab.presentation.prose import plain
+from foundation_lab.presentation.prose import plain, prefixed
 from foundation_lab.presentation.values import Formatter
 from foundation_lab.recording.dataframes import backdrop_of
+from foundation_lab.recording.overview import cautions_on_run
 from foundation_lab.recording.recording import Recording
 from foundation_lab.telemetry.events import cache, fallback, request
 from foundation_lab.telemetry.events.simpy import is_simpy_model
@@ -263,7 +264,18 @@ class TwoRuns:
             Overview.of(rows, self._effects, moves, write, declared),
             edits=changed_settings(*self._runs) if self._is_replay else "",
             scope=seeds if self._has_seeds else "",
+            run_cautions=self._run_cautions(),
         )
+
+    def _run_cautions(self) -> tuple[str, ...]:
+        """Return the cautions of both runs, naming the side if only one has a caution."""
+        before, after = sides = [cautions_on_run(run.facts) for run in self._runs]
+        named = (
+            text if text in before and text in after else prefixed(f"{name}: ", text)
+            for name, texts in zip(NAMES, sides, strict=True)
+            for text in texts
+        )
+        return tuple(dict.fromkeys(named))
 
     def _of_streams(
         self, overview: Overview, shifts: Sequence[Shift], slices: Sequence[Change]

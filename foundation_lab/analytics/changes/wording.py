@@ -145,7 +145,7 @@ def on_ignored_failures(counts: Mapping[str, int]) -> list[str]:
 
 def cautions(found: Overview, *, is_sweep: bool) -> list[str]:
     """Return the reasons why numbers in the table may mislead."""
-    notes = []
+    notes = list(found.run_cautions)
     for move in found.biased[:1]:
         reason = "includes work that failed before" if move.is_harm else "excludes the new failures"
         notes.append(_with_setting(move.row, f"{clause(move, found.write)}, but that {reason}"))

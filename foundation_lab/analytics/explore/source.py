@@ -40,7 +40,10 @@ from foundation_lab.presentation.values import NUMBER, SECONDS, Formatter
 from foundation_lab.recording import dataframes
 from foundation_lab.recording.call_roles import has_role
 from foundation_lab.recording.excerpt import whole_run
-from foundation_lab.recording.overview import cautions_on_missing_events, text_of_sample_rate
+from foundation_lab.recording.overview import (
+    cautions_on_run,
+    text_of_sample_rate,
+)
 from foundation_lab.recording.recording import Recording
 from foundation_lab.recording.work.estimates import caution_on, estimates_in
 from foundation_lab.recording.work.kinds import OF_SIMPY_MODELS, work_named, work_of
@@ -268,11 +271,7 @@ def _scope_of(run: Recording, keys: tuple[str, ...], work: Iterable[Pieces]) -> 
         (first, last),
         Formatter(run.clock, is_simpy_model(run.counts)),
         run.facts.seed if run.facts.is_simulated else None,
-        cautions=(
-            *cautions_on_missing_events(run.facts),
-            *(defect.text for defect in run.facts.defects),
-            *(caution.note for caution in run.facts.cautions),
-        ),
+        cautions=cautions_on_run(run.facts),
     )
 
 

@@ -13,6 +13,7 @@ from foundation_lab.analytics.replays.fault_table import FaultRow, fault_rows
 from foundation_lab.analytics.tabular import Tabular
 from foundation_lab.presentation.card import Card
 from foundation_lab.presentation.prose import sentence
+from foundation_lab.recording.overview import cautions_on_run
 from foundation_lab.recording.recording import Recording
 from foundation_lab.reporting.impact import wording
 from foundation_lab.reporting.impact.effect import Effect
@@ -144,7 +145,8 @@ class Impact(Tabular):
     def _card(self) -> Card:
         card = fault_card(self.recording, self.episodes, self._rows)
         reactions = reaction_lines(self.episodes, formatter_of(self.recording))
-        cautions = [*filter(None, [self.caution]), *card.cautions]
+        of_run = cautions_on_run(self.recording.facts)
+        cautions = [*filter(None, [self.caution]), *of_run, *card.cautions]
         return replace(card, findings=[*card.findings, *reactions], cautions=cautions)
 
     def __repr__(self) -> str:
