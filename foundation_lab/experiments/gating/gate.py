@@ -20,6 +20,7 @@ from foundation_lab.experiments.cautions.failed_runs import on_doubtful_metrics,
 from foundation_lab.experiments.forecasts.ranges import SLOWER, meaning
 from foundation_lab.experiments.gating import summaries
 from foundation_lab.experiments.gating.each_client import is_general, limits_for_each
+from foundation_lab.experiments.gating.weak_limits import on_weak_limits
 from foundation_lab.experiments.journeys import wanted_for
 from foundation_lab.experiments.layout import Layout
 from foundation_lab.experiments.metrics import (
@@ -66,7 +67,7 @@ _NOTHING_TO_CHECK: Final = (
 
 
 class IncompleteGate(UserWarning):
-    """A gate passed, although it did not test a fault or did not cover some lost work."""
+    """A gate passed, although a fault went untested or its limits leave a gap."""
 
 
 @explains_options(sweep)
@@ -110,8 +111,9 @@ def gate(
 
     Warns:
         UserWarning: If the gate passes although a fault never acted, or work failed, stalled or
-            piled up where no limit covers it. Also if a limit applies to journeys or spans that may
-            be misread. The verdict stands, even if warnings are errors.
+            piled up where no limit covers it. Also if a limit seems to have the wrong unit or
+            direction, or applies to journeys or spans that may be misread. The verdict stands, even
+            if warnings are errors.
 
     Raises:
         ValueError: If there are no objectives or limits, a scenario has a limit above 1 for a
@@ -135,6 +137,7 @@ def gate(
         raise TypeError(f"each={each!r} is not a boolean. Pass each=True to check every client.")
     setting = {} if variant is None else {VARIANT: variant}
     limits, source = limits_of(at_most, at_least), source_of(model, overrides, until)
+    as_written = at_most or {}, at_least or {}
     if each:
         options["journeys"] = True
         at_most, at_least = _before_clients_are_known(at_most), _before_clients_are_known(at_least)
@@ -168,7 +171,7 @@ def gate(
     verdicts = Verdicts(results)
     _warn_of_doubtful_metrics(results)
     if verdicts:
-        _warn_of_gaps(verdicts)
+        _warn_of_gaps(verdicts, *as_written)
     return verdicts
 
 
@@ -215,10 +218,11 @@ def _if_it_has_objectives(run: Callable[..., Results], seeds: int | Iterable[int
     return run(seeds=seeds)
 
 
-def _warn_of_gaps(verdicts: Verdicts) -> None:
+def _warn_of_gaps(verdicts: Verdicts, at_most: Limits, at_least: Limits) -> None:
     """Warn once of all that a pass does not vouch for, since pytest shows no passing result."""
     runs, limits = verdicts.results.runs[0].finished, verdicts.results.limits
     gaps = [
+        *on_weak_limits(at_most, at_least, runs),
         *on_implausible_runs({"": runs}, only_faults=True),  # the sweep has warned of the others
         *uncovered_losses(runs, limits),
         *unserved_at_resources(runs, limits),

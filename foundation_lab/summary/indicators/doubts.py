@@ -44,12 +44,15 @@ def on_limits_beyond_the_run(run: Recording, objectives: list[Objective]) -> lis
     longest = max((limit for limit in limits if limit is not None), default=0)
     if longest <= length or is_simpy_model(run.counts):  # SimPy time has no unit
         return []
-    return [
-        (
-            f"the latency limit of {longest:g} s is longer than the run; plain numbers are "
-            f'seconds, so write `"{longest:g}ms"` for milliseconds'
-        )
-    ]
+    return [on_limit_in_seconds(longest)]
+
+
+def on_limit_in_seconds(limit: float) -> str:
+    """Return the caution on a latency limit that is longer than the run."""
+    return (
+        f"the latency limit of {limit:g} s is longer than the run; plain numbers are "
+        f'seconds, so write `"{limit:g}ms"` for milliseconds'
+    )
 
 
 def on_unnamed_work(run: Recording, objectives: list[Objective]) -> list[str]:
