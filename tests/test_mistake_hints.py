@@ -9,7 +9,7 @@ import foundation_lab as fl
 from foundation_lab import lab
 from foundation_lab.agents import AgentRegistry, Coordinator, MajorityVote, Network
 from foundation_lab.cli.app import app
-from foundation_lab.errors import InvalidFile, InvalidRecording
+from foundation_lab.errors import InvalidFile, InvalidRecording, UnknownName
 from foundation_lab.simulation.mistakes import UncalledFunction
 
 pytestmark = pytest.mark.filterwarnings("error")
@@ -39,6 +39,11 @@ class Uninitialised(fl.CustomService):
         pass
 
 
+class UninitialisedHandler(Uninitialised):
+    def handle(self):
+        yield from self.work(1)
+
+
 def built(setup):
     setup(shop := Shop())
     return shop.sim
@@ -60,6 +65,7 @@ def built(setup):
         (lambda s: s.send(lambda: s.sim.now() + 1), "property"),
         (lambda s: s.send(lambda: s.db.request()[0]), "yield from"),
         (lambda s: s.send(Uninitialised().request), "super"),
+        (lambda s: s.send(UninitialisedHandler().handle), "__init__ method"),
         (lambda s: s.vote(MajorityVote), "protocol instance"),
         (lambda s: s.vote(MajorityVote("?", ["a", "b"]), main=lambda: 1), "agent, message"),
     ],
@@ -207,3 +213,68 @@ def test_a_scenario_must_be_run(tmp_path):
     result = CliRunner().invoke(app, ["shop.yaml"])
     assert result.exit_code == 2
     assert "run shop.yaml" in result.output
+
+
+def shop(seed=1, *, fault=False, label="false"):
+    return built(lambda s: s.send(s.db.request))
+
+
+@pytest.mark.parametrize(
+    ("mistake", "error", "hint"),
+    [
+        (lambda run: lab.percentiles(shop().run(2)), TypeError, "sim.recording"),
+        (lambda run: lab.impact(run, run), TypeError, "what_changed"),
+        (lambda run: lab.trends(run, metric="latency"), TypeError, r"\.frame"),
+        (lambda run: lab.trends(run, column="latency"), ValueError, "'duration'"),
+        (lambda run: lab.trends(run, series="web.p99"), UnknownName, "stream="),
+        (lambda run: lab.plot(run, kind="hist"), TypeError, "histogram"),
+        (lambda run: lab.gate(run, at_most={"vus": 5}, workers=0), UnknownName, "'p99'"),
+        (lambda run: fl.MessageQueue, AttributeError, "Consumer"),
+    ],
+)
+def test_mistakes_with_a_run_name_the_remedy(mistake, error, hint):
+    run = lab.run(shop, until=2)
+    with pytest.raises(error, match=hint):
+        mistake(run)
+
+
+@pytest.mark.parametrize("lines", [1, 500])
+def test_yaml_passed_as_a_path_is_not_echoed(lines):
+    with pytest.raises(InvalidFile, match=r"\.yaml") as caught:
+        lab.run("name: shop\n" + "password: tulip\n" * lines)
+    assert "tulip" not in str(caught.value)
+
+
+@pytest.mark.parametrize(
+    ("overrides", "count"),
+    [
+        ({"fault": "false"}, 1),
+        ({"fault": "No"}, 1),
+        ({"fault": "crash"}, 0),
+        ({"fault": False}, 0),
+        ("fault=false", 0),
+        ({"label": "no"}, 0),
+    ],
+)
+def test_false_written_as_a_string_warns(overrides, count, recwarn):
+    lab.run(shop, until=2, overrides=overrides)
+    assert len(recwarn) == count
+
+
+@pytest.mark.parametrize(("section", "count"), [("anomalies", 1), ("No anomalies.", 0)])
+def test_the_name_of_an_analysis_is_not_a_report_section(section, count, tmp_path, recwarn):
+    lab.report(lab.run(shop, until=2), tmp_path / "r.html", sections=[section], appendix=False)
+    assert len(recwarn) == count
+
+
+@pytest.mark.parametrize("has_consumer", [False, True])
+def test_a_stalled_queue_without_deliveries_asks_for_a_consumer(has_consumer):
+    def model(seed):
+        s = Shop()
+        fl.Workload(s.sim, "web", fl.constant_rate(5), lambda: s.queue.publish(1))
+        if has_consumer:
+            fl.Consumer(s.sim, "worker", s.queue, lambda message: s.sim.event())
+        return s.sim
+
+    page = lab.run(model, until=20, seed=1)._repr_html_()
+    assert ("has a consumer" in page) is not has_consumer

@@ -40,6 +40,7 @@ _CALLS: Final = {
         "seed until function metadata meta info"
     ),
     "run.save(folder)": "save",
+    "Queue, with a Consumer that processes its messages": "MessageQueue JobQueue TaskQueue",
     "lab.run(model, until='5m')": "simulate start",
     "lab.run(run, overrides={{'name': value}})": "replay rerun what_if",
     "run.requests, run.calls, run.events or run.frame('event.name')": (
@@ -180,6 +181,16 @@ _OTHER_FUNCTIONS: Final = {
         ("Queue", keyword): "to process its messages, add Consumer(sim, name, queue, handler)"
         for keyword in ("consumer", "consumers", "handler", "workers", "concurrency")
     },
+    **{
+        (function, "metric"): (
+            "for a run, omit it and filter the result's .frame; for a dataframe, pass column={!r}"
+        )
+        for function in ("trends", "anomalies", "correlations")
+    },
+    ("plot", "kind"): (
+        "the result determines the chart, so plot one such as analytics.histogram(run.work()), "
+        "analytics.cdf(run.work()) or lab.percentiles(run)"
+    ),
     ("plot", "client"): "to plot a single stream, use lab.plot(run, {!r})",
     ("plot", "window"): "plot analytics.time_series(run, window={!r}) instead",
     ("plot", "outcome"): (

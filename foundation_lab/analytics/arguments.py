@@ -27,6 +27,7 @@ _ELSEWHERE: Final = {
         "See run.periods for each stream's metrics before, during and after each fault.",
     ),
     **dict.fromkeys(ROOT_COLUMNS, "Use run.requests or run.errors, which have this column."),
+    "latency": "Use 'duration', which is the latency in seconds.",
     "wait": (
         "Use run.work('messages') for message queue waits, or analytics.resource_usage(run) for "
         "worker and connection waits."

@@ -253,7 +253,10 @@ def _unknown_metric(name: str, outcomes: Sequence[Outcome]) -> UnknownName:
         return UnknownName(f"Unknown metric {name!r}. {hint}")
     if nearest(name, known) or not _are_simulations(outcomes):
         return error
-    return UnknownName(f"{error}. In Python, pass measure= to add custom metrics.")
+    return UnknownName(
+        f"{error}. Built-in metrics include 'p99', 'error_rate' and 'throughput'. In Python, pass "
+        "measure= to add custom metrics."
+    )
 
 
 def _unmeasured(name: str, outcomes: Sequence[Outcome]) -> UnknownName | None:

@@ -127,11 +127,11 @@ def to_polars(frame: Any) -> pl.DataFrame:
     if isinstance(frame, pl.Series):
         return frame.to_frame(series_name(frame))
     if not is_pandas(frame):
-        hint = (
-            ". To read a file, use lab.read(path).work()."
-            if isinstance(frame, str | PathLike)
-            else ""
-        )
+        hint = ""
+        if isinstance(frame, str | PathLike):
+            hint = ". To read a file, use lab.read(path).work()."
+        elif frame is None:
+            hint = ". sim.run() returns nothing; use sim.recording or lab.run(sim, until=...)."
         raise TypeError(f"Expected a polars or pandas DataFrame, got {type(frame).__name__}{hint}")
     table = _as_table(frame)
     columns = {name: table.index.get_level_values(level) for level, name in _levels(table)}

@@ -48,7 +48,7 @@ _BY_MESSAGE: Final = {
         "If this is a simulated call, wait for its result with 'yield from', as in "
         "'jobs = yield from self.wait_for_jobs()'."
     ),
-    r"object has no attribute '_CustomService__": (
+    r"object has no attribute '_CustomService__|'NoneType' .* attribute 'impairments'": (
         "Call super().__init__(sim, name) in the service's __init__ method."
     ),
     r"(?<!>)\.\w+\(\) takes 0 positional arguments but 1": (

@@ -8,7 +8,7 @@ import polars as pl
 
 from foundation_lab.analytics.arguments import group_columns
 from foundation_lab.analytics.usage.reading import period_of
-from foundation_lab.errors import UnknownName
+from foundation_lab.errors import UnknownName, nearest
 from foundation_lab.formatting import count_text, first_few
 from foundation_lab.presentation.prose import code
 from foundation_lab.presentation.values import NUMBER, SECONDS
@@ -97,7 +97,14 @@ def _unknown(run: Recording, name: str) -> UnknownName:
         choices = first_few(map(repr, _numeric_series(run, name)), 5)
         remedy = f"Append a field: {choices}." if choices else "Append the name of a numeric field."
         return UnknownName(f"{name!r} is an event, not a series. {remedy}")
-    return UnknownName.among("series", name, series_names(run))
+    known = series_names(run)
+    if nearest(name, known):
+        return UnknownName.among("series", name, known)
+    examples = f", such as {first_few(map(repr, known), 5)}" if known else ""
+    return UnknownName(
+        f"Unknown series {name!r}. A series is a numeric event field{examples}. For a client's "
+        "latency or error rate, pass stream= instead."
+    )
 
 
 def _tables(run: Recording, event: str) -> list[str]:

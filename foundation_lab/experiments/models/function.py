@@ -363,7 +363,10 @@ class FunctionSource:
         if sim._runs and (end is None or self._takes_until):
             return
         if end is None:
-            self._refuse_unrun()
+            raise UnusableModel(
+                f"The simulation in {self.name} has not run and has no end time. Pass one, such as "
+                "until='5m' or --until 5m."
+            )
         if not (reached(end, sim.now) or sim.telemetry.sealed):
             complete(sim, end, **watching)
         elif not sim._runs:
@@ -400,7 +403,10 @@ class FunctionSource:
             returned = self._only(returned)
         is_run = isinstance(returned, Recording | Aggregates)
         if is_run and not returned.facts.has_run:
-            self._refuse_unrun()
+            raise UnusableModel(
+                f"The simulation in {self.name} has not run, so it has no result. Return the "
+                "simulation itself and pass an end time, such as until='5m' or --until 5m."
+            )
         if self.until is None or self._takes_until or returned is None:
             return returned
         if not is_run:
@@ -445,12 +451,6 @@ class FunctionSource:
                 f"simulation to t={time:g}. Omit until=, or return the simulation without running "
                 "it."
             )
-
-    def _refuse_unrun(self) -> NoReturn:
-        raise UnusableModel(
-            f"The simulation in {self.name} has not run, so it has no result. Return the "
-            "simulation itself and pass an end time, such as until='5m' or --until 5m."
-        )
 
     def _with_call(self, facts: Facts) -> Facts:
         facts = with_applied(as_declared(facts), self.objectives)

@@ -8,7 +8,7 @@ from difflib import get_close_matches
 from inspect import Parameter
 from typing import Any, Final, Literal, TypeAlias
 
-from foundation_lab.errors import UnknownName, warn
+from foundation_lab.errors import UnknownName, warn, warn_without_failing
 from foundation_lab.experiments.arguments import noted, scalar
 from foundation_lab.experiments.settings import Overrides, Setting
 
@@ -18,6 +18,7 @@ Passing: TypeAlias = Literal["keyword", "position"] | None
 _POSITIONAL: Final = (Parameter.POSITIONAL_ONLY, Parameter.POSITIONAL_OR_KEYWORD)
 _NAMED: Final = (Parameter.POSITIONAL_OR_KEYWORD, Parameter.KEYWORD_ONLY)
 _OTHER_NAMES_OF_SEEDS: Final = frozenset({"_", "s", "rng", "random_state"})
+_FALSE_STRINGS: Final = frozenset({"false", "no", "off", "0"})
 
 _SIMILARITY_OF_TYPOS: Final = 0.9
 """The similarity, by difflib, from which a keyword is taken for a misspelt parameter. It lies
@@ -110,6 +111,7 @@ def require_fit(function: Callable[..., Any], arguments: Setting, passing: Passi
                 f"{owner} has no parameter {name!r}, so the value is passed in **kwargs. Did you "
                 f"mean {near[0]!r}?"
             )
+    _warn_of_false_strings(function, arguments)
     for name in ("sim", "env"):
         is_missing = name in unused and signature.parameters[name].default is Parameter.empty
         if is_missing and passing != "position":
@@ -126,6 +128,16 @@ def require_fit(function: Callable[..., Any], arguments: Setting, passing: Passi
             "overrides={'size': 8} or --set size=8. The parameter that receives the seed should be "
             "named `seed`."
         ) from None
+
+
+def _warn_of_false_strings(function: Callable[..., Any], arguments: Setting) -> None:
+    """Warn of an argument such as ``fault="false"``, which switches a boolean parameter on."""
+    for name, default in defaults_of(function).items():
+        value = arguments.get(name)
+        if isinstance(default, bool) and isinstance(value, str) and value.lower() in _FALSE_STRINGS:
+            warn_without_failing(
+                f"{name}={value!r} is a string, which Python treats as true. Pass False instead."
+            )
 
 
 def call(function: Callable[..., Any], seed: int | None, passing: Passing, given: Setting) -> Any:

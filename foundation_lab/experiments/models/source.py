@@ -8,6 +8,7 @@ first use.
 
 from __future__ import annotations
 
+import os
 from contextlib import suppress
 from dataclasses import replace
 from os import PathLike
@@ -15,7 +16,7 @@ from typing import TYPE_CHECKING, Any, Protocol, TypeAlias
 
 import simpy
 
-from foundation_lab.errors import SimulationFailed, warn
+from foundation_lab.errors import InvalidFile, SimulationFailed, warn
 from foundation_lab.experiments.models import stored
 from foundation_lab.experiments.models.dates import may_depend_on_the_date
 from foundation_lab.experiments.models.files import function_at, reference_in
@@ -135,6 +136,9 @@ def resolved(given: Runnable) -> Runnable:
     """Return the function at ``file.py:name``, the recording in a folder, or else the argument."""
     if not isinstance(given, str | PathLike):
         return given
+    if "\n" in str(given).strip() and not os.path.exists(given):  # noqa: PTH110  (`Path.exists` may raise)
+        # The text is not quoted, as it may contain secrets.
+        raise InvalidFile("Expected a path, got multi-line text. Save it as a .yaml file first.")
     if reference := reference_in(given):
         return function_at(reference)
     if str(given).endswith(".py"):
@@ -156,6 +160,11 @@ def function_of(model: ModelFunction) -> Callable[..., Any]:
     """Return the function that the user supplies for a stored run or sweep."""
     if reference := reference_in(model):
         return function_at(reference)
+    if isinstance(model, Recording):
+        raise TypeError(
+            "Expected a model function, got Recording. To compare two runs, use "
+            "analytics.what_changed(run, other_run)."
+        )
     if not callable(model):
         given = model if isinstance(model, str | PathLike) else type(model).__name__
         raise TypeError(
@@ -218,8 +227,8 @@ def _remedy(given: object) -> str:
     """Return what to do with something that is not a model."""
     if isinstance(given, Simulation):
         return (
-            "Pass the function that builds it, without calling it. To get aggregates directly, "
-            "create it with keep='aggregates', call sim.run(until=...), and read sim.aggregates."
+            "Pass the function that builds it, without calling it. If you only need one run's "
+            "aggregates, create it with keep='aggregates', run it, and read sim.aggregates."
         )
     if isinstance(given, simpy.Environment):
         return (

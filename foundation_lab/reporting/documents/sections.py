@@ -157,6 +157,10 @@ class Sections:
             return f'<div class="plotly-figure">{data}</div>'
 
 
+_ANALYSES: Final = {"percentiles", "trends", "correlations", "anomalies", "breakdown", "impact"}
+"""The functions of `lab` that users try to add to a report by name."""
+
+
 def _flattened(given: Any) -> Iterator[Any]:
     """Yield the items in order, and an empty `Section` for each heading."""
     if given is None:
@@ -167,6 +171,11 @@ def _flattened(given: Any) -> Iterator[Any]:
         warn_without_failing(
             f"A report section is the function {given.__name__!r}, so the report "
             "shows only its name. Call it and pass the result, as in lab.percentiles(run)."
+        )
+    if isinstance(given, str) and given in _ANALYSES:
+        warn_without_failing(
+            f"A report section is the string {given!r}, so the report shows only that word. To "
+            f"include the analysis, pass lab.{given}(run)."
         )
     if isinstance(given, Mapping):
         for title, content in given.items():

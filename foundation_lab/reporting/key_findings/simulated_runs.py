@@ -65,7 +65,8 @@ def answer(evidence: Evidence, summary: Summary) -> Answer:
     defects = [defect.text for defect in run.facts.defects[:_MOST_DEFECTS]]
     defects += [] if summary.run.error is None else ["the run ended with an error"]
     defects += ended_twice(run)
-    trouble = _lines(problems_of(evidence, summary), run.clock)
+    problems = problems_of(evidence, summary)
+    trouble = [*_lines(problems, run.clock), *_unread_queues(problems, summary)]
     trouble += other_trouble(evidence, summary, kinds_in_fault_table(evidence))
     remarks, on_spans = _patterns(evidence), span_lines(evidence)
     remarks = [*on_spans, *remarks] if slowdowns(evidence) else [*remarks, *on_spans]
@@ -124,6 +125,16 @@ def reasons(evidence: Evidence, summary: Summary) -> list[Line]:
         share = f"one request in {evidence.weight:,}"
         lines.append(("Sample", f"Calls between services are estimated from {share}."))
     return lines
+
+
+def _unread_queues(problems: list[Problem], summary: Summary) -> list[str]:
+    """Return a line for each queue that stalled without ever delivering a message."""
+    stalled = {each.group for each in problems if each.symptom == "stalled"}
+    return [
+        f"{code(queue.name)} delivered no messages; check that it has a consumer"
+        for queue in summary.queues
+        if queue.name in stalled and not queue.delivered
+    ]
 
 
 def _is_about_a_model(summary: Summary) -> bool:

@@ -133,8 +133,15 @@ class _Reader:
             return self._is_unused_variable(consumer.argval, followed)
         call = self.site_at(index + 1)
         if call is None:
-            return consumer.opname.startswith(_DISCARDS)
+            return consumer.opname.startswith(_DISCARDS) or self._is_left_of_and(index)
         return self._is_unused_argument(call, index + 1, followed)
+
+    def _is_left_of_and(self, index: int) -> bool:
+        """Return whether a step is `a` in ``a and b``, which discards a generator as it is true."""
+        names = [each.opname for each in self.steps[index + 1 : index + 5]]
+        names = [name for name in names if name != "TO_BOOL"]
+        # Python 3.12 replaced the first form with the second.
+        return names[0] == "JUMP_IF_FALSE_OR_POP" or names[:2] == ["COPY", "POP_JUMP_IF_FALSE"]
 
     def _is_unused_argument(self, call: CallSite, index: int, followed: tuple[str, ...]) -> bool:
         if call.name == "append":
