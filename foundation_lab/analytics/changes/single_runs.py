@@ -56,7 +56,7 @@ from foundation_lab.analytics.replays.ignored_failures import clearly_more, fail
 from foundation_lab.analytics.replays.shifts import Shift, are_equal_until, shifts_of
 from foundation_lab.analytics.replays.spans import fault_spans
 from foundation_lab.analytics.stats.autocorrelation import BATCHES
-from foundation_lab.presentation.prose import plain, prefixed
+from foundation_lab.presentation.prose import Note, plain, prefixed
 from foundation_lab.presentation.values import Formatter
 from foundation_lab.recording.dataframes import backdrop_of
 from foundation_lab.recording.overview import cautions_on_run
@@ -275,7 +275,15 @@ class TwoRuns:
             for name, texts in zip(NAMES, sides, strict=True)
             for text in texts
         )
-        return tuple(dict.fromkeys(named))
+        return (*dict.fromkeys(named), *self._on_lengths())
+
+    def _on_lengths(self) -> list[str]:
+        """Warn of unequal lengths: a 10 s outage is 20 % of a 50 s run, but 10 % of a 100 s run."""
+        before, after = self._runs
+        if before.horizon == after.horizon or not all(len(fault_spans(run)) for run in self._runs):
+            return []
+        statement = "the runs differ in length, so faults weigh more in the shorter one"
+        return [Note(statement, "run both with the same `until`")]
 
     def _of_streams(
         self, overview: Overview, shifts: Sequence[Shift], slices: Sequence[Change]

@@ -57,3 +57,9 @@ def test_the_impact_of_a_fault_repeats_a_defect():
     run = lab.run(shop, until=8, overrides={"forgets": True, "outage": 3})
     [defect] = run.facts.defects
     assert lab.impact(run).cautions == (defect.text,)
+
+
+@pytest.mark.parametrize(("outage", "count"), [(3, 1), (None, 0)])
+def test_unequal_lengths_are_a_caution_only_if_they_dilute_a_fault(outage, count):
+    run = lab.run(shop, until=20, overrides={"outage": outage})
+    assert len(analytics.what_changed(run, lab.run(run, until=8)).cautions) == count
