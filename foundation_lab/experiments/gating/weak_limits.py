@@ -18,21 +18,32 @@ if TYPE_CHECKING:
 
 def on_weak_limits(at_most: Limits, at_least: Limits, runs: Sequence[Outcome]) -> Iterator[str]:
     """Yield a caution on each such limit, as the user wrote it. Custom metrics are not judged."""
+    if not any(run.digest for run in runs):  # the model is not a simulation
+        return
     custom = {name for run in runs for name in run.measured}
+    upper, lower = set(map(_quantity, at_most)), set(map(_quantity, at_least))
     for metric in {**at_most, **at_least}:
-        whose, key = names.split(metric)
-        if custom & {metric, whose} or not any(run.digest for run in runs):
+        whose, key = quantity = _quantity(metric)
+        if custom & {metric, whose}:
             continue
-        is_latency = names.quantile_of(key) is not None
-        if key == "success" and metric not in at_least:
-            yield f"{code(metric)} has no lower limit, so any drop passes; did you mean at_least?"
-        elif (is_latency or key == "error_rate") and metric not in at_most:
-            yield f"{code(metric)} has no upper limit, so any rise passes; did you mean at_most?"
+        if key == "success" and quantity not in lower:
+            yield f"the upper limit on {code(metric)} cannot catch a drop; did you mean at_least?"
+        elif key in {"latency", "error_rate"} and quantity not in upper:
+            yield f"the lower limit on {code(metric)} cannot catch a rise; did you mean at_most?"
         elif isinstance(limit := at_most.get(metric), int | float):  # it has no unit
-            if key == "error_rate" and limit == 1:
-                yield f'a limit of 1 on {code(metric)} means 100 %; write `"1%"` for 1 %'
-            elif is_latency and all(_is_shorter(run, limit) for run in runs):
+            if (names.is_share(key) and limit > 1) or (key == "error_rate" and limit == 1):
+                yield (
+                    f"a limit of {limit:g} on {code(metric)} means {100 * limit:,g} %; "
+                    f'write `"{limit:g}%"` for a percentage'
+                )
+            elif key == "latency" and all(_is_shorter(run, limit) for run in runs):
                 yield on_limit_in_seconds(limit)
+
+
+def _quantity(metric: str) -> tuple[str, str]:
+    """Return a metric's stream and key. All latencies count as one, since p99 also bounds p50."""
+    whose, key = names.split(metric)
+    return whose, key if names.quantile_of(key) is None else "latency"
 
 
 def _is_shorter(run: Outcome, seconds: float) -> bool:

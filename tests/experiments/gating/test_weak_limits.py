@@ -5,6 +5,7 @@ import simpy
 
 from foundation_lab import lab
 from foundation_lab.experiments.gating.gate import IncompleteGate
+from tests.analytics.changes.test_run_cautions import shop
 
 
 def warnings_of(recwarn, model, **options):
@@ -32,14 +33,19 @@ def test_a_limit_that_any_degradation_meets_warns(recwarn, options, remedy):
     "options",
     [
         {"at_most": {"p99": 2, "p50": 1, "p95": "500s", "count": 500, "error_rate": 0.5}},
-        {"at_most": {"error_rate": "100%"}, "at_least": {"count": 1}},
-        {"at_most": {"p99": 1, "success": 1}, "at_least": {"p99": "1ms", "success": 0.5}},
+        {"at_most": {"error_rate": "100%", "db.utilisation": 1}, "at_least": {"count": 1}},
+        {"at_most": {"p99": 1, "success": 1}, "at_least": {"p50": "1ms", "success": 0.5}},
         {"at_least": {"score.p50": 1}, "measure": lambda run: {"score": [2, 3]}},
         {"at_most": {"score.max": 500}, "measure": lambda run: {"score.max": 3}},
     ],
 )
 def test_deliberate_limits_do_not_warn(recwarn, options):
     assert warnings_of(recwarn, "first_run", until=2, **options) == []
+
+
+def test_a_percentage_without_its_sign_warns(recwarn):
+    [warning] = warnings_of(recwarn, shop, until=2, at_most={"db.utilisation": 1.5})
+    assert "150 %" in warning
 
 
 def test_simpy_time_is_not_taken_for_seconds(recwarn):
