@@ -229,6 +229,7 @@ def shop(seed=1, *, fault=False, label="false"):
         (lambda run: lab.trends(run, series="web.p99"), UnknownName, "stream="),
         (lambda run: lab.plot(run, kind="hist"), TypeError, "histogram"),
         (lambda run: lab.gate(run, at_most={"vus": 5}, workers=0), UnknownName, "'p99'"),
+        (lambda run: lab.run(run, warm_up=1), ValueError, "start="),
         (lambda run: fl.MessageQueue, AttributeError, "Consumer"),
     ],
 )
@@ -277,4 +278,35 @@ def test_a_stalled_queue_without_deliveries_asks_for_a_consumer(has_consumer):
         return s.sim
 
     page = lab.run(model, until=20, seed=1)._repr_html_()
+    assert "stalled" in page
     assert ("has a consumer" in page) is not has_consumer
+
+
+@pytest.mark.parametrize("parameter", ["ignored", "name"])
+def test_a_sweep_says_if_its_parameter_had_no_effect(parameter):
+    def model(seed, ignored="a", name="a"):
+        s = Shop()
+        api = fl.Backend(s.sim, name, service_time=0.05)
+        fl.Workload(s.sim, "web", fl.constant_rate(5 + seed), api.request)
+        return s.sim
+
+    results = lab.sweep(model, {parameter: ["a", "b"]}, seeds=3, until=5, workers=0)
+    assert ("identical" in results.headline) is (parameter == "ignored")
+
+
+@pytest.mark.parametrize("finishes", [0, 1])
+def test_a_stall_names_the_custom_service_that_never_finished_a_job(finishes):
+    class Printer(fl.CustomService):
+        def main(self):
+            for job in (yield from self.wait_for_jobs())[:finishes]:
+                job.finish()
+            yield self.sim.event()
+
+    def model(seed=1):
+        sim = fl.Simulation(seed=seed)
+        fl.Workload(sim, "web", fl.constant_rate(5), Printer(sim, "printer").request)
+        return sim
+
+    page = lab.run(model, until=20)._repr_html_()
+    assert "stalled" in page
+    assert ("job.finish()" in page) is (finishes == 0)

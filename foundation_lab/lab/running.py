@@ -151,8 +151,11 @@ def run(
         _warn_if_interrupted(of_script.facts, pressed)
         warn_of_lost_waits(of_script.facts.cautions)
         return of_script
+    _refuse_options("a .py script. Remove this argument.", arguments=arguments or None)
     _refuse_options(
-        "a .py script. Remove this argument.", arguments=arguments or None, warm_up=warm_up
+        "a .py script or an experiment. To skip the warm-up of a single run, pass start= to the "
+        "analysis, as in lab.percentiles(run, start='1m').",
+        warm_up=warm_up,
     )
     if isinstance(scenario, Simulation):
         _refuse_options(

@@ -146,8 +146,8 @@ def require_scenario(facts: Facts) -> None:
         )
     if facts.scenario is None:
         raise InvalidRecording(
-            f"Recording {facts.name!r} has no scenario to rerun, because its model was written in "
-            "Python. Pass the model function itself, as in lab.run(model, "
+            f"Recording {facts.name!r} has no scenario to rerun. For a model written in Python, "
+            "pass its function without calling it, as in lab.run(model, "
             f"until={facts.until:g}), or rerun the model with seed {facts.seed} and compare the "
             "runs with first_difference()."
         )

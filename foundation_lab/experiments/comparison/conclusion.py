@@ -93,12 +93,23 @@ def is_trouble(results: Results, columns: Sequence[Judged]) -> bool:
     return bool(_problem(results)) or (are_rated and is_only_worse)
 
 
+def _are_identical(results: Results) -> bool:
+    """Return whether each seed had the same digest and metrics in every setting."""
+    first, *others = (
+        {seed: (run.digest, run.figures) for seed, run in runs.outcomes.items()}
+        for runs in results.runs
+    )
+    return all(digest for digest, _ in first.values()) and all(each == first for each in others)
+
+
 def main_finding(results: Results, columns: Sequence[Judged]) -> str:
     """Return a clause on the first metric that differs; empty if nothing was compared."""
     if not any(verdict for column in columns for verdict in column.verdicts):
         return ""
     labels = list(map(code, _labels(results)))
     column = next((column for column in columns if column.differs), None)
+    if column is None and _are_identical(results):
+        return "all settings produced identical runs, so the varied values had no effect"
     if column is None:
         return _doubt(columns, labels) or f"no setting differs clearly from {labels[0]}"
 

@@ -31,6 +31,7 @@ from foundation_lab.reporting.key_findings.problems import (
     problems_of,
 )
 from foundation_lab.reporting.key_findings.slow_spans import slowdowns, span_lines
+from foundation_lab.reporting.key_findings.stalls import causes_of_stalls
 from foundation_lab.reporting.key_findings.wording import LISTED, Answer, Line
 from foundation_lab.reporting.key_findings.work import described, errors
 from foundation_lab.summary import bottleneck
@@ -66,7 +67,7 @@ def answer(evidence: Evidence, summary: Summary) -> Answer:
     defects += [] if summary.run.error is None else ["the run ended with an error"]
     defects += ended_twice(run)
     problems = problems_of(evidence, summary)
-    trouble = [*_lines(problems, run.clock), *_unread_queues(problems, summary)]
+    trouble = [*_lines(problems, run.clock), *causes_of_stalls(run, summary, problems)]
     trouble += other_trouble(evidence, summary, kinds_in_fault_table(evidence))
     remarks, on_spans = _patterns(evidence), span_lines(evidence)
     remarks = [*on_spans, *remarks] if slowdowns(evidence) else [*remarks, *on_spans]
@@ -125,16 +126,6 @@ def reasons(evidence: Evidence, summary: Summary) -> list[Line]:
         share = f"one request in {evidence.weight:,}"
         lines.append(("Sample", f"Calls between services are estimated from {share}."))
     return lines
-
-
-def _unread_queues(problems: list[Problem], summary: Summary) -> list[str]:
-    """Return a line for each queue that stalled without ever delivering a message."""
-    stalled = {each.group for each in problems if each.symptom == "stalled"}
-    return [
-        f"{code(queue.name)} delivered no messages; check that it has a consumer"
-        for queue in summary.queues
-        if queue.name in stalled and not queue.delivered
-    ]
 
 
 def _is_about_a_model(summary: Summary) -> bool:

@@ -78,7 +78,7 @@ def test_sweep_of_one_number_opens_with_its_trend(sweep, tmp_path):
 
 def test_sweep_without_a_difference_says_so(tmp_path):
     same = lab.sweep(shop, {"colour": ["red", "blue"]}, seeds=2, workers=0)
-    assert verdict(same, tmp_path)[0].startswith("No setting differs clearly from colour=red.")
+    assert verdict(same, tmp_path)[0].startswith("All settings produced identical runs")
 
 
 def test_comparison_opens_in_plain_words(run, tmp_path):
