@@ -230,6 +230,7 @@ def shop(seed=1, *, fault=False, label="false"):
         (lambda run: lab.plot(run, kind="hist"), TypeError, "histogram"),
         (lambda run: lab.gate(run, at_most={"vus": 5}, workers=0), UnknownName, "'p99'"),
         (lambda run: lab.run(run, warm_up=1), ValueError, "start="),
+        (lambda run: lab.run(run, arguments=["-v"]), ValueError, "script"),
         (lambda run: fl.MessageQueue, AttributeError, "Consumer"),
     ],
 )
@@ -310,3 +311,12 @@ def test_a_stall_names_the_custom_service_that_never_finished_a_job(finishes):
     page = lab.run(model, until=20)._repr_html_()
     assert "stalled" in page
     assert ("job.finish()" in page) is (finishes == 0)
+
+
+def test_a_misspelt_series_gets_only_the_nearest_names():
+    sim = fl.Simulation(seed=1)
+    sim.telemetry.emit("gpu.batch", size=2)
+    sim.telemetry.emit("weather.reading", humidity=3)
+    with pytest.raises(UnknownName, match=r"gpu\.batch\.size") as caught:
+        lab.trends(lab.run(sim, until=1), series="gpu.batch.sise")
+    assert "humidity" not in str(caught.value)

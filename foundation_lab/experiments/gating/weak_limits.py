@@ -18,8 +18,6 @@ if TYPE_CHECKING:
 
 def on_weak_limits(at_most: Limits, at_least: Limits, runs: Sequence[Outcome]) -> Iterator[str]:
     """Yield a caution on each such limit, as the user wrote it. Custom metrics are not judged."""
-    if not any(run.digest for run in runs):  # the model is not a simulation
-        return
     custom = {name for run in runs for name in run.measured}
     upper, lower = set(map(_quantity, at_most)), set(map(_quantity, at_least))
     for metric in {**at_most, **at_least}:

@@ -48,6 +48,11 @@ def test_a_percentage_without_its_sign_warns(recwarn):
     assert "150 %" in warning
 
 
+def test_the_results_of_a_plain_function_are_custom_metrics(recwarn):
+    limits = {"at_least": {"mean": 1}, "at_most": {"utilisation": 80}}
+    assert warnings_of(recwarn, lambda seed: {"mean": 2, "utilisation": 70}, **limits) == []
+
+
 def test_simpy_time_is_not_taken_for_seconds(recwarn):
     def desk(seed):
         env = simpy.Environment()
