@@ -26,6 +26,12 @@ if TYPE_CHECKING:
     from foundation_lab.testing.expecting.steps import Step
 
 
+@pytest.fixture(autouse=True)
+def _short_messages_even_with_vv():
+    with settings(verbose=False):
+        yield
+
+
 @pytest.fixture
 def sim() -> Simulation:
     return Simulation(seed=42, name="messages")
