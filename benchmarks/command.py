@@ -28,7 +28,7 @@ BAR = 3.0
 """How many times the CPU time of its simulation a command may take."""
 
 REASON = (
-    "In a profile, the simulation takes a third of the time. Most of the rest goes to importing "
+    "The simulation takes a quarter to a third of the time. Most of the rest goes to importing "
     "modules, computing the digest of the saved recording, and summarising the run."
 )
 
