@@ -282,7 +282,7 @@ class TwoRuns:
         before, after = self._runs
         if before.horizon == after.horizon or not all(len(fault_spans(run)) for run in self._runs):
             return []
-        statement = "the runs differ in length, so faults weigh more in the shorter one"
+        statement = "the runs differ in length, so faults may cover different fractions of them"
         return [Note(statement, "run both with the same `until`")]
 
     def _of_streams(

@@ -40,10 +40,7 @@ from foundation_lab.presentation.values import NUMBER, SECONDS, Formatter
 from foundation_lab.recording import dataframes
 from foundation_lab.recording.call_roles import has_role
 from foundation_lab.recording.excerpt import whole_run
-from foundation_lab.recording.overview import (
-    cautions_on_run,
-    text_of_sample_rate,
-)
+from foundation_lab.recording.overview import cautions_on_run, text_of_sample_rate
 from foundation_lab.recording.recording import Recording
 from foundation_lab.recording.work.estimates import caution_on, estimates_in
 from foundation_lab.recording.work.kinds import OF_SIMPY_MODELS, work_named, work_of

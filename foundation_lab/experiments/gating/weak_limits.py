@@ -6,6 +6,7 @@ from typing import TYPE_CHECKING
 
 from foundation_lab.presentation.prose import code
 from foundation_lab.recording.objectives import names
+from foundation_lab.recording.objectives.declaring import limit_value
 from foundation_lab.summary.indicators.doubts import on_limit_in_seconds
 from foundation_lab.telemetry.events.simpy import is_simpy_model
 
@@ -28,7 +29,7 @@ def on_weak_limits(at_most: Limits, at_least: Limits, runs: Sequence[Outcome]) -
             yield f"the upper limit on {code(metric)} cannot catch a drop; did you mean at_least?"
         elif key in {"latency", "error_rate"} and quantity not in upper:
             yield f"the lower limit on {code(metric)} cannot catch a rise; did you mean at_most?"
-        elif isinstance(limit := at_most.get(metric), int | float):  # it has no unit
+        elif (limit := limit_value(at_most.get(metric), "number")) is not None:  # it has no unit
             if (names.is_share(key) and limit > 1) or (key == "error_rate" and limit == 1):
                 yield (
                     f"a limit of {limit:g} on {code(metric)} means {100 * limit:,g} %; "

@@ -17,6 +17,7 @@ def warnings_of(recwarn, model, **options):
     ("options", "remedy"),
     [
         ({"at_most": {"shop.p99": 500}}, '"500ms"'),
+        ({"at_most": {"p99": "300"}}, '"300ms"'),  # as from the command line
         ({"at_most": {"mean": 2.1}, "each": True}, '"2.1ms"'),
         ({"at_most": {"error_rate": 1}}, '"1%"'),
         ({"at_least": {"p99": "1ms"}}, "at_most"),
