@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections import Counter, defaultdict
 from collections.abc import Callable, Iterable, Sequence
-from dataclasses import dataclass, replace
+from dataclasses import dataclass, field, replace
 from datetime import timedelta
 from functools import cached_property, partial
 from typing import Any, Final, Literal, NamedTuple
@@ -40,7 +40,7 @@ from foundation_lab.experiments.settings import SEEDS, VARIANT, Overrides, liste
 from foundation_lab.experiments.sweep import sweep
 from foundation_lab.formatting import count_text, first_few
 from foundation_lab.presentation.card import Card
-from foundation_lab.presentation.prose import plain
+from foundation_lab.presentation.prose import plain, sentence
 from foundation_lab.presentation.table import TextTable
 from foundation_lab.presentation.titled_tables import Table, Tables
 from foundation_lab.recording.aggregates.intervals import wilson
@@ -171,7 +171,9 @@ def gate(
     verdicts = Verdicts(results)
     _warn_of_doubtful_metrics(results)
     if verdicts:
-        _warn_of_gaps(verdicts, *as_written)
+        weak = on_weak_limits(*as_written, results.runs[0].finished)
+        verdicts._weak_limits = tuple(map(sentence, weak))
+        _warn_of_gaps(verdicts)
     return verdicts
 
 
@@ -218,11 +220,11 @@ def _if_it_has_objectives(run: Callable[..., Results], seeds: int | Iterable[int
     return run(seeds=seeds)
 
 
-def _warn_of_gaps(verdicts: Verdicts, at_most: Limits, at_least: Limits) -> None:
+def _warn_of_gaps(verdicts: Verdicts) -> None:
     """Warn once of all that a pass does not vouch for, since pytest shows no passing result."""
     runs, limits = verdicts.results.runs[0].finished, verdicts.results.limits
     gaps = [
-        *on_weak_limits(at_most, at_least, runs),
+        *verdicts._weak_limits,
         *on_implausible_runs({"": runs}, only_faults=True),  # the sweep has warned of the others
         *uncovered_losses(runs, limits),
         *unserved_at_resources(runs, limits),
@@ -303,6 +305,7 @@ class Verdicts:
     """
 
     results: Results
+    _weak_limits: tuple[str, ...] = field(default=(), init=False)
 
     @property
     def name(self) -> str:
@@ -361,7 +364,7 @@ class Verdicts:
     def cautions(self) -> list[str]:
         """Caveats that apply to this result."""
         uncovered = on_uncovered_work(self._complete.values(), self.results.limits)
-        return [*self.results._cautions_on_runs, *uncovered]
+        return [*self.results._cautions_on_runs, *self._weak_limits, *uncovered]
 
     @property
     def notes(self) -> list[str]:

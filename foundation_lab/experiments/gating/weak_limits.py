@@ -26,9 +26,9 @@ def on_weak_limits(at_most: Limits, at_least: Limits, runs: Sequence[Outcome]) -
         if custom & {metric, whose}:
             continue
         if key == "success" and quantity not in lower:
-            yield f"the upper limit on {code(metric)} cannot catch a drop; did you mean at_least?"
+            yield f"the upper limit on {code(metric)} cannot catch a drop; use at_least for that"
         elif key in {"latency", "error_rate"} and quantity not in upper:
-            yield f"the lower limit on {code(metric)} cannot catch a rise; did you mean at_most?"
+            yield f"the lower limit on {code(metric)} cannot catch a rise; use at_most for that"
         elif (limit := limit_value(at_most.get(metric), "number")) is not None:  # it has no unit
             if (names.is_share(key) and limit > 1) or (key == "error_rate" and limit == 1):
                 yield (

@@ -3,9 +3,8 @@
 import pytest
 import simpy
 
-from foundation_lab import lab
+from foundation_lab import Backend, Simulation, Workload, lab, poisson
 from foundation_lab.experiments.gating.gate import IncompleteGate
-from tests.analytics.changes.test_run_cautions import shop
 
 
 def warnings_of(recwarn, model, **options):
@@ -45,6 +44,11 @@ def test_deliberate_limits_do_not_warn(recwarn, options):
 
 
 def test_a_percentage_without_its_sign_warns(recwarn):
+    def shop(seed):
+        sim = Simulation(seed=seed)
+        Workload(sim, "web", poisson(9), Backend(sim, "db", service_time=0.01).request)
+        return sim
+
     [warning] = warnings_of(recwarn, shop, until=2, at_most={"db.utilisation": 1.5})
     assert "150 %" in warning
 
@@ -52,6 +56,13 @@ def test_a_percentage_without_its_sign_warns(recwarn):
 def test_the_results_of_a_plain_function_are_custom_metrics(recwarn):
     limits = {"at_least": {"mean": 1}, "at_most": {"utilisation": 80}}
     assert warnings_of(recwarn, lambda seed: {"mean": 2, "utilisation": 70}, **limits) == []
+
+
+def test_the_result_repeats_the_warning():
+    with pytest.warns(IncompleteGate):
+        verdicts = lab.gate("first_run", seeds=1, workers=0, until=2, at_most={"p99": 500})
+    [caution] = verdicts.cautions
+    assert '"500ms"' in caution
 
 
 def test_simpy_time_is_not_taken_for_seconds(recwarn):
