@@ -246,7 +246,7 @@ def _check_rows(path: Path, rows: int, columns: dict[str, pl.DataType]) -> None:
         found = frame.select(pl.len()).collect().item()
         schema = frame.collect_schema()
     except (pl.exceptions.PolarsError, OSError) as error:
-        message = f"{path} is not a readable Parquet file ({error}). It may be truncated."
+        message = f"{path} is not a readable Parquet file, and may be truncated: {error}"
         raise InvalidRecording(message) from error
     wrong = [name for name, dtype in columns.items() if schema.get(name) != dtype]
     if wrong:
