@@ -13,9 +13,9 @@ Write a model as a function, run it in virtual time, and analyse the recorded ev
     run = lab.run(shop, until="5m")
     run.requests                               # a polars dataframe with one row per request
     lab.percentiles(run)                       # error rate and tail latency
-    lab.plot(run)
+    run.plot()
     lab.sweep(shop, {"slots": [1, 2, 4]}, until="5m")
-    lab.report(run, "report.html")
+    run.report("report.html")
 
 See ``help(lab)`` for the main functions. The building blocks of a model are in `services`,
 `agents`, `workloads` and `faults`, the lower-level analyses in `analytics`, and the assertions for
@@ -25,11 +25,12 @@ pytest in `testing`. In a terminal, ``foundation-lab new NAME`` creates a starte
 # The public names are listed in `__init__.pyi` and loaded on first use, to keep the import fast.
 
 import sys
+from functools import partial
 
 from foundation_lab._interface.former_modules import FormerModules
 from foundation_lab._interface.lazy_names import lazy_names
 from foundation_lab._interface.light import MissingDependencies
-from foundation_lab._upward import repeats, saved_sweeps
+from foundation_lab._upward import repeats, verbs
 
 __version__ = "0.8.0"
 
@@ -46,13 +47,17 @@ def _with_other_seeds(run, count):  # noqa: ANN001, ANN202  (`repeats` has the t
     return with_other_seeds(run, count)
 
 
-def _load_sweep(folder):  # noqa: ANN001, ANN202  (`saved_sweeps` has the types)
-    from foundation_lab.experiments.results import Results  # noqa: PLC0415  (heavy)
+def _call_lab(name, /, *arguments, **options):  # noqa: ANN001, ANN002, ANN003, ANN202  (`verbs` has the types)
+    from foundation_lab import lab  # noqa: PLC0415  (loaded on first use)
 
-    return Results.load(folder)
+    return getattr(lab, name)(*arguments, **options)
 
 
-saved_sweeps.load = _load_sweep
+verbs.load = partial(_call_lab, "load")
+verbs.percentiles = partial(_call_lab, "percentiles")
+verbs.plot = partial(_call_lab, "plot")
+verbs.read = partial(_call_lab, "read")
+verbs.report = partial(_call_lab, "report")
 repeats.counterfactual_for_report = _counterfactual_for_report
 repeats.with_other_seeds = _with_other_seeds
 sys.meta_path.insert(0, FormerModules())

@@ -11,6 +11,7 @@ from typing import TYPE_CHECKING, ClassVar, Final, NoReturn
 import polars as pl
 
 from foundation_lab.analytics.display import Redirecting
+from foundation_lab.analytics.result import Result
 
 if TYPE_CHECKING:
     from types import FrameType
@@ -24,11 +25,11 @@ _FRAME_ATTRIBUTES: Final = frozenset({
     "reset_index", "round", "set_index", "size", "sort_index", "sort_values", "to_csv", "to_json",
     "to_markdown", "to_parquet", "to_string", "value_counts", "values",
     # Likely guesses for the name of the dataframe itself.
-    "data", "dataframe", "df", "frame", "table", "to_dataframe", "to_frame", "to_polars",
+    "data", "dataframe", "df", "table", "to_dataframe", "to_frame", "to_polars",
 }) - {"plot", "show"}  # fmt: skip
 
 
-class Tabular(Redirecting):
+class Tabular(Result, Redirecting):
     """The base class of results that display as a table, but are not dataframes.
 
     It deliberately has no `__iter__`, which would make pandas unpack a result instead of storing
@@ -77,7 +78,7 @@ def frame_hint(result: Tabular, key: object = None) -> str:
     """Return a sentence on how to get a result's dataframe, or its column `key` if it has one."""
     owner = _frame_with(result, key) if isinstance(key, str) else None
     frame, column = (owner, f"[{key!r}]") if owner else (result._FRAMES[0], "")
-    source = "result" if hasattr(type(result), "to_pandas") else f"result.{frame}"
+    source = "result" if frame == "frame" else f"result.{frame}"
     return f"Use result.{frame}{column} for polars, or {source}.to_pandas(){column} for pandas."
 
 

@@ -14,6 +14,7 @@ import polars as pl
 
 from foundation_lab._interface.suggestions import explains_keywords, refuse_unknown_keywords
 from foundation_lab.analytics.arguments import require_confidence
+from foundation_lab.analytics.result import Result
 from foundation_lab.analytics.result_frame import with_units
 from foundation_lab.errors import EventsNotKept, InvalidRecording, UnknownName
 from foundation_lab.experiments import saved
@@ -166,7 +167,7 @@ class _Run(NamedTuple):
 
 
 @dataclass(repr=False, eq=False)
-class Results:
+class Results(Result):
     """The results of a sweep, with metrics for every run and estimates for every setting.
 
     Use `frame` for the individual runs, `summary` for estimates with confidence intervals, and

@@ -14,12 +14,13 @@ import math
 from collections.abc import Iterable
 from dataclasses import dataclass
 from statistics import NormalDist
-from typing import Any, Final, NamedTuple
+from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
 import polars as pl
 
 from foundation_lab._interface.suggestions import explains_options
 from foundation_lab.analytics.arguments import require_confidence
+from foundation_lab.analytics.result import Result
 from foundation_lab.experiments.cautions import cautions_of
 from foundation_lab.experiments.cautions.coverage import on_uncovered_work
 from foundation_lab.experiments.cautions.failed_runs import bad_news
@@ -50,6 +51,9 @@ from foundation_lab.presentation.prose import Note, code, printable_note, senten
 from foundation_lab.quantities import whole
 from foundation_lab.recording.aggregates.intervals import Interval
 from foundation_lab.summary.indicators.waiters import too_few_granted
+
+if TYPE_CHECKING:
+    from foundation_lab.reporting.drawing.chart import Chart
 
 FIRST_RUNS: Final = 5
 """The runs of a value during bisection. The answer needs at least `SEEDS`."""
@@ -93,7 +97,7 @@ _STEPS: Final = {
 
 
 @dataclass(repr=False, eq=False)
-class Found:
+class Found(Result):
     """The result of `lab.find`. It is truthy if a value was found.
 
     Attributes:
@@ -125,6 +129,11 @@ class Found:
 
     def __repr__(self) -> str:
         return tables.of_search(self).text()
+
+    @property
+    def frame(self) -> pl.DataFrame:
+        """The same table as `steps`."""
+        return self.steps
 
     @property
     def headline(self) -> str:
@@ -174,6 +183,10 @@ class Found:
 
     def _repr_html_(self) -> str:
         return tables.of_search(self).html()
+
+    def _chart(self, *metrics: str, **options: Any) -> Chart:
+        """Return the chart that `lab.plot` draws."""
+        return self.results._chart(*metrics, **options)
 
     def _cautions_on_answer(self) -> list[str]:
         cautions: list[str] = []

@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING, Any, TypeVar, overload
 import polars as pl
 
 from foundation_lab._interface.suggestions import explains_keywords, unknown_attribute
-from foundation_lab._upward import saved_sweeps
+from foundation_lab._upward import verbs
 from foundation_lab.clock import Clock
 from foundation_lab.errors import InvalidRecording, UnknownName, warn_without_failing
 from foundation_lab.output.ownership import RECORDING, is_experiment
@@ -71,6 +71,7 @@ if TYPE_CHECKING:
     from foundation_lab.recording.recorder import Recorder
     from foundation_lab.recording.storage.frames import Rows
     from foundation_lab.recording.storage.parts import Part
+    from foundation_lab.reporting.plotly.figure import Figure
     from foundation_lab.telemetry.metrics.metric import Metric
     from foundation_lab.telemetry.pattern import EventName
 
@@ -930,6 +931,21 @@ class Recording:
 
     # -- Display -------------------------------------------------------------------------------
 
+    def summary(self) -> pl.DataFrame:
+        """Return each stream's count, error rate, throughput and latency percentiles.
+
+        This is the frame of `lab.percentiles`, which also has a headline, cautions and options.
+        """
+        return verbs.percentiles(self).frame
+
+    def plot(self, *args: Any, **options: Any) -> Figure:
+        """Plot the run over time, or one stream as in ``run.plot("web")``. See `lab.plot`."""
+        return verbs.plot(self, *args, **options)
+
+    def report(self, path: str | Path, **options: Any) -> Path:
+        """Write an HTML, PDF, Excel or Markdown report, and return its path. See `lab.report`."""
+        return verbs.report(self, path, **options)
+
     def describe(self) -> str:
         """Return the text that `print` shows, with a run's arguments or an import's summary."""
         cautions = (each.note for each in self.facts.cautions)
@@ -1107,7 +1123,7 @@ def opened(given: _Subject | str | PathLike[str]) -> _Subject | Recording:
 def opened_result(given: Any) -> Any:
     """Return the recording or the sweep in a folder, and anything but a path unchanged."""
     if isinstance(given, str | PathLike) and is_experiment(expanded(fspath(given))):
-        return saved_sweeps.load(given)
+        return verbs.load(given)
     return opened(given)
 
 

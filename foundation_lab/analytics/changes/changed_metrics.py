@@ -4,12 +4,12 @@ from __future__ import annotations
 
 import math
 from dataclasses import dataclass, field, replace
-from typing import TYPE_CHECKING, Final
+from typing import TYPE_CHECKING, Final, NamedTuple
 
 from foundation_lab.analytics.changes.effects import LATENCIES, exceeds_tolerance, has_changed
 from foundation_lab.analytics.changes.replicates import ratio
 from foundation_lab.analytics.metrics.significance import change_size
-from foundation_lab.analytics.metrics.table import KEY_TAILS
+from foundation_lab.analytics.metrics.table import KEY_LATENCIES, KEY_TAILS
 from foundation_lab.analytics.outcomes import Outcome
 from foundation_lab.analytics.replays.comparison import MUCH_SLOWER
 
@@ -21,6 +21,10 @@ if TYPE_CHECKING:
     from foundation_lab.analytics.changes.result import Change
     from foundation_lab.presentation.values import Formatter
 
+METRIC_OF_MEASURE: Final = {"latency": "p50", "errors": "error_rate"}
+"""The metric that a slice's `Change` reports, if its measure has another name."""
+
+_ALWAYS_SHOWN: Final = ("error_rate", *KEY_LATENCIES, "throughput")
 _SHOWN_AS: Final = {
     "errors": "error_rate",
     "unfinished": "stuck",
@@ -70,6 +74,14 @@ class Row:
         return cls(stream.name, stream.noun, values, stream.setting, stream=stream)
 
 
+class Cell(NamedTuple):
+    """One metric of one row in the table."""
+
+    before: float
+    after: float
+    is_significant: bool
+
+
 @dataclass(frozen=True)
 class Move:
     """The change in one metric of one row.
@@ -94,7 +106,7 @@ class Move:
     @classmethod
     def of_slice(cls, change: Change) -> Move:
         """Convert a finding from the search by attributes."""
-        metric = {"latency": "p50", "errors": "error_rate"}.get(change.measure, change.measure)
+        metric = METRIC_OF_MEASURE.get(change.measure, change.measure)
         values = change.before, change.after
         if change._hides_in_median:
             metric, values = "relative_latency", (1, change.ratio)
@@ -210,6 +222,27 @@ class Overview:
     def table_rows(self) -> list[Row]:
         """The periods, slices and streams that changed, and then the other streams."""
         return list(dict.fromkeys([*(move.row for move in self.moves), *self.rows]))
+
+    @property
+    def table_metrics(self) -> list[str]:
+        """The standard metrics, and then any others that changed."""
+        return list(dict.fromkeys([*_ALWAYS_SHOWN, *(move.metric for move in self.moves)]))
+
+    def cells(self, most_rows: int | None = None) -> dict[Row, dict[str, Cell]]:
+        """Return the cells of the table's first rows, grouped by setting."""
+        significant = {(move.row, move.metric): move.values for move in self.significant}
+        settings = list(dict.fromkeys(row.setting for row in self.rows))
+        rows, metrics = self.table_rows[:most_rows], self.table_metrics
+        if any(settings):
+            rows.sort(key=lambda row: settings.index(row.setting))
+        return {
+            row: {
+                metric: Cell(*values, (row, metric) in significant)
+                for metric in metrics
+                if (values := significant.get((row, metric)) or row.values.get(metric))
+            }
+            for row in rows
+        }
 
     def with_slices(self, slices: Sequence[Change]) -> Overview:
         """Add the findings of the search by attributes."""

@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING, Final, Literal, NamedTuple
 
 import polars as pl
 
-from foundation_lab.analytics.changes import wording
+from foundation_lab.analytics.changes import metric_frame, wording
 from foundation_lab.analytics.changes.search import LEAST_RATIO
 from foundation_lab.analytics.changes.settings import Replay
 from foundation_lab.analytics.changes.stream_table import SCHEMA, Statement
@@ -200,7 +200,7 @@ class OfStreams(NamedTuple):
 
 @dataclass(frozen=True, repr=False)
 class Changes(Tabular):
-    """Result of `what_changed`; `lab.plot` draws it.
+    """The result of `lab.compare` and `what_changed`.
 
     Simulations and sweeps print as a `headline` and a table; other input as its `sentences`.
 
@@ -219,7 +219,7 @@ class Changes(Tabular):
         of_streams: For two simulations: the data of the plot.
     """
 
-    _FRAMES = ("table", "streams")
+    _FRAMES = ("frame", "table", "streams")
 
     findings: tuple[Change, ...]
     undecided: tuple[Change, ...]
@@ -250,13 +250,33 @@ class Changes(Tabular):
         return (*of_runs, *of_table, *self.notes)
 
     @property
+    def frame(self) -> pl.DataFrame:
+        """The displayed values, with `stream`, `metric`, `before`, `after` and `significant`.
+
+        Each stream has the metrics `error_rate`, `p50`, `mean`, `p99` and `throughput`, and any
+        other that changed. Latency is in seconds, and latency and throughput exclude failures. A
+        period or slice that changed has its own rows, named as in ``web, 120–150 s``. Sweeps add a
+        first column, `setting`.
+
+        Imports and dataframes have a row for each finding, and `p50` and `error_rate` for
+        ``all requests``.
+        """
+        if (found := self._displayed) is None:
+            return metric_frame.of_slices(self)
+        return metric_frame.of_table(found, is_sweep=self.across_seeds is not None)
+
+    @property
+    def _displayed(self) -> Overview | None:
+        slices = self.of_streams.slices if self.of_streams else ()
+        return self._overview and self._overview.with_slices(slices)
+
+    @property
     def _card(self) -> Card | None:
         """What is displayed for simulations."""
-        if self._overview is None:
+        if (found := self._displayed) is None:
             return None
         if not self.measures:
             return Card("The two sides cannot be compared.", cautions=self.cautions)
-        found = self._overview.with_slices(self.of_streams.slices if self.of_streams else ())
         is_identical = self.replay is not None and not self.replay.differs
         headline = wording.headline(found, is_identical=is_identical)
         details = wording.on_ignored_failures(found.ignored_failures or {})

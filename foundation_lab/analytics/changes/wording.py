@@ -8,7 +8,6 @@ from typing import TYPE_CHECKING, Final
 from foundation_lab.analytics.explore.wording import phrases
 from foundation_lab.analytics.explore.wording.unfinished import Leftover, on_cut_off_work
 from foundation_lab.analytics.metrics.definitions import UNITS
-from foundation_lab.analytics.metrics.table import KEY_LATENCIES
 from foundation_lab.formatting import count_text, first_few
 from foundation_lab.presentation.prose import Note, code, sentence
 from foundation_lab.presentation.table import Strong, TextTable
@@ -17,10 +16,8 @@ from foundation_lab.presentation.values import COUNT, NUMBER, PER_SECOND, SECOND
 if TYPE_CHECKING:
     from collections.abc import Mapping, Sequence
 
-    from foundation_lab.analytics.changes.changed_metrics import Move, Overview, Row
+    from foundation_lab.analytics.changes.changed_metrics import Cell, Move, Overview, Row
     from foundation_lab.presentation.values import Formatter
-
-_COLUMNS: Final = ("error_rate", *KEY_LATENCIES, "throughput")
 
 _MOST_ROWS: Final = 30
 
@@ -84,28 +81,32 @@ def clause(move: Move, write: Formatter, *, is_named: bool = True) -> str:
 
 def table(found: Overview) -> TextTable:
     """Return a row for each stream, and for each period or slice that changed."""
-    significant = {(move.row, move.metric): move.values for move in found.significant}
-    metrics = list(dict.fromkeys([*_COLUMNS, *(move.metric for move in found.moves)]))
-    settings = list(dict.fromkeys(row.setting for row in found.rows))
-    rows = found.table_rows[:_MOST_ROWS]
-    if any(settings):
-        rows.sort(key=lambda row: settings.index(row.setting))
+    metrics, has_settings = found.table_metrics, any(row.setting for row in found.rows)
 
-    def cell(row: Row, metric: str) -> str:
-        values = significant.get((row, metric)) or row.values.get(metric)
-        text = found.write.change(*values, _unit(metric)) if values else ""
-        return Strong(f"{text}*") if (row, metric) in significant else text
+    def text_of(cell: Cell | None, metric: str) -> str:
+        if cell is None:
+            return ""
+        text = found.write.change(cell.before, cell.after, _unit(metric))
+        return Strong(f"{text}*") if cell.is_significant else text
 
     def keys(row: Row) -> list[str]:
-        period = f", {found.write.span(*row.period)}" if row.period else ""
         presence = f" ({row.presence})" if row.presence else ""
-        return [row.setting] * any(settings) + [row.name + presence + period]
+        name = row.name + presence + period_suffix(row, found.write)
+        return [row.setting] * has_settings + [name]
 
     numeric = [
         _OTHERS[name][0] if name in _OTHERS else phrases.column_label(name) for name in metrics
     ]
-    cells = [[*keys(row), *(cell(row, metric) for metric in metrics)] for row in rows]
-    return TextTable(["setting"] * any(settings) + ["stream", *numeric], cells, numeric)
+    rows = [
+        [*keys(row), *(text_of(cells.get(metric), metric) for metric in metrics)]
+        for row, cells in found.cells(_MOST_ROWS).items()
+    ]
+    return TextTable(["setting"] * has_settings + ["stream", *numeric], rows, numeric)
+
+
+def period_suffix(row: Row, write: Formatter) -> str:
+    """Return the text that follows a stream's name if its row covers only part of the run."""
+    return f", {write.span(*row.period)}" if row.period else ""
 
 
 def footer(found: Overview) -> list[str]:

@@ -10,7 +10,6 @@ from foundation_lab.analytics.tabular import Tabular
 from foundation_lab.presentation.prose import sentence
 
 if TYPE_CHECKING:
-    import pandas as pd
     import polars as pl
 
     from foundation_lab.analytics.explore.query import Scope
@@ -62,17 +61,17 @@ class PlotData(NamedTuple):
 
 @dataclass(frozen=True, eq=False, repr=False)
 class Analysis(Tabular):
-    """The result of `lab.percentiles`, `trends`, `correlations`, `anomalies` or `breakdown`.
+    """The result of an analysis such as `lab.percentiles`, `lab.trends` or `lab.breakdown`.
 
     It displays as a headline and a table, both in a notebook and with `print`. Use `frame` or
-    `to_pandas` to work with the numbers, or pass it to `lab.plot` or `lab.report`.
+    `to_pandas` to work with the numbers, `plot` to draw them, and `report` to save them.
 
     Attributes:
         frame: The table as a polars dataframe, with the most important row first. Times and
             durations are in seconds, and error rates are fractions from 0 to 1.
         outcome: ``"found"``, ``"not found"`` or ``"undecided"``. The last means inconclusive,
             because an effect is large but not statistically significant or there is too little
-            data. Percentiles and breakdowns have the outcome ``None``.
+            data. Percentiles, histograms and breakdowns have the outcome ``None``.
     """
 
     frame: pl.DataFrame
@@ -94,10 +93,6 @@ class Analysis(Tabular):
     def footer(self) -> str:
         """A one-line description of the data that was analysed."""
         return self._card.footer_line
-
-    def to_pandas(self) -> pd.DataFrame:
-        """Return `frame` as a pandas dataframe, in the same units."""
-        return self.frame.to_pandas()
 
     def __repr__(self) -> str:
         return self._card.text()

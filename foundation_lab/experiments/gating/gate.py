@@ -7,9 +7,12 @@ from collections.abc import Callable, Iterable, Sequence
 from dataclasses import dataclass, field, replace
 from datetime import timedelta
 from functools import cached_property, partial
-from typing import Any, Final, Literal, NamedTuple
+from typing import TYPE_CHECKING, Any, Final, Literal, NamedTuple
+
+import polars as pl
 
 from foundation_lab._interface.suggestions import explains_options
+from foundation_lab.analytics.result import Result
 from foundation_lab.errors import ignoring_warnings, warn_without_failing
 from foundation_lab.experiments.cautions.coverage import (
     on_uncovered_work,
@@ -50,6 +53,9 @@ from foundation_lab.summary.judge import TOO_LONG, Reading, objection
 from foundation_lab.summary.requests import ONLY_SUCCESSFUL
 from foundation_lab.summary.slos.table import label_of
 
+if TYPE_CHECKING:
+    from foundation_lab.reporting.drawing.chart import Chart
+
 _MOST_SEEDS: Final = 5
 """The seeds that are named in a cell or a sentence; one is enough to repeat a run."""
 
@@ -59,6 +65,7 @@ _MOST_ERRORS: Final = 3
 _CONFIDENCE: Final = 0.95
 """The conventional level, for the bound on the share of other seeds that may miss an objective."""
 
+_SCHEMA: Final = {"objective": pl.String, "seed": pl.Int64, "value": pl.Float64, "met": pl.Boolean}
 
 _NOTHING_TO_CHECK: Final = (
     "The gate has nothing to check. Declare objectives in the model, or pass a limit such as "
@@ -296,7 +303,7 @@ class Objective(NamedTuple):
 
 
 @dataclass(repr=False, eq=False)
-class Verdicts:
+class Verdicts(Result):
     """The result of `lab.gate`. It is truthy if every run completed and met every objective.
 
     Attributes:
@@ -319,6 +326,24 @@ class Verdicts:
         if not self._complete:
             return []
         return self._declared() + [self._of_limit(limit) for limit in self.results.limits]
+
+    @property
+    def frame(self) -> pl.DataFrame:
+        """One row per seed and objective, with the columns `objective`, `seed`, `value` and `met`.
+
+        A run that did not complete has no values and meets nothing. If no run completed, the
+        objectives are unknown, and `objective` is null.
+        """
+        rows: list[tuple[str | None, int, float | None, bool]] = []
+        for seed in self.results.runs[0].seeds:
+            if not self.objectives:
+                rows.append((None, seed, None, False))
+            for name, observations in self.objectives:
+                if seed in observations:
+                    rows.append((name, seed, observations[seed].value, observations[seed].met))
+                elif seed not in self._complete:
+                    rows.append((name, seed, None, False))
+        return pl.DataFrame(rows, _SCHEMA, orient="row")
 
     @cached_property
     def errors(self) -> list[str]:
@@ -432,6 +457,10 @@ class Verdicts:
         (runs,) = self.results.runs
         ended = (seed for seed in runs.seeds if seed in runs.outcomes)
         return {seed: runs.outcomes[seed] for seed in ended if not runs.outcomes[seed].error}
+
+    def _chart(self, *metrics: str, **options: Any) -> Chart:
+        """Return the chart that `lab.plot` draws."""
+        return self.results._chart(*metrics, **options)
 
     def _label(self, objective: Objective) -> str:
         """Return an objective as reports word it. Its `name` is stable, because JUnit uses it."""

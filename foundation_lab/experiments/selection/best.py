@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING, Any, Final
 import polars as pl
 
 from foundation_lab._interface.suggestions import refuse_unknown_keywords
+from foundation_lab.analytics.result import Result
 from foundation_lab.analytics.result_frame import with_units
 from foundation_lab.experiments.comparison.tables import KIND_OF_UNIT
 from foundation_lab.experiments.selection.wording import card_of
@@ -30,7 +31,7 @@ _SCHEMA: Final = {
 }
 
 
-class Best:
+class Best(Result):
     """The settings that could be the best for one metric, as returned by `Results.best`."""
 
     def __init__(self, ranking: Ranking) -> None:

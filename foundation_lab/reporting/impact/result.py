@@ -45,7 +45,7 @@ _COLUMNS: Final = {
 class Impact(Tabular):
     """The result of `lab.impact`, with the measured effect of each fault.
 
-    It displays as a headline and a table of faults, and `lab.plot` draws it. Use `table` for the
+    It displays as a headline and a table of faults, and `plot` draws it. Use `table` for the
     metrics of each affected stream, and `frame` for one row per fault.
 
     Attributes:

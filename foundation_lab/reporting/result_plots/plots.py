@@ -214,12 +214,10 @@ def _of_anything(
         chart = _of_frame(rows, about, series, column, time)
     else:
         refuse_several(result)
-        remedy = (
-            "Call its .plot() method instead."
-            if hasattr(result, "plot")
-            else "Pass a dataframe, or display the object directly."
+        raise TypeError(
+            f"Cannot plot an object of type {type(result).__name__}. Pass a run, a result or a "
+            "dataframe, or display the object directly."
         )
-        raise TypeError(f"Cannot plot an object of type {type(result).__name__}. {remedy}")
     notes = (*about.cautions, sample or "", about.rows, about.scope, *chart.notes)
     chart = _with_headline(replace(chart, notes=notes), about)
     return replace(chart, title=plain(chart.title))

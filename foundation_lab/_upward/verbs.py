@@ -1,0 +1,22 @@
+"""The functions of `lab` that lower layers call, for methods such as `run.plot` and to open paths.
+
+As in `repeats`, the root of the package provides them.
+"""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING
+
+if TYPE_CHECKING:
+    from collections.abc import Callable
+    from pathlib import Path
+
+    from foundation_lab.analytics.explore.result import Analysis
+    from foundation_lab.recording.recording import Recording
+    from foundation_lab.reporting.plotly.figure import Figure
+
+load: Callable[..., object]
+percentiles: Callable[..., Analysis]
+plot: Callable[..., Figure]
+read: Callable[..., Recording]
+report: Callable[..., Path]
