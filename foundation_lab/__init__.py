@@ -74,9 +74,15 @@ __getattr__, __dir__, __all__ = lazy_names(
     completed="""
         agents alerting analytics distributions errors faults formats lab reporting services
         simulation telemetry testing workloads
-        Aggregates Backend CircuitBreaker Event Recording Retry Service ServiceError Simulation
-        Timeout Workload
-        exponential exponential_backoff inject pipeline poisson request
-    """,  # the other names are completed in their sub-package, such as `services.Cache`
+        AdaptiveLimiter Aggregates Algorithm Autoscaler Backend Bulkhead Cache CircuitBreaker
+        ClientRateLimiter ClosedLoop ConnectionManager Consumer Counter Cpu Crash CustomService
+        ErrorRate Event EventLoop Fallback Fifo Gauge HealthMonitor Hedge Histogram Io Latency
+        LoadBalancer LoadShedder NetworkLink Outage OutlierDetector ProcessorSharing Queue Ranked
+        RateLimiter Recording ReplicaSet ResourceManager Retry RetryBudget RetryQuota Server Service
+        ServiceError Sessions Simulation Slots SlowDown Supervisor TimedOut Timeout TokenBucket
+        TraceReplay VegasLimit WarmUp Window Workload
+        constant_rate exponential exponential_backoff fixed_backoff inject invoke pipeline poisson
+        quantiles request timestamps virtual_threads
+    """,  # those that the manual imports; rarer ones are completed in their sub-package
     suggested="testing lab",
 )

@@ -1,6 +1,7 @@
 """Completion of names after a dot, and signatures for ``?`` in notebooks."""
 
 import inspect
+import re
 import subprocess
 import sys
 import textwrap
@@ -66,14 +67,22 @@ def test_subpackages_load_lazily_as_attributes() -> None:
     subprocess.run([sys.executable, "-c", program], check=True)
 
 
-def test_completion_offers_about_30_names_which_lead_to_all_others() -> None:
+def test_completion_offers_the_common_names_which_lead_to_all_others() -> None:
     offered = dir(foundation_lab)
     packages = [getattr(foundation_lab, name) for name in offered if name in PARTS]
     packages.append(foundation_lab.telemetry.metrics)
     elsewhere = {name for package in packages for name in public(package)}
-    assert len(offered) <= 32
+    assert len(offered) < len(foundation_lab.__all__) / 2
     assert set(offered) <= {*foundation_lab.__all__, *PARTS}
     assert set(foundation_lab.__all__) - {*offered, *elsewhere, *PARTS} == set()
+
+
+def test_completion_offers_every_name_that_the_readme_imports() -> None:
+    readme = (Path(__file__).parents[1] / "README.md").read_text(encoding="utf-8")
+    imports = re.findall(r"from (foundation_lab[\w.]*) import (.+)", readme)
+    assert imports
+    for module, names in imports:
+        assert set(names.split(", ")) <= set(dir(import_module(module)))
 
 
 def test_completion_of_lab_shows_the_line_of_use_and_nothing_else() -> None:

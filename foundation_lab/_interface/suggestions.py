@@ -20,18 +20,21 @@ Function = TypeVar("Function", bound=Callable[..., Any])
 
 Expressions = Callable[[], Mapping[str, str]]
 
-_DECLARING: Final = (
-    "sim.add_objectives(at_most={{'web.p99': '2s'}}) in the model, or run.with_objectives(...)"
-)
+_OBJECTIVES: Final = "objectives(at_most={{'web.p99': '2s'}})"
+_DECLARING: Final = f"sim.add_{_OBJECTIVES} in the model, or run.with_{_OBJECTIVES}"
+_REPLAYING: Final = "call lab.replay(run, overrides={{{!r}: value}})"
+_OVER_TIME: Final = "lab.percentiles(run, window={!r})"
+
+_REPORTING: Final = "lab.report({subject}, 'report.html')"
 
 _CALLS: Final = {
     f"{_DECLARING}; the run's cell and report then show the verdicts and the error budget": (
         "slo slos SLO objective Objective thresholds service_level add_objectives"
     ),
     "lab.plot({subject})": "plot chart draw figure show",
-    "lab.report({subject}, 'report.html')": "report write_report to_html to_pdf to_excel",
-    "reporting.summarise(run)": "summary summarise summarize stats statistics",
-    "analytics.what_changed(run, other_run)": "compare diff difference changes",
+    _REPORTING: "report write_report to_html to_pdf to_excel to_markdown",
+    "run.summary()": "summary summarise summarize stats statistics",
+    "lab.compare(run, other_run)": "compare what_changed diff difference changes",
     "lab.load(folder) for a saved run or sweep, or lab.read(path) for logs and traces": (
         "load open load_run load_sweep load_results read_sweep"
     ),
@@ -42,13 +45,15 @@ _CALLS: Final = {
     "run.save(folder)": "save",
     "Queue, with a Consumer that processes its messages": "MessageQueue JobQueue TaskQueue",
     "lab.run(model, until='5m')": "simulate start",
-    "lab.run(run, overrides={{'name': value}})": "replay rerun what_if",
-    "run.requests, run.calls, run.events or run.frame('event.name')": (
+    "lab.replay(run, overrides={{'name': value}})": "replay rerun what_if",
+    "run.requests, run.calls, run.events or run.frame('request.finished')": (
         "df data dataframe table to_frame to_polars"
     ),
-    "analytics.moving_average(run.work(), 'duration', window='30s')": "rolling smooth",
+    "lab.percentiles(run, window='1m', every='10s')": "rolling smooth moving_average",
+    "lab.percentiles(run, window='30s')": "tumbling resample over_time",
+    "lab.histogram(run)": "histogram hist",
     "lab.percentiles(run) for throughput, error rate and latency": (
-        "throughput rate error_rate failure_rate success_rate availability"
+        "throughput rate error_rate failure_rate success_rate availability red_metrics"
     ),
     "analytics.resource_usage(run) for utilisation, queue lengths, waits and the bottleneck (add "
     "window='10s' for a time series)": (
@@ -60,9 +65,9 @@ _CALLS: Final = {
     "lab.percentiles(run).frame for each stream's latency, error rate and throughput, or "
     "run.series or charts.metric for a Prometheus-style metric": "metrics",
     "lab.anomalies(run)": "anomalies outliers",
-    "lab.trends(run)": "trends",
+    "lab.trends(run)": "trends trend change_points",
     "lab.correlations(run)": "correlations",
-    "analytics.causes(run, name), with a request's correlation_id or a session_id": (
+    "analytics.causes(run, request), with a request's correlation_id or a session_id": (
         "why explain why_failed"
     ),
     "run.errors for failure counts by origin, or run.requests.remove(outcome='ok')": (
@@ -138,19 +143,27 @@ _OPTIONS_OF_RUN: Final = ("overrides", "seed", "until", "variant")
 
 _PARAMETERS: Final = {
     **dict.fromkeys(
-        ("run", "aggregate", "find", "sensitivity", "gate"), "pass overrides={{{!r}: value}}"
+        ("run", "aggregate", "find", "sensitivity", "gate", "replay", "build"),
+        "pass overrides={{{!r}: value}}",
     ),
     "sweep": "pass its values, as in lab.sweep(model, {{{!r}: [1, 2]}})",
-    "feed_events": "call lab.run(run, overrides={{{!r}: value}})",
-    "reproduce": "call lab.run(run, overrides={{{!r}: value}})",
+    "feed_events": _REPLAYING,
+    "reproduce": _REPLAYING,
 }
 """The functions to which users give parameters of their model as keywords, and what works."""
 
 _OTHER_FUNCTIONS: Final = {
-    (
-        "percentiles",
-        "window",
-    ): "for percentiles over time, use analytics.tumbling(run.work(), {!r}, 'duration')",
+    **{
+        (function, "window"): f"for metrics over time, use {_OVER_TIME}"
+        for function in ("percentiles", "trends", "anomalies", "correlations")
+    },
+    **{
+        ("anomalies", keyword): (
+            "the false alarm rate is fixed; to find smaller anomalies, use "
+            "lab.anomalies(run, seeds=6)"
+        )
+        for keyword in ("sensitivity", "threshold")
+    },
     (
         "histogram",
         "window",
@@ -173,7 +186,7 @@ _OTHER_FUNCTIONS: Final = {
     },
     **{
         ("Workload", keyword): (
-            "for a fixed number of users, use ClosedLoop(sim, name, users={!r}, call=...)"
+            "for a fixed number of users, use ClosedLoop(sim, name, users={!r}, call=call)"
         )
         for keyword in ("users", "vus")
     },
@@ -188,19 +201,22 @@ _OTHER_FUNCTIONS: Final = {
         for function in ("trends", "anomalies", "correlations")
     },
     ("plot", "kind"): (
-        "the result determines the chart, so plot one such as analytics.histogram(run.work()), "
-        "analytics.cdf(run.work()) or lab.percentiles(run)"
+        "the result determines the chart, so plot one such as lab.histogram(run) or "
+        "lab.percentiles(run)"
     ),
-    ("plot", "client"): "to plot a single stream, use lab.plot(run, {!r})",
-    ("plot", "window"): "plot analytics.time_series(run, window={!r}) instead",
+    **{
+        ("plot", keyword): "to plot a single stream, use run.plot({!r})"
+        for keyword in ("client", "stream")
+    },
+    ("plot", "window"): f"use {_OVER_TIME}.plot()",
     ("plot", "outcome"): (
-        "plot an analysis instead, such as analytics.percentiles(run, outcome={!r})"
+        "plot an analysis instead, such as lab.histogram(run.work().filter(outcome={!r})['duration'])"
     ),
     **dict.fromkeys(
         (("plot", "start"), ("plot", "end")),
-        "plot analytics.time_series(run, start=..., end=...) instead",
+        "to plot a period, use run.between(start, end).plot()",
     ),
-    ("trend", "by"): "to test each group, use analytics.trends(run, by={!r})",
+    ("trend", "by"): "to test each group, use lab.trends(run, by={!r})",
 }
 """The keywords that users give to one function, and the function that does what they mean."""
 
@@ -242,8 +258,8 @@ def unknown_attribute(
         subject: What the suggested call names as its argument.
         expressions: Returns further suggestions, such as ``run.retries``, by their names.
 
-    >>> print(unknown_attribute("a recording", "plot", ["calls"], subject="run"))
-    a recording has no attribute 'plot'; use lab.plot(run)
+    >>> print(unknown_attribute("a recording", "chart", ["calls"], subject="run"))
+    a recording has no attribute 'chart'; use lab.plot(run)
     """
     return AttributeError(_Redirection(owner, name, own, packages, subject, expressions))
 
@@ -281,7 +297,7 @@ class _Redirection(msgspec.Struct):
     def hint(self) -> str:
         """Return what works instead, after a semicolon; nothing if that is not known."""
         if self.name in _ANSWERS:
-            return f"; use {_ANSWERS[self.name].format(subject=self.subject)}"
+            return self._answer(self.name)
         if self.owner.startswith("module") and self.name in import_module("foundation_lab").__all__:
             return f"; use: from foundation_lab import {self.name}"
         paths = {
@@ -292,12 +308,19 @@ class _Redirection(msgspec.Struct):
         paths |= self.expressions()
         paths |= {name: name for name in self.own if not name.startswith("_")}
         near = [self.name] if self.name in paths else _misspelt(self.name, paths)
+        if near and near[0] in _ANSWERS and paths[near[0]].startswith("analytics."):
+            return self._answer(near[0])  # an older analysis, which has a successor in `lab`
         meant = dict.fromkeys(
             paths[name] + "(run.work())" * (name in _OF_ALL_CALLS) for name in near
         )
         drawing = sorted({path.partition(".")[0] for path in meant} & {"charts", "views"})
         imports = f" Import it with: from foundation_lab.reporting import {', '.join(drawing)}"
         return f"; did you mean {' or '.join(meant)}?{imports * bool(drawing)}" if near else ""
+
+    def _answer(self, name: str) -> str:
+        if _ANSWERS[name] == _REPORTING and "report" not in self.own:
+            return "; use lab.report(run, 'report.html', sections=[result])"
+        return f"; use {_ANSWERS[name].format(subject=self.subject)}"
 
     def __repr__(self) -> str:
         return repr(str(self))
@@ -392,7 +415,7 @@ def refuse_unknown(function: str, known: Iterable[str], keywords: dict[str, Any]
             change = f"change a model parameter, {_PARAMETERS[function].format(name)}"
             remedy = f"{remedy} To {change}" if near else f"to {change}"
         if function in {"feed_events", "reproduce"} and name in _OPTIONS_OF_RUN:
-            remedy = f"to replay a run with a change, call lab.run(run, {name}=...)"
+            remedy = f"to replay a run with a change, call lab.replay(run, {name}=value)"
         if name in _OTHER_SELECTIONS and {"frame", "client"} <= set(known):
             remedy = _OTHER_SELECTIONS[name].format(keywords[name])
         if name in {"start", "end"} and "recording" in known and function not in _PARAMETERS:

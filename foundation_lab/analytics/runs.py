@@ -46,6 +46,9 @@ _CATCHING = process_lock()
 class Sweep(Protocol):
     """The results of `lab.sweep`, which this package cannot import."""
 
+    def __len__(self) -> int:
+        """Return the number of runs."""
+
     def _analysed(self, analysis: Callable[..., object], *arguments: Any, **keywords: Any) -> Any:
         """Return what an analysis finds across the seeds, given its arguments after the first."""
 

@@ -24,16 +24,20 @@ from foundation_lab._interface.suggestions import Function, refuse_unknown
 from foundation_lab.analytics.display import about_of, described
 from foundation_lab.analytics.frames import Timed
 from foundation_lab.analytics.runs import Sweep
-from foundation_lab.analytics.subjects import unmixed, with_scope
+from foundation_lab.analytics.subjects import resource_uses_instead, unmixed, with_scope
 from foundation_lab.analytics.unparsed_columns import cautions_on_columns
 from foundation_lab.clock import Moment
 from foundation_lab.errors import UnknownName
 from foundation_lab.instants import latest
 from foundation_lab.recording import dataframes
+from foundation_lab.recording.inputs import opens_paths
 from foundation_lab.recording.recording import Recording
 from foundation_lab.telemetry.call_parts import OUTCOMES
 
 KEYWORDS: Final = ("client", "outcome", "start", "end")
+
+_NAMING_COLUMNS: Final = ("column", "by", "first", "second")
+"""The arguments with which analyses name columns."""
 
 
 class Selection(TypedDict, total=False):
@@ -65,7 +69,7 @@ def selects(
     """Return a decorator that applies selection keywords instead of passing them to the analysis.
 
     The decorated function also rejects an unknown keyword with a suggestion, like
-    `explains_keywords`.
+    `explains_keywords`, and accepts a path as its data.
 
     Args:
         rows: The keywords that filter the input.
@@ -86,19 +90,23 @@ def selects(
             only = {name: value for name, value in passed.items() if value is not None}
             source = arguments[0] if arguments else keywords.get(first)
             time = keywords.get("time", "time") if "time" in known else None
-            if not only:
+            given = dict(zip(named, arguments, strict=False)) | keywords
+            columns = [given.get(name) for name in _NAMING_COLUMNS]
+            work = resource_uses_instead(source, *columns)
+            if not only and work is source:
                 return _qualified(analysis(*arguments, **keywords), source, time)
             call = definition.bind(*arguments, **keywords)
             _refuse_sweep(source, only)
+            call.arguments[first] = work
             if of_rows := {name: only[name] for name in rows if name in only}:
                 by = call.arguments.get("by") or ()
-                call.arguments[first] = _selected(source, of_rows, by, time or "time")
+                call.arguments[first] = _selected(source, of_rows, by, time or "time", columns)
             result = _qualified(analysis(*call.args, **call.kwargs), source, time)
             if period := {name: only[name] for name in values if name in only}:
                 result = _cut(result, period, time or "time")
-            return _noted(result, only)
+            return _noted(result, only) if only else result
 
-        return cast("Function", selecting)
+        return cast("Function", opens_paths(selecting))
 
     return decorate
 
@@ -120,12 +128,15 @@ def _refuse_sweep(source: object, only: Mapping[str, Any]) -> None:
         )
 
 
-def _selected(source: Any, only: Mapping[str, Any], by: Any, time: str) -> Any:
+def _selected(
+    source: Any, only: Mapping[str, Any], by: Any, time: str, columns: Sequence[object]
+) -> Any:
     """Return a part of a recording, of a frame, or of each run of a dict."""
     if isinstance(source, Mapping):
-        return {name: _selected(run, only, by, time) for name, run in source.items()}
+        return {name: _selected(run, only, by, time, columns) for name, run in source.items()}
     if "outcome" in only and only["outcome"] not in OUTCOMES:
         raise UnknownName.among("outcome", only["outcome"], OUTCOMES)
+    source = resource_uses_instead(source, *columns)
     if isinstance(source, Recording):
         if not only.keys() & {"client", "outcome"}:
             return source.between(only.get("start"), only.get("end"))

@@ -4,6 +4,7 @@ from foundation_lab.alerting import AlertHistory as AlertHistory, backtest as ba
 from foundation_lab.analytics.analyses.api import (
     anomalies as anomalies,
     correlations as correlations,
+    histogram as histogram,
     percentiles as percentiles,
     trends as trends,
 )
@@ -20,7 +21,9 @@ from foundation_lab.experiments.sensitivity import sensitivity as sensitivity
 from foundation_lab.experiments.sweep import sweep as sweep
 from foundation_lab.formats import read as read
 from foundation_lab.investigation import Investigation as Investigation, investigate as investigate
+from foundation_lab.lab.building import build as build, scenarios as scenarios
 from foundation_lab.lab.checking import check as check
+from foundation_lab.lab.comparing import compare as compare
 from foundation_lab.lab.learning import learn as learn
 from foundation_lab.lab.loading import load as load
 from foundation_lab.lab.models import record as record

@@ -1,4 +1,4 @@
-"""The exploratory analyses in `lab`: percentiles, trends, correlations and anomalies."""
+"""The exploratory analyses in `lab`: percentiles, histogram, trends, correlations and anomalies."""
 
 from __future__ import annotations
 
@@ -10,16 +10,22 @@ from foundation_lab._interface.suggestions import explains_keywords
 from foundation_lab.analytics.analyses import referrals
 from foundation_lab.analytics.analyses.anomalies import analysis as _anomalies, other_seeds
 from foundation_lab.analytics.analyses.correlations import analysis as _correlations
-from foundation_lab.analytics.analyses.percentiles import analysis as _percentiles
+from foundation_lab.analytics.analyses.histogram import analysis as _histogram
+from foundation_lab.analytics.analyses.percentiles import analysis as _percentiles, over_time
 from foundation_lab.analytics.analyses.trends import analysis as _trends
 from foundation_lab.analytics.explore.dispatch import study_of
 from foundation_lab.analytics.explore.query import Data, Failed, Names, Query, as_names
 from foundation_lab.analytics.explore.result import Analysis
+from foundation_lab.analytics.explore.windows import Length, Windows
+from foundation_lab.analytics.runs import Sweep
 from foundation_lab.analytics.stats.quantiles import NumberList, as_quantiles, quantile_names
 from foundation_lab.clock import Moment
+from foundation_lab.quantities import many
+from foundation_lab.recording.inputs import opens_paths
 
 
 @explains_keywords
+@opens_paths
 def percentiles(
     data: Data,
     *,
@@ -33,6 +39,8 @@ def percentiles(
     kind: Literal["requests"] | None = None,
     failed: Failed = None,
     q: float | NumberList = Query.quantiles,
+    window: Length | None = None,
+    every: Length | None = None,
 ) -> Analysis:
     """Compute latency percentiles, error rate and throughput for each stream.
 
@@ -40,10 +48,11 @@ def percentiles(
     include only successful work, and stuck work counts as failed.
 
     Args:
-        data: A recording, a dict of recordings, the results of `lab.sweep`, or a polars or pandas
-            dataframe. A dataframe with a `duration` column is read as requests, where an `outcome`
+        data: A recording, a dict of recordings, the results of `lab.sweep`, the path of a saved run
+            or a log, or a polars or pandas dataframe.
+            A dataframe with a `duration` column is read as requests, where an `outcome`
             of ``ok`` marks a success. Otherwise, each numeric column is a time series.
-        stream: Streams or series to include, or services with ``by="service"``. Defaults to all.
+        stream: Streams, services or series to include. Defaults to all streams.
         series: Event fields to analyse instead of a run's streams, such as ``"gpu.batch.size"``
             for ``emit("gpu.batch", size=n)``.
         by: Columns to group each stream by, such as ``route``. Pass ``"service"`` to analyse the
@@ -58,33 +67,110 @@ def percentiles(
         failed: Which rows are failed requests: a boolean column's name, Series or array, a polars
             expression, or a function of the dataframe. Implies ``kind="requests"``.
         q: Quantiles to compute, from 0 to 1. Defaults to p50, p95 and p99.
+        window: Length of time windows, such as ``"30s"``, for one row per stream and window. They
+            begin at `start` or with the run, and are cut off at its end. Work belongs to the
+            window in which it started.
+        every: Time between the starts of windows. Defaults to `window`. A shorter step gives
+            moving averages and percentiles.
 
     Returns:
         An `Analysis` whose frame has the columns `stream`, `count`, `error_rate`, `throughput`,
         `p50`, `p95` and `p99`. For a sweep, percentiles are pooled across seeds to within 1%, and
-        `p99_low` and `p99_high` are added.
+        `p99_low` and `p99_high` are added. Windows add `start`, `end` and `mean`, and have null
+        latencies if nothing succeeded.
 
     Raises:
-        ValueError: If a name is unknown or the selection is empty.
+        ValueError: If a name is unknown, the selection is empty, or there would be more than
+            200,000 windows in total.
 
     Examples:
         >>> from foundation_lab import lab
-        >>> lab.percentiles(lab.run("first_run", until=10)).frame["stream"].to_list()
+        >>> run = lab.run("first_run", until=10)
+        >>> lab.percentiles(run).frame["stream"].to_list()
         ['shop']
+        >>> lab.percentiles(run, window="4s").frame["start", "end"].rows()
+        [(0.0, 4.0), (4.0, 8.0), (8.0, 10.0)]
 
     See Also:
-        `trends` shows how latency changes over time, and `breakdown` shows where it is spent.
+        `trends` tests whether latency changes over time, and `breakdown` shows where it is spent.
     """
     quantiles = tuple(as_quantiles(q))
     quantile_names(quantiles)  # rejects invalid ones before a sweep is rerun
     query = Query(
         as_names(stream), as_names(by), start, end, column, time, quantiles, as_names(series)
     )
-    query = replace(query, kind=kind, failed=failed)
-    return _percentiles.conclude(study_of("percentiles", data, query, _percentiles.examine))
+    query = replace(query, kind=kind, failed=failed, windows=Windows.of(window, every))
+    if query.windows is None:
+        return _percentiles.conclude(study_of("percentiles", data, query, _percentiles.examine))
+    runs = len(data) if isinstance(data, Sweep) else 1
+    examine = partial(over_time.examine, windows=query.windows, runs=runs)
+    return over_time.conclude(study_of("percentiles", data, query, examine), query.windows)
 
 
 @explains_keywords
+@opens_paths
+def histogram(
+    data: Data,
+    *,
+    bins: int = Query.bins,
+    stream: Names = None,
+    series: Names = None,
+    by: Names = None,
+    start: Moment | None = None,
+    end: Moment | None = None,
+    column: str | None = None,
+    time: str = "time",
+    kind: Literal["requests"] | None = None,
+    failed: Failed = None,
+) -> Analysis:
+    """Count each stream's latencies in equal bins between its minimum and maximum.
+
+    As in `percentiles`, only successful work has a latency.
+
+    Args:
+        data: A recording, a dict of recordings, the results of `lab.sweep`, the path of a saved run
+            or a log, or a polars or pandas dataframe.
+            A dataframe with a `duration` column is read as requests, where an `outcome`
+            of ``ok`` marks a success. Otherwise, each numeric column is a time series.
+        bins: Number of bins for each stream. A stream with constant latency gets one bin.
+        stream: Streams, services or series to include. Defaults to all streams.
+        series: Event fields to analyse instead of a run's streams, such as ``"gpu.batch.size"``
+            for ``emit("gpu.batch", size=n)``.
+        by: Columns to group each stream by, such as ``route``. Pass ``"service"`` to analyse the
+            calls that each service received instead.
+        start: Include only work that started at or after this time, such as ``120`` (seconds),
+            ``"2m"`` or ``"12:05"``.
+        end: Include only work that started before this time.
+        column: Column to analyse, such as ``wait``. Defaults to `duration`.
+        time: Name of the time column in a dataframe. By default, it is detected as in `lab.read`.
+        kind: Pass ``"requests"`` if each row of a dataframe is a request. `column` is then its
+            latency, in the unit given by its name (``latency_ms``), its dtype or a known tool.
+        failed: Which rows are failed requests: a boolean column's name, Series or array, a polars
+            expression, or a function of the dataframe. Implies ``kind="requests"``.
+
+    Returns:
+        An `Analysis` whose frame has the columns `stream`, `low`, `high` and `count`. As in NumPy,
+        only the last bin includes its upper edge. For a sweep, the seeds are pooled.
+
+    Raises:
+        ValueError: If a name is unknown, the selection is empty, or there would be more than
+            500,000 bins in total.
+
+    Examples:
+        >>> import polars as pl
+        >>> from foundation_lab import lab
+        >>> requests = pl.DataFrame({"duration": [1.0, 1.5, 3.0], "outcome": "ok"})
+        >>> lab.histogram(requests, bins=2).frame["low", "high", "count"].rows()
+        [(1.0, 2.0, 2), (2.0, 3.0, 1)]
+    """
+    query = Query(as_names(stream), as_names(by), start, end, column, time, series=as_names(series))
+    bins = many("bins", bins, most=_histogram.MOST_BINS)
+    query = replace(query, kind=kind, failed=failed, bins=bins)
+    return _histogram.conclude(study_of("histogram", data, query, _histogram.examine))
+
+
+@explains_keywords
+@opens_paths
 def trends(
     data: Data,
     *,
@@ -106,10 +192,11 @@ def trends(
     has no shape and is ``undecided``.
 
     Args:
-        data: A recording, a dict of recordings, the results of `lab.sweep`, or a polars or pandas
-            dataframe. A dataframe with a `duration` column is read as requests, where an `outcome`
+        data: A recording, a dict of recordings, the results of `lab.sweep`, the path of a saved run
+            or a log, or a polars or pandas dataframe.
+            A dataframe with a `duration` column is read as requests, where an `outcome`
             of ``ok`` marks a success. Otherwise, each numeric column is a time series.
-        stream: Streams or series to include, or services with ``by="service"``. Defaults to all.
+        stream: Streams, services or series to include. Defaults to all streams.
         series: Event fields to analyse instead of a run's streams, such as ``"gpu.batch.size"``
             for ``emit("gpu.batch", size=n)``.
         by: Columns to group each stream by, such as ``route``. Pass ``"service"`` to analyse the
@@ -150,6 +237,7 @@ def trends(
 
 
 @explains_keywords
+@opens_paths
 def correlations(
     data: Data,
     *,
@@ -171,8 +259,9 @@ def correlations(
     alone does not establish a cause.
 
     Args:
-        data: A recording, a dict of recordings, the results of `lab.sweep`, or a polars or pandas
-            dataframe. A dataframe with a `duration` column is read as requests, and its other
+        data: A recording, a dict of recordings, the results of `lab.sweep`, the path of a saved run
+            or a log, or a polars or pandas dataframe.
+            A dataframe with a `duration` column is read as requests, and its other
             numeric columns as possible explanations. Otherwise, each numeric column is a time
             series, and every pair is compared.
         stream: Streams or series to explain. They are still compared with all the others.
@@ -217,6 +306,7 @@ def correlations(
 
 
 @explains_keywords
+@opens_paths
 def anomalies(
     data: Data,
     *,
@@ -242,10 +332,11 @@ def anomalies(
     More seeds also make smaller anomalies detectable.
 
     Args:
-        data: A recording, a dict of recordings, the results of `lab.sweep`, or a polars or pandas
-            dataframe. A dataframe with a `duration` column is read as requests. Otherwise, each
+        data: A recording, a dict of recordings, the results of `lab.sweep`, the path of a saved run
+            or a log, or a polars or pandas dataframe.
+            A dataframe with a `duration` column is read as requests. Otherwise, each
             numeric column is a time series.
-        stream: Streams or series to include, or services with ``by="service"``. Defaults to all.
+        stream: Streams, services or series to include. Defaults to all streams.
         series: Event fields to analyse instead of a run's streams, such as ``"gpu.batch.size"``
             for ``emit("gpu.batch", size=n)``.
         by: Columns to group each stream by, such as ``route``. Pass ``"service"`` to analyse the

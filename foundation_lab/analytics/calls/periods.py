@@ -34,8 +34,8 @@ _STATISTIC: Final = re.compile(
 """The usual names of aggregates, and the columns of ``agg`` in pandas, which have two levels."""
 
 _REMEDY: Final = (
-    "use the original dataframe from before resample or group_by, or pass this one to charts.plot "
-    "or analytics.change_points"
+    "use the original dataframe from before resample or group_by, or pass this one to lab.plot "
+    "or lab.trends"
 )
 
 

@@ -143,7 +143,7 @@ def what_changed(
         return across_seeds
     if after is None or isinstance(before, Sweep) or isinstance(after, Sweep):
         raise TypeError(
-            "what_changed requires two recordings or dataframes, two sweeps, or one sweep with "
+            "A comparison requires two recordings or dataframes, two sweeps, or one sweep with "
             "several settings. To get a single run from a sweep, use results.recording(0)."
         )
     if _is_whole_run(before) and _is_whole_run(after):

@@ -31,7 +31,7 @@ def study_of(
     if isinstance(data, Sweep):
         study: Study[Summary] = data._study(query, examine)
         return study
-    query = replace(query, call=UserCall(analysis, data))
+    query = replace(query, call=UserCall(analysis, data, query.windows is not None))
     if not isinstance(data, Mapping):
         source = Source.of(data, query)
         return Study(query, [Variant(0, "", "", source.scope, [examine(source)])], pl.DataFrame())

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, field
 from datetime import datetime
 from typing import Any, Final, TypeAlias
@@ -12,15 +12,18 @@ from numpy.typing import ArrayLike
 
 from foundation_lab.analytics.explore.subjects import Label
 from foundation_lab.analytics.explore.user_call import UserCall
+from foundation_lab.analytics.explore.windows import Windows
 from foundation_lab.analytics.frames import Rows
 from foundation_lab.analytics.metrics.table import QUANTILES
 from foundation_lab.analytics.metrics.unfinished import Unfinished
-from foundation_lab.analytics.runs import Runs, Sweep
+from foundation_lab.analytics.runs import Sweep
 from foundation_lab.clock import Moment
 from foundation_lab.presentation.values import Formatter
 from foundation_lab.recording import dataframes
+from foundation_lab.recording.inputs import DataPath
 
-Data: TypeAlias = Rows[Any] | Runs[Any] | Sweep
+_Run: TypeAlias = Rows[Any] | DataPath
+Data: TypeAlias = _Run | Mapping[Any, _Run] | Sweep
 Names: TypeAlias = str | Sequence[str] | None
 Failed: TypeAlias = str | pl.Expr | ArrayLike | Callable[[Any], Any] | None
 
@@ -47,6 +50,8 @@ class Query:
     series: tuple[str, ...] = ()
     offered: tuple[str, ...] = ()
     kind: str | None = None
+    windows: Windows | None = None
+    bins: int = 50
     failed: Any = field(default=None, compare=False, repr=False)
     call: UserCall = field(default=UserCall(), compare=False, repr=False)
 

@@ -29,6 +29,8 @@ class Curve(NamedTuple):
         band: The lower and upper ends of its confidence interval across seeds.
         fitted: A trend or baseline, drawn as a dashed line.
         spans: The intervals to shade, such as anomalies.
+        metric: The column of the result, if a subject has several curves. `panel` is then the
+            subject's name.
     """
 
     panel: str
@@ -39,6 +41,7 @@ class Curve(NamedTuple):
     band: tuple[Numbers, Numbers] | None = None
     fitted: Numbers | None = None
     spans: Sequence[tuple[float, float]] = ()
+    metric: str = ""
 
 
 class PlotData(NamedTuple):
@@ -52,6 +55,8 @@ class PlotData(NamedTuple):
     units: Sequence[str]
     quantity: str
     columns: Sequence[tuple[str, str]] = ()
+    truncation: str = ""
+    """The footer clause on the rows that the table omits. It does not apply to the plot."""
 
     @property
     def title(self) -> str:

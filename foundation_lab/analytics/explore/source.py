@@ -23,6 +23,7 @@ from foundation_lab.analytics.metrics.end_to_end import (
     with_all_journeys,
 )
 from foundation_lab.analytics.metrics.ledger import Pieces, pieces_of
+from foundation_lab.analytics.metrics.stream_names import find_stream
 from foundation_lab.analytics.metrics.streams import Stream, streams_of
 from foundation_lab.analytics.metrics.unfinished import Unfinished, unfinished_in
 from foundation_lab.analytics.named_series.event_series import (
@@ -59,7 +60,8 @@ class Source:
 
     `offered` has the event fields that the user named as possible explanations. If the subjects are
     groups of finished rows, `parents` has the streams behind them, with their unfinished work.
-    `horizon` is the period before any selection, or ``None`` without timestamps.
+    `horizon` is the period before any selection, or ``None`` without timestamps. `pooled` has the
+    selected streams that combine others.
     """
 
     data: Any = field(repr=False)
@@ -69,6 +71,7 @@ class Source:
     offered: Sequence[Subject] = ()
     parents: Sequence[Subject] = ()
     horizon: tuple[float, float] | None = None
+    pooled: Sequence[Stream] = ()
 
     @classmethod
     def of(cls, data: Any, query: Query) -> Source:
@@ -99,7 +102,8 @@ class Source:
         work, horizon, stream = subject.all_work, self.horizon, subject.stream
         if stream and self.is_excerpt and work.is_open.any():
             run = whole_run(self.data)
-            work = pieces_of(work_named(run, stream.kind.name)).of_group(stream.group)
+            work = pieces_of(work_named(run, stream.kind.name))
+            work = work if stream.is_pooled else work.of_group(stream.group)
             horizon = run.horizon
         return unfinished_in(work, horizon, *self.scope.period)
 
@@ -162,7 +166,7 @@ def _unknown_stream(source: Source, name: str, known: list[str]) -> UnknownName:
     elif isinstance(source.data, Recording) and refers_to_events(source.data, name):
         error.add_note('To analyse a field of an event, pass `series="EVENT.FIELD"`.')
     elif not source.query.by and _is_service(source.data, name):
-        error.add_note(f'{name!r} is a service. To analyse its calls, also pass `by="service"`.')
+        error.add_note(f'{name!r} is a service. Analyse it separately, with `by="service"`.')
     return error
 
 
@@ -217,8 +221,8 @@ def _event_subjects(
 
 
 def _of_run(run: Recording, query: Query) -> Source:
-    query = replace(query, streams=with_all_journeys(run, query.streams))
-    streams = explored_streams(run, query.streams)
+    query, pooled = _with_resolved_names(run, query)
+    streams = [*explored_streams(run, query.streams), *pooled]
     if not streams and (reasons := list(cautions_on_journeys(run, streams))):
         raise ValueError(f"This run has no work to analyse: {reasons[0]}")
     if not streams:
@@ -229,11 +233,10 @@ def _of_run(run: Recording, query: Query) -> Source:
     shown = [one for one in streams if one.name in query.streams or not query.streams]
     keys, groups = (STREAM, *query.groups), query.groups
     whole = [stream for stream in streams if groups in ([], [stream.kind.group_noun])]
-    has_only_own_work = streams and all(stream.kind.is_own for stream in streams)
-    if _CALL_COLUMNS.intersection(groups) and not (has_only_own_work and run.calls.is_empty()):
+    if _selects_calls(run, streams, groups):
         keys, found = tuple(groups), _of_services(run, query)
         parents = streams  # any stream may be waiting for a service
-    elif whole and query.column in {None, "duration"}:
+    elif whole and query.column in {None, "duration"} and not (pooled and groups):
         keys, found = tuple(groups) or keys, [subjects.of_stream(stream) for stream in whole]
         parents = []
     else:
@@ -254,9 +257,28 @@ def _of_run(run: Recording, query: Query) -> Source:
         leading=tuple(stream.name for stream in leading_streams(run)),
         doubts=tuple(doubts_about(run, shown).items()),
     )
-    return Source(
-        run, query, scope, found, parents=list(map(subjects.of_stream, parents)), horizon=horizon
-    )
+    behind = list(map(subjects.of_stream, parents))
+    return Source(run, query, scope, found, parents=behind, horizon=horizon, pooled=pooled)
+
+
+def _with_resolved_names(run: Recording, query: Query) -> tuple[Query, list[Stream]]:
+    """Return the query with the names that results print, and any pooled streams that it names."""
+    names = with_all_journeys(run, query.streams)
+    if not names or _selects_calls(run, explored_streams(run, names), query.groups):
+        return replace(query, streams=names), []
+    found = {name: stream for name in names if (stream := find_stream(run, name))}
+    groups = {stream.group for stream in streams_of(run)}  # these are ambiguous if not found
+    if not found and all(name not in groups and _is_service(run, name) for name in names):
+        return replace(query, by=("service", *query.by)), []
+    printed = tuple(found[name].name if name in found else name for name in names)
+    return replace(query, streams=printed), [one for one in found.values() if one.is_pooled]
+
+
+def _selects_calls(run: Recording, streams: Sequence[Stream], groups: Sequence[str]) -> bool:
+    """Return whether the groups ask for the calls that services received, instead of streams."""
+    if _CALL_COLUMNS.isdisjoint(groups):
+        return False
+    return not (streams and all(stream.kind.is_own for stream in streams) and run.calls.is_empty())
 
 
 def _scope_of(run: Recording, keys: tuple[str, ...], work: Iterable[Pieces]) -> Scope:

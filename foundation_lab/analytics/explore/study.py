@@ -33,7 +33,7 @@ ROW_UNIT: Final = "row unit"
 ROW_SLOPE: Final = "row unit per second"
 """Placeholder units for columns whose metric varies from row to row; see `Row.unit`."""
 
-_MOST_ROWS: Final = 20
+MOST_ROWS: Final = 20
 """The maximum number of rows to display. The dataframe always contains all of them."""
 
 _DTYPES: Final = {TEXT: pl.String, COUNT: pl.Int64}
@@ -75,6 +75,13 @@ class Row(NamedTuple):
     label: Label
     values: Mapping[str, Any]
     unit: str
+
+
+class Excerpt(NamedTuple):
+    """The positions of the rows to display from a long table, and a phrase that describes them."""
+
+    places: Sequence[int]
+    description: str
 
 
 @dataclass(frozen=True)
@@ -125,12 +132,15 @@ class Study(Generic[Summary]):
         outcome: Outcome | None = None,
         footer: Sequence[str] = (),
         cautions: Sequence[str] = (),
+        findings: Sequence[str] = (),
         curves: Sequence[Curve] = (),
+        excerpt: Excerpt | None = None,
     ) -> Analysis:
         """Build a result, adding the study's settings, keys, scope and caveats.
 
         `columns` maps each non-key column to its unit. `rows` and `curves` must be ordered by
-        importance. Pass all text as clauses, not as full sentences.
+        importance, unless an `excerpt` chooses the rows to display. `findings` appear below the
+        table. Pass all text as clauses, not as full sentences.
         """
         if any(variant.scope.omits_stuck_work for variant in self.variants):
             headline += " (excluding stuck work)"
@@ -138,15 +148,21 @@ class Study(Generic[Summary]):
         frame = self._frame(columns, rows)
         notes, caveats = self._on_unfinished_work()
         footer = [*scope_notes(self), *footer, *notes]
-        if len(rows) > _MOST_ROWS:
-            footer.append(Note(f"first {_MOST_ROWS} of {len(rows):,} rows", "`.frame` has all"))
+        places = list(excerpt.places if excerpt else range(min(len(rows), MOST_ROWS)))
+        truncation = ""
+        if len(places) < len(rows):
+            count = f"{len(places)} of {len(rows):,} rows"
+            truncation = f"{count}, {excerpt.description}" if excerpt else f"first {count}"
+            footer.append(Note(truncation, "`.frame` has all"))
         cautions = [*self.cautions, *self._cautions_of_variants(), *caveats, *cautions]
-        table = _table(frame, columns, rows[:_MOST_ROWS])
+        table = _table(frame[places] if excerpt else frame, columns, [rows[at] for at in places])
         return Analysis(
             frame,
             None if outcome is None else outcome.value,
-            _card=Card(sentence(headline), table, footer, tuple(dict.fromkeys(cautions))),
-            _plot=self._plot_data(analysis, columns, rows, curves),
+            _card=Card(
+                sentence(headline), table, footer, tuple(dict.fromkeys(cautions)), findings=findings
+            ),
+            _plot=self._plot_data(analysis, columns, rows, curves)._replace(truncation=truncation),
         )
 
     def _on_unfinished_work(self) -> tuple[list[str], list[str]]:

@@ -11,10 +11,21 @@ from foundation_lab.recording import dataframes
 
 
 class UserCall(NamedTuple):
-    """The name of an analysis, and its first argument."""
+    """The name of an analysis, its first argument, and whether `window` was passed."""
 
     analysis: str = "percentiles"
     data: Any = None
+    has_windows: bool = False
+
+    @property
+    def describes_distribution(self) -> bool:
+        """Whether the analysis only summarises the values, rather than searching for an effect."""
+        return self.analysis in {"percentiles", "histogram"}
+
+    @property
+    def ignores_order(self) -> bool:
+        """Whether the result describes all values together, regardless of their times."""
+        return self.describes_distribution and not self.has_windows
 
     @property
     def frames(self) -> list[Any]:

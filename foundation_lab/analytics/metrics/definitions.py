@@ -10,7 +10,6 @@ from __future__ import annotations
 
 import math
 from collections import namedtuple
-from itertools import pairwise
 from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
 import numpy as np
@@ -21,7 +20,7 @@ from foundation_lab.analytics.metrics.table import METRICS, QUANTILES
 from foundation_lab.presentation.values import COUNT
 
 if TYPE_CHECKING:
-    from collections.abc import Sequence
+    from collections.abc import Iterator, Sequence
 
     from foundation_lab.analytics.metrics.ledger import Pieces
     from foundation_lab.analytics.stats.floats import Numbers
@@ -110,23 +109,31 @@ def percentiles_of(values: Numbers, quantiles: Sequence[float]) -> list[float]:
 
 def measure_between(work: Pieces, horizon: tuple[float, float], edges: Numbers) -> list[Metrics]:
     """Return the metrics of the work that started between each two consecutive `edges`."""
-    cuts, lengths = _cuts(edges, horizon), np.diff(edges.clip(*horizon))
+    return [metrics for metrics, _ in measure_intervals(work, horizon, edges[:-1], edges[1:])]
+
+
+def measure_intervals(
+    work: Pieces, horizon: tuple[float, float], starts: Numbers, ends: Numbers
+) -> Iterator[tuple[Metrics, Numbers]]:
+    """Yield the metrics and the latencies of each interval. The intervals may overlap."""
+    if not len(starts):
+        return
+    edges = np.array([starts, ends])
+    cuts, (lengths,) = _cuts(edges, horizon), np.diff(edges.clip(*horizon), axis=0)
     started = work.start.searchsorted(cuts)
-    in_flight = started - work.sorted_ends.searchsorted(cuts)
-    # Running totals give the counts of all windows at once, and where their latencies begin.
+    in_flight = started[1] - work.sorted_ends.searchsorted(cuts[1])
+    # Running totals give the counts of all intervals at once, and where their latencies begin.
     within, bounds = work[started.min() : started.max()], started - started.min()
     is_stuck = within.is_open & within.is_overdue
-    judged, succeeded, stuck, timed = (
+    *totals, timed = (
         np.flatnonzero(mask).searchsorted(bounds)
         for mask in (~within.is_open | is_stuck, within.is_ok, is_stuck, within.has_latency)
     )
-    counts, latencies = np.diff([judged, succeeded, stuck]).clip(0).T.tolist(), within.latencies
-    return [
-        _metrics(latencies[first:last], own, float(length), int(left))
-        for (first, last), own, length, left in zip(
-            pairwise(timed), counts, lengths, in_flight[1:], strict=True
-        )
-    ]
+    counts = np.array([after - before for before, after in totals]).clip(0).T.tolist()
+    latencies = within.latencies
+    for first, last, own, length, left in zip(*timed, counts, lengths, in_flight, strict=True):
+        values = latencies[first:last]
+        yield _metrics(values, own, float(length), int(left)), values
 
 
 def _cuts(edges: Numbers, horizon: tuple[float, float]) -> Numbers:

@@ -30,6 +30,7 @@ class Stream:
         group: The value in the `kind.group` column. It equals `name` unless two kinds share it.
         pieces: All finished and in-flight work items, as arrays.
         recording: The recording that the stream belongs to.
+        is_pooled: Whether it has all the work of its kind, rather than that of one group.
     """
 
     name: str
@@ -37,6 +38,7 @@ class Stream:
     group: str
     pieces: Pieces = field(repr=False)
     recording: Recording = field(repr=False)
+    is_pooled: bool = False
 
     @property
     def noun(self) -> str:
@@ -59,7 +61,8 @@ class Stream:
         """The stream's rows in `Recording.work`."""
         work = self.work
         rows = work.ended
-        return with_facts_of(self.recording, rows.filter(work.groups_of(rows) == self.group))
+        rows = rows if self.is_pooled else rows.filter(work.groups_of(rows) == self.group)
+        return with_facts_of(self.recording, rows)
 
 
 def streams_of(recording: Recording) -> list[Stream]:

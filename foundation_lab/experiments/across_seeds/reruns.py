@@ -15,6 +15,7 @@ from typing import TYPE_CHECKING, Any, Final, Generic, TypeAlias, TypeVar
 import numpy as np
 import polars as pl
 
+from foundation_lab.analytics.explore.windows import TooManyWindows
 from foundation_lab.errors import EventsNotKept, InvalidRecording, ignoring_warnings
 from foundation_lab.experiments.failures import WithDefects
 from foundation_lab.experiments.models.function import FunctionModel
@@ -165,7 +166,7 @@ def _run_text(results: Results, place: int, seed: int) -> str:
 class _Answer(Outcome):
     """The outcome of a repeat: what was `found`, or the error that was `raised`.
 
-    A refusal concerns the model, and so all runs.
+    A refusal concerns the model or the arguments, and so all runs.
     """
 
     found: Any = None
@@ -196,7 +197,8 @@ def _examined(
             return _Answer(found=examine(run))
         except (ValueError, TypeError, LookupError) as error:
             # A traceback would keep the recording alive.
-            return _Answer(str(error), raised=error.with_traceback(None))
+            raised = error.with_traceback(None)
+            return _Answer(str(error), is_refusal=isinstance(error, TooManyWindows), raised=raised)
 
 
 def _made_again(model: Model, seed: int, expected: Outcome, warm_up: float | None) -> Run:

@@ -14,6 +14,7 @@ from foundation_lab.analytics.analyses.percentiles import analysis as percentile
 from foundation_lab.analytics.explore.query import Query, Scope
 from foundation_lab.analytics.explore.source import Source
 from foundation_lab.analytics.explore.study import Study, Variant
+from foundation_lab.analytics.explore.windows import TooManyWindows
 from foundation_lab.experiments.across_seeds import result_frames
 from foundation_lab.experiments.across_seeds.reruns import Run, repeat
 from foundation_lab.experiments.cautions.sample_size import on_clustered_tails
@@ -98,5 +99,7 @@ def _examine(run: Run, query: Query, examine: _Examiner) -> _Examined:
     source = Source.of(run, query)
     try:
         return _Examined(source.scope, examine(source))
+    except TooManyWindows:
+        raise
     except ValueError as error:  # lists without times have percentiles, but no trend
         return _Examined(source.scope, ValueError(str(error)))

@@ -118,6 +118,7 @@ def plot(
     time: str = "time",
     title: str | None = None,
     request: str | None = None,
+    journey: bool = False,
 ) -> Chart:
     """Plot a recording, an analysis result or a time series.
 
@@ -126,8 +127,8 @@ def plot(
     this metadata, and may need `column`, `by` or `series`.
 
     Args:
-        result: A recording, or a result such as an `Analysis`, `Impact`, `Trend`,
-            `QuantileDifference`, `Changes`, `Investigation` or a frame from `analytics`. Other
+        result: A recording, the path of a saved run or a log, any result of `lab`, or a `Trend`,
+            `QuantileDifference` or frame from `analytics`. Other
             polars or pandas frames and series are drawn as lines. A dict of recordings compares
             their rates and latencies over time, and a dict of results is drawn like the result for
             a dict of runs.
@@ -143,6 +144,7 @@ def plot(
             if you set your own.
         request: For a recording, the correlation id of a request to draw as a waterfall, or the id
             of a session to draw as a sequence diagram.
+        journey: Whether the waterfall of `request` continues through queues to the last consumer.
 
     Returns:
         A chart, which `lab.plot` and `charts.plot` return as a plotly figure.
@@ -161,10 +163,15 @@ def plot(
         >>> figure = lab.plot(recording, "shop")  # one stream over time
     """
     column = None if column is None else dataframes.column_name(column)
+    if journey and request is None:
+        raise TypeError(
+            "journey=True draws one request. Also pass request=, with a correlation_id from "
+            "run.work('journeys')."
+        )
     if request is None:
         chart = _of_anything(result, series, column, by, time)
     else:
-        chart = _of_request(result, request)
+        chart = _of_request(result, request, journey=journey)
     if title is None:
         return chart
     # Some titles are the finding itself, which a title of the user's must not hide.
@@ -172,9 +179,11 @@ def plot(
     return replace(chart, title=shortened(str(title), LONGEST_TOOLTIP), finding="", notes=notes)
 
 
-def _of_request(recording: object, request: str) -> Chart:
+def _of_request(recording: object, request: str, *, journey: bool) -> Chart:
     if not isinstance(recording, Recording):
         raise TypeError(f"request={request!r} needs a recording, got {type(recording).__name__}.")
+    if journey:
+        return waterfall(recording, request, journey=True)
     has_messages = events.coordination.MessageSent.event_name in recording.counts
     if has_messages and request not in recording.calls["correlation_id"]:
         return chart_of_request(recording, request)
@@ -187,7 +196,9 @@ def _of_anything(
     if isinstance(result, Mapping):
         return _of_runs(result, series, column, by, time)
     if isinstance(result, Analysis):
-        return analysis_chart(result)
+        return analysis_chart(
+            result, [*_names(series if isinstance(series, str | list) else None), *_names(column)]
+        )
     # Naming the class would load the add-on for every plot.
     if "foundation_lab.investigation" in sys.modules and isinstance(
         result, analytics.Investigation

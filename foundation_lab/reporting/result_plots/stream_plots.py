@@ -8,7 +8,8 @@ from typing import TYPE_CHECKING, Any, Final
 import polars as pl
 
 from foundation_lab.analytics.display import About, about_of
-from foundation_lab.analytics.metrics.streams import streams_of
+from foundation_lab.analytics.metrics.stream_names import find_stream
+from foundation_lab.analytics.metrics.streams import Stream, streams_of
 from foundation_lab.analytics.named_series.event_series import (
     event_series,
     refers_to_events,
@@ -45,24 +46,7 @@ def work_of_streams(run: Recording) -> tuple[pl.DataFrame, About] | None:
     kinds = {stream.kind.name for stream in streams if not stream.pieces.is_open.all()}
     if len(kinds) <= 1 or any(stream.kind in OF_SIMPY_MODELS for stream in streams):
         return None
-    rows = pl.concat(
-        stream.pieces.ended_rows().with_columns(
-            pl.lit(stream_words(stream.kind, stream.group)).alias(LABEL),
-            stream=pl.lit(stream.words),
-        )
-        for stream in streams
-    )
-    about = About(
-        "calls",
-        "Duration over time",
-        column="duration",
-        is_seconds=True,
-        groups=("stream",),
-        start=run.facts.start,
-        backdrop=backdrop_of(run),
-        cautions=tuple(note_on_overdue(run)),
-    )
-    return rows, about
+    return _durations(run, streams)
 
 
 def series_named(run: Recording, name: str, by: Sequence[str]) -> tuple[pl.DataFrame, About]:
@@ -77,6 +61,8 @@ def series_named(run: Recording, name: str, by: Sequence[str]) -> tuple[pl.DataF
     # A stream whose name another kind of work shares is called "jobs (messages)".
     names = [name, *(stream.name for stream in streams_of(run) if stream.group == name)]
     rows = every.filter(pl.col("subject").is_in(names) | (pl.col("series") == name))
+    if rows.is_empty() and (stream := find_stream(run, name)):
+        return _durations(run, [stream])
     if rows.is_empty() and refers_to_events(run, name):
         return _field(run, name, by)
     if rows.is_empty():
@@ -106,6 +92,31 @@ def field_of_runs(
     _, first = next(iter(fields.values()))
     about = replace(first, groups=(RUN, *by), start=None, backdrop=None, cautions=tuple(cautions))
     return pl.concat(parts, how="vertical_relaxed"), about
+
+
+def _durations(run: Recording, streams: Sequence[Stream]) -> tuple[pl.DataFrame, About]:
+    in_model_time = is_simpy_model(run.counts)
+    rows = pl.concat(
+        stream.pieces.ended_rows().with_columns(
+            pl.lit(stream_words(stream.kind, None if stream.is_pooled else stream.group)).alias(
+                LABEL
+            ),
+            stream=pl.lit(stream.words),
+        )
+        for stream in streams
+    )
+    about = About(
+        "calls",
+        "Duration over time",
+        column="duration",
+        is_seconds=not in_model_time,
+        in_model_time=in_model_time,
+        groups=("stream",),
+        start=run.facts.start,
+        backdrop=backdrop_of(run),
+        cautions=tuple(note_on_overdue(run)),
+    )
+    return rows, about
 
 
 def _field(run: Recording, name: str, by: Sequence[str]) -> tuple[pl.DataFrame, About]:

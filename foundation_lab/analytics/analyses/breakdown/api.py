@@ -14,12 +14,14 @@ from foundation_lab.analytics.explore.result import Analysis
 from foundation_lab.analytics.runs import Runs, Sweep
 from foundation_lab.clock import Moment
 from foundation_lab.recording.aggregates.aggregates import Aggregates
+from foundation_lab.recording.inputs import DataPath, opens_paths
 from foundation_lab.recording.recording import Recording
 
 
 @explains_keywords
+@opens_paths
 def breakdown(
-    run: Recording | Runs[Any] | Sweep,
+    run: Recording | Runs[Any] | Sweep | DataPath,
     *,
     stream: str | Sequence[str] | None = None,
     start: Moment | None = None,
@@ -39,7 +41,8 @@ def breakdown(
     span to see it separately.
 
     Args:
-        run: A recording of a simulation or an application, a dict of them, or sweep results.
+        run: A recording of a simulation or an application, a dict of them, sweep results, or
+            the path of a saved run.
         stream: Clients, SimPy entities or spans to include. Defaults to all, slowest first.
         start: Include only journeys that started at or after this time, such as ``120`` (seconds)
             or ``"2m"``.

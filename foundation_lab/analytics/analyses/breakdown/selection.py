@@ -10,8 +10,10 @@ from foundation_lab.analytics.metrics.end_to_end import (
     process_streams,
     with_all_journeys,
 )
+from foundation_lab.analytics.metrics.stream_names import find_stream
 from foundation_lab.analytics.metrics.streams import streams_of
 from foundation_lab.errors import UnknownName
+from foundation_lab.formatting import first_few
 from foundation_lab.recording.excerpt import whole_run
 from foundation_lab.recording.work.declared.doubts import HOW_TO_DECLARE
 from foundation_lab.recording.work.declared.span_steps import can_be_followed
@@ -19,7 +21,7 @@ from foundation_lab.recording.work.declared.span_tree import SpanTree, span_tree
 from foundation_lab.recording.work.kinds import has_entities, obstacle_to_derived_work
 
 if TYPE_CHECKING:
-    from collections.abc import Sequence
+    from collections.abc import Collection, Sequence
 
     from foundation_lab.analytics.metrics.streams import Stream
     from foundation_lab.recording.recording import Recording
@@ -39,12 +41,17 @@ def chosen_streams(run: Recording, names: Sequence[str]) -> list[Stream]:
     journeys, processes = journey_streams(run), process_streams(run, names)
     known = {name: one for one in (*processes, *journeys) for name in (one.name, one.group)}
     custom = {one.name: one for one in streams_of(run) if one.kind.is_own}
-    spans = {name: one for name, one in custom.items() if name in names and _has_steps(one)}
+    spans = {
+        name: one
+        for name, one in custom.items()
+        if {name, one.kind.name} & {*names} and _has_steps(one)
+    }
     # A span may be named after the process that runs it. The name then means whatever leads.
     leading = leading_spans(run)
     known = spans | known | {one.name: one for one in leading}
     default = [*leading, *journeys] or processes or [*filter(_has_steps, custom.values())]
 
+    names = [each for name in names for each in _known_as(run, name, known)]
     wanted = names or ([] if default else list(custom))
     if without_steps := [name for name in wanted if name in custom and name not in known]:
         raise ValueError(
@@ -61,7 +68,7 @@ def chosen_streams(run: Recording, names: Sequence[str]) -> list[Stream]:
         )
     for name in names:
         if name not in known:
-            raise UnknownName.among("stream", name, [stream.group for stream in default])
+            raise _no_journey(run, name, [stream.group for stream in default])
     return [known[name] for name in names] or default
 
 
@@ -88,7 +95,8 @@ def _spans_of_application(
     names = [
         each
         for name in names
-        for each in [key for key, one in spans.items() if one.kind.name == name] or [name]
+        for each in [key for key, one in spans.items() if one.kind.name == name]
+        or _known_as(run, name, streams)
     ]
     for name in names:
         if name not in streams:
@@ -97,6 +105,23 @@ def _spans_of_application(
             raise ValueError(f"The stages of {name!r} are unknown, as it is not a span. {remedy}")
     outermost = [name for name, stream in spans.items() if stream.kind.name in tree.roots]
     return [spans[name] for name in names or outermost or spans]
+
+
+def _known_as(run: Recording, name: str, known: Collection[str]) -> list[str]:
+    """Return the known names that another spelling stands for, or else the name itself."""
+    if name in known or (stream := find_stream(run, name)) is None:
+        return [name]
+    groups = stream.pieces.groups if stream.is_pooled else [stream.group]
+    return [group for group in groups if group in known] or [name]
+
+
+def _no_journey(run: Recording, name: str, journeys: Sequence[str]) -> UnknownName:
+    if find_stream(run, name) is None:
+        return UnknownName.among("stream", name, journeys)
+    return UnknownName(
+        f"No journey starts at {name!r}, so it has no breakdown of its own. Look for it among the "
+        f"stages of {first_few(map(repr, journeys), 5)}."
+    )
 
 
 def _has_steps(stream: Stream) -> bool:

@@ -34,6 +34,7 @@ from foundation_lab.analytics.explore.source import Source
 from foundation_lab.analytics.explore.study import Row
 from foundation_lab.analytics.explore.wording.phrases import with_variant
 from foundation_lab.analytics.metrics.definitions import measure_windows
+from foundation_lab.analytics.metrics.end_to_end import explored_streams
 from foundation_lab.analytics.named_series import table
 from foundation_lab.analytics.named_series.grid import METRIC, STREAM, Grid, Measured
 from foundation_lab.analytics.named_series.service_series import series_of_services
@@ -100,7 +101,7 @@ def examine(source: Source, *, with_metrics: bool = True) -> Examined:
     selected = {subject.label.name: subject for subject in source.subjects}
     if are_series:
         return _of_series(source, selected | subjects)
-    subjects |= selected
+    subjects = _without_parts(subjects, source) | selected
     nouns = {subject.label.noun for subject in subjects.values()}
     declared = {name: one for name, one in subjects.items() if source.scope.leads(one.label)}
     if not source.query.streams and (declared or nouns & _OF_ENTITIES):
@@ -149,6 +150,14 @@ def conclude(study: Study[Examined]) -> Analysis:
 
 
 # -- One run ---------------------------------------------------------------------------------------
+
+
+def _without_parts(subjects: dict[str, Subject], source: Source) -> dict[str, Subject]:
+    """Drop the parts of any pooled stream, because they would trivially explain it."""
+    if not (kinds := {stream.kind.name for stream in source.pooled}):
+        return subjects
+    parts = {stream.name for stream in explored_streams(source.data) if stream.kind.name in kinds}
+    return {name: one for name, one in subjects.items() if one.label.key[0] not in parts}
 
 
 def _of_streams(source: Source, subjects: dict[str, Subject], *, with_metrics: bool) -> Examined:
@@ -200,7 +209,7 @@ def _compared(
     tree = span_tree(source.data) if isinstance(source.data, Recording) else None
     if tree is None or not tree.with_children or source.query.column not in {None, "duration"}:
         return compare(rows, grid.length, columns=columns)
-    span_of = span_names(source.data)
+    span_of = span_names(source.data) | {one.name: one.kind.name for one in source.pooled}
     spans = {name: span_of.get(str(one.label.key[0]), "") for name, one in subjects.items()}
     spans = {name: span for name, span in spans.items() if span in tree.callers}
     degraded = {spans[name] for name in degraded_streams(rows) if name in spans}

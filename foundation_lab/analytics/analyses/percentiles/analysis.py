@@ -3,83 +3,67 @@
 from __future__ import annotations
 
 import math
-from typing import TYPE_CHECKING, Any, Final, NamedTuple
+from typing import TYPE_CHECKING, NamedTuple
 
 import numpy as np
 
-from foundation_lab.analytics.analyses.percentiles import wording
-from foundation_lab.analytics.explore.study import ROW_UNIT, Row
-from foundation_lab.analytics.explore.wording.phrases import (
-    LATENCY_EXCLUDES_FAILURES,
-    on_completions,
-)
+from foundation_lab.analytics.analyses.percentiles import distribution, wording
+from foundation_lab.analytics.analyses.percentiles.distribution import Distribution
+from foundation_lab.analytics.analyses.percentiles.overall import Overall, overall_of
+from foundation_lab.analytics.explore.study import Row
+from foundation_lab.analytics.explore.wording.phrases import on_completions
 from foundation_lab.analytics.metrics.completions import completion_rates, differing_completion_rate
-from foundation_lab.analytics.metrics.definitions import LATENCY, Metrics, measure, percentiles_of
+from foundation_lab.analytics.metrics.definitions import LATENCY, measure, percentiles_of
 from foundation_lab.analytics.stats.quantiles import quantile_names
-from foundation_lab.presentation.values import COUNT, PER_SECOND, SECONDS, SHARE
-from foundation_lab.recording.aggregates import intervals
+from foundation_lab.presentation.values import SECONDS
 from foundation_lab.recording.aggregates.sketch import Sample
 
 if TYPE_CHECKING:
-    from collections.abc import Sequence
-
     from foundation_lab.analytics.explore.result import Analysis
     from foundation_lab.analytics.explore.source import Source
-    from foundation_lab.analytics.explore.study import Study, Variant
+    from foundation_lab.analytics.explore.study import Study
     from foundation_lab.analytics.explore.subjects import Label, Subject
 
-_CONFIDENCE: Final = 0.95
+
+class Summary(NamedTuple):
+    """The distribution of each subject in one run and, for a log, of all of them together."""
+
+    subjects: dict[Label, Distribution]
+    overall: Overall | None
 
 
-class Distribution(NamedTuple):
-    """The distribution of one subject's values in one run.
-
-    Attributes:
-        metrics: The metrics for the selected interval.
-        percentiles: The exact value of each requested quantile.
-        sketch: The values in a form that can be pooled across seeds.
-        completed: The successes per second that finished in the interval, or NaN if unknown.
-        completions_differ: Whether that differs materially from the throughput.
-    """
-
-    metrics: Metrics
-    percentiles: list[float]
-    sketch: Sample
-    completed: float = math.nan
-    completions_differ: bool = False
-
-
-def examine(source: Source) -> dict[Label, Distribution]:
+def examine(source: Source) -> Summary:
     """Return the distribution of each subject."""
-    return {subject.label: _distribution(subject, source) for subject in source.subjects}
+    found = {subject.label: _distribution(subject, source) for subject in source.subjects}
+    return Summary(found, overall_of(source))
 
 
-def conclude(study: Study[dict[Label, Distribution]]) -> Analysis:
+def conclude(study: Study[Summary]) -> Analysis:
     """Return a row for each subject, ordered by descending tail latency."""
     quantiles = study.query.quantiles
-    names = quantile_names(quantiles)
-    tail, typical = quantile_names([max(quantiles)])[0], quantile_names([min(quantiles)])[0]
-    rows = [
-        Row(variant, label, _pooled(variant, label, seeds, quantiles), label.unit)
-        for variant, label, seeds in study.by_subject(dict)
-    ]
-    columns = {"count": COUNT}
+    tail, typical = distribution.tail_of(quantiles), quantile_names([min(quantiles)])[0]
+    named, rows = distribution.named(quantiles), []
+    for variant, label, seeds in study.by_subject(lambda run: run.subjects):
+        values = distribution.pooled(label, seeds, len(variant.replicates), named)
+        if not variant.scope.has_times:
+            values["throughput"] = None
+        rows.append(Row(variant, label, values, label.unit))
     if all(row.label.noun for row in rows):  # unlike series, these rows are comparable
-        columns |= {"error_rate": SHARE, "throughput": PER_SECOND}
         rows.sort(key=lambda row: _importance(row, tail), reverse=True)
-    columns |= dict.fromkeys(names, ROW_UNIT)
-    footer = [LATENCY_EXCLUDES_FAILURES] if any(row.label.has_outcomes for row in rows) else []
-    if study.is_sweep:
-        columns |= dict.fromkeys([f"{tail}_low", f"{tail}_high"], ROW_UNIT)
-        footer.append("seeds are pooled; low and high bound the 95 % confidence interval")
 
+    footer = wording.footer(rows, is_sweep=study.is_sweep)
     footer += on_completions(
         (row.variant, row.label, row.values["completed"])
         for row in rows
         if "completed" in row.values
     )
-    headline = wording.headline(rows, tail, typical)
-    return study.result("percentiles", headline, columns, rows, footer=footer)
+    totals = [
+        wording.on_overall(overall, variant)
+        for variant in study.variants
+        if not study.is_sweep and (overall := variant.replicates[0].overall)
+    ]
+    headline, columns = wording.headline(rows, tail, typical), distribution.columns_of(study, rows)
+    return study.result("percentiles", headline, columns, rows, findings=totals, footer=footer)
 
 
 def _distribution(subject: Subject, source: Source) -> Distribution:
@@ -95,29 +79,6 @@ def _distribution(subject: Subject, source: Source) -> Distribution:
         completions_differ=differing_completion_rate(subject.all_work, horizon, *period)
         is not None,
     )
-
-
-def _pooled(
-    variant: Variant[Any], label: Label, seeds: Sequence[Distribution], quantiles: Sequence[float]
-) -> dict[str, Any]:
-    total = sum(seed.metrics.total for seed in seeds)
-    failed = sum(seed.metrics.failed for seed in seeds)
-    throughput = sum(seed.metrics.throughput for seed in seeds) / len(variant.replicates)
-    values: dict[str, Any] = {
-        "count": total,
-        "error_rate": failed / total if total and label.has_outcomes else None,
-        "throughput": throughput if variant.scope.has_times else None,
-    }
-    if 2 * sum(seed.completions_differ for seed in seeds) > len(seeds):
-        values["completed"] = sum(seed.completed for seed in seeds) / len(variant.replicates)
-    names = quantile_names(quantiles)
-    if len(seeds) == 1:
-        return values | dict(zip(names, seeds[0].percentiles, strict=True))
-    for name, quantile in zip(names, quantiles, strict=True):
-        found = intervals.percentile([seed.sketch for seed in seeds], quantile, _CONFIDENCE)
-        values[name] = math.nan if found.estimate is None else found.estimate
-        values |= {f"{name}_low": found.low, f"{name}_high": found.high}
-    return values
 
 
 def _importance(row: Row, tail: str) -> tuple[bool, bool, float, int]:

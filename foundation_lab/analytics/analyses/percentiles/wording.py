@@ -1,19 +1,26 @@
-"""The headline for `lab.percentiles`."""
+"""The headlines and footers for `lab.percentiles`."""
 
 from __future__ import annotations
 
 import math
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Any
 
-from foundation_lab.analytics.explore.wording.phrases import column_label, with_variant
+from foundation_lab.analytics.explore.wording.phrases import (
+    LATENCY_EXCLUDES_FAILURES,
+    column_label,
+    with_variant,
+)
 from foundation_lab.analytics.metrics.definitions import LATENCY
+from foundation_lab.formatting import count_text, share_text, window_text
 from foundation_lab.presentation.prose import code
 
 if TYPE_CHECKING:
     from collections.abc import Mapping, Sequence
 
-    from foundation_lab.analytics.explore.study import Row
+    from foundation_lab.analytics.analyses.percentiles.overall import Overall
+    from foundation_lab.analytics.explore.study import Row, Variant
     from foundation_lab.analytics.explore.subjects import Label
+    from foundation_lab.analytics.explore.windows import Windows
     from foundation_lab.presentation.values import Formatter
 
 
@@ -40,6 +47,48 @@ def headline(rows: Sequence[Row], tail: str, typical: str) -> str:
     else:
         clause = f"{name} {label.quantity}".rstrip() + f": {numbers}"
     return with_variant(variant.phrase, clause)
+
+
+def headline_of_windows(peaks: Mapping[str, Row], tail: str) -> str:
+    """Name the worst window for each metric in `peaks`."""
+    clauses, previous = [], None
+    for metric, (variant, label, values, unit) in peaks.items():
+        write, name = variant.scope.write, code(label.name)
+        span = write.span(values["start"], values["end"])
+        if metric == tail:
+            quantity = f"{column_label(tail)} {label.quantity}".rstrip()
+            clause = f"{name} {quantity} peaked at {write.value(values[tail], unit)} in {span}"
+        else:
+            rate = share_text(values[metric])
+            clause = f"{name} had the most failures in {span} (error rate {rate})"
+        clauses.append(clause if variant is previous else with_variant(variant.phrase, clause))
+        previous = variant
+    return "; ".join(clauses) or "there are no values in this interval"
+
+
+def footer(rows: Sequence[Row], *, is_sweep: bool) -> list[str]:
+    """Return the clauses that say what the percentiles include."""
+    clauses = [LATENCY_EXCLUDES_FAILURES] if any(row.label.has_outcomes for row in rows) else []
+    if is_sweep:
+        clauses.append("seeds are pooled; low and high bound the 95 % confidence interval")
+    return clauses
+
+
+def on_windows(windows: Windows, write: Formatter, *, is_work: bool) -> str:
+    """Return a clause such as ``windows of 1 min every 10 s, by start time``."""
+    lengths = dict.fromkeys([windows.length, windows.step])
+    texts = [window_text(length, in_model_time=write.in_model_time) for length in lengths]
+    return f"windows of {' every '.join(texts)}{', by start time' if is_work else ''}"
+
+
+def on_overall(overall: Overall, variant: Variant[Any]) -> str:
+    """Return the figures of a whole log."""
+    label = overall.label
+    figures = [count_text(overall.total, label.noun)]
+    if label.has_outcomes:
+        figures.append(f"error rate {share_text(overall.error_rate)}")
+    figures.append(listed(overall.percentiles, label.unit, variant.scope.write))
+    return f"overall {variant.phrase}".rstrip() + f": {', '.join(figures)}"
 
 
 def listed(percentiles: Mapping[str, float | None], unit: str, write: Formatter) -> str:

@@ -63,14 +63,14 @@ def cautions_on_summary(rows: pl.DataFrame, query: Query, *, has_times: bool) ->
     arguments = {"column": literal(query.column or usual[-1])}
     if labels and rows[labels[0]].n_unique() > 1:
         arguments["by"] = literal(labels[0])
-    if call.analysis != "percentiles":
+    if not call.describes_distribution:
         advice = f"for latency alone, use {code(call.with_arguments(arguments))}"
         return [] if query.column or not has_times else [Note(statement, advice)]
     advice = f"read those from {code(f'{call.frame_variable}[{literal([*labels, *usual])}]')}"
     if has_times:
         trends = call._replace(analysis="trends").with_arguments(arguments)
         advice = f"to follow one over time, use {code(trends)}"
-    return [Note(f"{statement}, so these are not percentiles of request latency", advice)]
+    return [Note(f"{statement}, so this is not the distribution of request latency", advice)]
 
 
 def find_totals(rows: pl.DataFrame, groups: Sequence[str]) -> tuple[list[int], list[str]]:

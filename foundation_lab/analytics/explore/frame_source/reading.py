@@ -47,8 +47,6 @@ _FAILED: Final = "__failed"
 _SAVED_INDEX: Final = ("Unnamed: 0", "")
 """What pandas and polars call the row numbers that `to_csv` writes by default."""
 
-_NEED_NO_TIMES: Final = ("percentiles", "correlations")
-
 
 def read_frame(data: Any, query: Query) -> tuple[Query, Scope, list[Subject]]:
     """Return the query as it applies to a dataframe, its scope and its subjects."""
@@ -111,7 +109,8 @@ class _Reader:
         """Whether the analysis or its arguments require a time column."""
         query = self.query
         has_interval = query.start is not None or query.end is not None
-        return has_interval or query.time != "time" or query.call.analysis not in _NEED_NO_TIMES
+        can_do_without = query.call.ignores_order or query.call.analysis == "correlations"
+        return has_interval or query.time != "time" or not can_do_without
 
     def read(self) -> tuple[Scope, list[Subject]]:
         """Return the scope and the subjects."""
@@ -386,7 +385,7 @@ class _Reader:
         """Return the text columns that separate the series, if the user has named none."""
         # Percentiles do not depend on times, so recognising a time column must not split them.
         is_recognised = self.time is not None and not self.time.is_stated
-        if is_recognised and self.query.call.analysis == "percentiles" and measures != ["value"]:
+        if is_recognised and self.query.call.describes_distribution and measures != ["value"]:
             return []
         keys = keys_of(timed.rows, measures)
         event_logs.require_long_series(timed.rows, keys)

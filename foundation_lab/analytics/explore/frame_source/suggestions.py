@@ -58,7 +58,7 @@ def suggested_call(rows: pl.DataFrame, query: Query, time: str | None) -> str | 
     if not (is_named or has_ends):
         latencies = [column.name for column in rows if _may_be_time_taken(column)]
     has_times = time is not None and time not in latencies[:1]
-    if not has_times and query.call.analysis != "percentiles":
+    if not has_times and not query.call.ignores_order:
         is_comparable = {*measures_of(rows)} - {*latencies[:1], *roles.values()}
         if query.call.analysis != "correlations" or not is_comparable:
             return None  # the call would fail
@@ -71,7 +71,7 @@ def suggested_call(rows: pl.DataFrame, query: Query, time: str | None) -> str | 
     are_single = "operation" in roles and 2 * instants > len(rows)
     # Rows without times are no time series, and another column would take the latency's headline.
     is_hidden = time is None and query.column is None and measures_of(rows)[:1] != latencies[:1]
-    is_hidden &= query.call.analysis == "percentiles"
+    is_hidden &= query.call.ignores_order
     if not (failed or (not is_work and is_named and (dialect.marks or are_single or is_hidden))):
         return None
 
@@ -87,7 +87,11 @@ def suggested_call(rows: pl.DataFrame, query: Query, time: str | None) -> str | 
         "start": _moment(query.start),
         "end": _moment(query.end),
         "q": None if query.quantiles == Query.quantiles else query.quantiles,
+        "bins": None if query.bins == Query.bins else query.bins,
     }
+    if windows := query.windows:
+        values["window"] = windows.length
+        values["every"] = None if windows.step == windows.length else windows.step
     arguments = {name: literal(value) for name, value in values.items() if value is not None}
     return query.call.with_arguments(arguments | ({"failed": failed} if failed else {}))
 

@@ -136,7 +136,7 @@ def _from_numbers(column: pl.Series, call: UserCall, *, keeps_scale: bool) -> Pa
         return ParsedTimes(with_gaps_of(column, dates), cautions)
     if not keeps_scale:
         return ParsedTimes(with_gaps_of(column, seconds))
-    is_mislabelled = not is_dated and call.analysis != "percentiles" and (seconds != known).any()
+    is_mislabelled = not is_dated and not call.ignores_order and (seconds != known).any()
     statement = f"times are labelled as seconds, but are in the unit of {code(column.name)}"
     caution = Note(statement, "convert it to seconds or timedeltas")
     return ParsedTimes(column, (caution,) if is_mislabelled else ())

@@ -1,0 +1,88 @@
+"""`lab.histogram`, which counts the latencies behind `lab.percentiles` in equal bins."""
+
+from __future__ import annotations
+
+import heapq
+import math
+from itertools import chain
+from typing import TYPE_CHECKING, Final
+
+import numpy as np
+
+from foundation_lab.analytics.analyses.histogram import wording
+from foundation_lab.analytics.explore.study import MOST_ROWS, ROW_UNIT, Excerpt, Row
+from foundation_lab.presentation.values import COUNT
+
+if TYPE_CHECKING:
+    from collections.abc import Sequence
+
+    from foundation_lab.analytics.explore.result import Analysis
+    from foundation_lab.analytics.explore.source import Source
+    from foundation_lab.analytics.explore.study import Study
+    from foundation_lab.analytics.explore.subjects import Label
+    from foundation_lab.analytics.stats.floats import Numbers
+
+MOST_BINS: Final = 500_000
+"""The limit for all subjects together, which take a few seconds."""
+
+_COLUMNS: Final = {"low": ROW_UNIT, "high": ROW_UNIT, "count": COUNT}
+
+
+def examine(source: Source) -> dict[Label, Numbers]:
+    """Return each subject's values. Its bins are not known until all seeds have run."""
+    return {one.label: one.values[np.isfinite(one.values)] for one in source.subjects}
+
+
+def conclude(study: Study[dict[Label, Numbers]]) -> Analysis:
+    """Return each subject's bins in ascending order, starting with the busiest stream."""
+    subjects, bins = list(study.by_subject(dict)), study.query.bins
+    if bins * len(subjects) > MOST_BINS:
+        raise ValueError(
+            f"bins={bins} gives {bins * len(subjects):,} rows, but the limit is {MOST_BINS:,}. "
+            "Use fewer bins, or select fewer streams with `stream`."
+        )
+    histograms, empty = [], []
+    for variant, label, seeds in subjects:
+        if len(values := np.concatenate(seeds)):
+            histograms.append([Row(variant, label, one, label.unit) for one in _bins(values, bins)])
+        else:
+            empty.append((variant, label))
+    ranked = sorted(histograms, key=_importance, reverse=True)
+    ranks = {own[0].label: rank for rank, own in reversed(list(enumerate(ranked)))}
+    histograms.sort(key=lambda own: ranks[own[0].label])  # a stream's runs stay in their order
+    rows = list(chain(*histograms))
+    return study.result(
+        "histogram",
+        wording.headline(histograms[0] if histograms else []),
+        _COLUMNS,
+        rows,
+        footer=wording.footer(rows, is_sweep=study.is_sweep),
+        cautions=wording.on_empty(empty),
+        excerpt=_fullest(rows),
+    )
+
+
+def _bins(values: Numbers, count: int) -> list[dict[str, float]]:
+    low, high = float(values.min()), float(values.max())
+    if math.isclose(low, high):  # NumPy would invent a range of ±0.5 around a constant
+        return [{"low": low, "high": high, "count": len(values), "share": 1}]
+    counts, edges = (part.tolist() for part in np.histogram(values, count))
+    return [
+        {"low": edges[place], "high": edges[place + 1], "count": own, "share": own / len(values)}
+        for place, own in enumerate(counts)
+    ]
+
+
+def _importance(bins: Sequence[Row]) -> tuple[bool, int]:
+    """Rank declared entities and a dataframe's main column first, and then streams by size."""
+    scope, label = bins[0].variant.scope, bins[0].label
+    size = sum(row.values["count"] for row in bins) if label.noun else 0
+    return scope.leads(label) or label.name in scope.peers, size
+
+
+def _fullest(rows: Sequence[Row]) -> Excerpt | None:
+    if len(rows) <= MOST_ROWS:
+        return None
+    filled = [place for place, row in enumerate(rows) if row.values["count"]]
+    places = heapq.nlargest(MOST_ROWS, filled, lambda place: rows[place].values["count"])
+    return Excerpt(sorted(places), "with the highest counts")

@@ -1,0 +1,46 @@
+"""The headline, footer and cautions for `lab.histogram`."""
+
+from __future__ import annotations
+
+from functools import partial
+from typing import TYPE_CHECKING, Any
+
+from foundation_lab.analytics.explore.wording.phrases import LATENCY_EXCLUDES_FAILURES, with_variant
+from foundation_lab.formatting import first_few, share_text
+from foundation_lab.presentation.prose import code
+
+if TYPE_CHECKING:
+    from collections.abc import Sequence
+
+    from foundation_lab.analytics.explore.study import Row, Variant
+    from foundation_lab.analytics.explore.subjects import Label
+
+
+def headline(bins: Sequence[Row]) -> str:
+    """State one subject's range and its fullest bin."""
+    if not bins:
+        return "there are no values in this interval"
+    variant, label, fullest, unit = max(bins, key=lambda row: row.values["count"])
+    text = partial(variant.scope.write.value, unit=unit)
+    subject = f"{code(label.name)} {label.quantity}".rstrip()
+    low, high = text(bins[0].values["low"]), text(bins[-1].values["high"])
+    if low == high:
+        return with_variant(variant.phrase, f"{subject} is always {low}")
+    return with_variant(
+        variant.phrase,
+        f"{subject} ranges from {low} to {high}, and is most often between "
+        f"{text(fullest['low'])} and {text(fullest['high'])} ({share_text(fullest['share'])})",
+    )
+
+
+def footer(rows: Sequence[Row], *, is_sweep: bool) -> list[str]:
+    """Return the clauses that say what was counted."""
+    clauses = [LATENCY_EXCLUDES_FAILURES] if any(row.label.has_outcomes for row in rows) else []
+    return [*clauses, "counts are summed over the seeds"] if is_sweep else clauses
+
+
+def on_empty(subjects: Sequence[tuple[Variant[Any], Label]]) -> list[str]:
+    """Return the caution, if any, for subjects that have no rows."""
+    names = [f"{code(label.name)} {variant.phrase}".rstrip() for variant, label in subjects]
+    lacking = "successful work" if any(label.noun for _, label in subjects) else "values"
+    return [f"no {lacking} to count for {first_few(names, 3)}"] if names else []

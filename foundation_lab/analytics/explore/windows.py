@@ -1,0 +1,79 @@
+"""The windows that `window=` and `every=` lay over a period."""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Sequence
+from dataclasses import dataclass
+from datetime import timedelta
+from typing import Final, TypeAlias
+
+from foundation_lab.analytics.arguments import positive_seconds
+from foundation_lab.analytics.metrics.ledger import ROUNDING
+
+Length: TypeAlias = float | str | timedelta
+
+MOST_WINDOWS: Final = 200_000
+"""The limit for all streams together. It allows two streams for a day at one window per second."""
+
+_MOST_VALUES: Final = 500_000_000
+"""Each window sorts its own values, and sorting this many takes about ten seconds."""
+
+_DECIMALS: Final = 9
+"""Edges are rounded to nanoseconds, so the fourth window of 0.1 s starts at exactly 0.3."""
+
+
+class TooManyWindows(ValueError):
+    """The arguments are at fault rather than one run, so a sweep need not try its other runs."""
+
+
+@dataclass(frozen=True)
+class Windows:
+    """Windows of equal `length`, whose starts are `step` apart. Both are in seconds."""
+
+    length: float
+    step: float
+
+    @classmethod
+    def of(cls, window: Length | None, every: Length | None) -> Windows | None:
+        """Parse the arguments of an analysis. As in polars, each defaults to the other."""
+        given = {"window": window, "every": every}
+        lengths = [positive_seconds(name, one) for name, one in given.items() if one is not None]
+        return cls(lengths[0], lengths[-1]) if lengths else None
+
+    def over(self, period: tuple[float, float], origin: float) -> dict[int, tuple[float, float]]:
+        """Return the start and end of each window in a period, numbered from 0 at `origin`.
+
+        >>> Windows(4.0, 4.0).over((5.0, 10.0), origin=0.0)
+        {1: (4.0, 8.0), 2: (8.0, 10.0)}
+        """
+        first, last = period
+        skipped = max(math.floor((first + ROUNDING - origin - self.length) / self.step) + 1, 0)
+        total = max(math.ceil((last - ROUNDING - origin) / self.step), 1)
+        self.require_few((total - skipped) * self.step)
+        starts = {number: origin + number * self.step for number in range(skipped, total)}
+        return {
+            number: (round(start, _DECIMALS), min(round(start + self.length, _DECIMALS), last))
+            for number, start in starts.items()
+        }
+
+    def require_few(self, seconds: float, sizes: Sequence[int] = (0,)) -> None:
+        """Raise `TooManyWindows` if the windows would take too long to compute.
+
+        Args:
+            seconds: The time to cover.
+            sizes: The number of values in each stream of each run.
+        """
+        argument = "window" if self.step == self.length else "every"
+        remedy = f"Increase `{argument}`, or select less data with `stream`, `start` or `end`."
+        if (count := len(sizes) * seconds / self.step) > MOST_WINDOWS:
+            raise TooManyWindows(
+                f"{argument}={self.step:g} gives {count:,.0f} windows in total, but the limit is "
+                f"{MOST_WINDOWS:,}. {remedy}"
+            )
+        values, overlap = sum(sizes), min(self.length, seconds) / self.step
+        if (overlap - 1) * values > _MOST_VALUES:
+            raise TooManyWindows(
+                f"{argument}={self.step:g} puts each of {values:,} values in {overlap:,.0f} "
+                f"windows, which would take too long. {remedy}"
+            )

@@ -1,0 +1,42 @@
+"""Finds the stream that a user means, by any name that `run.work` or an objective accepts."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING
+
+from foundation_lab.analytics.metrics.end_to_end import (
+    explored_streams,
+    journey_streams,
+    process_streams,
+    until_done,
+)
+from foundation_lab.analytics.metrics.ledger import pieces_of
+from foundation_lab.analytics.metrics.streams import Stream, streams_of
+from foundation_lab.recording.work import kinds
+
+if TYPE_CHECKING:
+    from foundation_lab.recording.recording import Recording
+
+
+def find_stream(run: Recording, name: str) -> Stream | None:
+    """Return the stream with a name, or ``None`` if the name is unknown or ambiguous.
+
+    A kind of work, such as ``requests`` or a span, pools its streams. If a `service` field splits
+    the span ``checkout`` into ``eu`` and ``us``, then ``checkout`` still selects both as one.
+    """
+    for stream in explored_streams(run, [name]):
+        if stream.name == name:
+            return stream
+    try:
+        work, group = kinds.stream_named(run, name)
+    except ValueError:
+        return None
+    for stream in (*streams_of(run), *journey_streams(run), *process_streams(run, [group or ""])):
+        whole = until_done(stream)
+        if work.kind.name in {stream.kind.name, whole.kind.name}:
+            if group is None:
+                pieces = pieces_of(whole.work)
+                return Stream(name, whole.work.kind, name, pieces, run, is_pooled=True)
+            if group == stream.group:
+                return whole
+    return None

@@ -1,0 +1,83 @@
+"""Opens a path that was passed in place of data: a saved run, a saved sweep, or logs to import."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from functools import wraps
+from glob import iglob
+from inspect import signature
+from os import PathLike, fspath
+from pathlib import Path
+from typing import Any, Final, TypeAlias, TypeVar, cast
+
+from foundation_lab._interface.suggestions import Function
+from foundation_lab._upward import verbs
+from foundation_lab.errors import InvalidFile, InvalidRecording
+from foundation_lab.output.ownership import MANIFEST, is_experiment
+from foundation_lab.output.reservation import expanded
+from foundation_lab.recording.recording import Recording
+
+DataPath: TypeAlias = str | PathLike[str]
+
+_Other = TypeVar("_Other")
+
+_MODEL_SUFFIXES: Final = {".py", ".yaml", ".yml"}
+_OF_A_RECORDING: Final = {MANIFEST, "spine.parquet"}
+
+
+def opened(given: _Other | DataPath) -> _Other | Recording:
+    """Return the saved run or the logs at a path, and anything but a path unchanged.
+
+    Raises:
+        InvalidRecording: Nothing at that path can be read.
+    """
+    if not isinstance(given, str | PathLike):
+        return given
+    if not _holds_logs(path := expanded(given)):
+        return Recording.load(fspath(given))
+    try:
+        return verbs.read(path)
+    except InvalidFile as error:
+        remedy = "To pass options for reading a log, call lab.read(path, ...) first."
+        raise InvalidRecording(f"{error}\n{remedy}") from error
+
+
+def opened_result(given: Any) -> Any:
+    """Like `opened`, but also open a saved sweep, and the paths in a dict of runs."""
+    if isinstance(given, Mapping) and any(isinstance(v, str | PathLike) for v in given.values()):
+        return {name: opened(run) for name, run in given.items()}
+    if isinstance(given, str | PathLike) and is_experiment(expanded(given)):
+        return verbs.load(given)
+    return opened(given)
+
+
+def opens_paths(function: Function) -> Function:
+    """Decorate a function so that its first argument may be anything that `opened_result` opens."""
+    first = next(iter(signature(function).parameters))
+
+    @wraps(function)
+    def opening(*arguments: Any, **keywords: Any) -> Any:
+        if first in keywords:
+            keywords[first] = opened_result(keywords[first])
+        return function(*map(opened_result, arguments[:1]), *arguments[1:], **keywords)
+
+    return cast("Function", opening)
+
+
+def _holds_logs(path: Path) -> bool:
+    """Return whether a path or pattern refers only to files that are neither models nor runs.
+
+    A folder with subfolders may be a damaged recording, or the parent of several. Importing its
+    tables as logs would give wrong results, so that takes an explicit `lab.read`.
+    """
+    if path.is_dir():
+        entries = [entry for entry in path.iterdir() if not entry.name.startswith(".")]
+        return bool(entries) and not is_experiment(path) and all(map(_may_be_a_log, entries))
+    matches = map(Path, iglob(str(path), recursive=True))  # noqa: PTH207  (it may be absolute)
+    return _may_be_a_log(path) or any(map(_may_be_a_log, matches))
+
+
+def _may_be_a_log(path: Path) -> bool:
+    return (
+        path.is_file() and path.suffix not in _MODEL_SUFFIXES and path.name not in _OF_A_RECORDING
+    )
