@@ -141,8 +141,10 @@ def messages_instead(
 ) -> Rows[Frame]:
     """Return the messages of a recording whose requests only publish them; else the source itself.
 
-    The recording still stands for its calls by service, and for columns that only calls have.
+    The recording still stands for its calls by service, and for columns that only calls have. See
+    also `resource_uses_instead`, which comes first.
     """
+    source = resource_uses_instead(source, by, column)
     if not isinstance(source, Recording):
         return source
     main = kinds.main_work(source)
@@ -151,6 +153,24 @@ def messages_instead(
     named = _names(by) | ({column} - {None, "value"})
     is_of_messages = "service" not in named and named <= set(main.ended.columns)
     return cast("Frame", _chosen(source, main.ended)) if is_of_messages else source
+
+
+def resource_uses_instead(source: Any, *columns: object) -> Any:
+    """Return the work at a SimPy model's resources or stores, if only it has the named columns.
+
+    The spans of a model are its main work, but have no `wait`. Each of `columns` is an argument of
+    an analysis: a name, a list of names or ``None``. Any other source is returned unchanged.
+    """
+    if not isinstance(source, Recording) or not is_simpy_model(source.counts):
+        return source
+    lists = (each if isinstance(each, list | tuple) else [each] for each in columns)
+    named = {name for each in lists for name in each if isinstance(name, str)} - {"value"}
+    if not named or named <= set(rows_of(source).columns):
+        return source
+    for work in kinds.work_of(source):
+        if work.kind in kinds.OF_SIMPY_MODELS and named <= set(work.ended.columns):
+            return source.work(work.kind.name)
+    return source
 
 
 def service_calls_instead(

@@ -36,7 +36,7 @@ from foundation_lab.experiments.metrics import (
     needs_events,
     note_on_limits,
 )
-from foundation_lab.experiments.models.source import Runnable, source_of
+from foundation_lab.experiments.models.source import Prepared, Runnable, source_of
 from foundation_lab.experiments.outcome import Outcome
 from foundation_lab.experiments.results import Results
 from foundation_lab.experiments.settings import SEEDS, VARIANT, Overrides, listed, printable
@@ -161,7 +161,7 @@ def gate(
         options = {"keep": "events" if keeps_events else scenario.keep} | options
     run = partial(
         sweep,
-        model,
+        Prepared(source),
         [setting],
         at_most=at_most,
         at_least=at_least,
@@ -446,9 +446,12 @@ class Verdicts(Result):
         return printable("\n".join([*lines, *self.errors, *self.notes]))
 
     def _repr_html_(self) -> str:
+        return self._card.html()
+
+    @property
+    def _card(self) -> Card:
         table = next((table.layout() for table in self.tables().tables), TextTable())
-        card = Card(self.headline, table, self._footer(), self.cautions, findings=self.errors)
-        return card.html()
+        return Card(self.headline, table, self._footer(), self.cautions, findings=self.errors)
 
     # -- Private -------------------------------------------------------------------------------
 
@@ -466,7 +469,19 @@ class Verdicts(Result):
         """Return an objective as reports word it. Its `name` is stable, because JUnit uses it."""
         declared = (each for run in self._complete.values() for each in run.verdicts)
         verdict = next((each for each in declared if each.objective == objective.name), None)
-        return objective.name if verdict is None else plain(label_of(verdict))
+        if verdict is not None:
+            return self._implied_stream(verdict.name) + plain(label_of(verdict))
+        limits = self.results.limits
+        of_limits = zip(limits, self.objectives[-len(limits) :], strict=True)
+        metric = next(limit.metric for limit, each in of_limits if each is objective)
+        return self._implied_stream(metric) + objective.name
+
+    def _implied_stream(self, metric: str) -> str:
+        """Return as a prefix the span that a metric such as ``mean`` means in a SimPy model."""
+        runs = self._complete.values()
+        entities = {name for run in runs for name in run.declared}
+        is_bare = names.is_of_work(metric) and not any(metric in run.measured for run in runs)
+        return f"{entities.pop()} " if is_bare and len(entities) == 1 else ""
 
     def _declared(self) -> list[Objective]:
         """Match objectives across runs by their text, since each seed may declare other ones."""

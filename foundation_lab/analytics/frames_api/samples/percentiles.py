@@ -145,10 +145,11 @@ def percentiles(
     tables = [whole]
     if len(pooled) > 1 or (pooled and is_mixed):
         tables += [_table(part.rows, part.column, (), q, confidence) for part in pooled]
-        about = replace(about, lead=_lead(pooled, q), parts=_results(pooled, tables[1:]))
+        lead = (*_of_table(whole, pooled[0], q), *_lead(pooled, q))
+        about = replace(about, lead=lead, parts=_results(pooled, tables[1:]))
     elif is_mixed and len(requests := cast("Recording", given).requests):
         part = Part("requests", requests, column, is_seconds=True, noun="request")
-        about = replace(about, lead=_lead([part], q))
+        about = replace(about, lead=(*_of_table(whole, part, q), *_lead([part], q)))
     elif pooled and pooled[0].is_named_stream and len(pooled[0].rows) == len(rows):
         about = replace(about, lead=_lead(pooled, q))
     if any(table.is_correlated for table in tables):
@@ -243,6 +244,15 @@ def _results(parts: Sequence[Part], tables: Sequence[_Table]) -> dict[str, pl.Da
         )
         for part, table in zip(parts, tables, strict=True)
     }
+
+
+def _of_table(table: _Table, part: Part, q: Sequence[float]) -> tuple[str, ...]:
+    """Return a clause on the pooled row, which must precede the figures that it does not show."""
+    if len(table.rows) != 1 or not table.rows["count"].item():
+        return ()
+    named = table.rows.select(quantile_names(q)).row(0, named=True)
+    numbers = listed(named, SECONDS if part.is_seconds else NUMBER, Formatter())
+    return (f"pooled {LATENCY if part.column == 'duration' else part.column}: {numbers}",)
 
 
 def _lead(parts: Sequence[Part], q: Sequence[float]) -> tuple[str, ...]:

@@ -1,0 +1,43 @@
+"""A span in a SimPy model does not hide the columns of its resources."""
+
+import pytest
+import simpy
+
+from foundation_lab import analytics, lab, telemetry
+
+
+def clinic(seed=1):
+    env = simpy.Environment()
+    nurse = simpy.Resource(env)
+
+    def patient():
+        with nurse.request() as turn:
+            yield turn
+            with telemetry.span("jab"):
+                yield env.timeout(2 * seed)
+
+    for _ in range(30):
+        env.process(patient())
+    return env
+
+
+@pytest.fixture(scope="module")
+def run():
+    return lab.run(clinic, until=61)
+
+
+def test_column_decides_which_work_is_analysed(run):
+    assert analytics.percentiles(run)["max"].item() == 2
+    assert analytics.percentiles(run, "wait")["max"].item() == 58
+    assert analytics.percentiles(run, by="resource")["max"].item() == 60
+    assert analytics.percentiles({"a": run}, "wait", outcome="ok")["max"].item() == 58
+    assert analytics.tumbling(run, 61, "wait")["mean"].item() == 29
+    assert analytics.effect_size(run, run, "wait") == 0
+
+
+@pytest.mark.filterwarnings("ignore:The gate")
+def test_gate_names_the_span_that_it_judged():
+    limits = {"mean": 3, "nurse.mean_wait": 9}
+    verdicts = lab.gate(clinic, seeds=1, until=61, at_most=limits, workers=0)
+    assert ["jab" in line for line in str(verdicts).splitlines()[1:3]] == [True, False]
+    assert verdicts.objectives[0].name == "mean at most 3"
