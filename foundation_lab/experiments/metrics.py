@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import math
-import re
 from collections.abc import Callable, Iterable, Sequence
 from typing import Any, Final, Literal, NamedTuple
 
@@ -45,7 +44,6 @@ _TITLES: Final = {
     "throughput": "throughput per second",
     "goodput": "goodput per second",
 }
-_PERCENTILE: Final = re.compile(r"(?:(?P<of>.+)\.)?p(?P<digits>\d\d|99\d+)")
 _SHARES: Final = ("success", "share", ".utilisation")
 """The endings of the names of metrics that are shares, if all their values are from 0 to 1."""
 _ROUNDING: Final = 1e-9
@@ -83,9 +81,7 @@ class Metric(NamedTuple):
     def title(self) -> str:
         """Its name in a sentence or on an axis, such as ``mean latency of web``."""
         key = _last_key(self.name)
-        if self.is_latency:
-            what = f"{key} latency"
-        elif self.is_read:
+        if self.is_latency or self.is_read:
             what = vocabulary.title(key)
         elif self.is_measured or key not in _TITLES:
             return self.name
@@ -100,7 +96,7 @@ class Metric(NamedTuple):
 
         It is ``None`` for all other metrics.
         """
-        whose, _, key = self.name.removeprefix(BUILT_IN).rpartition(".")
+        whose, key = vocabulary.split(self.name.removeprefix(BUILT_IN))
         return whose if self.is_latency or (key == "success" and not self.is_measured) else None
 
     @property
@@ -195,8 +191,8 @@ class Metric(NamedTuple):
 
     def success_name(self, outcomes: Sequence[Outcome]) -> str:
         """Return the name of the success rate of the requests that a latency describes."""
-        client, dot, _ = self.name.removeprefix(BUILT_IN).rpartition(".")
-        name = f"{client}{dot}success"
+        client, _ = vocabulary.split(self.name.removeprefix(BUILT_IN))
+        name = vocabulary.join(client, "success")
         return BUILT_IN + name if _is_measured(name, outcomes) else name
 
     def _is_missing(self, outcome: Outcome) -> bool:
@@ -229,14 +225,14 @@ def metric_named(name: str, outcomes: Sequence[Outcome]) -> Metric:
 def _unknown_metric(name: str, outcomes: Sequence[Outcome]) -> UnknownName:
     """Return the error for a name that is no metric, with the way to make it one."""
     entities = dict.fromkeys(entity for each in outcomes for entity in each.declared)
-    if entities and journeys.is_of_work(name) and "." not in name:
+    if entities and journeys.is_of_work(name) and name == _last_key(name):
         choices = " or ".join(repr(f"{entity}.{name}") for entity in entities)
         return UnknownName(
             f"Unknown metric {name!r}. Name one of the declared entities: {choices}."
         )
     if remedy := _remedy_for_journeys(name, outcomes):
         return UnknownName(f"Unknown metric {name!r}. {remedy}")
-    known = _numeric_names(outcomes)
+    known = vocabulary.with_same_percentile(name, _numeric_names(outcomes))
     streams = dict.fromkeys(stream for each in outcomes for stream in each.streams)
     known += [vocabulary.join(stream, "error_rate") for stream in streams]
     error = UnknownName.among("metric", name, known)
@@ -290,14 +286,14 @@ def _remedy_for_journeys(name: str, outcomes: Sequence[Outcome]) -> str | None:
         return None
     if measured := names_of_journeys(outcomes):
         prefixed = f"{measured[0]}.{name}"
-        is_known = prefixed.rpartition(".")[0] in measured
+        is_known = vocabulary.split(prefixed)[0] in measured
         return f"For the end-to-end metric, use {prefixed!r}." if is_known else None
     if journeys.wanted_for([name], is_asked=False):
         return (
             f"These runs did not measure journeys. Pass {journeys.OPTION}, and make sure the model "
             "keeps its events."
         )
-    whose = name.rpartition(".")[0]
+    whose = vocabulary.split(name)[0]
     if any(is_simpy_model(each.events) for each in outcomes) and not _is_in_use(whose, outcomes):
         return (
             f"For an entity's time in the system, use '{JOURNEYS.name}.{name}'. Include it in the "
@@ -427,14 +423,15 @@ def note_on_work(outcomes: Sequence[Outcome]) -> str | None:
 
 
 def _percentile(name: str, outcomes: Sequence[Outcome]) -> Metric | None:
-    match = _PERCENTILE.fullmatch(name.removeprefix(BUILT_IN))
-    if match is None:
+    whose, key = vocabulary.split(name.removeprefix(BUILT_IN))
+    q = vocabulary.percentile_of(key)
+    # A user's event may be named after a priority, as in ``tickets.p1``.
+    if q is None or any(name in each.events and name not in each.figures for each in outcomes):
         return None
-    q = float(f"0.{match['digits']}")
-    latencies = f"{match['of']}.{LATENCY}" if match["of"] else LATENCY
+    latencies = vocabulary.join(whose, LATENCY)
     if any(latencies in each.samples for each in outcomes):
         return Metric(name, "percentile", latencies, q, is_latency=_are_in_seconds(outcomes))
-    returned_list = match["of"] or "value"
+    returned_list = whose or "value"
     for sample in (RESULT + returned_list, returned_list):
         if any(sample in each.samples for each in outcomes):
             is_measured = _is_measured(returned_list, outcomes)
@@ -483,7 +480,7 @@ def _of_vocabulary(name: str, outcomes: Sequence[Outcome]) -> Metric | None:
         is_wait=is_time and vocabulary.is_of_resources(key),
         is_read=True,
     )
-    if _PERCENTILE.fullmatch(key) and (q := vocabulary.quantile_of(key)):
+    if (q := vocabulary.percentile_of(key)) is not None:
         return metric._replace(kind="percentile", source=REQUESTED + name, q=q)
     return metric
 
@@ -507,14 +504,15 @@ def _read(name: str, outcome: Outcome) -> Reading | None:
 
 def _unknown_of_service(name: str, outcomes: Sequence[Outcome]) -> UnknownName | None:
     known = list(dict.fromkeys(metric for each in outcomes for metric in each.usage))
-    resource, _, figure = name.rpartition(".")
+    resource, figure = vocabulary.split(name)
     of_resource = [each for each in known if each.rpartition(".")[0] == resource]
     if of_resource and figure in OF_SERVICES:
         return UnknownName(f"The metric {name!r} needs individual events. Use keep='events'.")
     if vocabulary.suggestion_for(name):
         return None
     if similar := of_resource or [each for each in known if _last_key(each) == figure]:
-        return UnknownName.among("metric", name, [*similar, *_numeric_names(outcomes)])
+        known = vocabulary.with_same_percentile(name, [*similar, *_numeric_names(outcomes)])
+        return UnknownName.among("metric", name, known)
     return None
 
 
@@ -628,7 +626,7 @@ def _reading(metric: Metric, outcome: Outcome) -> Reading:
         return _read(metric.name, outcome) or Reading(None, outcome.total, outcome.defects)
     named = outcome.streams
     main = outcome.total, (outcome.work or REQUESTS).plural
-    whose, _, key = metric.name.removeprefix(BUILT_IN).rpartition(".")
+    whose, key = vocabulary.split(metric.name.removeprefix(BUILT_IN))
     work, plural = named.get(whose, main)
     of_clients = [
         each for each in outcome.journeys[1:] if whose in {each.name, outcome.journeys[0].name}

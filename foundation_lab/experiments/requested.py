@@ -72,7 +72,7 @@ def add_requested(outcome: Outcome, result: object, metrics: Iterable[str]) -> N
         except UnknownName as error:  # another setting may have it
             outcome.readings[name] = str(error) if names.deadline_of(objective.key) else ""
         else:
-            if reading.quantile:
+            if names.percentile_of(objective.key) is not None:
                 outcome.samples[REQUESTED + name] = Sample.of(meter.latencies(objective))
     for objective in (*objectives_in(result.facts), *wanted.values()):
         if doubt := doubt_on(result, objective):

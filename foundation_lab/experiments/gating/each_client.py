@@ -93,9 +93,12 @@ def _same_limit_on(whose: str, limit: Limit, every: Sequence[Limit]) -> list[flo
     key = names.split(limit.metric)[1]
     values = []
     for other in every:
-        name, is_same_side = names.split(other.metric), other.is_upper == limit.is_upper
-        if name == (whose, key) and is_same_side:
+        owner, other_key = names.split(other.metric)
+        if owner != whose:
+            continue
+        is_same_side = other.is_upper == limit.is_upper
+        if names.is_same_key(key, other_key) and is_same_side:
             values.append(other.value)
-        elif name == (whose, _COMPLEMENTS.get(key)) and not is_same_side:
+        elif other_key == _COMPLEMENTS.get(key) and not is_same_side:
             values.append(1 - other.value)
     return values

@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import math
 import re
+from collections.abc import Iterable
 from typing import Final, Literal, NamedTuple, TypeAlias
 
 from foundation_lab.errors import UnknownName, nearest
@@ -36,9 +37,15 @@ OF_RESOURCES: Final[dict[str, Unit]] = {
 }
 """The keys of a resource, apart from `STARTED_WITHIN`. They are columns of `resource_usage`."""
 
+PERCENTILE: Final = "p(?:[0-9]{1,2}(?:[._][0-9]+)?|99[0-9]+|100)"
+"""The pattern of a percentile's key, which is also valid in a JSON Schema."""
+
 _USUAL_PERCENTILES: Final = ("p50", "p95", "p99")
-_PERCENTILE: Final = re.compile(r"p(\d\d|99\d+)")
-_KEY_WITH_DOT: Final = re.compile(r"(?:(.*)\.)?([^.]*within_\d*\.\d[^.]*|p99\.\d+)")
+_KEY_WITH_DOT: Final = re.compile(r"(?:(.*)\.)?([^.]*within_\d*\.\d[^.]*|[pP]\(?\d+\.\d[^.]*)")
+_MENTION: Final = re.compile(
+    r"(?i)(?<![a-z])(?:p|q|pct|percentile)[(_-]?(\d+(?:[._,]\d+)?)|^(\d+)(?:th|%|p)"
+)
+"""A percentile in another tool's notation, such as ``p(95)``, ``latency_P99`` or ``95th``."""
 
 _TITLES: Final = {
     "success": "success rate",
@@ -83,10 +90,27 @@ def join(*parts: str) -> str:
     return ".".join(filter(None, parts))
 
 
+def percentile_of(key: str) -> float | None:
+    """Return the quantile that a key names, or ``None`` if it is not a percentile.
+
+    >>> [percentile_of(key) for key in ("p5", "p97_5", "p99.9", "p999", "p100", "mean")]
+    [0.05, 0.975, 0.999, 0.999, 1.0, None]
+    """
+    if not re.fullmatch(PERCENTILE, key):
+        return None
+    percent = re.sub(r"^99(?=\d)", "99.", key[1:].replace("_", "."))
+    return float(f"{percent}e-2")  # 99.9 / 100 is not 0.999
+
+
+def is_same_key(first: str, second: str) -> bool:
+    """Return whether two keys are one metric, as ``p999`` and ``p99_9`` are."""
+    quantile = percentile_of(first)
+    return first == second if quantile is None else quantile == percentile_of(second)
+
+
 def quantile_of(key: str) -> float | None:
     """Return the quantile of a latency: 0 for the mean, 1 for the maximum, 0.999 for ``p999``."""
-    match = _PERCENTILE.fullmatch(key)
-    return float(f"0.{match[1]}") if match else {"mean": 0, "max": 1}.get(key)
+    return {"mean": 0, "max": 1}.get(key, percentile_of(key))
 
 
 def deadline_of(key: str) -> Deadline | None:
@@ -145,7 +169,7 @@ def title(key: str) -> str:
     ('p99 latency', 'error rate', 'success within 2 s')
     """
     if quantile_of(key) is not None:
-        return f"{key} latency"
+        return f"{key.replace('_', '.')} latency"
     if deadline_of(key):
         key = re.sub(r"(?<=\d)(?=[a-z]+$)", " ", key)
     return _TITLES.get(key, key.replace("_", " "))
@@ -162,10 +186,28 @@ def suggestion_for(name: str) -> str | None:
             f"Use {join(whose, SUCCESS_WITHIN + time)!r} for work that succeeded in time, or "
             f"'RESOURCE.{STARTED_WITHIN}{time}' for requests that began service in time."
         )
+    if mention := _MENTION.search(key):
+        return _hint_on_percentile(whose, key, mention[1] or mention[2])
     meant = [known for known, guesses in _GUESSES.items() if key in guesses.split()]
-    if _PERCENTILE.fullmatch(digits := re.sub("[._]|latency", "", key)):
-        meant = [digits]
     return f"Did you mean {join(whose, meant[0])!r}?" if meant else None
+
+
+def with_same_percentile(name: str, known: Iterable[str]) -> list[str]:
+    """Return the names that may be suggested for a name, which must keep its percentile.
+
+    >>> with_same_percentile("wbe.p90", ["web.p50", "web.p99", "web.mean", "db.p95_wait"])
+    ['web.p90', 'web.mean']
+    """
+    key = split(name)[1]
+    if percentile_of(key) is None:
+        return list(known)
+    found = []
+    for whose, other in map(split, known):
+        if percentile_of(other) is not None:
+            found.append(join(whose, key))
+        elif not _MENTION.search(other) or other.startswith(f"{key}_"):
+            found.append(join(whose, other))
+    return list(dict.fromkeys(found))
 
 
 def require_known(name: str) -> None:
@@ -177,3 +219,16 @@ def require_known(name: str) -> None:
     if similar := nearest(key, [*OF_WORK, *_USUAL_PERCENTILES, *OF_RESOURCES]):
         hint = f"Did you mean {join(whose, similar[0])!r}?"
     raise UnknownName(f"Unknown metric {name!r}. {suggestion_for(name) or hint}")
+
+
+def _hint_on_percentile(whose: str, key: str, percent: str) -> str:
+    """Return how to write a percentile. The most similar name would often be a different one."""
+    if "wait" in key:
+        if (meant := f"p{percent}_{'item_' * ('item' in key)}wait") in OF_RESOURCES:
+            return f"Did you mean {join(whose, meant)!r}?"
+        share = join(whose, f"{STARTED_WITHIN}200ms")
+        return f"Waits do not have this percentile. Use a share such as {share!r}."
+    for meant in (f"p{percent.replace(',', '_')}", f"p{percent[:2]}_{percent[2:]}"):
+        if percentile_of(meant) is not None:
+            return f"Did you mean {join(whose, meant)!r}?"
+    return "A percentile must be between 0 and 100."

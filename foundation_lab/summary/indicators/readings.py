@@ -92,7 +92,7 @@ class Meter:
         )
         if names.deadline_of(key):
             return reading._replace(value=items_of(run, objective).good_share)
-        if reading.value is None and reading.quantile and totals.latency.count:
+        if reading.value is None and reading.quantile is not None and totals.latency.count:
             (value,) = percentiles_of(self.latencies(objective), [reading.quantile])
             return reading._replace(value=value)
         return reading
