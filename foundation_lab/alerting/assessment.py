@@ -15,10 +15,12 @@ from foundation_lab.instants import passed, reached
 from foundation_lab.presentation.card import Card
 from foundation_lab.presentation.cells import with_frame
 from foundation_lab.quantities import seconds
+from foundation_lab.recording.recording import opened
 from foundation_lab.telemetry.events.fault import Cleared, Injected
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Mapping, Sequence
+    from pathlib import Path
 
     import polars as pl
 
@@ -48,7 +50,7 @@ class Incident(NamedTuple):
     name: str = ""
 
 
-def known_faults(recording: Recording, gap: float = GRACE) -> list[Incident]:
+def known_faults(recording: Recording | str | Path, gap: float = GRACE) -> list[Incident]:
     """Return the faults that were injected during a run as incidents.
 
     Faults that overlap, or follow each other within `gap` seconds, are one incident.
@@ -62,6 +64,7 @@ def known_faults(recording: Recording, gap: float = GRACE) -> list[Incident]:
         >>> [(each.start, each.end) for each in known_faults(sim.recording)]
         [(10.0, 15.0)]
     """
+    recording = opened(recording)
     gap = seconds(gap, "gap")
     until = recording.facts.until
     cleared = dict(recording.frame(Cleared).select("fault_id", "time").iter_rows())

@@ -14,7 +14,7 @@ from foundation_lab._interface.suggestions import explains_keywords
 from foundation_lab.alerting.consumers import note_on_consumers
 from foundation_lab.alerting.evaluator import Pager
 from foundation_lab.alerting.history import AlertHistory
-from foundation_lab.alerting.notifying.recipients import Recipients, recipients_of, unix_time
+from foundation_lab.alerting.notifying.recipients import Recipients, recipients_of
 from foundation_lab.alerting.on_events.recorded_events import observations
 from foundation_lab.alerting.on_series.rules import (
     EVERY,
@@ -25,13 +25,14 @@ from foundation_lab.alerting.on_series.rules import (
     series_rules,
 )
 from foundation_lab.alerting.promql import PROMETHEUS, checked_version
+from foundation_lab.alerting.sources import Queryable, SeriesOfImport, series_and_end
 from foundation_lab.clock import Clock
 from foundation_lab.errors import UnknownName, warn
 from foundation_lab.instants import passed
 from foundation_lab.output.reservation import expanded
 from foundation_lab.quantities import seconds
 from foundation_lab.recording.overview import sample_text
-from foundation_lab.recording.recording import opened
+from foundation_lab.recording.recording import Recording, opened
 from foundation_lab.telemetry.events.alert import Acknowledged
 from foundation_lab.telemetry.metrics.expression import as_expression, walk
 from foundation_lab.telemetry.metrics.selector import LOOKBACK, Selector, reach
@@ -51,7 +52,6 @@ if TYPE_CHECKING:
     from foundation_lab.alerting.on_series.evaluator import SeriesEvaluator
     from foundation_lab.alerting.on_series.rules import RuleGroup
     from foundation_lab.clock import Moment
-    from foundation_lab.recording.recording import Recording
     from foundation_lab.telemetry.metrics.expression import Expression
     from foundation_lab.telemetry.metrics.series import Series, SeriesSource
 
@@ -83,7 +83,7 @@ def backtest(
     is read.
 
     Args:
-        recording: A recording, its directory, or the URL of a Prometheus-compatible server.
+        recording: A recording, its path, or the URL of a Prometheus-compatible server.
         rules: Rules to evaluate. Their names must be unique.
         routes: Routes for alerts from rules that have no `notifiers`.
         notifiers: Names of all notifiers, for rules that have neither `notifiers` nor routes.
@@ -142,7 +142,7 @@ def backtest(
         rule's alerts keep their state until the conflict ends. An invalid annotation in a rule file
         also adds a note, and is used verbatim.
     """
-    if isinstance(recording, str) and not expanded(recording).is_dir():
+    if isinstance(recording, str) and not expanded(recording).exists():
         from foundation_lab.alerting.on_servers.backtest import backtest_of_rules  # noqa: PLC0415  (an add-on)
 
         to = recipients_of(recipients, notifiers, routes, inhibit, silences)
@@ -221,7 +221,7 @@ def backtest_series(
 
     Raises:
         ValueError: Samples are not sorted by time.
-        TypeError: A rule reads events.
+        TypeError: A rule reads events, or `source` is a recording.
 
     Examples:
         >>> from foundation_lab.alerting import AlertRule, backtest_series
@@ -233,6 +233,11 @@ def backtest_series(
     """
     from foundation_lab.alerting.on_series.evaluator import SeriesEvaluator  # noqa: PLC0415  (numpy)
 
+    if isinstance(source, Recording | str | Path):
+        raise TypeError(
+            f"Expected time series, got {type(source).__name__}. For a recording or its path, "
+            "call alerting.backtest(recording, rules)."
+        )
     start, until = seconds(start, "start"), seconds(until, "until")
     interval = None if every is None else seconds(every, "every")
     to = recipients_of(recipients, notifiers, routes, inhibit, silences)
@@ -298,10 +303,8 @@ def _changes(
     # Events are sampled at the multiples of `every`, but not at the very end of the recording.
     lacks_last_sample = round(facts.until * 1000) % round(every * 1000) == 0
     if facts.files:
-        from foundation_lab.recording.metrics.imported import ImportedSeries  # noqa: PLC0415  (rarely needed)
-
-        imported = ImportedSeries(recording)
-        source, epoch = _Both(imported, source), unix_time(facts.start)
+        source = of_import = SeriesOfImport(recording, samples)
+        imported, epoch = of_import.imported, of_import.epoch
         begins = recording.lazy().select("time").head(1).collect().item()
         lacks_last_sample &= not imported.names
     new_evaluator = partial(
@@ -414,21 +417,7 @@ def _is_imported(source: SeriesSource | Sequence[Series]) -> bool:
         return False
     from foundation_lab.recording.metrics.imported import ImportedSeries  # noqa: PLC0415  (slow to import)
 
-    return isinstance(source, ImportedSeries)
-
-
-class _Both:
-    """Two sources; the second one has the metrics that the first one lacks."""
-
-    def __init__(self, first: SeriesSource, second: SeriesSource) -> None:
-        self._first = first
-        self._second = second
-        self.names = [*getattr(first, "names", ()), *getattr(second, "names", ())]
-
-    def select(self, name: str, start: float, end: float) -> Iterable[Series]:
-        """Return the series of a metric; see `SeriesSource`."""
-        found = list(self._first.select(name, start, end))
-        return found or self._second.select(name, start, end)
+    return isinstance(source, ImportedSeries | SeriesOfImport)
 
 
 def _changed(pager: Pager, changes: deque[Transition], before: float) -> list[Step]:
@@ -460,9 +449,9 @@ def _acknowledge(pager: Pager, time: float, alert_id: str) -> list[Step]:
 
 def query(
     expression: Expression | str,
-    source: SeriesSource | Sequence[Series],
+    source: Queryable,
     *,
-    until: float,
+    until: float | None = None,
     start: float = 0.0,
     every: float = EVERY,
     prometheus: int = PROMETHEUS,
@@ -471,8 +460,10 @@ def query(
 
     Args:
         expression: The expression, or a text in PromQL.
-        source: The series, or an object that finds them, such as ``recording.samples()``.
+        source: A recording or its path, a list of series, or an object that finds them. A recording
+            is sampled every 15 s; for a finer resolution, pass ``recording.samples(1)``.
         until: The time of the last value in seconds, included if it is a multiple of `every`.
+            Defaults to the end of a recording, and is required for other sources.
         start: The time of the first value.
         every: The seconds between two values.
         prometheus: The major version of Prometheus whose results are calculated: 3 or 2.
@@ -498,15 +489,21 @@ def query(
     from foundation_lab.alerting.promql.evaluation import Evaluation  # noqa: PLC0415
     from foundation_lab.alerting.promql.store import Store  # noqa: PLC0415
 
-    start, until, every = seconds(start, "start"), seconds(until, "until"), seconds(every, "every")
+    start, every = seconds(start, "start"), seconds(every, "every")
+    source, until = series_and_end(source, until)
     parsed: Expression = RecordingRule("query", expression).expr  # type: ignore[assignment]
     ticks = np.arange(round(start * 1000), round(until * 1000) + 1, round(every * 1000))
     names = sorted({part.name for part in walk(parsed) if isinstance(part, Selector)} - {""})
     _warn_of_mistakes(parsed, names, source)
     step = default_interval(EVERY, prometheus)
-    imported = _is_imported(source)
     store = Store(
-        source_of(source), names, reach(parsed), step, prometheus=prometheus, imported=imported
+        source_of(source),
+        names,
+        reach(parsed),
+        step,
+        prometheus=prometheus,
+        epoch=source.epoch if isinstance(source, SeriesOfImport) else 0.0,
+        imported=_is_imported(source),
     )
     if len(ticks):
         store.read(int(ticks[0]), int(ticks[-1]))
@@ -536,6 +533,8 @@ def _warn_of_mistakes(
     from foundation_lab.recording.metrics.samples import Samples  # noqa: PLC0415  (slow to import)
     from foundation_lab.telemetry.metrics.service import TelemetryService  # noqa: PLC0415
 
+    if isinstance(source, SeriesOfImport) and not source.imported.names:
+        source = source.of_events
     if isinstance(source, TelemetryService):
         with source._lock:
             source._samples.warn_about(expression)

@@ -15,11 +15,13 @@ from foundation_lab.formatting import count_text
 from foundation_lab.instants import reached
 from foundation_lab.presentation.card import Card
 from foundation_lab.presentation.markup import small_print
+from foundation_lab.recording.recording import opened
 from foundation_lab.telemetry.events.alert import Firing, Pending
 from foundation_lab.telemetry.events.fault import Cleared, Injected, Struck
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
+    from pathlib import Path
 
     import polars as pl
 
@@ -195,7 +197,7 @@ def _frame(rows: Sequence[tuple[Any, ...]], columns: Sequence[str]) -> pl.DataFr
 # -- Alerts that share a cause ---------------------------------------------------------------------
 
 
-def alert_causes(recording: Recording) -> pl.DataFrame:
+def alert_causes(recording: Recording | str | Path) -> pl.DataFrame:
     """Return the cause of each alert that fired, and the other alerts with the same cause.
 
     The search follows the chain of causing events from an alert back through the request that the
@@ -210,6 +212,7 @@ def alert_causes(recording: Recording) -> pl.DataFrame:
     """
     import polars as pl  # noqa: PLC0415  (slow to import, and a running simulation has no need)
 
+    recording = opened(recording)
     firing = recording.frame(Firing).select("sequence", "time", "rule", "alert_id", "cause")
     origins = _Origins(recording) if firing.height else None
     causes = [origins.of(row) for row in firing.iter_rows(named=True)] if origins else []

@@ -6,11 +6,13 @@ rate of 1 it is used up at the end of its period.
 
 from __future__ import annotations
 
+from functools import partial
 from typing import TYPE_CHECKING, Final, NamedTuple, TypeAlias
 
 from foundation_lab.alerting.backtest import query
 from foundation_lab.alerting.on_series.rules import AlertRule, RuleGroup
 from foundation_lab.alerting.promql import PROMETHEUS
+from foundation_lab.alerting.sources import Queryable, series_and_end
 from foundation_lab.telemetry.metrics.expression import Number
 from foundation_lab.telemetry.metrics.metric import Metric
 from foundation_lab.telemetry.metrics.selector import Selector, selector
@@ -22,7 +24,6 @@ if TYPE_CHECKING:
 
     from foundation_lab.telemetry.metrics.expression import Expression
     from foundation_lab.telemetry.metrics.notation import Duration
-    from foundation_lab.telemetry.metrics.series import Series, SeriesSource
 
 Counted: TypeAlias = "Selector | Metric"
 """A counter: its series, or its declaration."""
@@ -113,12 +114,12 @@ def slo(
 
 
 def error_budget(
-    source: SeriesSource | Sequence[Series],
+    source: Queryable,
     *,
     good: Counted,
     total: Counted,
     objective: float,
-    until: float,
+    until: float | None = None,
     period: Duration = "30d",
     every: float = 3600.0,
     prometheus: int = PROMETHEUS,
@@ -126,11 +127,12 @@ def error_budget(
     """Return how much of the error budget is left over time.
 
     Args:
-        source: The series, or an object that finds them, such as ``recording.samples()``.
+        source: A recording or other series, as in `query`.
         good: The counter of good events.
         total: The counter of all events.
         objective: The share of good events, such as 0.999.
-        until: The time of the last value in seconds.
+        until: The time of the last value in seconds. By default, the last row is at the end of the
+            recording.
         period: The trailing period to which the objective applies.
         every: The seconds between two values.
         prometheus: As in `query`.
@@ -156,12 +158,17 @@ def error_budget(
     import polars as pl  # noqa: PLC0415  (slow to import)
 
     budget = _budget(objective)
-    events = query(
-        _increase(total, period, ()), source, until=until, every=every, prometheus=prometheus
-    )
-    failed = query(
-        _failures(good, total, period, ()), source, until=until, every=every, prometheus=prometheus
-    )
+    series, end = series_and_end(source, until)
+
+    def values(expression: Expression) -> pl.DataFrame:
+        read = partial(query, expression, series, until=end, every=every, prometheus=prometheus)
+        if until is not None:
+            return read()
+        # Most runs are shorter than the default step of an hour, and would have no row.
+        return pl.concat([read(), read(start=end)]).unique("time", maintain_order=True)
+
+    events = values(_increase(total, period, ()))
+    failed = values(_failures(good, total, period, ()))
     both = events.rename({"value": "total"}).join(failed.rename({"value": "failed"}), on="time")
     left = 1 - pl.col("failed") / (pl.col("total") * budget)
     return both.filter(pl.col("total") > 0).select("time", "total", "failed", left=left)
