@@ -11,38 +11,30 @@ from typing import Any
 from foundation_lab._interface.keywords import either
 from foundation_lab.analytics.calls.call_trees import request_calls
 from foundation_lab.analytics.calls.recordings import Calls, as_recording
-from foundation_lab.formatting import Unit, duration_text, moment_text, unit_of
+from foundation_lab.formatting import Unit, duration_text, unit_of
 from foundation_lab.recording.recording import Recording
 from foundation_lab.recording.schema import Facts
 from foundation_lab.recording.traces.call_table import served_calls
 from foundation_lab.reporting.drawing.canvas import Canvas, empty_chart
-from foundation_lab.reporting.drawing.chart import USUAL_MARGINS, Axis, Chart, Margins
-from foundation_lab.reporting.drawing.marks import Bars, Label, Marker, Points, Position, Share
-from foundation_lab.reporting.drawing.texts import call_name, shortened, text_width
-from foundation_lab.reporting.palette import BLACK, OUTCOME_COLOURS, RED, outcome_style
+from foundation_lab.reporting.drawing.chart import Chart
+from foundation_lab.reporting.drawing.marks import Bars, Marker, Points
+from foundation_lab.reporting.drawing.texts import call_name, shortened
+from foundation_lab.reporting.palette import OUTCOME_COLOURS, outcome_style
+from foundation_lab.reporting.recording_charts import waterfall_rows as layout
+from foundation_lab.reporting.recording_charts.journeys.chart import journey_waterfall
 from foundation_lab.reporting.views.examples import Example, examples
 from foundation_lab.reporting.views.waterfalls import CallRow, by_importance, rows_of
-
-MAX_CALLS = 200
-"""The largest number of bars."""
 
 _CALL_WIDTH = 0.3
 _PATH_WIDTH = 0.8
 
-_THINNEST_BAR = 0.003
-"""A bar with this share of the request's time is about two pixels wide."""
-
-
-_INDENT = 12
-_DEEPEST = 16
-"""The pixels by which a call is indented for each of its callers, up to this many callers."""
-
-_BESIDE_TEXT = 12
-"""The pixels between a column of texts and the bars, or the edge of the chart."""
-
 
 def waterfall(
-    recording: Calls, request: str | None = None, *, correlation_id: str | None = None
+    recording: Calls,
+    request: str | int | None = None,
+    *,
+    correlation_id: str | None = None,
+    journey: bool = False,
 ) -> Chart:
     """Plot the calls of one request as a trace waterfall, each indented below its caller.
 
@@ -56,6 +48,11 @@ def waterfall(
         recording: A recording, or a dataframe of calls.
         request: The request's correlation id. Defaults to the slowest request.
         correlation_id: An older alias of `request`.
+        journey: Whether to draw all the work that the request caused, up to its last consumer, with
+            thin bars for waits and retry delays. Unfinished work lasts until the end of the run.
+            `request` then defaults to the slowest journey, and may also be a `span_id` or a row
+            number of ``recording.work("journeys")``. A SimPy entity shows its critical path. In
+            applications and imported traces, waits are inferred from the gaps between spans.
 
     Raises:
         ValueError: If no call has this correlation id.
@@ -69,6 +66,12 @@ def waterfall(
     """
     request = either(request=request, correlation_id=correlation_id)
     recording = as_recording(recording)
+    if journey:
+        return journey_waterfall(recording, request)
+    if isinstance(request, int):
+        raise TypeError(
+            f"request={request} is a row number. Pass journey=True, or a correlation id."
+        )
     if recording.calls.is_empty():
         return empty_chart("Calls of a request", "No call ended in this recording.")
     example = _example(recording, request)
@@ -76,32 +79,18 @@ def waterfall(
         message = "The request took no time, or its duration is unknown."
         return empty_chart("Calls of a request", message)
 
-    lines = rows_of(example, by_importance(example)[:MAX_CALLS])
+    lines = rows_of(example, by_importance(example)[: layout.MOST_ROWS])
     begin = example.request["start"]
     length = example.request["time"] - begin
     unit = unit_of(length)
-    canvas = Canvas(
-        _title(example, is_slowest=request is None),
-        Axis(
-            f"time since the start ({unit.symbol})",
-            range=(0, length / unit.seconds) if length else (None, None),
-            ticks=() if length else [0],
-        ),
-        Axis(
-            range=(len(lines) - 0.5, -0.5),
-            ticks=range(len(lines)),
-            tick_labels=[line.name for line in lines],
-            is_labelled=False,  # the labels of an axis cannot be indented
-        ),
-        panel_height=_panel_height(len(lines)),
-    )
-    clock = recording.clock
-    moment = f"{clock.text(begin)} {clock.zone}".rstrip() if clock.start else moment_text(begin)
+    title, texts = _title(example, is_slowest=request is None), list(map(_row_text, lines))
+    canvas = layout.canvas_for(title, texts, length / unit.seconds, unit.symbol)
+    moment = layout.moment_of(begin, recording.clock)
     canvas.notes += filter(None, [example.spent, f"began at {moment}"])
     _add_calls(canvas, lines, example.request, unit, recording.facts)
     if len(lines) < len(example.calls):
         canvas.notes.append(f"the main {len(lines)} of {len(example.calls):,} calls")
-    return canvas.finish(bars="overlay", margins=_add_texts(canvas, lines))
+    return canvas.finish(bars="overlay", margins=layout.add_texts(canvas, texts))
 
 
 def _example(recording: Recording, request: str | None) -> Example:
@@ -134,7 +123,7 @@ def _add_calls(
 ) -> None:
     """Add the bars and markers, and say what they mean."""
     begin, end = request["start"], request["time"]
-    thinnest = _THINNEST_BAR * (end - begin)
+    thinnest = layout.THINNEST_BAR * (end - begin)
     calls = [line.call | {"duration": line.call["duration"] or 0} for line in lines]
     steps = [
         step | {"duration": step["time"] - step["start"]} for line in lines for step in line.steps
@@ -154,31 +143,15 @@ def _add_calls(
             canvas.add(replace(points, x=at_the_end, marker=Marker(10, "triangle-right")))
     meanings = (
         (steps, "thick: what the request waited for"),
-        (brief, "diamond: too short for a bar"),
+        (brief, layout.ON_DIAMONDS),
         (went_on, "triangle: ended after the request"),
     )
     canvas.notes += [meaning for drawn, meaning in meanings if drawn]
 
 
-def _add_texts(canvas: Canvas, lines: list[CallRow]) -> Margins:
-    """Add the indented names on the left and the durations on the right; return their room."""
-    indents = [_INDENT * min(line.call["depth"], _DEEPEST) for line in lines]
-    results = [", ".join(filter(None, [line.duration, line.outcome])) for line in lines]
-    names = max(indent + text_width(line.name) for indent, line in zip(indents, lines, strict=True))
-    for row, (line, indent, result) in enumerate(zip(lines, indents, results, strict=True)):
-        left = Position(Share(0), row, right=indent - names - _BESIDE_TEXT)
-        canvas.annotate(Label(line.name, left, side="left"))
-        right = Position(Share(1), row, right=_BESIDE_TEXT)
-        canvas.annotate(Label(result, right, RED if line.outcome else BLACK, side="left"))
-    return USUAL_MARGINS._replace(
-        left=max(round(names) + 2 * _BESIDE_TEXT, USUAL_MARGINS.left),
-        right=round(max(map(text_width, results))) + 2 * _BESIDE_TEXT,
-    )
-
-
-def _panel_height(rows: int) -> int:
-    """Return the pixels for rows, which are closer together if there are many."""
-    return min(26 * rows, 200 + 16 * rows) - 20
+def _row_text(line: CallRow) -> layout.RowText:
+    result = ", ".join(filter(None, [line.duration, line.outcome]))
+    return layout.RowText(line.name, line.call["depth"], result, has_failed=bool(line.outcome))
 
 
 def _bars(

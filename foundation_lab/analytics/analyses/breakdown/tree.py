@@ -62,6 +62,10 @@ class Tree:
         """Return the call, session or message that an event ended."""
         return self._nodes[sequence]
 
+    def nodes_in(self, origin: int) -> list[Node]:
+        """Return the calls, sessions and messages of one journey."""
+        return self._by_origin[origin]
+
     def chain_to(self, event: int) -> Iterator[Node]:
         """Yield the node that an event ended, then the node that started it, and so on."""
         return self.chain_from(next(self._ended_by(event), None))

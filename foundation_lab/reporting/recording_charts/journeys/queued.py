@@ -1,0 +1,117 @@
+"""What became of the queue messages of a journey.
+
+`Recording.calls` has one call for a wait and the delivery after it, and none for a message that no
+consumer answered. So each message's own events are followed instead:
+
+    published      delivered    rejected, redelivered           delivered    dead_lettered
+        |  waiting     | consumer  |  retry delay  |  waiting       | consumer  |
+"""
+
+from __future__ import annotations
+
+import math
+from collections import defaultdict
+from typing import TYPE_CHECKING, Any, Final
+
+from foundation_lab.analytics.metrics.ledger import ROUNDING
+from foundation_lab.recording.work.journeys.parts import with_origins
+from foundation_lab.recording.work.rows import unread_queues
+from foundation_lab.reporting.recording_charts.journeys.legs import (
+    IN_FLIGHT,
+    RETRY_DELAY,
+    WAITING,
+    Leg,
+)
+from foundation_lab.telemetry.events import queue
+
+if TYPE_CHECKING:
+    from foundation_lab.recording.recording import Recording
+
+_OUTCOMES: Final = {queue.Acknowledged: "ok", queue.Rejected: "error", queue.Late: "timeout"}
+_EXITS: Final = {
+    queue.DeadLettered: ("dead-lettered", "error"),
+    queue.Dropped: ("dropped", "error"),
+    queue.Redriven: ("redriven", "ok"),
+}
+
+
+def message_legs(run: Recording, origin: int) -> tuple[list[Leg], dict[int, Leg]]:
+    """Return the legs below each publication, and the delivery that each answer ended."""
+    published = with_origins(run, run.frame(queue.Published), "sequence").filter(origin=origin)
+    events = defaultdict(list)
+    for event in (queue.Delivered, queue.Redelivered, *_OUTCOMES, *_EXITS):
+        for row in run.frame(event).join(published, "message_id", "semi").to_dicts():
+            events[row["message_id"]].append(row | {"event": event})
+
+    legs, answered, unread = [], {}, unread_queues(run)
+    for publication in published.to_dicts():
+        message = _Message(publication, run.horizon[1])
+        for row in sorted(events[publication["message_id"]], key=lambda row: row["sequence"]):
+            message.follow(row)
+        if publication["service_id"] not in unread:  # nobody waits for these dead letters
+            message.wait_until(math.inf)
+        legs += message.legs
+        answered |= {answer: message.legs[place] for answer, place in message.answered.items()}
+    return legs, answered
+
+
+class _Message:
+    """The legs of one message. Their keys are the events that started them."""
+
+    def __init__(self, publication: dict[str, Any], horizon: float) -> None:
+        self.legs: list[Leg] = []
+        self.answered: dict[int, int] = {}
+        self._key, self._queue = publication["sequence"], publication["service_id"]
+        self._horizon = horizon
+        self._enqueued: dict[str, Any] | None = publication
+        self._unanswered: list[int] = []
+
+    def follow(self, row: dict[str, Any]) -> None:
+        """Add the effect of the next event."""
+        event, time = row["event"], row["time"]
+        if event in _OUTCOMES:
+            self._answer(row)
+            return
+        self.wait_until(time)
+        if event is queue.Delivered:
+            name = row["consumer"] + f" (delivery {row['delivery']})" * (row["delivery"] > 1)
+            self._unanswered.append(len(self.legs))
+            self.legs.append(Leg(row["sequence"], self._key, name, time, math.inf, IN_FLIGHT))
+            return
+        reason = row.get("reason")
+        if self.legs and self.legs[-1].state == IN_FLIGHT:  # the queue took the message back
+            state = "timeout" if reason == "visibility_timeout" else "error"
+            self.legs[-1] = self.legs[-1]._replace(end=time, state=state, error=reason)
+        if event is queue.Redelivered:
+            self._enqueued = row
+        else:
+            name, state = _EXITS[event]
+            self.legs.append(Leg(row["sequence"], self._key, name, time, time, state, reason))
+
+    def wait_until(self, end: float) -> None:
+        """End the message's time in the queue, if it is there: first its delay, then its wait."""
+        row, self._enqueued = self._enqueued, None
+        if row is None:
+            return
+        due = row["time"] + row["delay"]
+        due = end if due > min(end, self._horizon) else due
+        is_retry = row["sequence"] != self._key
+        name, state = (RETRY_DELAY, RETRY_DELAY) if is_retry else ("delivery delay", WAITING)
+        waits = (
+            Leg(None, self._key, name, row["time"], due, state),
+            Leg(None, self._key, f"waiting in {self._queue}", due, end, WAITING),
+        )
+        self.legs += [leg for leg in waits if leg.end > leg.start + ROUNDING]
+
+    def _answer(self, row: dict[str, Any]) -> None:
+        if not self._unanswered:
+            return
+        # After a visibility timeout, several consumers work on one message at once.
+        began = row["time"] - row["duration"]
+        place = min(reversed(self._unanswered), key=lambda at: abs(self.legs[at].start - began))
+        self._unanswered.remove(place)
+        self.answered[row["sequence"]] = place
+        leg = self.legs[place]
+        self.legs[place] = leg._replace(
+            end=row["time"], state=_OUTCOMES[row["event"]], error=row.get("reason", leg.error)
+        )

@@ -1,0 +1,238 @@
+"""The waterfall of a journey."""
+
+import json
+
+import polars as pl
+import pytest
+import simpy
+
+from foundation_lab import (
+    Backend,
+    Consumer,
+    Queue,
+    Retry,
+    Simulation,
+    Workload,
+    formats,
+    lab,
+    telemetry,
+)
+from foundation_lab.reporting import charts
+from foundation_lab.reporting.recording_charts.journeys.legs import Leg, arranged
+from foundation_lab.services.retry.backoff import Fixed
+from foundation_lab.workloads import timestamps
+
+
+def rows(run, request=None):
+    """Return the indented name, the state, the start and the end of each bar."""
+    figure = charts.waterfall(run, request, journey=True)
+    names = figure.layout.annotations[::2]
+    found = {}
+    for trace in figure.select_traces({"type": "bar"}):
+        for row, start, length in zip(trace.y, trace.base, trace.x, strict=True):
+            name = " " * round((names[row].xshift - names[0].xshift) / 12) + names[row].text
+            found[row] = (name, trace.name, round(start, 6), round(start + length, 6))
+    assert figure.layout.xaxis.range == pytest.approx((0, max(row[3] for row in found.values())))
+    return [found[row] for row in sorted(found)]
+
+
+def title(run, request=None):
+    return charts.waterfall(run, request, journey=True).layout.title.text
+
+
+def billing(until=50, *, at=(1,), error_rate=0, delay=0, workers=1, redrive=None, **options):
+    sim = Simulation(seed=1)
+    bank = Backend(sim, "bank", service_time=4, error_rate=error_rate)
+    dead = Queue(sim, "dead")
+    bills = Queue(sim, "bills", dead_letters=dead, **options)
+    Consumer(sim, "biller", bills, lambda _: bank.request(), concurrency=workers)
+    Workload(sim, "web", timestamps(at), lambda: bills.publish("bill", delay=delay))
+    if redrive:
+        sim.call_at(redrive, dead.redrive)
+    sim.run(until=until)
+    return sim.recording
+
+
+def test_slowest_journey_shows_its_delay_its_wait_and_its_consumer():
+    run = billing(at=(1, 2), delay=2)
+    assert rows(run) == [
+        ("web", "ok", 0, 0),
+        (" bills", "ok", 0, 0),
+        ("  delivery delay", "waiting", 0, 2),
+        ("  waiting in bills", "waiting", 2, 5),
+        ("  biller", "ok", 5, 9),
+        ("   bank", "ok", 5, 9),
+    ]
+    assert "9 s" in title(run)
+    assert rows(run.between(1.5, 3)) == rows(run)
+    first = run.work("journeys")["correlation_id"][0]
+    assert rows(run, first)[-1] == rows(run, 0)[-1] == ("   bank", "ok", 2, 6)
+
+
+def test_redeliveries_end_in_a_dead_letter_that_waits_only_if_it_is_redriven():
+    options = {"error_rate": 1, "max_deliveries": 2, "retry_delay": 3}
+    run = billing(**options)
+    assert rows(run)[2:] == [
+        ("  biller", "error", 0, 4),
+        ("   bank", "error", 0, 4),
+        ("  retry delay", "retry delay", 4, 7),
+        ("  biller (delivery 2)", "error", 7, 11),
+        ("   bank", "error", 7, 11),
+        ("  dead-lettered", "error", 11, 11),
+        ("   dead", "ok", 11, 11),
+    ]
+    assert "delivery_limit" in title(run)
+    assert rows(billing(**options, redrive=21))[9:13] == [
+        ("    waiting in dead", "waiting", 11, 20),
+        ("    redriven", "ok", 20, 20),
+        ("     bills", "ok", 20, 20),
+        ("      biller", "error", 20, 24),
+    ]
+
+
+def test_deliveries_overlap_after_a_visibility_timeout():
+    assert rows(billing(visibility_timeout=3, workers=2, max_deliveries=2))[2:7] == [
+        ("  biller", "timeout", 0, 4),
+        ("   bank", "ok", 0, 4),
+        ("  biller (delivery 2)", "timeout", 3, 8),
+        ("   bank", "ok", 3, 8),
+        ("    waiting for bank", "waiting", 3, 4),
+    ]
+
+
+def test_unfinished_work_lasts_until_the_end_of_the_run():
+    run = billing(until=4, at=(1, 2))
+    assert rows(run)[2:] == [("  biller", "in flight", 0, 3)]
+    second = run.requests["correlation_id"][1]
+    assert rows(run, second)[2:] == [("  waiting in bills", "waiting", 0, 2)]
+    assert rows(billing(until=4, delay=9))[2:] == [("  delivery delay", "waiting", 0, 3)]
+
+
+def test_fan_out_and_chained_queues_are_followed():
+    sim = Simulation(seed=1)
+    first, second = Queue(sim, "first"), Queue(sim, "second")
+
+    def split(_):
+        yield sim.timeout(1)
+        yield from second.publish("a")
+        yield from second.publish("b")
+
+    Consumer(sim, "splitter", first, split)
+    Consumer(sim, "sink", second, lambda _: sim.timeout(2))
+    Workload(sim, "web", timestamps([1]), lambda: first.publish("job"))
+    sim.run(until=10)
+    assert rows(sim.recording)[2:] == [
+        ("  splitter", "ok", 0, 1),
+        ("   second", "ok", 1, 1),
+        ("    sink", "ok", 1, 3),
+        ("   second", "ok", 1, 1),
+        ("    waiting in second", "waiting", 1, 3),
+        ("    sink", "ok", 3, 5),
+    ]
+
+
+def test_backoff_lies_between_attempts_even_in_an_unfinished_request():
+    sim = Simulation(seed=1)
+    db = Backend(sim, "db", service_time=2, error_rate=1)
+    retry = Retry(sim, "retry", max_attempts=2, backoff=Fixed(3))
+    Workload(sim, "web", timestamps([1, 10]), lambda: retry.call(db.request))
+    sim.run(until=16)
+    run = sim.recording
+    start = [
+        (" retry", "error", 0, 2),
+        ("  db", "error", 0, 2),
+        (" retry delay", "retry delay", 2, 5),
+    ]
+    assert rows(run)[:5] == [("web", "error", 0, 7), *start, (" retry (attempt 2)", "error", 5, 7)]
+    unfinished = run.frame("request.started")["correlation_id"][1]
+    assert rows(run, unfinished) == [("web", "in flight", 0, 6), *start]
+
+
+def test_session_has_a_row_for_each_message():
+    run = lab.run("agents_vote", until=15)
+    session = run.sessions.row(0, named=True)
+    first, *others = rows(run, session["session_id"])
+    assert first == ("majority_vote", "ok", 0, pytest.approx(1000 * session["duration"]))
+    assert sum("→" in name and name[0] == " " for name, *_ in others) == session["messages"]
+
+
+def test_simpy_entity_shows_its_waits_in_model_time():
+    with lab.record() as runs:
+        env = simpy.Environment()
+        desk = simpy.Resource(env)
+
+        def customer():
+            with desk.request() as turn:
+                yield turn
+                yield env.timeout(100)
+
+        for _ in range(5):
+            env.process(customer())
+        env.run()
+    assert rows(runs[0], 1) == [
+        ("customer", "ok", 0, 200),
+        (" waiting for desk", "waiting", 0, 100),
+        (" desk", "ok", 100, 200),
+    ]
+
+
+def test_application_shows_the_spans_of_one_request():
+    with lab.record() as runs:
+        for _ in range(2):
+            with telemetry.span("page"), pytest.raises(KeyError), telemetry.span("cache"):
+                raise KeyError
+    request = runs[0].work("cache")["span_id"][0]
+    assert [row[:2] for row in rows(runs[0], request)] == [("page", "ok"), (" cache", "error")]
+    assert "failed" not in title(runs[0])
+
+
+def test_gaps_between_traced_calls_are_waits_and_retry_delays():
+    columns = ["sequence", "parent", "service", "start", "time", "outcome"]
+    calls = [(0, None, "api", 0, 1, "ok"), (1, 0, "job", 3, 4, "error"), (2, 0, "job", 6, 9, "ok")]
+    frame = pl.DataFrame(calls, columns, orient="row")
+    assert rows(frame)[1:] == [
+        (" waiting for job", "waiting", 1, 3),
+        (" job", "error", 3, 4),
+        (" retry delay", "retry delay", 4, 6),
+        (" job", "ok", 6, 9),
+    ]
+    assert ["failed" in title(frame.head(count)) for count in (2, 3)] == [True, False]
+
+
+@pytest.mark.filterwarnings("ignore:.*whole seconds")
+def test_consumer_in_a_linked_trace_belongs_to_the_journey(tmp_path):
+    def span(number, kind, start, end, **more):
+        times = {"startTimeUnixNano": start, "endTimeUnixNano": end}
+        times = {key: str((1_700_000_000 + time) * 10**9) for key, time in times.items()}
+        return ids(number) | times | {"name": "job", "kind": kind} | more
+
+    def ids(number):
+        return {"traceId": f"{number:032x}", "spanId": f"{number:016x}"}
+
+    spans = [span(1, 4, 0, 1), span(2, 5, 3, 7, links=[ids(1)]), span(3, 4, 0, 2)]
+    path = tmp_path / "spans.json"
+    path.write_text(json.dumps({"resourceSpans": [{"scopeSpans": [{"spans": spans}]}]}), "utf-8")
+    found = [row[1:] for row in rows(formats.read(path))]
+    assert found == [("ok", 0, 1), ("waiting", 1, 3), ("ok", 3, 7)]
+
+
+def test_too_many_legs_keep_the_last_the_failed_and_the_longest_with_their_parents():
+    times = {
+        "short": (0, 1, "ok"),
+        "long": (1, 7, "ok"),
+        "bad": (2, 2, "error"),
+        "last": (8, 9, "ok"),
+    }
+    legs = [Leg(0, None, "root", 0, 0, "ok"), *(Leg(None, 0, n, *t) for n, t in times.items())]
+    kept = [[leg.name for leg, _ in arranged(legs, most)] for most in (2, 3, 4)]
+    assert kept == [["root", "last"], ["root", "bad", "last"], ["root", "long", "bad", "last"]]
+
+
+@pytest.mark.parametrize("unknown", ["nobody", 1])
+def test_unknown_journey_is_refused(unknown):
+    with pytest.raises(ValueError, match=f"request={unknown!r}"):
+        rows(billing(), unknown)
+
+
+def test_run_without_journeys_has_an_empty_figure():
+    assert not charts.waterfall(billing(until=0.5), journey=True).data
