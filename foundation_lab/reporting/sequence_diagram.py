@@ -15,7 +15,17 @@ from foundation_lab.recording.sessions.labels import ending_text, noun_for
 from foundation_lab.recording.sessions.table import sessions_of
 from foundation_lab.recording.texts.secrets import without_secrets
 from foundation_lab.reporting.drawing.canvas import empty_chart
-from foundation_lab.reporting.palette import BLACK, BLUE, CREAM, GREEN, GREY, RED, SKY, translucent
+from foundation_lab.reporting.palette import (
+    BLACK,
+    BLUE,
+    CREAM,
+    GREEN,
+    GREY,
+    RED,
+    SKY,
+    WHITE,
+    translucent,
+)
 from foundation_lab.reporting.plotly.reading import from_plotly
 from foundation_lab.reporting.plotly.writing import base_layout, label
 from foundation_lab.reporting.sequence_rows import (
@@ -94,7 +104,7 @@ def sequence_diagram(
     from foundation_lab.reporting.plotly import figure  # noqa: PLC0415  (reports need no plotly)
 
     parts = _diagram(messages, fold=fold, agent=agent, request=request, start=start, end=end)
-    return figure.figure_of(_NO_MESSAGES) if parts is None else figure.Figure(*parts)
+    return figure.figure_of(_NO_MESSAGES) if parts is None else figure.figure_of_parts(*parts)
 
 
 def mermaid(
@@ -262,7 +272,7 @@ class _Drawing:
     def _names(self, y: float) -> None:
         longest = max(11, 110 // len(self.places))
         for name, x in self.places.items():
-            style = {"font": {"size": 12, "color": "white"}, "bgcolor": BLACK, "borderpad": 2}
+            style = {"font": {"size": 12, "color": WHITE}, "bgcolor": BLACK, "borderpad": 2}
             self._text(label(name, longest), x, y, hovertext=label(name, 120), **style)
 
     def _arrow(self, row: Row, y: float) -> None:
@@ -317,7 +327,7 @@ class _Drawing:
             y,
             bordercolor=RED if is_down else GREEN,
             borderpad=2,
-            bgcolor="white",
+            bgcolor=WHITE,
         )
         if is_down:
             later = zip(self.rows[index + 1 :], self.heights[index + 1 :], strict=True)
@@ -326,6 +336,8 @@ class _Drawing:
 
     def _text(self, text: str, x: float, y: float, **style: Any) -> None:
         usual = {"font": {"size": 12}, "bgcolor": "rgba(255,255,255,0.4)", "borderpad": 0}
+        if "bgcolor" in style:  # a template's text colour may not suit this background
+            usual["font"] = {"size": 12, "color": BLACK}
         plain = text.replace("$", "&#36;")  # in a notebook, two dollar signs enclose a formula
         self.texts.append({"text": plain, "x": x, "y": y, "showarrow": False} | usual | style)
 

@@ -5,18 +5,19 @@ from __future__ import annotations
 import sys
 import warnings
 from collections.abc import Callable
+from copy import deepcopy
 from functools import wraps
 from inspect import signature
 from typing import Any, Final, ParamSpec
 
 import plotly.graph_objects as go
-from plotly.io import templates
 
 from foundation_lab._interface.suggestions import explains_keywords
 from foundation_lab.reporting.drawing.chart import Chart
 from foundation_lab.reporting.plotly.reading import from_plotly
+from foundation_lab.reporting.plotly.templates import initial_template, is_dark, recolour
 from foundation_lab.reporting.plotly.theme import notebook_style
-from foundation_lab.reporting.plotly.writing import to_plotly
+from foundation_lab.reporting.plotly.writing import Attributes, to_plotly
 from foundation_lab.reporting.svg.page import picture
 
 Arguments = ParamSpec("Arguments")
@@ -35,6 +36,10 @@ class Figure(go.Figure):  # type: ignore[misc]
     """
 
     _chart: Chart | None = None
+
+    def __init__(self, *arguments: Any, **options: Any) -> None:
+        super().__init__(*arguments, **options)
+        self.layout.on_change(_follow_template, "template")
 
     def svg(self) -> str:
         """Return a picture of the figure with all edits, drawn without a browser.
@@ -75,6 +80,9 @@ def chart_of(figure: Figure) -> Chart:
     """Return a figure with all edits as a chart; see `Figure.svg` for errors."""
     if figure._chart is not None and figure.to_json() == figure_of(figure._chart).to_json():
         return figure._chart
+    if is_dark(figure.layout.template.to_plotly_json()):  # a picture follows its page instead
+        figure = Figure(figure)
+        recolour(figure, dark=False)
     traces = [trace.to_plotly_json() for trace in figure.data]
     return from_plotly(traces, figure.layout.to_plotly_json())
 
@@ -89,16 +97,31 @@ def figure_of(chart: Chart) -> Figure:
     axes = {name: axis | layout.get(name, {}) for name, axis in grid.items() if "axis" in name}
     # `update_layout` gives the same, but takes twice as long.
     figure.layout = layout | axes | _NO_TEMPLATE
-    _set_template(figure, layout["template"])
+    _set_template(figure)
     figure._chart = chart
     return figure
 
 
-def _set_template(figure: Figure, name: str) -> None:
-    """Set a template of plotly unchecked, as it sets its default; a check imports all traces."""
+def figure_of_parts(traces: list[Attributes], layout: Attributes) -> Figure:
+    """Return a figure that was written in the format of plotly.js, rather than as a chart."""
+    figure = Figure(traces, layout | _NO_TEMPLATE)
+    _set_template(figure)
+    return figure
+
+
+def _set_template(figure: Figure) -> None:
+    """Set the first template unchecked, as plotly sets its default; a check imports all traces."""
+    template = initial_template()
     figure.layout._validate = False
-    figure.layout.template = templates[name]
+    figure.layout.template = deepcopy(template)
     figure.layout._validate = True
+    if is_dark(template):
+        recolour(figure, dark=True)
+    figure.layout.on_change(_follow_template, "template")  # a new layout has no callbacks
+
+
+def _follow_template(layout: go.Layout, template: go.layout.Template) -> None:
+    recolour(layout.figure, dark=is_dark(template.to_plotly_json()))
 
 
 def as_figure(

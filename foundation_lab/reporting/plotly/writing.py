@@ -34,7 +34,7 @@ from foundation_lab.reporting.drawing.marks import (
     Values,
 )
 from foundation_lab.reporting.drawing.texts import LONGEST_NAME, shortened
-from foundation_lab.reporting.palette import BLACK, GRID, SOFT
+from foundation_lab.reporting.palette import BLACK, GRID
 
 Attributes: TypeAlias = dict[str, Any]
 
@@ -85,18 +85,14 @@ def _above_title(title: str) -> int:
 def base_layout(title: str, notes: Sequence[str], height: int) -> Attributes:
     """Return the layout that all figures share; the title and the notes are escaped already."""
     return {
-        "template": "plotly_white",
         "title": {
             "text": title,
             "x": 0,
             "xref": "paper",
             "font": {"size": TITLE_SIZE},
-            "subtitle": {"text": " · ".join(notes), "font": {"size": SUBTITLE_SIZE, "color": SOFT}},
+            "subtitle": {"text": " · ".join(notes), "font": {"size": SUBTITLE_SIZE}},
         },
-        "font": {
-            "family": "system-ui, 'Segoe UI', Roboto, 'DejaVu Sans', sans-serif",
-            "color": BLACK,
-        },
+        "font": {"family": "system-ui, 'Segoe UI', Roboto, 'DejaVu Sans', sans-serif"},
         "height": height,
         "legend": {
             "orientation": "h",
@@ -442,13 +438,14 @@ def _box(box: Box, *, is_listed: bool) -> Attributes:
 
 
 def _label(text: Label) -> Attributes:
+    is_plain = text.colour == BLACK and not text.background  # the template colours plain text
     return {
         "text": escaped(text.text),
         "showarrow": False,
         "align": text.side,
         "xanchor": text.side,
         "yanchor": text.edge,
-        "font": {"size": text.size, "color": text.colour},
+        "font": {"size": text.size, "color": None if is_plain else text.colour},
         "bgcolor": text.background,
         "bordercolor": text.outline,
     }
