@@ -29,6 +29,7 @@ from foundation_lab.distributions.distribution import (
     exponential as exponential,
     gamma as gamma,
     lognormal as lognormal,
+    normal as normal,
     pareto as pareto,
     uniform as uniform,
     weibull as weibull,

@@ -1,7 +1,7 @@
 """Probability distributions for durations: standard, heavy-tailed, mixed and empirical.
 
 Start with `distribution`. `compositions` combines distributions, and `percentiles` builds one from
-measured percentiles.
+measured percentiles. `from_scipy` adapts SciPy's distributions.
 """
 
 from foundation_lab.distributions.compositions import (
@@ -18,6 +18,7 @@ from foundation_lab.distributions.distribution import (
     exponential,
     gamma,
     lognormal,
+    normal,
     pareto,
     uniform,
     weibull,
@@ -34,6 +35,7 @@ __all__ = [
     "hyperexponential",
     "lognormal",
     "mixture",
+    "normal",
     "pareto",
     "quantiles",
     "shifted",

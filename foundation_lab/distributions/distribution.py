@@ -11,6 +11,7 @@ from typing import TYPE_CHECKING, Protocol, TypeAlias, cast
 
 import msgspec
 
+from foundation_lab.distributions.from_scipy import from_scipy, is_scipy
 from foundation_lab.quantities import (
     Many,
     NotNegative,
@@ -79,6 +80,29 @@ class Uniform(msgspec.Struct, frozen=True):
     def sample(self, stream: random.Random) -> float:
         """Return one duration in seconds."""
         return self.low + (self.high - self.low) * stream.random()
+
+
+class Normal(msgspec.Struct, frozen=True):
+    """The normal distribution truncated at zero; `mu` and `sigma` apply before truncation."""
+
+    mu: float
+    sigma: float
+
+    @property
+    def mean(self) -> float:
+        """The expected value in seconds: ``mu + sigma * pdf(z) / cdf(z)`` at ``z = mu / sigma``."""
+        if self.sigma == 0:
+            return self.mu
+        z = self.mu / self.sigma
+        density = math.exp(-z * z / 2) / math.sqrt(math.tau)
+        kept = math.erfc(-z / math.sqrt(2)) / 2
+        return self.mu + self.sigma * density / kept
+
+    def sample(self, stream: random.Random) -> float:
+        """Return one duration in seconds."""
+        while True:  # `mu` is not negative, so at least half of the draws are kept
+            if (value := stream.gauss(self.mu, self.sigma)) >= 0:
+                return value
 
 
 _MAX_EXPONENT = 700.0
@@ -180,6 +204,26 @@ def uniform(low: Seconds, high: Seconds) -> Uniform:
 
 
 @converts_arguments
+def normal(mean: Seconds, sigma: Seconds) -> Normal:
+    """Return the normal distribution, with negative values redrawn.
+
+    Redrawing raises the actual mean, by 0.15% if `sigma` is a third of `mean` and by 29% if they
+    are equal. The distribution's `mean` attribute includes this effect.
+
+    Args:
+        mean: Mean in seconds, before negative values are redrawn.
+        sigma: Standard deviation in seconds, before negative values are redrawn.
+
+    Examples:
+        >>> from foundation_lab import Simulation, normal
+        >>> time, stream = normal(mean=0.1, sigma=0.02), Simulation(seed=7).stream("db")
+        >>> round(time.mean, 3), [round(time.sample(stream), 2) for _ in range(4)]
+        (0.1, [0.11, 0.17, 0.1, 0.09])
+    """
+    return Normal(float(mean), float(sigma))
+
+
+@converts_arguments
 def lognormal(median: PositiveSeconds, sigma: NotNegative) -> LogNormal:
     """Return the log-normal distribution, which has a long right tail.
 
@@ -219,7 +263,7 @@ def as_distribution(duration: float | Distribution, name: str = "duration") -> D
     """Return a distribution; a number of seconds becomes a constant one.
 
     Args:
-        duration: A number of seconds or a distribution.
+        duration: A number of seconds or a distribution, which may be one of SciPy's.
         name: Name of the caller's argument, for the error message.
 
     Raises:
@@ -228,6 +272,8 @@ def as_distribution(duration: float | Distribution, name: str = "duration") -> D
     """
     if (seconds := as_seconds(duration)) is not None:
         return Constant(float(positive(name, seconds, zero=True)))
+    if not isinstance(duration, msgspec.Struct) and is_scipy(duration):  # ours skip the search
+        return from_scipy(duration, name)
     if isinstance(duration, type) or not hasattr(duration, "sample"):
         message = (
             f"{name}={duration!r} is invalid. "

@@ -25,6 +25,7 @@ from urllib.parse import quote
 import msgspec
 import numpy as np
 
+from foundation_lab.distributions.from_scipy import FromScipy, is_scipy, scipy_text
 from foundation_lab.recording.schema import LONGEST_LITERAL
 from foundation_lab.recording.texts.field_names import is_credential, words_of
 from foundation_lab.recording.texts.secrets import without_secrets
@@ -113,7 +114,7 @@ _BRACKETS: Final[dict[type, tuple[str, str]]] = {
     tuple: ("(", ")"),
     set: ("{", "}"),
 }
-_WITH_PLAIN_REPR: Final = (bool, int, float, timedelta, date, Decimal, Fraction, range)
+_WITH_PLAIN_REPR: Final = (bool, int, float, timedelta, date, Decimal, Fraction, range, FromScipy)
 
 
 class _Suspicion(IntEnum):
@@ -125,7 +126,7 @@ class _Suspicion(IntEnum):
     SECRET = 3
 
 
-def noted(name: object, value: Any, level: int = 0) -> str:
+def noted(name: object, value: Any, level: int = 0) -> str:  # noqa: PLR0911  (one for each kind)
     """Return an argument as Python text, without secrets.
 
     A record, such as a dataclass, shows its fields. Other objects show only their type.
@@ -145,6 +146,8 @@ def noted(name: object, value: Any, level: int = 0) -> str:
         return repr(value)
     if isinstance(value, PurePath):
         return f"Path({noted(name, value.as_posix())})"
+    if is_scipy(value):
+        return scipy_text(value)
     if inspect.isclass(value) or inspect.isroutine(value):
         return str(getattr(value, "__name__", "function"))
     text = _text_with_members(name, value, level + 1) if level < _MOST_LEVELS else None
@@ -341,7 +344,7 @@ def _members(name: object, value: Any, most: int) -> list[tuple[object, Any]]:
                 return [(name, header), (_inner_name(name, header), text)]
         return [(name, each) for each in islice(value, most)]
     if fields is None:
-        is_code = callable(value) or inspect.ismodule(value)
+        is_code = callable(value) or inspect.ismodule(value) or is_scipy(value)
         fields = {} if is_code else getattr(value, "__dict__", {})
     return [(_inner_name(name, key), each) for key, each in islice(fields.items(), most)]
 

@@ -15,6 +15,7 @@ from typing import Any, Final, TypeAlias
 import numpy as np
 import polars as pl
 
+from foundation_lab.distributions.from_scipy import is_scipy, scipy_text
 from foundation_lab.errors import warn_without_failing
 from foundation_lab.experiments.arguments import noted, scalar, secrets_in
 
@@ -257,4 +258,5 @@ def _as_data(value: Any) -> Any:
         return sorted(map(as_text, value))
     if name := getattr(value, "__name__", None):
         return name
-    return re.sub(r" at 0x[0-9a-fA-F]+", "", repr(value))  # addresses differ between processes
+    text = scipy_text(value) if is_scipy(value) else repr(value)
+    return re.sub(r" at 0x[0-9a-fA-F]+", "", text)  # addresses differ between processes

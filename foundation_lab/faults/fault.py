@@ -9,6 +9,7 @@ import msgspec
 
 from foundation_lab._interface.suggestions import ExplainsKeywords
 from foundation_lab.distributions.distribution import as_distribution
+from foundation_lab.distributions.from_scipy import FromScipy, from_scipy, is_scipy, scipy_text
 from foundation_lab.quantities import HOW_TO_WRITE_SECONDS, Seconds, convert_fields
 from foundation_lab.simulation.arguments import with_method
 from foundation_lab.simulation.kernel.timer import Timer
@@ -135,26 +136,38 @@ def number_is_wrong(name: str, value: float, *, zero: bool = False) -> Iterator[
 def seconds_are_wrong(
     name: str, value: float | str | Distribution | None, *, zero: bool = True
 ) -> Iterator[Wrong]:
-    """Return an error if a number of seconds is invalid; distributions are always valid."""
+    """Return an error if a number of seconds is invalid; an invalid distribution raises it."""
     if isinstance(value, str):
         yield name, value, f"{HOW_TO_WRITE_SECONDS.capitalize()}."
     elif isinstance(value, int | float):
         yield from number_is_wrong(name, value, zero=zero)
+    elif is_scipy(value):
+        from_scipy(value, name)
 
 
 def drawn(seconds: float | Distribution, stream: random.Random, name: str = "duration") -> float:
     """Return the parameter `name` in seconds, sampling it if it is a distribution."""
     if isinstance(seconds, int | float):
         return float(seconds)
-    distribution = seconds if hasattr(seconds, "sample") else as_distribution(seconds, name)
-    return distribution.sample(stream)
+    is_built_in = isinstance(seconds, msgspec.Struct)
+    return (seconds if is_built_in else as_distribution(seconds, name)).sample(stream)
 
 
 def _plain(value: Any) -> Any:
     """Return a parameter as a value that an event can store."""
     if isinstance(value, msgspec.Struct):
-        return {"distribution": type(value).__name__, **msgspec.to_builtins(value)}
-    return value
+        fields = msgspec.to_builtins(value, enc_hook=_plain_part)
+        return {"distribution": type(value).__name__, **fields}
+    if isinstance(value, FromScipy):
+        return _plain_part(value)
+    return {"distribution": scipy_text(value)} if is_scipy(value) else value
+
+
+def _plain_part(part: object) -> dict[str, str]:
+    """Return a SciPy distribution, such as one in a mixture, as a value that an event can store."""
+    if not isinstance(part, FromScipy):
+        raise TypeError(f"Encoding objects of type {type(part).__name__} is unsupported")
+    return {"distribution": repr(part)}
 
 
 # -- Injections ------------------------------------------------------------------------------------

@@ -16,8 +16,15 @@ from foundation_lab.agents.peer_session import ProtocolSession
 from foundation_lab.agents.protocols.majority_vote import majority
 from foundation_lab.agents.protocols.protocol import as_members
 from foundation_lab.distributions.distribution import as_distribution
+from foundation_lab.distributions.from_scipy import is_scipy
 from foundation_lab.errors import AgentLost
-from foundation_lab.quantities import PositiveSeconds, as_seconds, converts_arguments, positive
+from foundation_lab.quantities import (
+    Duration,
+    PositiveSeconds,
+    as_seconds,
+    converts_arguments,
+    positive,
+)
 from foundation_lab.telemetry import Count, Event, Invariant, Label
 
 if TYPE_CHECKING:
@@ -73,12 +80,15 @@ class Election:
         self,
         members: Iterable[str],
         *,
-        timeout: float | Distribution | Callable[[Agent], float] = random_timeout,
+        timeout: Duration | Callable[[Agent], float] = random_timeout,
         heartbeat: PositiveSeconds = 0.05,
         pre_vote: bool = True,
     ) -> None:
         self.members = as_members("members", members)
-        self.timeout = timeout if callable(timeout) else _drawn_from(timeout)
+        if callable(timeout) and not is_scipy(timeout):  # SciPy's histograms are callable
+            self.timeout = timeout
+        else:
+            self.timeout = _drawn_from(timeout)
         self.heartbeat = heartbeat
         self.pre_vote = pre_vote
 
@@ -209,7 +219,7 @@ class Election:
         ram["timer"] = agent.after(delay, partial(call, agent))
 
 
-def _drawn_from(timeout: float | Distribution) -> Callable[[Agent], float]:
+def _drawn_from(timeout: Duration) -> Callable[[Agent], float]:
     """Return a function that draws a timeout from the random stream of an agent."""
     if (seconds := as_seconds(timeout)) is not None:
         positive("timeout", seconds)

@@ -109,6 +109,7 @@ else:
         constant=distributions.constant,
         exponential=distributions.exponential,
         uniform=distributions.uniform,
+        normal=distributions.normal,
         lognormal=distributions.lognormal,
         erlang=distributions.erlang,
         gamma=distributions.gamma,

@@ -7,6 +7,7 @@ from typing import TYPE_CHECKING, Any
 
 import msgspec
 import simpy
+from msgspec import Struct
 
 from foundation_lab.distributions.distribution import as_distribution
 from foundation_lab.errors import ConnectionReset, LoadShed
@@ -71,7 +72,9 @@ class ServerCall(msgspec.Struct, eq=False):
         sim, working = server.sim, server._working
         length: Any = seconds
         if length.__class__ is not float:
-            times = length if hasattr(length, "sample") else as_distribution(length, "seconds")
+            times: Any = (
+                length if isinstance(length, Struct) else as_distribution(length, "seconds")
+            )
             length = times.sample(server._times)
         length *= server.work_factor
         if server.asynchronous:

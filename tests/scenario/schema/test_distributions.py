@@ -28,6 +28,7 @@ DISTRIBUTIONS: list[tuple[dict[str, Any], float]] = [
     ({"kind": "constant", "value": 0.2}, 0.2),
     ({"kind": "exponential", "mean": 0.2}, 0.2),
     ({"kind": "uniform", "low": 0.1, "high": 0.3}, 0.2),
+    ({"kind": "normal", "mean": 0.2, "sigma": 0.2}, 0.2575),
     ({"kind": "lognormal", "median": 0.2, "sigma": 0}, 0.2),
     ({"kind": "erlang", "mean": 0.2, "stages": 3}, 0.2),
     ({"kind": "gamma", "mean": 0.2, "shape": 0.5}, 0.2),
