@@ -22,7 +22,6 @@ from tests.cli.running import command_line
 
 def test_older_names_are_the_same_objects():
     assert analytics.compare is analytics.compare_samples
-    assert lab.replay is lab.feed_events
     assert testing.Sweep is testing.SweepVerdicts
     assert alerting.Delivery is alerting.AlertDelivery
     assert analytics.Queue is analytics.QueueFigures

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import ast
 import re
 from importlib.util import find_spec
 from pathlib import Path
@@ -189,7 +188,7 @@ def list_scenarios(
     rows = []
     for path in sorted(folder.glob("*.y*ml")):
         try:
-            description = " ".join(_description(path, check=not by_name).split())
+            description = _description(path, check=not by_name)
         except InvalidFile as error:
             description = f"cannot be used: {str(error).splitlines()[0]}"
         rows.append({"file": str(path), "description": description})
@@ -198,9 +197,8 @@ def list_scenarios(
         return
     if folder.resolve() == shipped("scenarios").resolve():
         for name, file in shipped_functions().items():
-            docstring = ast.get_docstring(ast.parse(file.read_bytes())) or ""
             place = name if by_name else f"{folder / file.name}:{name}"
-            rows.append({"file": place, "description": " ".join(docstring.split())})
+            rows.append({"file": place, "description": _description(file, check=False)})
         rows.sort(key=lambda row: Path(row["file"]).name)
     for row in rows:
         question = re.split(r"(?<=[.?!]) ", row["description"], maxsplit=1)[0]
@@ -215,14 +213,14 @@ def _description(path: Path, *, check: bool) -> str:
     Raises:
         InvalidFile: The file is not a YAML document, or it was checked and is invalid.
     """
-    from foundation_lab.scenario.documents.document import read_yaml
+    from foundation_lab.scenario.descriptions import description_in
 
-    document = read_yaml(path)
-    if not check:
-        return str(document.data["description"])
-    from foundation_lab.scenario.load import scenario_of
+    if check:
+        from foundation_lab.scenario.documents.document import read_yaml
+        from foundation_lab.scenario.load import scenario_of
 
-    return scenario_of(document).description
+        scenario_of(read_yaml(path))
+    return description_in(path)
 
 
 @app.command(

@@ -5,9 +5,10 @@ from __future__ import annotations
 from contextlib import nullcontext
 from functools import partial
 from pathlib import Path
-from typing import TYPE_CHECKING, Annotated
+from typing import TYPE_CHECKING, Annotated, Any
 
 import typer
+from typer.core import TyperCommand
 
 from foundation_lab.cli.app import (
     MISSED,
@@ -42,12 +43,12 @@ def report(
         typer.Option(
             "--out",
             metavar="FILE",
-            help="Output file (.html, .pdf or .xlsx). Defaults to DIR/report.html.",
+            help="Output file (.html, .pdf, .xlsx or .md). Defaults to DIR/report.html.",
         ),
     ] = None,
     model: Model = None,
     no_appendix: Annotated[
-        bool, typer.Option("--no-appendix", help="Omit the appendix from a page or a PDF.")
+        bool, typer.Option("--no-appendix", help="Omit the appendix, except from a workbook.")
     ] = False,
 ) -> None:
     """Write a self-contained report for a recording or sweep.
@@ -177,7 +178,22 @@ def _supplied(recording: Recording, model: Path | None, texts: list[str]) -> Mod
     return None if model is None else partial(function_of(model), **arguments)
 
 
-@app.command("replay", hidden=True, epilog=examples("replay first_run retry"))  # its older name
+class _Replay(TyperCommand):
+    """The older name of ``print-events``, which users also try for rerunning a model."""
+
+    def parse_args(self, ctx: Any, args: list[str]) -> list[str]:
+        """Parse the arguments, and point to ``run`` if they include one of its options."""
+        names = {each.partition("=")[0] for each in args}
+        if names & {"--set", "--seed", "--until", "--variant", "--model"}:
+            ctx.fail(
+                "'replay' only prints recorded events. To rerun the model with a change, use "
+                "'foundation-lab run DIR --set KEY=VALUE', which also takes --seed, --until, "
+                "--variant and --model."
+            )
+        return super().parse_args(ctx, args)
+
+
+@app.command("replay", cls=_Replay, hidden=True, epilog=examples("replay first_run retry"))
 @app.command("print-events", epilog=examples("print-events first_run retry"))
 def print_events(
     folder: Folder,

@@ -7,12 +7,14 @@ from collections.abc import Callable, Iterable, Sequence
 from concurrent.futures import Executor
 from datetime import timedelta
 from pathlib import Path
-from typing import Any, Final
+from typing import Any, Final, NamedTuple
+from weakref import WeakKeyDictionary
 
 from foundation_lab._interface.suggestions import explains_keywords
+from foundation_lab.errors import InvalidRecording
 from foundation_lab.experiments.experiment import Experiment, next_seeds
 from foundation_lab.experiments.metrics import Limits
-from foundation_lab.experiments.models.source import Runnable
+from foundation_lab.experiments.models.source import Prepared, Runnable, Source, warn_if_redefined
 from foundation_lab.experiments.results import Results, Runs
 from foundation_lab.experiments.settings import (
     INT64,
@@ -24,9 +26,10 @@ from foundation_lab.experiments.settings import (
     Vary,
     grid,
     listed,
+    override_texts,
     require_few_enough,
 )
-from foundation_lab.quantities import whole
+from foundation_lab.quantities import seconds, whole
 from foundation_lab.recording.aggregates.intervals import Interval
 from foundation_lab.recording.retention import Keep
 from foundation_lab.simulation.overrides import warn_of_ignored_overrides
@@ -34,6 +37,18 @@ from foundation_lab.simulation.overrides import warn_of_ignored_overrides
 GROWTH: Final = 1.5
 """The factor by which `precision` adds seeds. Each look at the intervals may end the sweep too
 early by chance, so there are few."""
+
+
+class _Plan(NamedTuple):
+    """What `sweep_again` needs that results do not store, since it may include code or secrets."""
+
+    source: Source
+    settings: list[Setting]
+    options: dict[str, Any]
+
+
+_PLANS: Final[WeakKeyDictionary[Runs, _Plan]] = WeakKeyDictionary()
+"""The plan of each sweep in this process, by the runs of its first setting."""
 
 
 @explains_keywords
@@ -203,7 +218,56 @@ def sweep(
             estimates = _estimates(experiment.so_far())
             are_narrow = all(_is_narrow(each, precision) for each in estimates)
             experiment.precise = bool(estimates) and are_narrow
+    options = {
+        "metrics": experiment.metrics,
+        "at_most": dict(at_most or {}),
+        "at_least": dict(at_least or {}),
+        "warm_up": warm_up,
+        "keep": keep,
+        "measure": measure,
+        "journeys": journeys,
+    }
+    snapshot = experiment.source.changed((), None, None, None)
+    _PLANS[all_runs[0]] = _Plan(snapshot, settings, options)
     return experiment.results
+
+
+def sweep_again(
+    results: Results,
+    overrides: Overrides = (),
+    until: float | str | timedelta | None = None,
+    variant: str | None = None,
+) -> Results:
+    """Rerun the settings and seeds of a sweep with changes; see `lab.replay`."""
+    plan = _PLANS.get(results.runs[0]) if results.runs else None
+    if plan is None:
+        raise InvalidRecording(
+            f"Cannot replay the results of {results.name!r}, because they were not returned by "
+            "lab.sweep in this process. Call lab.sweep(model, vary, overrides=...) instead."
+        )
+    common: Setting = {}
+    if variant is not None:
+        plan.source.variants()  # refuses a function
+        common = {VARIANT: variant}
+    changed = {text.partition("=")[0].strip() for text in override_texts(overrides)} | {*common}
+    if fixed := sorted(changed & {"seed"}.union(*plan.settings)):
+        raise ValueError(
+            f"Cannot change {fixed[0]}, because the sweep varies it. Call lab.sweep with the new "
+            "values, or replay a single run, such as results.recording(0)."
+        )
+    end = None if until is None else seconds(until, "until")
+    source = plan.source.changed(overrides, end, None, None)
+    warn_if_redefined(source)
+    workers = results.workers.available()
+    return sweep(
+        Prepared(source),
+        [{**common, **setting} for setting in plan.settings],
+        seeds=results.runs[0].seeds,
+        workers=workers.count,
+        executor=workers.executor,
+        progress=workers.has_bar,
+        **plan.options,
+    )
 
 
 def _checked(seeds: int | Iterable[int], precision: float | None) -> int | list[int]:

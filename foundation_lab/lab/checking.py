@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import math
-from collections.abc import Callable
+from collections.abc import Callable, Mapping
 from pathlib import Path
 from typing import Any
 
@@ -25,7 +25,7 @@ from foundation_lab.scenario.sections.arrivals import TimestampArrivals
 
 @explains_keywords
 def check(
-    model: str | Path | Scenario | Model,
+    model: str | Path | Mapping[str, Any] | Scenario | Model,
     traces: Recording | str | Path,
     *,
     overrides: Overrides = (),

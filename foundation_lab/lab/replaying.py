@@ -1,8 +1,9 @@
-"""`lab.reproduce` and `lab.feed_events`, which rerun a model or replay its recorded events."""
+"""`lab.replay` and `lab.reproduce` rerun a model; `lab.feed_events` plays back its events."""
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING
+from os import PathLike
+from typing import TYPE_CHECKING, Any, Final, TypeAlias, overload
 
 import msgspec
 
@@ -16,30 +17,42 @@ from foundation_lab.alerting import (
 )
 from foundation_lab.alerting.on_series.rules import alert_rules
 from foundation_lab.alerting.promql import PROMETHEUS
-from foundation_lab.errors import warn
+from foundation_lab.errors import InvalidRecording, warn
 from foundation_lab.experiments.models.source import (
     ModelFunction,
     function_of,
     repeatable,
+    warn_if_redefined,
     warn_of_edits,
 )
 from foundation_lab.experiments.models.stored import source_of_run
 from foundation_lab.formatting import count_text
+from foundation_lab.lab.running import run
 from foundation_lab.presentation.cells import sentence_cell
 from foundation_lab.recording.difference import Difference, first_difference, note_on
-from foundation_lab.recording.recording import Recording, opened
+from foundation_lab.recording.recording import Recording, opened, opened_result
 from foundation_lab.recording.replay import Player
 from foundation_lab.scenario.alerts import notifications
 from foundation_lab.scenario.alerts.alert_rules import recorded_rules, sample_interval
+from foundation_lab.scenario.inline import is_inline
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Mapping, Sequence
+    from datetime import timedelta
     from pathlib import Path
 
     from foundation_lab.alerting.notifying.recipients import Recipients
     from foundation_lab.alerting.on_series.rules import AlertRule, RecordingRule, RuleGroup
+    from foundation_lab.experiments.results import Results
+    from foundation_lab.experiments.settings import Overrides
     from foundation_lab.telemetry.pattern import EventName
     from foundation_lab.telemetry.record import Record
+
+_Handlers: TypeAlias = "Mapping[str, tuple[EventName, Callable[[Record], object]]]"
+_Rules: TypeAlias = "Sequence[ThresholdRule | PatternRule | AlertRule | RecordingRule | RuleGroup]"
+
+_OMITTED: Final[Any] = msgspec.UNSET
+"""Differs from ``None``, so that ``variant=None`` in a loop over variants reruns the baseline."""
 
 
 class Replayed(msgspec.Struct, frozen=True):
@@ -115,6 +128,7 @@ def reproduce(
     if model is None:
         known = repeatable(recording)
         warn_of_edits(known)
+        warn_if_redefined(known)
         fresh = known.repeat()
     else:
         fresh = source_of_run(recording.facts, function_of(model), {}).repeat()
@@ -128,14 +142,14 @@ def reproduce(
 def feed_events(
     recording: Recording | str | Path,
     *,
-    handlers: Mapping[str, tuple[EventName, Callable[[Record], object]]] | None = None,
-    rules: Sequence[ThresholdRule | PatternRule | AlertRule | RecordingRule | RuleGroup] = (),
+    handlers: _Handlers | None = None,
+    rules: _Rules = (),
     recipients: Recipients | None = None,
     prometheus: int | None = None,
 ) -> Replayed:
     """Replay recorded events to handlers and alert rules, at their original virtual times.
 
-    The model itself is not rerun (use `run` or `reproduce` for that). Calling this function with
+    The model itself is not rerun (use `replay` or `reproduce` for that). Calling this function with
     neither handlers nor rules only issues a warning.
 
     Args:
@@ -180,13 +194,143 @@ def feed_events(
     return Replayed(player.play(), alerts)
 
 
-replay = feed_events
-"""Older name of `feed_events`."""
+@overload
+def replay(
+    recording: Recording | str | Path,
+    *,
+    handlers: _Handlers | None = None,
+    rules: _Rules = (),
+    recipients: Recipients | None = None,
+    prometheus: int | None = None,
+) -> Replayed: ...
+@overload
+def replay(
+    recording: Recording | str | Path,
+    *,
+    overrides: Overrides = ...,
+    seed: int | None = None,
+    until: float | str | timedelta | None = None,
+    variant: str | None = None,
+    model: ModelFunction | None = None,
+) -> Recording: ...
+@overload
+def replay(
+    recording: Results,
+    *,
+    overrides: Overrides = ...,
+    until: float | str | timedelta | None = None,
+    variant: str | None = None,
+) -> Results: ...
+@explains_keywords
+def replay(
+    recording: Recording | Results | str | Path,
+    *,
+    overrides: Overrides | None = _OMITTED,
+    seed: int | None = _OMITTED,
+    until: float | str | timedelta | None = _OMITTED,
+    variant: str | None = _OMITTED,
+    model: ModelFunction | None = _OMITTED,
+    handlers: _Handlers | None = None,
+    rules: _Rules = (),
+    recipients: Recipients | None = None,
+    prometheus: int | None = None,
+) -> Recording | Results | Replayed:
+    """Rerun the model behind a recording or a sweep, with changes.
+
+    Everything that you do not change stays as it was, including the seed, so `compare` shows the
+    effect of the change. A sweep keeps its settings, seeds and limits, and is not saved to `out`.
+
+    If you pass none of `overrides`, `seed`, `until`, `variant` and `model`, a recording is not
+    rerun. Its events are passed to `handlers` and `rules` instead, as by `feed_events`.
+
+    Args:
+        recording: A recording or its directory, or the results that `sweep` returned.
+        overrides: Function arguments or scenario values to change. See `run`.
+        seed: A different random seed, for a single run.
+        until: A different end time, in seconds or as a string such as ``"2h"``.
+        variant: Name of a scenario variant to apply.
+        model: The model function that produced a saved recording. See `load`.
+        handlers: See `feed_events`.
+        rules: See `feed_events`.
+        recipients: See `feed_events`.
+        prometheus: See `feed_events`.
+
+    Returns:
+        The new `Recording`, new `Results` for a sweep, or the `Replayed` from `feed_events`.
+
+    Raises:
+        InvalidRecording: If there is no model to rerun, as for an application, an import or a
+            sweep that was loaded from disk.
+        TypeError: If a change is combined with an argument of `feed_events`.
+        ValueError: If you change something that the sweep varies.
+
+    Examples:
+        >>> from foundation_lab import lab
+        >>> run = lab.run("first_run", until=1)
+        >>> smaller = lab.replay(run, overrides={"services.db.concurrency": 1})
+        >>> len(smaller.requests) < len(run.requests)
+        True
+    """
+    options = {
+        "overrides": overrides,
+        "seed": seed,
+        "until": until,
+        "variant": variant,
+        "model": model,
+    }
+    passed = {name: value for name, value in options.items() if value is not _OMITTED}
+    changes: dict[str, Any] = {name: value for name, value in passed.items() if value is not None}
+    feeds = rules != () or any(each is not None for each in (handlers, recipients, prometheus))
+    if changes and feeds:
+        name = next(iter(changes))
+        raise TypeError(
+            f"{name}= reruns the model, so it cannot be combined with handlers, rules or their "
+            f"options. Use lab.feed_events(lab.replay(run, {name}=...), handlers=..., rules=...)."
+        )
+    if feeds or not passed:
+        return feed_events(
+            _loaded(recording),
+            handlers=handlers,
+            rules=rules,
+            recipients=recipients,
+            prometheus=prometheus,
+        )
+    return _rerun(recording, changes)
 
 
-def _loaded(recording: Recording | str | Path) -> Recording:
-    recording = opened(recording)
+def _rerun(given: object, changes: dict[str, Any]) -> Recording | Results:
+    _refuse_scenario(given)
+    subject = opened_result(given) if isinstance(given, str | PathLike) else given
+    if isinstance(subject, Recording):
+        return run(subject, **changes)
+
+    from foundation_lab.experiments.results import Results  # noqa: PLC0415  (slow to import)
+    from foundation_lab.experiments.sweep import sweep_again  # noqa: PLC0415  (slow to import)
+
+    if not isinstance(subject, Results):
+        raise _not_a_recording(type(subject).__name__)
+    if refused := sorted(changes.keys() & {"seed", "model"}):
+        raise ValueError(
+            f"{refused[0]}= applies only to a single run, such as results.recording(0). For a "
+            "sweep, call lab.sweep(model, vary, seeds=...)."
+        )
+    return sweep_again(subject, **changes)
+
+
+def _loaded(given: object) -> Recording:
+    _refuse_scenario(given)
+    recording = opened(given)
     if not isinstance(recording, Recording):
-        message = f"Expected a recording or its folder, got {type(recording).__name__}"
-        raise TypeError(f"{message}. Use lab.run to create a recording.")
+        raise _not_a_recording(type(recording).__name__)
     return recording
+
+
+def _refuse_scenario(given: object) -> None:
+    """Refuse YAML text before it is taken for a path and quoted, since it may contain secrets."""
+    if isinstance(given, str) and is_inline(given):
+        raise InvalidRecording(str(_not_a_recording("the text of a scenario")))
+
+
+def _not_a_recording(kind: str) -> TypeError:
+    message = f"Expected a recording or its folder, got {kind}"
+    return TypeError(f"{message}. Use lab.run to create a recording.")

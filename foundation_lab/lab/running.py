@@ -14,6 +14,7 @@ from foundation_lab.errors import RunInterrupted, warn_without_failing
 from foundation_lab.output.reservation import interrupts
 from foundation_lab.quantities import seconds
 from foundation_lab.recording.retention import require_events
+from foundation_lab.scenario.inline import is_inline
 from foundation_lab.simulation.ending.ending import warn_of_defects, warn_of_estimates
 from foundation_lab.simulation.ending.model_call import current_call, notifying
 from foundation_lab.simulation.ending.plausibility import warn_of_lost_waits, watching_waits
@@ -58,8 +59,9 @@ def run(
 
     Args:
         scenario: What to run. Accepts a model function or a reference such as ``"model.py:shop"``,
-            a `Simulation`, a scenario (an object, a YAML path or the name of a bundled one), a
-            recording or its directory, a model from `learn`, or the path of a ``.py`` script.
+            a `Simulation`, a scenario (an object, a dict, multi-line YAML text, a YAML path or a
+            name from `scenarios`), a recording or its directory, a model from `learn`, or the path
+            of a ``.py`` script.
         model: The model function that produced a saved recording. See `load`.
         variant: Name of the scenario variant to run. Defaults to the baseline.
         overrides: Function arguments or scenario values to change, as a dict such as
@@ -108,7 +110,8 @@ def run(
         **Reruns.** A rerun uses the recording's seed, parameters and duration, so it reproduces the
         run unless you change something. Changes accumulate over successive reruns. A saved
         recording stores only the name and arguments of a function, so you must also pass `model`. A
-        rerun warns if a variable or helper that the function uses has since been edited.
+        rerun warns if a variable or helper that the function uses has since been edited. If the
+        function itself was redefined, the rerun warns that it still uses the old definition.
 
         **End of the run.** The alerts from the model's watches are sent, and the recording is
         closed. Crashed tasks, violated monitors or invariants, and calls with a missing
@@ -132,7 +135,7 @@ def run(
         from foundation_lab.experiments.models.source import with_function
 
         scenario = with_function(scenario, model, overrides)
-    if isinstance(scenario, str | Path) and str(scenario).endswith(".py"):
+    if isinstance(scenario, str | Path) and _is_script(scenario):
         from foundation_lab.lab.models import script_recording
 
         _refuse_options(
@@ -284,6 +287,10 @@ def finish(
     recording = drained(sim, sim.recording, lambda _: held)
     _warn_of_findings(recording.facts, pressed)
     return recording
+
+
+def _is_script(given: str | Path) -> bool:
+    return str(given).endswith(".py") and not is_inline(given)
 
 
 def _warn_of_findings(facts: Facts, pressed_before: int) -> None:

@@ -3,7 +3,7 @@
 Start with `model`, which defines the top-level keys, and `build`, which turns them into a
 simulation.
 
-- `load`: reads a file (`documents`), validates it, and runs the `checks`.
+- `load`: reads a file, dict or text (`documents`), validates it, and runs the `checks`.
 - `run`: runs a validated scenario.
 - `sections`, `services`, `alerts`, `replay`, `what_if`: define the keys of each section.
 - `schema`: the base class and value types of sections.

@@ -1,10 +1,11 @@
-"""Loads a scenario from its file, with overrides and the tables that it refers to."""
+"""Loads a scenario from a file, a dict or text, with overrides and the tables that it refers to."""
 
 from __future__ import annotations
 
+from collections.abc import Mapping
 from functools import partial, reduce
 from pathlib import Path
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Any
 
 from pydantic import ValidationError
 
@@ -15,6 +16,13 @@ from foundation_lab.recording.storage.forks import require_threads
 from foundation_lab.scenario.checks.warnings import scenario_warnings
 from foundation_lab.scenario.documents.diagnostics import Problem, dotted, shortened
 from foundation_lab.scenario.documents.document import Document, read_yaml, validated
+from foundation_lab.scenario.documents.in_memory import (
+    DICT,
+    TEXT,
+    document_of_dict,
+    document_of_text,
+)
+from foundation_lab.scenario.inline import is_inline
 from foundation_lab.scenario.model import Scenario
 from foundation_lab.scenario.partial_checks import further_problems
 from foundation_lab.scenario.replicas import with_replica_sets
@@ -41,7 +49,7 @@ __all__ = ["complete_scenario", "load_scenario", "scenario_of", "scenario_warnin
 
 
 def load_scenario(
-    path: str | Path,
+    path: str | Path | Mapping[str, Any],
     *,
     variant: str | None = None,
     overrides: Sequence[str] = (),
@@ -50,14 +58,14 @@ def load_scenario(
     keep: Keep | None = None,
     note: Callable[[str], object] | None = None,
 ) -> Scenario:
-    """Return the scenario in a file, validated and ready to be built.
+    """Return the scenario in a file, a dict or YAML text, validated and ready to be built.
 
     Tables are copied into the scenario, so the scenario can be run again without their files. The
     scenario file may refer only to tables in its own folder or below; an override may refer to
-    tables anywhere.
+    tables anywhere. For a dict or text, that folder is the working directory.
 
     Args:
-        path: The YAML file, or the name of a scenario, which `scenario_file` finds.
+        path: The YAML file, a name that `scenario_file` finds, a dict, or multi-line YAML text.
         variant: The variant to apply; by default none.
         overrides: Further changes, such as ``services.db.concurrency=8``. The text after the first
             ``=`` is read as YAML. A change to ``faults[0]`` creates the list if the file has none.
@@ -78,7 +86,14 @@ def load_scenario(
         changes.append(f"horizon={until!r}")
     if keep is not None:
         changes.append(f"keep={keep}")
-    return complete_scenario(read_yaml(scenario_file(path)), variant, changes, note)
+    return complete_scenario(scenario_document(path), variant, changes, note)
+
+
+def scenario_document(given: str | Path | Mapping[str, Any]) -> Document:
+    """Return the unvalidated content of a scenario's file, name, dict or text."""
+    if isinstance(given, Mapping):
+        return document_of_dict(given)
+    return document_of_text(str(given)) if is_inline(given) else read_yaml(scenario_file(given))
 
 
 def complete_scenario(
@@ -216,9 +231,13 @@ def _located(document: Document, path: DataPath, name: str) -> Path:
     """
     place = document.place(path)
     folder = Path(document.name).parent
-    in_file = place.line > 0
+    in_file = place.line > 0 or place.file == DICT
     file = folder / name if in_file else expanded(name)
-    if in_file and not file.resolve().is_relative_to(folder.resolve()):
+    is_outside = in_file and not file.resolve().is_relative_to(folder.resolve())
+    if is_outside and document.name in {DICT, TEXT}:
+        message = f"{shortened(name)} is outside the working directory"
+        hint = f"copy it there, or allow it explicitly with overrides={f'{dotted(path)}={name}'!r}"
+    elif is_outside:
         message = f"{shortened(name)} is outside the scenario's directory"
         hint = (
             f"copy it there, or allow it explicitly with --set {quoted(f'{dotted(path)}={name}')}"

@@ -85,6 +85,15 @@ def run_scenario(
     return drained(sim, sim.aggregates)
 
 
+def watched_simulation(scenario: Scenario, notifiers: Sequence[Notifier]) -> Simulation:
+    """Return the simulation that `run_scenario` would run, whose alerts stay in memory."""
+    sim = build(scenario)
+    sim.notifiers = tuple(notifier.name for notifier in notifiers)
+    if scenario.alerts:
+        sim._ending.unsent.append(_watch(sim, scenario, notifiers, notify=False).finish)
+    return sim
+
+
 @dataclass(frozen=True)
 class RecordedScenario:
     """The scenario in the facts of a recording, as its `Repeatable`."""

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from contextlib import suppress
 from pathlib import Path
 from typing import Literal
 
@@ -71,6 +72,20 @@ def shipped_function(given: str | Path) -> str | None:
 def shipped_functions() -> dict[str, Path]:
     """Return the files of the model functions that come with the package, by name."""
     return {file.stem: file for file in sorted(shipped("scenarios").glob("*.py"))}
+
+
+def listed_files() -> dict[str, Path]:
+    """Return the file for each name in the ``scenarios`` folders: the user's and the package's."""
+    files = shipped_functions() | _by_name()
+    names = {file.stem for folder in _folders()[1:] for file in folder.glob("*")}
+    return {name: file for name, file in files.items() if name in names and "." not in name}
+
+
+def is_scenario_file(given: str | Path) -> bool:
+    """Return whether a path or a name refers to a YAML file, and not to a folder."""
+    with suppress(InvalidFile):
+        return not expanded(given).is_dir() and scenario_file(given).suffix in _SUFFIXES
+    return False
 
 
 def _candidates(name: str) -> list[Path]:

@@ -112,7 +112,6 @@ def test_edit_is_named(notebook, cell, name) -> None:
     "cell",
     [
         "UNUSED = 2",
-        "def shop(): pass",
         "LOG.clear(); CACHE.clear(); price.cache_clear(); RUNS = 0",
         "shop(extra=1).run(until=1)",
         "lab.run(shop, until=1, overrides={'extra': 7})",

@@ -4,5 +4,6 @@ Start with `source`, the interface that `scenario` and `function` implement.
 
 - `files`: imports the function named by a string such as ``model.py:shop``.
 - `stored`: attaches a model function to a saved run.
-- `edits`: detects whether the function has been edited since that run.
+- `edits`: detects edits to the variables and helpers that the function uses.
+- `redefinitions`: detects that the function's name now refers to different code.
 """

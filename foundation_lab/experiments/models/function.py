@@ -15,17 +15,19 @@ from functools import cached_property, partial
 from typing import TYPE_CHECKING, Any, NoReturn, TypeVar, cast
 
 import msgspec
+import numpy as np
 import simpy
 
-from foundation_lab.errors import EventsNotKept, SimulationFailed
+from foundation_lab.errors import EventsNotKept, SimulationFailed, warn_without_failing
 from foundation_lab.experiments.arguments import literal, noted, redacted, scalar
 from foundation_lab.experiments.drain.rerun import Rerun
 from foundation_lab.experiments.failures import UnusableModel, WithDefects
 from foundation_lab.experiments.layout import Layout
-from foundation_lab.experiments.models import dates, parameters
+from foundation_lab.experiments.models import dates, parameters, redefinitions
 from foundation_lab.experiments.models.edits import Definition, has_recordings
 from foundation_lab.experiments.reuse.fingerprint import package_of
 from foundation_lab.experiments.running.seeding import seeded
+from foundation_lab.experiments.settings import printable
 from foundation_lab.instants import after, passed, reached
 from foundation_lab.output.reservation import whole_or_interrupted
 from foundation_lab.recording.aggregates.aggregates import Aggregates
@@ -70,6 +72,7 @@ class FunctionSource:
         earlier_edits: What had changed already when a stored run got its function back.
         notify: Whether its watches may send their alerts.
         objectives: Those that were applied to the recording that it stands for.
+        named: What the names of its functions referred to when the user passed them.
     """
 
     function: Callable[..., Any]
@@ -83,6 +86,7 @@ class FunctionSource:
     earlier_edits: tuple[str, ...] = ()
     notify: bool = True
     objectives: tuple[Objective, ...] = ()
+    named: redefinitions.Definitions | None = None
 
     sweep = None
 
@@ -129,6 +133,7 @@ class FunctionSource:
         is_shadowed = "until" in changes and self._takes_until
         warn_of_ignored_overrides(changes, seed=seed, until=end if is_shadowed else None)
         arguments = {**self.arguments, **_copied(changes)}
+        named = redefinitions.definitions_of(self.function, *arguments.values())
         overridden_seed = arguments.pop("seed", self.seed)
         return replace(
             self,
@@ -137,6 +142,7 @@ class FunctionSource:
             until=end,
             definition=None,
             earlier_edits=(),
+            named=(self.named or {}) | named,
         )
 
     def variants(self) -> NoReturn:
@@ -197,6 +203,48 @@ class FunctionSource:
             counted.facts = source._with_call(counted.facts)
             return counted
         return source._with_origin(result, obstacle)
+
+    def simulation(self, variant: str | None) -> Simulation:
+        """Return the simulation that `run` would run, which sends no notifications."""
+        if variant is not None:
+            self.variants()
+        source = self.checked()
+        with notifying(is_allowed=False), source._surroundings():
+            sim = source.build()
+        if not isinstance(sim, Simulation):
+            raise TypeError(
+                f"{self.name} returned a value of type {type(sim).__name__}, so there is no "
+                "simulation to build. Return a Simulation, which is also a SimPy environment."
+            )
+        if sim._runs:
+            raise TypeError(
+                f"{self.name} already ran its simulation to t={sim.now:g} s. Return the simulation "
+                "without running it."
+            )
+        source._require_seed(sim)
+        sim._ending.is_silent = True
+        return sim
+
+    def warn_if_redefined(self) -> None:
+        """Warn if a rerun is about to use a function that the user has since replaced."""
+        names = redefinitions.redefined(self.named or {}, self.function, *self.arguments.values())
+        if names:
+            message = (
+                f"The definition of {', '.join(names)} has changed since the original run, but "
+                "this rerun still uses the old one. To use the new definition, start from "
+                f"{self._as_code()}"
+            )
+            warn_without_failing(printable(message))
+
+    def _as_code(self) -> str:
+        """Return the call that runs the current version of the function with these arguments."""
+        call = self.call
+        texts = {**call.arguments, **(call.literals or {})}
+        given = [f"{name!r}: {text}" for name, text in texts.items() if name not in call.defaults]
+        overrides = f"{{{', '.join(given)}}}" if given else None
+        options = {"overrides": overrides, "seed": self.seed, "until": self.until}
+        keywords = [f"{name}={value}" for name, value in options.items() if value is not None]
+        return f"lab.run({', '.join([redefinitions.expression_for(self.function), *keywords])})"
 
     def edits(self) -> tuple[str, ...]:
         """Return what has changed in the model since its run; see `Repeatable`."""
@@ -559,6 +607,8 @@ def _kept_by(sim: Simulation) -> Recording | Aggregates:
 
 def _copied(arguments: Setting) -> Setting:
     """Return a copy if that is possible: as in a worker, a run must not change later values."""
+    # SciPy's distributions refer to NumPy's global generator. A copy of it would not be seeded.
+    generator = vars(np.random.mtrand).get("_rand")  # noqa: TID251  (nothing is drawn)
     with suppress(TypeError):
-        return deepcopy(arguments)
+        return deepcopy(arguments, {id(generator): generator})
     return arguments

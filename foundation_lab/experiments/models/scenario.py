@@ -22,12 +22,11 @@ from foundation_lab.recording.objectives.declaring import Objective
 from foundation_lab.recording.objectives.stored import with_applied
 from foundation_lab.scenario.checks.volume import refuse_excessive_load, volumes
 from foundation_lab.scenario.documents.diagnostics import Place
-from foundation_lab.scenario.documents.document import Document, read_yaml
-from foundation_lab.scenario.load import complete_scenario, with_variant
+from foundation_lab.scenario.documents.document import Document
+from foundation_lab.scenario.load import complete_scenario, scenario_document, with_variant
 from foundation_lab.scenario.model import Scenario
-from foundation_lab.scenario.run import run_scenario
+from foundation_lab.scenario.run import run_scenario, watched_simulation
 from foundation_lab.scenario.sections.learned import LearnedSpec
-from foundation_lab.scenario.shipped import scenario_file
 from foundation_lab.scenario.what_if.changes import (
     as_asked,
     before_what_ifs,
@@ -36,7 +35,7 @@ from foundation_lab.scenario.what_if.changes import (
 )
 
 if TYPE_CHECKING:
-    from collections.abc import Sequence
+    from collections.abc import Mapping, Sequence
     from pathlib import Path
 
     from foundation_lab.alerting import Notifier
@@ -46,6 +45,7 @@ if TYPE_CHECKING:
     from foundation_lab.recording.recording import Recording
     from foundation_lab.recording.retention import Keep
     from foundation_lab.scenario.sections.sweep import SweepSpec
+    from foundation_lab.simulation.engine import Simulation
 
 
 @dataclass
@@ -99,7 +99,7 @@ def _with_work_times(factor: float, scenario: Scenario) -> Scenario:
 class ScenarioSource:
     """A scenario or its file, with the changes for all runs, as a `Source`; see `source_of`."""
 
-    scenario: str | Path | Scenario | LearnedModel
+    scenario: str | Path | Mapping[str, Any] | Document | Scenario | LearnedModel
     overrides: Overrides
     until: float | None = None
     keep: Keep | None = None
@@ -131,14 +131,29 @@ class ScenarioSource:
                 f"Scenario {scenario.name!r} keeps {scenario.keep} only, so there is no recording. "
                 "Use lab.aggregate, or set keep='events'."
             )
-        refuse_excessive_load(scenario)
-        scenario = with_what_ifs(scenario)  # one that was built in Python still has that section
-        for caution in cautions_of_one_run(scenario):
-            warn(caution)
+        scenario = _ready_to_run(scenario)
         options["notifiers"] = options.get("notifiers") or self.notifiers
         run = run_scenario(scenario, scenario.horizon, keep=keep, may_end_early=True, **options)
         run.facts = with_applied(run.facts, self.objectives)
         return run
+
+    def simulation(self, variant: str | None) -> Simulation:
+        """Return the simulation that `run` would run."""
+        return watched_simulation(_ready_to_run(self._of_one_run(variant)), self.notifiers)
+
+    def changed(
+        self, overrides: Overrides, until: float | None, seed: int | None, keep: Keep | None
+    ) -> ScenarioSource:
+        """Return the scenario, as it was first read, with further changes."""
+        is_loaded = isinstance(self.scenario, Scenario) or hasattr(self.scenario, "scenario")
+        return replace(
+            self,
+            scenario=self.scenario if is_loaded else self._document,
+            overrides=override_texts(self.overrides) + override_texts(overrides),
+            until=self.until if until is None else until,
+            seed=self.seed if seed is None else seed,
+            keep=keep or self.keep,
+        )
 
     @cached_property
     def baseline(self) -> Scenario:
@@ -248,12 +263,23 @@ class ScenarioSource:
     def _document(self) -> Document:
         if isinstance(self.scenario, Scenario):
             return _document_of(as_asked(self.scenario))
-        return read_yaml(scenario_file(cast("str | Path", self.scenario)))
+        if isinstance(self.scenario, Document):
+            return self.scenario
+        return scenario_document(cast("str | Path | Mapping[str, Any]", self.scenario))
 
     def _declared_values(self, path: str) -> list[str]:
         block = self.baseline.sweep
         values = () if block is None else block.vary.get(path, ())
         return [as_yaml(value) for value in values]
+
+
+def _ready_to_run(scenario: Scenario) -> Scenario:
+    """Check the load of a single run, warn of its cautions, and apply its what-ifs."""
+    refuse_excessive_load(scenario)
+    scenario = with_what_ifs(scenario)  # one that was built in Python still has that section
+    for caution in cautions_of_one_run(scenario):
+        warn(caution)
+    return scenario
 
 
 def _as_json(scenario: Scenario) -> str:

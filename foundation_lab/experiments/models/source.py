@@ -8,15 +8,14 @@ first use.
 
 from __future__ import annotations
 
-import os
 from contextlib import suppress
-from dataclasses import replace
+from dataclasses import dataclass, replace
 from os import PathLike
 from typing import TYPE_CHECKING, Any, Protocol, TypeAlias
 
 import simpy
 
-from foundation_lab.errors import InvalidFile, SimulationFailed, warn
+from foundation_lab.errors import SimulationFailed, warn
 from foundation_lab.experiments.models import stored
 from foundation_lab.experiments.models.dates import may_depend_on_the_date
 from foundation_lab.experiments.models.files import function_at, reference_in
@@ -29,11 +28,12 @@ from foundation_lab.recording.objectives.declaring import Objective
 from foundation_lab.recording.objectives.stored import applied_to
 from foundation_lab.recording.origin import model_of
 from foundation_lab.recording.recording import Recording, opened
+from foundation_lab.scenario.inline import is_inline
 from foundation_lab.simulation.engine import Simulation
 from foundation_lab.simulation.overrides import warn_of_ignored_overrides
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Sequence
+    from collections.abc import Callable, Mapping, Sequence
     from datetime import timedelta
     from pathlib import Path
 
@@ -47,8 +47,11 @@ if TYPE_CHECKING:
     from foundation_lab.scenario.run import RecordedScenario
     from foundation_lab.scenario.sections.sweep import SweepSpec
 
-Runnable: TypeAlias = "str | Path | Scenario | LearnedModel | Callable[..., Any] | Recording"
-"""A scenario, its file or name, a learned model, a model function, or a recording of any."""
+Runnable: TypeAlias = (
+    "str | Path | Mapping[str, Any] | Scenario | LearnedModel | Callable[..., Any] | Recording"
+    " | Prepared"
+)
+"""A scenario (also its file, name, dict or text), a learned model, a function, or a recording."""
 
 ModelFunction: TypeAlias = "Callable[..., Any] | str | Path"
 """A model function, or its place, such as ``model.py:shop``."""
@@ -88,6 +91,21 @@ class Source(Protocol):
     def run(self, keep: Keep, variant: str | None, **options: Any) -> Recording | Aggregates:
         """Make one run in this process; `lab.run` describes the options."""
 
+    def simulation(self, variant: str | None) -> Simulation:
+        """Return the simulation that `run` would run, which sends no notifications."""
+
+    def changed(
+        self, overrides: Overrides, until: float | None, seed: int | None, keep: Keep | None
+    ) -> Source:
+        """Return the model with further changes."""
+
+
+@dataclass(frozen=True)
+class Prepared:
+    """A source that already has its overrides and end time. One verb passes it to another."""
+
+    source: Source
+
 
 def source_of(
     given: Runnable,
@@ -106,6 +124,8 @@ def source_of(
         TypeError: `given` is not a model.
     """
     end = None if until is None else seconds(until, "until")
+    if isinstance(given, Prepared):
+        return given.source.changed((), None, None, keep)
     given = resolved(given)
     if callable(given):
         return FunctionSource(given).changed(overrides, end, seed, keep)
@@ -113,7 +133,9 @@ def source_of(
     objectives = applied_to(given.facts) if isinstance(given, Recording) else ()
     if isinstance(recorded, FunctionSource):
         warn_of_edits(recorded)
-        return replace(recorded.changed(overrides, end, seed, keep), objectives=objectives)
+        source = recorded.changed(overrides, end, seed, keep)
+        source.warn_if_redefined()
+        return replace(source, objectives=objectives)
 
     warn_of_ignored_overrides(overrides, seed=seed, horizon=end)
 
@@ -125,7 +147,7 @@ def source_of(
             recorded.scenario(), overrides, end, keep, seed, recorded.notifiers(), objectives
         )
     is_learned = callable(getattr(given, "scenario", None))  # its class is slow to load
-    if not (is_learned or isinstance(given, str | PathLike | Scenario)):
+    if not (is_learned or is_inline(given) or isinstance(given, str | PathLike | Scenario)):
         raise TypeError(
             f"Cannot use an object of type {type(given).__name__} as a model here. {_remedy(given)}"
         )
@@ -134,11 +156,8 @@ def source_of(
 
 def resolved(given: Runnable) -> Runnable:
     """Return the function at ``file.py:name``, the recording in a folder, or else the argument."""
-    if not isinstance(given, str | PathLike):
+    if is_inline(given) or not isinstance(given, str | PathLike):
         return given
-    if "\n" in str(given).strip() and not os.path.exists(given):  # noqa: PTH110  (`Path.exists` may raise)
-        # The text is not quoted, as it may contain secrets.
-        raise InvalidFile("Expected a path, got multi-line text. Save it as a .yaml file first.")
     if reference := reference_in(given):
         return function_at(reference)
     if str(given).endswith(".py"):
@@ -177,7 +196,7 @@ def function_of(model: ModelFunction) -> Callable[..., Any]:
 def with_function(run: Any, model: ModelFunction, overrides: Overrides = ()) -> Recording:
     """Return a recording, or the one in a folder, that stands for a function; see `lab.load`."""
     is_model = reference_in(run) or not isinstance(run, str | PathLike | Recording)
-    if is_model:
+    if is_model or is_inline(run):
         raise TypeError(
             "The second argument (model) applies only when rerunning a saved run. Pass the "
             "end time as until=..., and parameters as overrides={'model': value}."
@@ -210,6 +229,12 @@ def warn_of_edits(model: Repeatable) -> None:
         )
 
 
+def warn_if_redefined(model: Repeatable | Source) -> None:
+    """Warn if a model is a function whose name now refers to different code."""
+    if isinstance(model, FunctionSource):
+        model.warn_if_redefined()
+
+
 def _recorded_model(recording: Recording) -> FunctionSource | RecordedScenario:
     model, facts = model_of(recording), recording.facts
     if isinstance(model, FunctionSource):
@@ -235,4 +260,4 @@ def _remedy(given: object) -> str:
             "Pass the function that builds it, or build and run the SimPy model inside 'with "
             "lab.record() as runs:'."
         )
-    return "Pass a simulation, a function, a recording, or a scenario (an object, path or name)."
+    return "Pass a simulation, a function, a recording, or a scenario (a path, name, dict or text)."

@@ -16,6 +16,7 @@ from foundation_lab.errors import InvalidRecording
 from foundation_lab.experiments.arguments import literal
 from foundation_lab.experiments.models import parameters
 from foundation_lab.experiments.models.function import FunctionSource
+from foundation_lab.experiments.models.redefinitions import definitions_of
 from foundation_lab.experiments.settings import Setting, printable
 from foundation_lab.recording.difference import is_repeat
 from foundation_lab.recording.origin import made_by, model_of
@@ -70,7 +71,8 @@ def source_of_call(
         if not (name in call.defaults and is_default(name))
     }
     arguments |= {name: supplied[name] for name in needed}
-    source = FunctionSource(function, arguments, call.seed, call.until).checked()
+    named = definitions_of(function, *arguments.values())
+    source = FunctionSource(function, arguments, call.seed, call.until, named=named).checked()
     if call.default_seed not in {None, source.effective_seed}:
         return replace(source, seed=call.default_seed)
     return source

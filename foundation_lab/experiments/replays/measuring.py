@@ -2,26 +2,39 @@
 
 from __future__ import annotations
 
+from collections.abc import Mapping
 from pathlib import Path
+from typing import Any, cast
 
 from foundation_lab._interface.suggestions import explains_keywords
 from foundation_lab.analytics.replays.episodes import Episode
 from foundation_lab.errors import warn
-from foundation_lab.experiments.models.source import ModelFunction, with_function
+from foundation_lab.experiments.models.source import (
+    ModelFunction,
+    source_of,
+    warn_if_redefined,
+    with_function,
+)
 from foundation_lab.experiments.replays.counterfactuals import (
     counterfactual_without,
     model_for_counterfactuals,
 )
+from foundation_lab.output.reservation import whole_or_interrupted
 from foundation_lab.recording.recording import Recording, opened
 from foundation_lab.recording.work.kinds import DERIVED, work_named
 from foundation_lab.reporting.impact.effect import Effect
 from foundation_lab.reporting.impact.result import Impact
+from foundation_lab.scenario.inline import is_inline
+from foundation_lab.scenario.shipped import is_scenario_file
 from foundation_lab.summary.faults import Counterfactual, FaultEffects, Finding
 
 
 @explains_keywords
 def impact(
-    run: Recording | str | Path, model: ModelFunction | None = None, *, work: str | None = None
+    run: Recording | str | Path | Mapping[str, Any],
+    model: ModelFunction | None = None,
+    *,
+    work: str | None = None,
 ) -> Impact:
     """Measure the effect of each injected fault by rerunning the model without it.
 
@@ -35,6 +48,7 @@ def impact(
 
     Args:
         run: The recording of a scenario or model function, or the directory where it is saved.
+            A scenario's file, name, dict or text is run first.
         model: The model function that produced a saved recording. See `lab.load`.
         work: Kind of work to measure, such as ``"requests"`` or ``"sessions"``. Defaults to all
             kinds, including end-to-end streams, which cannot be selected on their own.
@@ -63,11 +77,7 @@ def impact(
         >>> effects.frame.select("kind", "service", "recovered", "extra_failures").row(0)
         ('outage', 'db', 30.0, 20)
     """
-    run = opened(run) if model is None else with_function(run, model)
-    if not isinstance(run, Recording):
-        raise TypeError(
-            f"impact() expects a recording, got {type(run).__name__}. Use lab.impact(lab.run(...))."
-        )
+    run = _recording_of(run) if model is None else with_function(run, model)
     if work is not None:
         work = work_named(run, work).kind.name  # refuses an unknown name
         if work in DERIVED:
@@ -75,7 +85,7 @@ def impact(
                 f"impact() cannot measure {work} separately. Omit `work`: {work} are included "
                 "automatically if they show degradation that the other streams do not."
             )
-    model_for_counterfactuals(run)  # refuses a run that cannot be repeated
+    warn_if_redefined(model_for_counterfactuals(run))  # refuses a run that cannot be repeated
     measured = FaultEffects(run, work)
     if not measured.faults:
         return Impact(run, ())
@@ -110,6 +120,19 @@ def impact(
             UserWarning,
         )
     return Impact(run, effects, episodes, caution)
+
+
+def _recording_of(given: Any) -> Recording:
+    """Open a recording, or run a scenario."""
+    if is_inline(given) or (isinstance(given, str | Path) and is_scenario_file(given)):
+        with whole_or_interrupted():
+            return cast("Recording", source_of(given).run("events", None))
+    run = opened(given)
+    if not isinstance(run, Recording):
+        raise TypeError(
+            f"impact() expects a recording, got {type(run).__name__}. Use lab.impact(lab.run(...))."
+        )
+    return run
 
 
 def _effect(

@@ -49,4 +49,5 @@ def _seed_and_model(run: Recording) -> tuple[int, Callable[[int], Recording]]:
             f"The model has changed since this run was made ({', '.join(edits)}), so other seeds "
             "would not be comparable. Run the model again, and analyse the new run."
         )
+    function.warn_if_redefined()
     return function.effective_seed, lambda seed: replace(function, seed=seed).repeat(is_muted=True)

@@ -74,6 +74,19 @@ def digests_of_parts(function: Any, arguments: dict[str, Any]) -> dict[Part, byt
     return hasher.digests | {Part("os.environ"): hasher.digest(graph.found.environment)}
 
 
+def digest_of_definition(definition: object) -> bytes:
+    """Return the digest of a function or class, without the global variables that it uses."""
+    content = _members(definition) if isinstance(definition, type) else definition
+    with ignoring_warnings():
+        return _PartHasher(_Graph(package_of(definition))).digest(content)
+
+
+def closure_of(function: FunctionType) -> dict[str, Any]:
+    """Return the values of a function's closure variables by name."""
+    contents = map(_content, function.__closure__ or ())
+    return dict(zip(function.__code__.co_freevars, contents, strict=True))
+
+
 class _PartHasher(_Hasher):
     """Hashes functions and classes by their content, whichever variables hold them now."""
 
@@ -109,7 +122,7 @@ class _PartHasher(_Hasher):
             # A dict or a list among them may be a cache, which must not hide edits of the code.
             mutable = [each for each in defaults if type(each).__hash__ is None]
             fixed = [each for each in defaults if type(each).__hash__ is not None]
-            return [value.__code__, fixed], _closure_of(value) | vars(value) | {"defaults": mutable}
+            return [value.__code__, fixed], closure_of(value) | vars(value) | {"defaults": mutable}
         if kind is partial:
             return value.args, {"func": value.func, **value.keywords}
         if kind is MethodType:
@@ -137,7 +150,7 @@ class _PartHasher(_Hasher):
 
     def _follow(self, function: FunctionType) -> None:
         super()._follow(function)
-        closure = _closure_of(function)
+        closure = closure_of(function)
         for name in _filled_variables(function.__code__):
             value = closure.get(name, function.__globals__.get(name))
             if type(value) in {*_DICTS, list, set, deque}:
@@ -165,11 +178,6 @@ class _PartHasher(_Hasher):
 
 def _is_name(key: object) -> bool:
     return type(key) is str and key.isidentifier()
-
-
-def _closure_of(function: FunctionType) -> dict[str, Any]:
-    contents = map(_content, function.__closure__ or ())
-    return dict(zip(function.__code__.co_freevars, contents, strict=True))
 
 
 @lru_cache(maxsize=1024)

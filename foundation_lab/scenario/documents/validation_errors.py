@@ -104,6 +104,9 @@ def _findings(error: ErrorDetails, data: Data, schema: dict[str, Any]) -> Iterat
             keys = tuple(known_keys(schema, path, data))
             hint = "write `key: value` pairs with the keys below" if keys else ""
             found = replace(found, hint=hint, known=keys)
+        if found.expected == "a mapping" and path[:1] == ("notifiers",):
+            # A URL or token was probably written in place of the reference to it.
+            found = replace(found, value="***")
         yield found
 
 

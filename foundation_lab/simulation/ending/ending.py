@@ -45,6 +45,7 @@ class Ending:
         unsent: The callbacks that send the pending alerts of each open watch.
         defects: The defects that `conclude` has found.
         is_drained: Whether the simulation has been drained; see `drain`.
+        is_silent: Whether its watches never send their alerts, whoever runs it.
         plausibility: The checks whose findings are cautions rather than defects.
         foreign_use: The check for components of other simulations.
     """
@@ -56,6 +57,7 @@ class Ending:
         self.unsent: list[Callable[[], None]] = []
         self.defects: tuple[Defect, ...] = ()
         self.is_drained = False
+        self.is_silent = False
         self.plausibility = Plausibility(sim)
         self.foreign_use = ForeignUse(sim)
         self._sim = sim
@@ -67,7 +69,7 @@ class Ending:
     @property
     def may_notify(self) -> bool:
         """Whether watches may send their alerts now; ``notify=False`` forbids that."""
-        return may_notify()
+        return may_notify() and not self.is_silent
 
     @property
     def is_managed(self) -> bool:
