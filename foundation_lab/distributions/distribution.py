@@ -7,7 +7,7 @@ in seconds.
 from __future__ import annotations
 
 import math
-from typing import TYPE_CHECKING, Protocol, TypeAlias, cast
+from typing import TYPE_CHECKING, Any, Protocol, TypeAlias, cast
 
 import msgspec
 
@@ -273,7 +273,7 @@ def as_distribution(duration: float | Distribution, name: str = "duration") -> D
     if (seconds := as_seconds(duration)) is not None:
         return Constant(float(positive(name, seconds, zero=True)))
     if not isinstance(duration, msgspec.Struct) and is_scipy(duration):  # ours skip the search
-        return from_scipy(duration, name)
+        return from_scipy(cast("Any", duration), name)
     if isinstance(duration, type) or not hasattr(duration, "sample"):
         message = (
             f"{name}={duration!r} is invalid. "
