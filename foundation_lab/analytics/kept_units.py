@@ -39,12 +39,16 @@ class Units(NamedTuple):
     kinds: Mapping[str, str | Sequence[str]]
     key: str | None = None
 
+    def kinds_of(self, frame: pl.DataFrame) -> dict[str, list[str]]:
+        """Return the kind of each cell, for the columns of a derived frame where it is certain."""
+        if max(rows.height * rows.width for rows in (frame, self.rows)) > _MOST_CELLS:
+            return {}
+        found = {name: _kinds_of_cells(frame, name, self) for name in frame.columns}
+        return {name: kinds for name, kinds in found.items() if kinds}
+
     def card_of(self, frame: pl.DataFrame, most_rows: int | None = None) -> Card | None:
         """Return a frame derived from the result, with its units; ``None`` if none is certain."""
-        if max(rows.height * rows.width for rows in (frame, self.rows)) > _MOST_CELLS:
-            return None
-        found = {name: _kinds_of_cells(frame, name, self) for name in frame.columns}
-        known = {name: kinds for name, kinds in found.items() if kinds}
+        known = self.kinds_of(frame)
         if not known:
             return None
         uniform = {name: kinds[0] for name, kinds in known.items() if len(set(kinds)) == 1}

@@ -89,7 +89,7 @@ def _audit(
     if not found.files:
         refuse(f"No Python files found in {', '.join(map(str, paths))}.")
     if page is not None:
-        _write_page(page, pages.html(found))
+        _write_page(page, pages.html(found), pages.markdown(found))
     if as_json:
         print_json(found.document())
     elif as_markdown:
@@ -104,13 +104,13 @@ def _audit(
         raise typer.Exit(MISSED)
 
 
-def _write_page(page: Path, text: str) -> None:
+def _write_page(page: Path, html: str, markdown: str) -> None:
     from foundation_lab.output.ownership import AUDIT
     from foundation_lab.output.pages import write_page
     from foundation_lab.output.reservation import reserved
 
     with reserved(page, AUDIT) as output, warnings_said():
-        write_page(output, lambda: text)
+        write_page(output, lambda: html, markdown=lambda: markdown)
 
 
 def _fix(paths: list[Path], *, write: bool) -> None:

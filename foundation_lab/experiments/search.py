@@ -53,6 +53,7 @@ from foundation_lab.recording.aggregates.intervals import Interval
 from foundation_lab.summary.indicators.waiters import too_few_granted
 
 if TYPE_CHECKING:
+    from foundation_lab.presentation.card import Card
     from foundation_lab.reporting.drawing.chart import Chart
 
 FIRST_RUNS: Final = 5
@@ -128,7 +129,7 @@ class Found(Result):
         return self._has_answer
 
     def __repr__(self) -> str:
-        return tables.of_search(self).text()
+        return self._card.text()
 
     @property
     def frame(self) -> pl.DataFrame:
@@ -182,7 +183,11 @@ class Found(Result):
         return [*map(printable, remarks), *self._cautions_on_answer()]
 
     def _repr_html_(self) -> str:
-        return tables.of_search(self).html()
+        return self._card.html()
+
+    @property
+    def _card(self) -> Card:
+        return tables.of_search(self)
 
     def _chart(self, *metrics: str, **options: Any) -> Chart:
         """Return the chart that `lab.plot` draws."""

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import os
 import re
+import zlib
 from collections.abc import Callable, Collection, Iterable
 from datetime import UTC, datetime
 from functools import partial
@@ -31,6 +32,8 @@ DOCUMENT_DATE: Final = datetime(2000, 1, 1, tzinfo=UTC)
 REPORT_AUTHOR: Final = "foundation-lab"
 PDF_MARK: Final = b"% foundation-lab\n"
 """A comment at the end of a PDF file. A program that edits the file removes or buries it."""
+
+_MARKDOWN_MARK: Final = b"<!-- foundation-lab report "
 
 SEARCHED_BYTES: Final = 16_000_000
 """The number of bytes of a page that are searched for its mark, which may follow plotly.js."""
@@ -132,7 +135,20 @@ def _no_page(file: Path, what: str, mark: bytes) -> str | None:
         text = opened.read(SEARCHED_BYTES)
     is_page = text[:5].lower() in {b"<!doc", b"<html"} and mark in text
     is_document = _is_unedited_pdf(file, text) or _is_unedited_workbook(file, text)
-    return None if is_page or is_document or not text else objection
+    return None if is_page or is_document or _is_unedited_markdown(text) or not text else objection
+
+
+def with_checksum(markdown: bytes) -> bytes:
+    """Return a Markdown report with a last line that marks it as ours.
+
+    A fixed mark would not do, because reports are pasted into files such as a README.
+    """
+    return b"%s%s%08x -->\n" % (markdown, _MARKDOWN_MARK, zlib.crc32(markdown))
+
+
+def _is_unedited_markdown(content: bytes) -> bool:
+    text = content.replace(b"\r\n", b"\n")  # Git converts line ends on Windows
+    return text == with_checksum(text.rpartition(_MARKDOWN_MARK)[0])
 
 
 def _is_unedited_pdf(file: Path, beginning: bytes) -> bool:
@@ -148,7 +164,6 @@ def _is_unedited_workbook(file: Path, beginning: bytes) -> bool:
     if not beginning.startswith(b"PK"):
         return False
     import zipfile  # noqa: PLC0415  (rarely needed)
-    import zlib  # noqa: PLC0415
 
     try:
         with zipfile.ZipFile(file) as archive, archive.open("docProps/core.xml") as part:

@@ -6,7 +6,8 @@ import warnings
 from pathlib import Path
 from typing import TYPE_CHECKING, Final
 
-from foundation_lab.errors import MissingExtra
+from foundation_lab.errors import FoundationLabError
+from foundation_lab.output.ownership import with_checksum
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -17,6 +18,7 @@ FOLDED: Final = '<details class="appendix">'
 """The start of a part that is folded on the screen, and open on paper."""
 
 _OF_PAGES: Final = frozenset({".html", ".htm", ""})
+_OF_MARKDOWN: Final = frozenset({".md", ".markdown"})
 _PACKAGE: Final = str(Path(__file__).parents[1])
 
 
@@ -24,17 +26,28 @@ class WrittenAsHtml(UserWarning):
     """A file holds HTML although its ending names another format; the message has the remedy."""
 
 
-def write_page(
-    output: Output, page: Callable[[], str], workbook: Callable[[], bytes] | None = None
-) -> None:
-    """Write a page as HTML, as PDF or as its workbook; if that is impossible, as HTML.
+class UnsupportedFormat(FoundationLabError, ValueError):
+    """A page, such as a single figure, has no workbook or no Markdown."""
 
-    An earlier PDF is kept instead, since HTML under its name would be of less use.
+
+def write_page(
+    output: Output,
+    page: Callable[[], str],
+    workbook: Callable[[], bytes] | None = None,
+    markdown: Callable[[], str] | None = None,
+) -> None:
+    """Write a page as HTML, as PDF, as its workbook or as its Markdown.
+
+    An unknown ending, or a PDF that cannot be printed, gets HTML. An earlier PDF is kept instead,
+    since HTML under its name would be of less use.
+
+    Raises:
+        UnsupportedFormat: The ending names a workbook or Markdown, and the page has none.
 
     Warns:
         WrittenAsHtml: The file is not what its ending says, or is still the earlier PDF.
     """
-    content, reason = _content(output, page, workbook)
+    content, reason = _content(output, page, workbook, markdown)
     if reason is not None and _is_pdf(output.path):
         problem = "was not written and still contains the previous PDF"
     else:
@@ -54,23 +67,28 @@ def _is_pdf(path: Path) -> bool:
 
 
 def _content(
-    output: Output, page: Callable[[], str], workbook: Callable[[], bytes] | None
+    output: Output,
+    page: Callable[[], str],
+    workbook: Callable[[], bytes] | None,
+    markdown: Callable[[], str] | None,
 ) -> tuple[bytes, str | None]:
     """Return the bytes of the file and, if they are HTML against its ending, the reason."""
     ending = output.path.suffix.lower()
     if ending == ".xlsx" and workbook is not None:
-        try:
-            return workbook(), None
-        except MissingExtra as error:
-            return _encoded(page()), str(error).replace("This feature", "Excel output", 1)
+        return workbook(), None
+    if ending in _OF_MARKDOWN and markdown is not None:
+        return with_checksum(_encoded(f"{markdown().rstrip()}\n\n")), None
+    writers = {".html": page, ".pdf": page, ".xlsx": workbook, ".md": markdown}
+    *endings, last = (name for name, writer in writers.items() if writer is not None)
+    remedy = f"Use a file name that ends in {', '.join(endings)} or {last}."
+    if ending in {".xlsx", *_OF_MARKDOWN}:
+        problem = f"Cannot write {output.path}, because this page is not available as {ending}."
+        raise UnsupportedFormat(f"{problem} {remedy}")
     text = page()
     if ending in _OF_PAGES:
         return _encoded(text), None
     if ending != ".pdf":
-        endings = ".html or .pdf" if workbook is None else ".html, .pdf or .xlsx"
-        return _encoded(
-            text
-        ), f"{ending} output is not supported. Use a file name that ends in {endings}."
+        return _encoded(text), f"{ending} output is not supported. {remedy}"
     from foundation_lab.output import browser  # noqa: PLC0415  (rarely needed)
 
     try:

@@ -6,6 +6,7 @@ Start with `card`.
 - `prose`: marks up names and advice within sentences.
 - `table`: lays out formatted cells.
 - `markup`: HTML fragments.
+- `markdown`: the same for Markdown, including all escaping.
 - `cells`: renders a whole dataframe or a single sentence.
 - `titled_tables`: renders several tables with their notes.
 """

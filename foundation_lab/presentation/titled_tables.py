@@ -40,10 +40,14 @@ class Table(NamedTuple):
         return TextTable(self.headings, rows, set(filter(self.is_right_aligned, self.headings)))
 
     def html(self) -> str:
-        """Return the title and the first rows for a notebook."""
+        """Return the `card` for a notebook."""
+        return self.card().html()
+
+    def card(self) -> Card:
+        """Return the title and the first rows."""
         shown, others = self._replace(rows=self.rows[:MOST_ROWS]), len(self.rows[MOST_ROWS:])
         footer = [f"not shown: {count_text(others, 'further row')}"] if others else []
-        return Card(self.title, shown.layout(), footer).html()
+        return Card(self.title, shown.layout(), footer)
 
 
 class Tables(NamedTuple):

@@ -3,8 +3,9 @@
 `AggregateSummary` is a reduced summary for runs that kept aggregates instead of events. Charts are
 in `foundation_lab.reporting.charts`, which imports plotly, so import it only where it is needed.
 
-Start with `report`, which assembles the page from the summary, views and charts.
+Start with `report`, which picks a document for a subject and a file format.
 
+- `documents`: the pages, workbooks and Markdown of reports.
 - `key_findings`: the findings at the top of a report.
 - `impact`: the effects of faults.
 - `views`: interactive views.

@@ -76,7 +76,7 @@ def export(
         FileExistsError: The folder exists and `force` is not set, it contains files that are not
             part of an export, or another process is writing it.
         OSError: The folder cannot be written; `DiskFull` if the disk is full.
-        MissingExtra: ``xlsx`` requires the extra ``excel``, which is not installed.
+        MissingExtra: ``xlsx`` requires XlsxWriter, which is not installed.
 
     Examples:
         >>> from tempfile import TemporaryDirectory

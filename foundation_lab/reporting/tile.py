@@ -5,6 +5,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, NamedTuple
 
 from foundation_lab.formatting import count_text
+from foundation_lab.presentation.values import COUNT
 from foundation_lab.recording.work.kinds import REQUESTS
 from foundation_lab.telemetry.events import fault
 
@@ -14,12 +15,17 @@ if TYPE_CHECKING:
 
 
 class Tile(NamedTuple):
-    """A key metric, with its heading above and a line of detail below."""
+    """A key metric, with its heading above and a line of detail below.
+
+    `value` is the displayed text. `number` and `unit` are the same measurement for a workbook.
+    """
 
     name: str
     value: str
     detail: str
     is_bad: bool = False
+    number: float | None = None
+    unit: str = COUNT
 
 
 def pooling(run: Recording, total: Total) -> str:

@@ -52,7 +52,11 @@ _STYLES: Final[dict[str, dict[str, Any]]] = {
 
 
 def workbook(
-    lists: Mapping[str, Sequence[tuple[str, Any]]], tables: Sequence[Table], *, is_report: bool
+    lists: Mapping[str, Sequence[tuple[str, Any]]],
+    tables: Sequence[Table],
+    *,
+    is_report: bool,
+    blank_nan: bool = False,
 ) -> bytes:
     """Return a workbook; the same content gives the same bytes.
 
@@ -60,12 +64,13 @@ def workbook(
         lists: The first sheets by name, each with headings and their values.
         tables: The further sheets.
         is_report: Whether a later report may replace the file, as long as nobody has edited it.
+        blank_nan: Whether NaN is an empty cell. Otherwise it is ``#NUM!``, which breaks formulas.
 
     Raises:
         MissingExtra: XlsxWriter is not installed.
     """
     try:
-        import xlsxwriter  # noqa: PLC0415  (an optional extra)
+        import xlsxwriter  # noqa: PLC0415  (the light installation lacks it)
     except ImportError as error:
         raise MissingExtra.of("xlsxwriter", "excel") from error
     content = io.BytesIO()  # XlsxWriter would hide errors of the disk in exceptions of its own
@@ -77,7 +82,7 @@ def workbook(
         for rows in lists.values():
             _write_list(book.add_worksheet(next(names)), rows, styles)
         for table in tables:
-            _write_table(book.add_worksheet(next(names)), table, styles)
+            _write_table(book.add_worksheet(next(names)), table, styles, blank_nan=blank_nan)
     return content.getvalue()
 
 
@@ -110,13 +115,15 @@ def _lines(text: str, width: int) -> int:
     return sum(max(math.ceil(len(line) / width), 1) for line in text.split("\n"))
 
 
-def _write_table(sheet: Any, table: Table, styles: dict[str, Any]) -> None:
+def _write_table(sheet: Any, table: Table, styles: dict[str, Any], *, blank_nan: bool) -> None:
     for place, column in enumerate(table.columns):
         unit = " (s)" if column.kind in ("seconds", "time") else ""
         _write_text(sheet, 0, place, f"{column.name}{unit}", styles["heading"])
         sheet.set_column(place, place, 28 if column.kind == "text" else 12)
     for row, values in enumerate(table.rows[:SHEET_ROWS], start=1):
         for place, (value, column) in enumerate(zip(values, table.columns, strict=True)):
+            if blank_nan and isinstance(value, float) and math.isnan(value):
+                continue
             kind = "date" if isinstance(value, date) else column.kind
             _write_cell(sheet, row, place, value, styles.get(kind))
     sheet.freeze_panes(1, 1)
@@ -126,7 +133,7 @@ def _write_cell(sheet: Any, row: int, place: int, value: Any, style: Any) -> Non
     """Write a value; a number or a date that Excel cannot hold becomes text."""
     if isinstance(value, bool):
         sheet.write_boolean(row, place, value, style)
-    elif isinstance(value, int | float | Decimal) and not _has_too_many_digits(value):
+    elif isinstance(value, int | float | Decimal) and not _is_beyond_excel(value):
         sheet.write_number(row, place, value, style)
     elif isinstance(value, date) and value.year >= _FIRST_YEAR:
         sheet.write_datetime(row, place, value, style)
@@ -134,12 +141,14 @@ def _write_cell(sheet: Any, row: int, place: int, value: Any, style: Any) -> Non
         _write_text(sheet, row, place, str(value), style)
 
 
-def _has_too_many_digits(number: float | Decimal) -> bool:
-    """Return whether Excel would round an exact number, such as an id."""
+def _is_beyond_excel(number: float | Decimal) -> bool:
+    """Return whether a number is infinite, or is exact, like an id, and would be rounded."""
+    if isinstance(number, float):
+        return math.isinf(number)
     if isinstance(number, Decimal):
         digits = "".join(map(str, number.as_tuple().digits))
         return len(digits.rstrip("0")) > _MOST_DIGITS
-    return isinstance(number, int) and abs(number) >= 10**_MOST_DIGITS
+    return abs(number) >= 10**_MOST_DIGITS
 
 
 def _write_text(sheet: Any, row: int, place: int, text: str, style: Any) -> None:

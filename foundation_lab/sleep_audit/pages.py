@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING
 from msgspec import structs
 
 from foundation_lab.formatting import count_text
+from foundation_lab.presentation.markdown import table_cell
 from foundation_lab.sleep_audit.finding import MEANINGS
 
 if TYPE_CHECKING:
@@ -232,10 +233,7 @@ def _table(title: str, words: tuple[str, ...], numbers: tuple[str, ...]) -> Tabl
 
 def _cell(text: str) -> str:
     """Escape text for one line of Markdown, also within tables."""
-    flat = " ".join(text.split())
-    for character in "\\`*_[]|":
-        flat = flat.replace(character, f"\\{character}")
-    return flat.replace("&", "&amp;").replace("<", "&lt;")
+    return table_cell(" ".join(text.split()))
 
 
 def _article(finding: Finding) -> str:

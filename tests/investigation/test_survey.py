@@ -12,6 +12,7 @@ from foundation_lab.investigation import survey
 from foundation_lab.learning import model
 from foundation_lab.recording.recording import Recording
 from foundation_lab.reporting import report
+from foundation_lab.reporting.documents import run_parts
 from foundation_lab.reporting.views import evidence
 
 TRACES, PER_SECOND = 12_000, 2
@@ -103,7 +104,7 @@ def test_the_report_loads_neither_times_nor_errors_of_all_inner_calls(monkeypatc
 
 
 def test_a_report_whose_requests_do_not_fit_is_that_of_a_sample(monkeypatch):
-    monkeypatch.setattr(report, "free_bytes", lambda: 4e6)
+    monkeypatch.setattr(run_parts, "free_bytes", lambda: 4e6)
     page = report.render(shop(INCIDENT))
     assert "This is a sample of 1 trace in 9." in page
     assert re.search(r"in the sample; about 2(\.0\d?)? per second in all", page)

@@ -3,6 +3,8 @@
 import html.parser
 import json
 
+from bs4 import BeautifulSoup
+from markdown_it import MarkdownIt
 from python_calamine import CalamineWorkbook
 
 ATTACK = "<script>alert(1)</script></script>\"'<!--&<img src=x onerror=alert(2)>"
@@ -33,6 +35,17 @@ class Page(html.parser.HTMLParser):
     def data(self, identity: str) -> object:
         places = [a.get("id") for tag, a in self.elements if tag == "script"]
         return json.loads(self.scripts[places.index(identity)])
+
+
+def rendered(markdown):
+    """Parse Markdown with GitHub's tables, in which raw HTML takes effect."""
+    parser = MarkdownIt("commonmark").enable(["table", "strikethrough"])
+    return BeautifulSoup(parser.render(markdown), "html.parser")
+
+
+def table_rows(page):
+    rows = page.select("tbody tr")
+    return [[cell.text.replace("\xa0", " ") for cell in row.select("td")] for row in rows]
 
 
 def sheets(path):

@@ -19,8 +19,8 @@ from foundation_lab.formatting import duration_text, share_text
 from foundation_lab.recording.recording import Recording
 from foundation_lab.recording.work.kinds import REQUESTS
 from foundation_lab.reporting import summarise, write_report
+from foundation_lab.reporting.documents.run_page import MAX_EMBEDDED, MAX_ROWS, render
 from foundation_lab.reporting.recording_charts.overview import Shown, overview
-from foundation_lab.reporting.report import MAX_EMBEDDED, MAX_ROWS, render
 from foundation_lab.reporting.views.view import in_script
 from foundation_lab.simulation.engine import Simulation
 from foundation_lab.telemetry import events as e

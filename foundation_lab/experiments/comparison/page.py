@@ -16,6 +16,7 @@ from foundation_lab.experiments.comparison.grid import grid_of
 from foundation_lab.experiments.comparison.parameters import varied
 from foundation_lab.experiments.comparison.plot import Options
 from foundation_lab.experiments.comparison.sliders import MOST_SETTINGS, SCRIPT, Sliders
+from foundation_lab.experiments.comparison.tables import metric_cards
 from foundation_lab.experiments.comparison.verdicts import (
     FINAL_SUCCESS,
     LARGE_DIFFERENCE,
@@ -28,12 +29,11 @@ from foundation_lab.experiments.forecasts.reliability import COLLAPSE_MEANS
 from foundation_lab.experiments.outcome import FINAL_WINDOWS, WINDOWS
 from foundation_lab.experiments.settings import VARIANT
 from foundation_lab.formatting import count_text, duration_text
-from foundation_lab.reporting.documents.cards import text_without_table
+from foundation_lab.reporting.documents.cards import figure_html, text_without_table
+from foundation_lab.reporting.documents.result_sheets import intervals_sheet, runs_sheet
 from foundation_lab.reporting.svg.elements import safe, stretched
-from foundation_lab.reporting.svg.page import picture
 from foundation_lab.reporting.svg.panels import area, legend
 from foundation_lab.reporting.svg.time_axis import Windows
-from foundation_lab.reporting.tables import table_of
 from foundation_lab.reporting.views.view import Opening, View
 
 if TYPE_CHECKING:
@@ -98,7 +98,7 @@ def comparison(
     parts, height = [], _OTHER_HEIGHT
     data, scripts = {}, []
     if plot is not None and (has_rows or is_report):
-        parts.append(f'<div class="figure">{picture(plot)}</div>')
+        parts.append(figure_html(plot))
         height += plot.height
     if grid is not None:
         sliders = Sliders(grid, results, columns, headings, client)
@@ -120,10 +120,17 @@ def comparison(
         height += _SENTENCE_HEIGHT
 
     summary = results.summary(*(metric.name for metric in results.metrics(*(tabulated or names))))
-    tables = [table_of(summary, "settings"), table_of(results.frame, "runs")]
+    sheets = {"settings": intervals_sheet(results, summary), "runs": runs_sheet(results)}
     card = card_of(results, main)
     card = card.without_advice() if is_report else card
-    opening = Opening(text_without_table(card), is_trouble(results, main), tables=tables, card=card)
+    opening = Opening(
+        text_without_table(card),
+        is_trouble(results, main),
+        tables=[sheet.table(name, numbers=False) for name, sheet in sheets.items()],
+        card=card,
+        numeric_tables=[sheet.table(name, numbers=True) for name, sheet in sheets.items()],
+        details=metric_cards(results, tabulated or names, summary),
+    )
     return View(title, "".join(parts), height, data, tuple(scripts), opening)
 
 

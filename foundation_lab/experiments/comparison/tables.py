@@ -60,9 +60,21 @@ def of_summary(results: Results, names: Sequence[str] = (), *, cli: bool = False
     return Detailed(card_of(results, findings(results, names), cli=cli), _details(results, names))
 
 
-def _details(results: Results, names: Sequence[str] = ()) -> Tables:
+def metric_cards(
+    results: Results, names: Sequence[str], summary: pl.DataFrame
+) -> list[tuple[str, Card]]:
+    """Return the table of each metric in a `Results.summary` by title, and then the notes."""
+    details = _details(results, names, summary)
+    cards = [(table.title, replace(table.card(), headline="")) for table in details.tables]
+    return [*cards, ("", Card("", footer=details.notes))]
+
+
+def _details(
+    results: Results, names: Sequence[str] = (), summary: pl.DataFrame | None = None
+) -> Tables:
     metrics = results.metrics(*names)
-    summary = results.summary(*(metric.name for metric in metrics))
+    if summary is None:
+        summary = results.summary(*(metric.name for metric in metrics))
     rows_of = {
         metric: summary.filter(metric=metric.name).to_dicts()
         for metric in (metrics if names or results.chosen else in_order(metrics, results))

@@ -2,17 +2,16 @@
 
 from __future__ import annotations
 
-import re
 from collections import Counter
 from typing import TYPE_CHECKING, Final
 from xml.etree import ElementTree as ET
 
 from foundation_lab.experiments.settings import printable
 from foundation_lab.output.ownership import GATE_MARK
+from foundation_lab.presentation.markdown import Code, blocks, code, code_block, inline, table
+from foundation_lab.presentation.table import Strong, TextTable
 
 if TYPE_CHECKING:
-    from collections.abc import Iterable
-
     from foundation_lab.experiments.gating.gate import Verdicts
 
 _NOT_IN_XML: Final = {0xFFFE: r"\ufffe", 0xFFFF: r"\uffff"}
@@ -20,22 +19,16 @@ _NOT_IN_XML: Final = {0xFFFE: r"\ufffe", 0xFFFF: r"\uffff"}
 
 
 def markdown(verdicts: Verdicts) -> str:
-    """Return a heading, a table of the objectives, and the errors and notes.
-
-    Names and errors are code, because escapes would not keep GitHub from making links and mentions.
-    """
-    blocks = [GATE_MARK, f"### {_code(verdicts.name)} {verdicts.conclusion}"]
-    for table in verdicts.tables().tables:
-        lines = [_row(table.headings), _row("---" for _ in table.headings)]
-        for row in table.rows:
-            verdict = row["verdict"] if row["verdict"] == "met" else f"**{row['verdict']}**"
-            marked = row | {"objective": _code(row["objective"]), "verdict": verdict}
-            lines.append(_row(marked.values()))
-        blocks.append("\n".join(lines))
-    if text := printable("\n".join([*verdicts.errors, *verdicts.notes])):
-        fence = "``" + _more_backticks_than_in(text)
-        blocks.append(f"{fence}text\n{text}\n{fence}")
-    return "\n\n".join(blocks) + "\n"
+    """Return a heading, a table of the objectives, and the errors and notes."""
+    parts = [GATE_MARK, f"### {code(verdicts.name)} {inline(verdicts.conclusion)}"]
+    for objectives in verdicts.tables().tables:
+        rows = []
+        for row in objectives.rows:
+            verdict = row["verdict"] if row["verdict"] == "met" else Strong(row["verdict"])
+            marked = row | {"objective": Code(row["objective"]), "verdict": verdict}
+            rows.append(list(marked.values()))
+        parts.append(table(TextTable(objectives.headings, rows)))
+    return blocks(*parts, code_block("\n".join([*verdicts.errors, *verdicts.notes]))) + "\n"
 
 
 def junit(verdicts: Verdicts) -> str:
@@ -65,23 +58,6 @@ def junit(verdicts: Verdicts) -> str:
     ET.indent(root)
     body = ET.tostring(root, encoding="unicode")
     return f'<?xml version="1.0" encoding="utf-8"?>\n{GATE_MARK}\n{body}\n'
-
-
-def _row(cells: Iterable[str]) -> str:
-    escaped = (cell.replace("|", r"\|") for cell in cells)  # also within code
-    return f"| {' | '.join(escaped)} |"
-
-
-def _code(text: str) -> str:
-    """Return a text as a code span of one line."""
-    line = printable(text).replace("\n", " ")
-    backticks = _more_backticks_than_in(line)
-    space = " " if "`" in line else ""
-    return f"{backticks}{space}{line}{space}{backticks}"
-
-
-def _more_backticks_than_in(text: str) -> str:
-    return "`" + max(re.findall("`+", text), default="")
 
 
 def _element(parent: ET.Element, tag: str, text: str = "", **attributes: str) -> ET.Element:

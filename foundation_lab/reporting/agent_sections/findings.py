@@ -21,6 +21,7 @@ from foundation_lab.analytics.calls.session_example import (
 from foundation_lab.analytics.metrics.table import KEY_TAILS, METRICS
 from foundation_lab.analytics.metrics.totals import measure_total
 from foundation_lab.formatting import count_text, duration_text
+from foundation_lab.presentation.values import SECONDS
 from foundation_lab.recording.recording import Recording
 from foundation_lab.recording.sessions.labels import ending_text, noun_for
 from foundation_lab.recording.sessions.table import TOO_LATE, later_ends, open_sessions, sessions_of
@@ -58,23 +59,27 @@ def key_figures(recording: Recording, summary: Summary) -> list[Tile]:
         detail += pooling(recording, total)
         if unannounced := lost_results(recording)["number"].n_unique():
             detail += f"; {unannounced:,} lost a message with the result"
-        value = f"{metrics.total - metrics.failed:,} of {metrics.total:,}"
-        figures.append(Tile(f"{noun.capitalize()}s completed", value, detail, metrics.failed > 0))
+        name, completed = f"{noun.capitalize()}s completed", metrics.total - metrics.failed
+        value = f"{completed:,} of {metrics.total:,}"
+        figures.append(Tile(name, value, detail, metrics.failed > 0, completed))
         if not (math.isnan(metrics.p50) or summary.requests.started):  # requests fill the row
             tails = ", ".join(
                 f"{METRICS[name].label} {duration_text(getattr(metrics, name))}"
                 for name in KEY_TAILS
             )
             detail = tails + latency_scope(recording, total)
-            figures.append(Tile("Median time to a result", duration_text(metrics.p50), detail))
+            name, value = "Median time to a result", duration_text(metrics.p50)
+            figures.append(Tile(name, value, detail, number=metrics.p50, unit=SECONDS))
     elif len(still_open := open_sessions(recording)):
         name = f"{noun_for(still_open['protocol'].unique()).capitalize()}s still open"
-        figures.append(Tile(name, f"{len(still_open):,}", "none ended", is_bad=True))
+        figures.append(
+            Tile(name, f"{len(still_open):,}", "none ended", is_bad=True, number=len(still_open))
+        )
     if sent := sum(each.sent for each in summary.protocols):
         lost = sum(each.lost for each in summary.protocols)
         late = sum(each.late for each in summary.protocols)
         detail = f"of {sent:,} sent" + (f"; {late:,} more came too late" if late else "")
-        figures.append(Tile("Agent messages lost", f"{lost:,}", detail))
+        figures.append(Tile("Agent messages lost", f"{lost:,}", detail, number=lost))
     return figures
 
 

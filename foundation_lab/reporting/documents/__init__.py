@@ -1,12 +1,12 @@
-"""The parts of a report that do not come from a recording's summary.
+"""The documents that `lab.report` writes. Start with `run_page` for runs, or else `subjects`.
 
-- `sections`: converts the user's text, tables and figures to HTML.
-- `foreign_html`: sanitises HTML from other libraries.
+- `run_page`, `run_workbook`, `run_markdown`: the report on a run, built from `run_parts`.
 - `patterns`: the findings of the four `lab` analyses.
 - `findings`: decides which findings go in the body, and which in the appendix.
 - `labels`: the titles and column headings of tables on a page.
-- `result_sheets`: sweeps, gates and searches as sheets of a workbook.
-- `error_budget`: the sheet on error budgets.
-- `comparison`: the page for `analytics.what_changed`.
-- `cards`: the report on a single analysis result.
+- `subjects`: the report on anything else, with `comparison` and `several_runs`.
+- `cards`: adapts the card of a result to a document.
+- `result_sheets`, `units`: results as sheets of a workbook.
+- `sections`: converts the user's text, tables and figures to each format.
+- `author_markdown`, `foreign_html`, `plotly_figures`: make these safe to embed.
 """

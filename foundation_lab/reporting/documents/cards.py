@@ -1,31 +1,40 @@
-"""Converts a `Card` for a workbook, and builds the report on a single analysis result."""
+"""Adapts the card and the chart of a result to a page or a workbook."""
 
 from __future__ import annotations
 
+from dataclasses import replace
 from typing import TYPE_CHECKING
 
 from foundation_lab.presentation.prose import plain, sentence
-from foundation_lab.reporting.result_plots.analysis_plots import analysis_chart
+from foundation_lab.presentation.table import TextTable
 from foundation_lab.reporting.svg.page import picture
-from foundation_lab.reporting.tables import Column, Table, table_of
-from foundation_lab.reporting.views.view import Opening, View
+from foundation_lab.reporting.tables import Column, Table
 
 if TYPE_CHECKING:
     from foundation_lab.analytics.explore.result import Analysis
     from foundation_lab.presentation.card import Card
+    from foundation_lab.reporting.drawing.chart import Chart
 
 
-def analysis_view(result: Analysis) -> View:
-    """Return the card of a result above its plot. Its workbook has the frame's exact values."""
-    card, chart = result._card.without_advice(), analysis_chart(result)
-    figure = f'<div class="figure">{picture(chart)}</div>' if chart.marks else ""
-    for_workbook = Opening(
-        "",
-        is_trouble=False,
-        reasons=[(chart.title, text_without_table(card))],
-        tables=[table_of(result.frame, chart.title.lower())],
-    )
-    return View(chart.title, card.html() + figure, chart.height, opening=for_workbook)
+def figure_html(chart: Chart) -> str:
+    """Return a chart for the body of a view, or an empty string if it has no data."""
+    return f'<div class="figure">{picture(chart)}</div>' if chart.marks else ""
+
+
+def without_table(result: Analysis) -> Card:
+    """Return the card of an analysis without advice, table, or a note on omitted rows."""
+    card = result._card.without_advice()
+    footer = [clause for clause in card.footer if clause != result._plot.truncation]
+    return replace(card, table=TextTable(), footer=footer)
+
+
+def first_rows(card: Card, most: int) -> Card:
+    """Return a card with its table truncated to `most` rows, which its footer then states."""
+    rows = card.table.rows
+    if len(rows) <= most:
+        return card
+    footer = [*card.footer, f"first {most} of {len(rows):,} rows"]
+    return replace(card, table=replace(card.table, rows=rows[:most]), footer=footer)
 
 
 def text_without_table(card: Card) -> str:

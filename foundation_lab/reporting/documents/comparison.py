@@ -3,14 +3,23 @@
 from __future__ import annotations
 
 from dataclasses import replace
+from typing import Final
 
+from foundation_lab.analytics.changes.changed_metrics import METRIC_OF_MEASURE
 from foundation_lab.analytics.changes.redaction import for_pages
 from foundation_lab.analytics.changes.result import Changes
+from foundation_lab.analytics.changes.wording import _unit as unit_of
+from foundation_lab.presentation.card import Card
 from foundation_lab.presentation.prose import plain, sentence, statement_of
+from foundation_lab.presentation.table import Strong, TextTable
+from foundation_lab.presentation.values import PER_SECOND, Formatter
+from foundation_lab.reporting.documents.cards import figure_html
+from foundation_lab.reporting.documents.result_sheets import Sheet
+from foundation_lab.reporting.documents.units import unit_of_name
 from foundation_lab.reporting.result_plots.change_plots import changes
-from foundation_lab.reporting.svg.page import picture
-from foundation_lab.reporting.tables import table_of
 from foundation_lab.reporting.views.view import Opening, View
+
+_SIDES: Final = ("before", "after")
 
 
 def comparison(result: Changes, title: str = "What changed?") -> View:
@@ -19,10 +28,11 @@ def comparison(result: Changes, title: str = "What changed?") -> View:
     result = replace(result, notes=tuple(sentence(statement_of(note)) for note in result.notes))
     chart = changes(result)
     evidence = [("Evidence", "\n".join(result.sentences))] if result.measures else []
-    tables = [table_of(result.table, "changes")]
-    body = f'<div class="figure">{picture(chart)}</div>' if chart.marks else ""
+    sheets = {"changes": _findings_sheet(result)}
     if result.of_streams and result.measures:
-        tables.append(table_of(result.streams, "streams"))
+        units = {name: unit_of_name(name) for name in result.streams.columns}
+        sheets["streams"] = Sheet(result.streams, units, _in_model_time(result))
+    numeric = sheets | {"metrics": metrics_sheet(result)}
     if card := result._card:
         card = card.without_advice()
         evidence = [("Caution", plain(sentence(text))) for text in card.cautions]
@@ -30,7 +40,45 @@ def comparison(result: Changes, title: str = "What changed?") -> View:
         plain(result.headline) if card else result.headline,
         is_trouble=bool(result.regressions or result.undecided),
         reasons=evidence,
-        tables=tables,
+        tables=[sheet.table(name, numbers=False) for name, sheet in sheets.items()],
         card=card,
+        numeric_tables=[sheet.table(name, numbers=True) for name, sheet in numeric.items()],
+        details=() if card else [("", Card("", _metrics_table(result)))],
     )
-    return View(title, body, chart.height, opening=opening)
+    return View(title, figure_html(chart), chart.height, opening=opening)
+
+
+def metrics_card(result: Changes) -> Card:
+    """Return the card of a comparison, also for real data, which otherwise prints as sentences."""
+    card = result._card or Card(result.headline, _metrics_table(result), cautions=result.cautions)
+    return card.without_advice()
+
+
+def metrics_sheet(result: Changes) -> Sheet:
+    """Return `Changes.frame` with its units."""
+    frame = result.frame
+    return Sheet(frame, {"after": tuple(map(_unit, frame["metric"]))}, _in_model_time(result))
+
+
+def _findings_sheet(result: Changes) -> Sheet:
+    units = [_unit(change.measure) for change in result.findings]
+    return Sheet(result.table, {"after": units}, _in_model_time(result))
+
+
+def _metrics_table(result: Changes) -> TextTable:
+    write, rows = Formatter(in_model_time=_in_model_time(result)), []
+    for row in result.frame.iter_rows(named=True):
+        before, after = (write.value(row[side], _unit(row["metric"])) for side in _SIDES)
+        after = Strong(after) if row["significant"] else after
+        rows.append([row["stream"], row["metric"], before, after])
+    return TextTable(["stream", "metric", *_SIDES], rows, _SIDES)
+
+
+def _unit(measure: str) -> str:
+    return PER_SECOND if measure == "begun" else unit_of(METRIC_OF_MEASURE.get(measure, measure))
+
+
+def _in_model_time(result: Changes) -> bool:
+    if result._overview is not None:
+        return result._overview.write.in_model_time
+    return any(change.in_model_time for change in result.overall)

@@ -19,29 +19,35 @@ from foundation_lab.analytics.metrics.streams import streams_of
 from foundation_lab.analytics.outcomes import Outcome
 
 if TYPE_CHECKING:
+    from foundation_lab.analytics.explore.result import Analysis
     from foundation_lab.presentation.card import Card
     from foundation_lab.recording.recording import Recording
     from foundation_lab.reporting.views.evidence import Evidence
 
 
 def patterns(evidence: Evidence) -> list[tuple[str, Card]]:
-    """Return a heading and a card for each analysis; none without latencies or SimPy entities."""
+    """Return the headings and cards of `analyses_of`."""
+    return [(heading, result._card) for heading, result in analyses_of(evidence)]
+
+
+def analyses_of(evidence: Evidence) -> list[tuple[str, Analysis]]:
+    """Return each analysis with its heading; none without latencies or SimPy entities."""
     if not (evidence.has_latencies or evidence.has_entities):
         return []
-    cards = [
-        ("Percentiles", evidence.analysis(api.percentiles)._card),
-        ("Trend", evidence.analysis(api.trends)._card),
+    results = [
+        ("Percentiles", evidence.analysis(api.percentiles)),
+        ("Trend", evidence.analysis(api.trends)),
         *_correlations(evidence),
     ]
     anomalies = evidence.analysis(api.anomalies)
     # The incidents of an import may also come from its logs and metrics.
     has_incidents = evidence.is_searched and len(evidence.periods)
     if anomalies.outcome == Outcome.FOUND or not has_incidents:
-        cards.append(("Anomalies", anomalies._card))
-    return cards
+        results.append(("Anomalies", anomalies))
+    return results
 
 
-def _correlations(evidence: Evidence) -> list[tuple[str, Card]]:
+def _correlations(evidence: Evidence) -> list[tuple[str, Analysis]]:
     """Correlate the whole run, or a part of one whose calls are too many to load.
 
     A sample of requests would not do, since it distorts queue lengths and counts of failures.
@@ -57,12 +63,13 @@ def _correlations(evidence: Evidence) -> list[tuple[str, Card]]:
     part = run.between(start, start + length)
     if not streams_of(part):
         return []
-    card = _correlated(part)
+    result = _correlated(part)
     scope = f"only {run.clock.period(start, start + length)} of this large run was correlated"
-    return [("Correlations", replace(card, cautions=(scope, *card.cautions)))]
+    card = replace(result._card, cautions=(scope, *result._card.cautions))
+    return [("Correlations", replace(result, _card=card))]
 
 
-def _correlated(run: Recording) -> Card:
+def _correlated(run: Recording) -> Analysis:
     # The names of metrics contain their labels, which a page may have to hide.
     examine = partial(correlations.examine, with_metrics=False)
-    return correlations.conclude(study_of("correlations", run, Query(), examine))._card
+    return correlations.conclude(study_of("correlations", run, Query(), examine))

@@ -1,42 +1,155 @@
-"""The numbers behind a sweep, a gate, a search or a similar result, as sheets of a workbook."""
+"""The numbers behind an analysis, a sweep, a gate or a similar result, as sheets of a workbook."""
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, Any, Final
+from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
 import polars as pl
 
+from foundation_lab.analytics.display import about_of
+from foundation_lab.analytics.explore.study import ROW_SLOPE, ROW_UNIT
+from foundation_lab.analytics.result_frame import units_of
+from foundation_lab.presentation.values import NUMBER, SECONDS, SHARE, TIME
+from foundation_lab.reporting.documents.units import (
+    SLOPE,
+    Units,
+    on_clock,
+    unit_of_kind,
+    unit_of_name,
+    unit_of_verdict,
+    with_units,
+)
 from foundation_lab.reporting.tables import Table, table_of
+from foundation_lab.telemetry.events.simpy import is_simpy_model
 
 if TYPE_CHECKING:
     from collections.abc import Callable
 
+    from foundation_lab.analytics.explore.result import Analysis
+    from foundation_lab.recording.recording import Recording
+
 _LONGEST_TITLE: Final = 21
 """With " intervals", this fills the 31 characters that Excel allows in a sheet's name."""
 
+_ESTIMATES: Final = ("estimate", "low", "high", "difference", "difference_low", "difference_high")
+_RANGES: Final = ("lowest", "highest", "range_low", "range_high")
 
-def sheets_of(result: object, title: str) -> list[Table]:
+
+class Sheet(NamedTuple):
+    """A dataframe, and the units that ``numbers=True`` adds to it."""
+
+    frame: pl.DataFrame
+    units: Units
+    in_model_time: bool = False
+
+    def table(self, name: str, *, numbers: bool) -> Table:
+        """Return the sheet for a workbook."""
+        table = table_of(self.frame, name)
+        return with_units(table, self.units, in_model_time=self.in_model_time) if numbers else table
+
+
+def sheets_of(result: object, title: str, *, numbers: bool = False) -> list[Table]:
     """Return the sheets of a result, named after its section; none for any other object."""
     kind = type(result)
-    if not kind.__module__.startswith("foundation_lab.") or kind.__name__ not in _FRAMES:
+    if not kind.__module__.startswith("foundation_lab.") or kind.__name__ not in _SHEETS:
         return []
-    (name, main), *details = _FRAMES[kind.__name__](result).items()
+    (name, main), *details = _SHEETS[kind.__name__](result).items()
     title = title or name
-    frames = {title: main} | {f"{title[:_LONGEST_TITLE]} {part}": frame for part, frame in details}
-    return [table_of(frame.fill_nan(None), name) for name, frame in frames.items() if len(frame)]
+    sheets = {title: main} | {f"{title[:_LONGEST_TITLE]} {part}": sheet for part, sheet in details}
+    return [
+        sheet._replace(frame=sheet.frame.fill_nan(None)).table(name, numbers=numbers)
+        for name, sheet in sheets.items()
+        if len(sheet.frame)
+    ]
 
 
-def _of_sweep(results: Any) -> dict[str, pl.DataFrame]:
+def analysis_sheet(result: Analysis) -> Sheet:
+    """Return the whole frame of an analysis, even if its card shows only some rows."""
+    data = result._plot
+    # A table of metrics keeps its layout even if all of its rows happen to share a unit.
+    is_uniform = len(set(data.units)) == 1 and "metric" not in dict(data.columns)
+    of_rows = {ROW_UNIT: data.units[0] if is_uniform else data.units, ROW_SLOPE: SLOPE}
+    units = {name: of_rows.get(unit, unit) for name, unit in data.columns}
+    if not data.scope.has_times:  # its positions are row numbers
+        units = {name: unit for name, unit in units.items() if unit not in (TIME, SLOPE)}
+    return Sheet(result.frame, units, data.scope.write.in_model_time)
+
+
+def frame_with_units(frame: Any, name: str) -> Table:
+    """Return any dataframe as a sheet, with the units that a notebook would show it with."""
+    table = table_of(frame, name)
+    if (about := about_of(frame)) is not None:
+        units = {column: unit_of_kind(kind) for column, kind in about.kinds.items()}
+        return with_units(table, units, in_model_time=about.in_model_time)
+    if (kept := units_of(frame)) is None:
+        return table
+    # A column with gaps does not know the unit of every row, so the fullest one comes last.
+    by_cell = sorted(kept.kinds_of(frame).items(), key=lambda entry: frame[entry[0]].count())
+    mixed = [kinds for _, kinds in by_cell if len(set(kinds)) > 1]
+    return with_units(
+        table,
+        {
+            column: tuple(map(unit_of_kind, mixed[-1]))
+            if len(set(kinds)) > 1
+            else unit_of_kind(kinds[0])
+            for column, kinds in by_cell
+        },
+    )
+
+
+def fault_sheet(table: pl.DataFrame, run: Recording) -> Sheet:
+    """Return `Impact.table` with its units."""
+    units = {name: unit_of_name(name.removeprefix("baseline_")) for name in table.columns}
+    units |= dict.fromkeys(("start", "end", "recovered_at"), TIME)
+    return Sheet(table, units, is_simpy_model(run.counts))
+
+
+def intervals_sheet(results: Any, summary: pl.DataFrame) -> Sheet:
+    """Return a `Results.summary` with its units."""
+    units = _by_metric(results, summary, *_ESTIMATES, *_RANGES)
+    return Sheet(summary, {**units, "met_low": SHARE, "met_high": SHARE})
+
+
+def runs_sheet(results: Any) -> Sheet:
+    """Return `Results.frame` with its units."""
+    frame: pl.DataFrame = results.frame
+    figures = frame.get_columns()[frame.columns.index("digest") + 1 :]
+    measured = [column.name for column in figures if column.dtype.is_numeric()]
+    return Sheet(frame, {name: _unit_of_metric(results, name) for name in measured})
+
+
+def _unit_of_metric(results: Any, name: str) -> str:
+    metric = results._metric(name)
+    if metric.unit:
+        return SECONDS if metric.unit == SECONDS else SHARE
+    if metric.is_measured or metric.kind == "events":  # a user's name says nothing about the unit
+        return NUMBER
+    in_model_time = any(is_simpy_model(outcome.events) for outcome in results._outcomes)
+    return on_clock(unit_of_name(name), in_model_time=in_model_time)
+
+
+def _by_metric(results: Any, frame: pl.DataFrame, *columns: str) -> Units:
+    """Return the units of columns whose values are in the unit of each row's `metric`."""
+    known = {name: _unit_of_metric(results, name) for name in frame["metric"].unique()}
+    return dict.fromkeys(columns, tuple(known[name] for name in frame["metric"]))
+
+
+def _of_sweep(results: Any) -> dict[str, Sheet]:
     """Return a row per setting with a column per metric, then the intervals and the runs."""
     summary: pl.DataFrame = results.summary(*(metric.name for metric in results.metrics()))
     by_metric = summary.partition_by("metric", maintain_order=True)
     parameters = summary.columns[: summary.columns.index("metric")]
-    columns = [rows[name] for rows in by_metric[:1] for name in parameters]
-    columns += [rows["estimate"].alias(rows["metric"][0]) for rows in by_metric]
-    return {"sweep": pl.DataFrame(columns), "intervals": summary, "runs": results.frame}
+    settings = [rows[name] for rows in by_metric[:1] for name in parameters]
+    estimates = [rows["estimate"].alias(rows["metric"][0]) for rows in by_metric]
+    units = {column.name: _unit_of_metric(results, column.name) for column in estimates}
+    return {
+        "sweep": Sheet(pl.DataFrame([*settings, *estimates]), units),
+        "intervals": intervals_sheet(results, summary),
+        "runs": runs_sheet(results),
+    }
 
 
-def _of_gate(verdicts: Any) -> dict[str, pl.DataFrame]:
+def _of_gate(verdicts: Any) -> dict[str, Sheet]:
     """Return a row per objective, and a row per objective and seed."""
     objectives, runs = [], []
     for objective in verdicts.objectives:
@@ -56,17 +169,52 @@ def _of_gate(verdicts: Any) -> dict[str, pl.DataFrame]:
             {"objective": objective.name, "seed": seed, "observed": each.value, "met": each.met}
             for seed, each in by_seed.items()
         ]
-    parts = {"gate": objectives, "runs": runs}
-    return {name: pl.DataFrame(rows, infer_schema_length=None) for name, rows in parts.items()}
+    known = _units_of_objectives(verdicts.results) if objectives else {}
+
+    def sheet(rows: list[dict[str, Any]], *columns: str) -> Sheet:
+        units = tuple(known.get(row["objective"], NUMBER) for row in rows)
+        return Sheet(pl.DataFrame(rows, infer_schema_length=None), dict.fromkeys(columns, units))
+
+    return {"gate": sheet(objectives, "min", "max"), "runs": sheet(runs, "observed")}
 
 
-_FRAMES: Final[dict[str, Callable[[Any], dict[str, pl.DataFrame]]]] = {
+def _units_of_objectives(results: Any) -> dict[str, str]:
+    declared = (verdict for outcome in results._outcomes for verdict in outcome.verdicts)
+    return {verdict.objective: unit_of_verdict(verdict) for verdict in declared} | {
+        limit.text(metric): _unit_of_metric(results, limit.metric)
+        for limit, metric in results._limited
+    }
+
+
+def _of_search(found: Any) -> dict[str, Sheet]:
+    units = _by_metric(found.results, found.steps, "limit", *_ESTIMATES)
+    return {"search": Sheet(found.steps, units), "runs": runs_sheet(found.results)}
+
+
+def _of_best(best: Any) -> dict[str, Sheet]:
+    unit = _unit_of_metric(best._ranking.results, best._ranking.metric.name)
+    return {"ranking": Sheet(best.frame, dict.fromkeys(_ESTIMATES, unit) | {"success": SHARE})}
+
+
+def _of_validation(checked: Any) -> dict[str, Sheet]:
+    by_row = tuple(map(unit_of_name, checked.frame["metric"]))
+    units = dict.fromkeys(("unchanged", "forecast", "truth", *_RANGES), by_row)
+    return {"validation": Sheet(checked.frame, units)}
+
+
+def _of_assessment(assessment: Any) -> dict[str, Sheet]:
+    units = dict.fromkeys(("recall", "precision"), SHARE)
+    units |= dict.fromkeys(("time_to_detect", "time_to_resolve"), SECONDS)
+    return {"alert assessment": Sheet(assessment.summary, units)}
+
+
+_SHEETS: Final[dict[str, Callable[[Any], dict[str, Sheet]]]] = {
     "Results": _of_sweep,
     "Verdicts": _of_gate,
-    "Found": lambda found: {"search": found.steps, "runs": found.results.frame},
-    "Best": lambda best: {"ranking": best.frame},
-    "Impact": lambda impact: {"fault impact": impact.table},
-    "Checked": lambda checked: {"validation": checked.frame},
-    "Assessment": lambda assessment: {"alert assessment": assessment.summary},
+    "Found": _of_search,
+    "Best": _of_best,
+    "Impact": lambda impact: {"fault impact": fault_sheet(impact.table, impact.recording)},
+    "Checked": _of_validation,
+    "Assessment": _of_assessment,
 }
-"""The frames of each result, by the name of its class, since most belong to a higher layer."""
+"""The sheets of each result, by the name of its class, since most belong to a higher layer."""

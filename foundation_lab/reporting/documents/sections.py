@@ -1,4 +1,4 @@
-"""A user's own sections of a report: whatever a notebook shows, as HTML and as tables."""
+"""A user's own sections of a report: whatever a notebook shows, as HTML, Markdown or sheets."""
 
 # ruff: noqa: PLC0415  (each library is loaded only if a section needs it)
 from __future__ import annotations
@@ -10,32 +10,38 @@ import re
 import sys
 from base64 import b64encode
 from collections.abc import Iterator, Mapping, ValuesView
-from dataclasses import dataclass, field, replace
+from dataclasses import dataclass, field
 from itertools import pairwise
-from typing import TYPE_CHECKING, Any, Final
+from typing import Any, Final
 
 import polars as pl
 
 from foundation_lab.analytics.changes.result import Changes
 from foundation_lab.analytics.display import about_of
 from foundation_lab.analytics.explore.result import Analysis
+from foundation_lab.analytics.result import Result
 from foundation_lab.analytics.result_frame import units_of
 from foundation_lab.errors import warn, warn_without_failing
+from foundation_lab.presentation import markdown
 from foundation_lab.presentation.card import Card
 from foundation_lab.presentation.cells import with_frame
 from foundation_lab.presentation.prose import plain
 from foundation_lab.presentation.table import TextTable
+from foundation_lab.presentation.values import MISSING
 from foundation_lab.recording import dataframes
+from foundation_lab.reporting.documents.author_markdown import embeddable, reader
+from foundation_lab.reporting.documents.cards import without_table
 from foundation_lab.reporting.documents.comparison import comparison
 from foundation_lab.reporting.documents.foreign_html import inert
 from foundation_lab.reporting.documents.plotly_figures import obstacle, without_webgl
-from foundation_lab.reporting.documents.result_sheets import sheets_of
+from foundation_lab.reporting.documents.result_sheets import (
+    analysis_sheet,
+    frame_with_units,
+    sheets_of,
+)
 from foundation_lab.reporting.svg.page import picture
 from foundation_lab.reporting.tables import MAX_ROWS, Table, table_of
-from foundation_lab.reporting.views.view import PLOTLY, View, in_script
-
-if TYPE_CHECKING:
-    from markdown_it import MarkdownIt
+from foundation_lab.reporting.views.view import FIGURE_OMITTED, PLOTLY, View, in_script
 
 _IMAGES: Final = {"svg": "image/svg+xml", "png": "image/png", "jpeg": "image/jpeg"}
 _FORMS: Final = {"html": "text/html", "markdown": "text/markdown", **_IMAGES}
@@ -99,7 +105,16 @@ class Sections:
             parts.append(f'<section id="{anchor}" class="own">{heading}{contents}</section>\n')
         return "".join(parts)
 
-    def for_workbook(self) -> tuple[list[tuple[str, str]], list[Table], list[Table]]:
+    def markdown(self) -> str:
+        """Return the sections for a Markdown file, with a note in place of each figure."""
+        parts = []
+        for section in self._sections:
+            parts += [markdown.heading(section.title), *map(_as_markdown, section.contents)]
+        return markdown.blocks(*parts)
+
+    def for_workbook(
+        self, *, numbers: bool = False
+    ) -> tuple[list[tuple[str, str]], list[Table], list[Table]]:
         """Return the texts with their headings, the first sheets and the last sheets.
 
         A text marks each figure. The sheets of experiments come last, where they cannot take the
@@ -111,11 +126,11 @@ class Sections:
             for each in section.contents:
                 if isinstance(each, _Text):
                     lines.append(_in_one_cell(self._shown(each, "")))
-                elif sheets := sheets_of(each, section.title):
+                elif sheets := sheets_of(each, section.title, numbers=numbers):
                     lines.append(_visible_text(_TABLES.sub("", self._shown(each, ""))))
                     last += sheets
                 else:
-                    text, own_tables = _in_cells(each, section.title or "table")
+                    text, own_tables = _in_cells(each, section.title or "table", numbers=numbers)
                     lines.append(text)
                     tables += own_tables
             texts.append((section.title, "\n".join(filter(None, lines))))
@@ -193,18 +208,11 @@ def _flattened(given: Any) -> Iterator[Any]:
 # -- Text ------------------------------------------------------------------------------------------
 
 
-def _markdown() -> MarkdownIt:
-    """Return a reader of CommonMark with tables, for which HTML is text."""
-    from markdown_it import MarkdownIt
-
-    return MarkdownIt("commonmark", {"html": False}).enable(["table", "strikethrough"])
-
-
 def _split_at_headings(text: str) -> Iterator[Section | _Text]:
     """Yield a section for each heading of the first two levels, and the texts between them."""
     text = inspect.cleandoc(text)  # the indentation of a program would make a block of code
     found: dict[str, Any] = {"references": {}}
-    lines, tokens = re.split(r"\r\n?|\n", text), _markdown().parse(text, found)
+    lines, tokens = re.split(r"\r\n?|\n", text), reader().parse(text, found)
     done = 0
     for token, content in pairwise(tokens):
         if token.type == "heading_open" and token.tag in {"h1", "h2"} and not token.level:
@@ -218,7 +226,7 @@ def _split_at_headings(text: str) -> Iterator[Section | _Text]:
 
 
 def _from_markdown(text: str, references: Mapping[str, Any]) -> str:
-    page: str = _markdown().render(text, {"references": dict(references)})
+    page: str = reader().render(text, {"references": dict(references)})
     for address in re.findall(r'<img src="(?!data:)([^"]*)"', page):
         message = (
             f"The image {html.unescape(address)} was omitted, because reports do not load external "
@@ -248,39 +256,72 @@ def _is_styler(item: object) -> bool:
 
 
 def _table(frame: Any, scope: str) -> str:
-    if (about := about_of(frame)) is not None:
-        return about.without_advice().card_of(frame, MAX_ROWS).without_advice().html()
-    if isinstance(frame, pl.DataFrame):
-        units = units_of(frame)
-        card = None if units is None else units.card_of(frame, MAX_ROWS)
-        return (card or with_frame(Card(""), frame, {}, most_rows=MAX_ROWS)).without_advice().html()
+    if card := _card_of(frame):
+        return card.html()
     return inert(frame.to_html(max_rows=MAX_ROWS, border=0, show_dimensions="truncate"), scope)
 
 
-def _in_cells(item: Any, title: str) -> tuple[str, list[Table]]:
+def _card_of(frame: Any) -> Card | None:
+    """Return a frame as a card, unless it is a plain pandas frame, which has its own HTML."""
+    if (about := about_of(frame)) is not None:
+        return about.without_advice().card_of(frame, MAX_ROWS).without_advice()
+    if isinstance(frame, pl.DataFrame):
+        units = units_of(frame)
+        card = None if units is None else units.card_of(frame, MAX_ROWS)
+        return (card or with_frame(Card(""), frame, {}, most_rows=MAX_ROWS)).without_advice()
+    return None
+
+
+def _card_of_pandas(frame: Any) -> Card:
+    def text(value: object) -> str:
+        if isinstance(value, float):  # pandas shows six digits, too
+            return str(round(value, 6)) if abs(value) >= 1 else f"{value:.6g}"
+        return MISSING if value is None else str(value)
+
+    table = table_of(frame.head(MAX_ROWS), "")
+    rows = [list(map(text, row)) for row in table.rows]
+    footer = [f"first {MAX_ROWS} of {len(frame):,} rows"] if len(frame) > MAX_ROWS else []
+    cells = TextTable([column.name for column in table.columns], rows)
+    return Card("", cells, footer if rows else ["no rows"])
+
+
+def _as_markdown(item: Any) -> str:
+    from foundation_lab.reporting.documents.subjects import view_of
+
+    if isinstance(item, _Text):
+        return embeddable(item.source)
+    if isinstance(item, Result | View) and (opening := view_of(item).opening):
+        return opening.markdown()
+    if (frame := _frame(item)) is not None:
+        return markdown.card(_card_of(frame) or _card_of_pandas(frame))
+    if _is_figure(item):
+        return FIGURE_OMITTED
+    if source := dict(_forms(item)).get("text/markdown"):
+        return embeddable(source)
+    page = _as_in_notebook(item, "")
+    note = FIGURE_OMITTED if "<img" in page else ""
+    return markdown.blocks(markdown.code_block(_visible_text(page)), note)
+
+
+def _in_cells(item: Any, title: str, *, numbers: bool) -> tuple[str, list[Table]]:
     """Return what a workbook has of an item: a text, and tables."""
     if isinstance(item, Analysis):
-        words = replace(item._card.without_advice(), table=TextTable())
-        return plain(words.text()), [table_of(item.frame, item._plot.title)]
+        words = without_table(item)
+        return plain(words.text()), [analysis_sheet(item).table(item._plot.title, numbers=numbers)]
     if isinstance(item, Changes):
         item = comparison(item)
     if isinstance(item, View) and item.opening is not None:
-        return item.opening.sentence, list(item.opening.tables)
+        return item.opening.sentence, list(item.opening.sheets(numbers=numbers))
     if (frame := _frame(item)) is not None:
-        about = about_of(frame)
+        about, sheet = about_of(frame), frame_with_units if numbers else table_of
         if about is None or not about.title:
-            return "", [table_of(frame, title)]
-        return plain(about.without_advice().caption), [table_of(frame, about.title)]
-    is_figure = isinstance(item, View) or _is_plotly(item) or _matplotlib_figure(item) is not None
-    return _in_one_cell("<img>" if is_figure else Sections(item).html()), []
+            return "", [sheet(frame, title)]
+        return plain(about.without_advice().caption), [sheet(frame, about.title)]
+    return _in_one_cell("<img>" if _is_figure(item) else Sections(item).html()), []
 
 
 def _in_one_cell(page: str) -> str:
-    note = (
-        "\n(Figure omitted. Save the report as .html or .pdf to include it.)"
-        if "<img" in page
-        else ""
-    )
+    note = f"\n{FIGURE_OMITTED}" if "<img" in page else ""
     return (_visible_text(page) + note).strip()
 
 
@@ -291,6 +332,10 @@ def _visible_text(page: str) -> str:
 
 
 # -- Figures and other objects ---------------------------------------------------------------------
+
+
+def _is_figure(item: object) -> bool:
+    return isinstance(item, View) or _is_plotly(item) or _matplotlib_figure(item) is not None
 
 
 def _is_plotly(item: object) -> bool:

@@ -12,6 +12,7 @@ from typing import TYPE_CHECKING
 from foundation_lab.analytics.metrics.table import KEY_PERCENTILES, METRICS
 from foundation_lab.analytics.metrics.totals import Total, measure_total
 from foundation_lab.formatting import duration_text, number_text, share_text
+from foundation_lab.presentation.values import SECONDS, SHARE
 from foundation_lab.recording.work.custom_events import outermost_work
 from foundation_lab.recording.work.kinds import REQUESTS, SESSIONS, work_named
 from foundation_lab.reporting.agent_sections.findings import key_figures
@@ -62,7 +63,7 @@ def _count(run: Recording, total: Total) -> Tile:
     if cut_off := metrics.in_flight - metrics.stuck:
         detail += f"; {cut_off:,} more had not ended"
     heading = kind.plural if kind.is_own else kind.plural.capitalize()
-    return Tile(heading, f"{metrics.total:,}", detail)
+    return Tile(heading, f"{metrics.total:,}", detail, number=metrics.total)
 
 
 def _success_rate(run: Recording, total: Total) -> Tile:
@@ -73,8 +74,9 @@ def _success_rate(run: Recording, total: Total) -> Tile:
     if len(outermost_work(run)) > 1:
         detail = f"of {total.kind.plural}; {detail}"
     is_bad = metrics.error_rate > USUAL_FAILURES or metrics.stuck > 0
-    success = share_text(1 - metrics.error_rate)
-    return Tile("Success rate", success, detail + pooling(run, total), is_bad)
+    success = 1 - metrics.error_rate
+    detail += pooling(run, total)
+    return Tile("Success rate", share_text(success), detail, is_bad, success, SHARE)
 
 
 def _latency(evidence: Evidence, total: Total, percentile: str, *, has_outcomes: bool) -> Tile:
@@ -83,7 +85,7 @@ def _latency(evidence: Evidence, total: Total, percentile: str, *, has_outcomes:
     if math.isnan(value):
         all_failed = metrics.failed == metrics.total
         reason = f"no {kind.noun} succeeded" if all_failed else "no durations recorded"
-        return Tile(heading, duration_text(None), reason)
+        return Tile(heading, duration_text(None), reason, unit=SECONDS)
 
     detail = f"of successful {kind.plural}" if has_outcomes else f"of {kind.plural}"
     if kind != REQUESTS:
@@ -95,7 +97,7 @@ def _latency(evidence: Evidence, total: Total, percentile: str, *, has_outcomes:
         # This is the baseline that the headline quotes, which has only p50 and p99.
         usual = getattr(evidence.found.before, percentile, None)
         detail += "" if usual is None else f"; {duration_text(usual)} at normal times"
-    return Tile(heading, duration_text(value), detail)
+    return Tile(heading, duration_text(value), detail, number=value, unit=SECONDS)
 
 
 def _other_losses(evidence: Evidence) -> Iterator[Tile]:
@@ -113,6 +115,7 @@ def _other_losses(evidence: Evidence) -> Iterator[Tile]:
         if name in outermost and failed > USUAL_FAILURES * ended:
             losses.insert(0, f"{failed:,} failed")
         if losses:
-            success = share_text(1 - metrics.error_rate)
+            success = 1 - metrics.error_rate
             detail = ", ".join(losses) + pooling(run, total)
-            yield Tile(f"Successful {total.kind.plural}", success, detail, is_bad=True)
+            heading, text = f"Successful {total.kind.plural}", share_text(success)
+            yield Tile(heading, text, detail, is_bad=True, number=success, unit=SHARE)

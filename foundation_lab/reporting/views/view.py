@@ -15,6 +15,8 @@ import msgspec
 from foundation_lab.output.ownership import VIEW
 from foundation_lab.output.pages import write_page
 from foundation_lab.output.reservation import expanded, reserved
+from foundation_lab.presentation import markdown
+from foundation_lab.presentation.card import Card
 from foundation_lab.presentation.markup import inline
 from foundation_lab.reporting.svg.elements import PICTURE_WIDTH, safe
 from foundation_lab.reporting.workbook import workbook
@@ -24,7 +26,6 @@ if TYPE_CHECKING:
     from pathlib import Path
 
     from foundation_lab.output.reservation import Output
-    from foundation_lab.presentation.card import Card
     from foundation_lab.reporting.tables import Table
 
 
@@ -33,6 +34,8 @@ MESSAGE_HEIGHT: Final = 50
 
 PLOTLY: Final = ("plotly.min.js", "plotly_figures.js")
 """The scripts of a page with figures that only plotly can draw."""
+
+FIGURE_OMITTED: Final = "(Figure omitted. Save the report as .html or .pdf to include it.)"
 
 _SVG: Final = '<svg xmlns="http://www.w3.org/2000/svg" '
 _LONGEST_TEXT: Final = 10_000
@@ -56,6 +59,8 @@ class Opening(NamedTuple):
         reasons: Its evidence, as headings and texts.
         tables: The figures behind it, for a workbook.
         card: What a page shows instead of the sentence and the reasons.
+        numeric_tables: The tables with their units, for ``numbers=True``.
+        details: The titled cards that take the place of the view's body in Markdown.
     """
 
     sentence: str
@@ -63,6 +68,8 @@ class Opening(NamedTuple):
     reasons: Sequence[tuple[str, str]] = ()
     tables: Sequence[Table] = ()
     card: Card | None = None
+    numeric_tables: Sequence[Table] = ()
+    details: Sequence[tuple[str, Card]] = ()
 
     @property
     def height(self) -> int:
@@ -83,6 +90,16 @@ class Opening(NamedTuple):
             for heading, text in self.reasons
         )
         return f"<p>{safe(self.sentence, _LONGEST_TEXT)}</p><dl>{reasons}</dl>"
+
+    def markdown(self) -> str:
+        """Return the answer, its evidence and the details."""
+        card = self.card or Card(self.sentence)
+        reasons = () if self.card else (markdown.paragraphs(text) for _, text in self.reasons)
+        return markdown.blocks(markdown.card(card), *reasons, markdown.cards(self.details))
+
+    def sheets(self, *, numbers: bool) -> Sequence[Table]:
+        """Return the tables for a workbook."""
+        return self.numeric_tables if numbers else self.tables
 
 
 @dataclass(frozen=True, repr=False)
@@ -116,11 +133,12 @@ class View:
         """Write the view as one file that works offline, and return its path.
 
         The ending selects the format, as for `write_report`. Only the views of sweeps and
-        comparisons have a workbook.
+        comparisons can be saved as a workbook or as Markdown.
 
         Raises:
             FileExistsError: The file exists and is not a saved view.
             OSError: The file cannot be written.
+            ValueError: The view is only a figure, which the format cannot hold.
         """
         with reserved(path, VIEW) as output:
             write_view(self, output)
@@ -179,7 +197,10 @@ class View:
 
 def write_view(view: View, output: Output) -> None:
     """Write a view in the format that the ending of a reserved file names."""
-    write_page(output, view.page, None if view.opening is None else partial(workbook_of, view))
+    if view.opening is None:
+        write_page(output, view.page)
+    else:
+        write_page(output, view.page, partial(workbook_of, view), partial(markdown_of, view))
 
 
 def page_body(view: View, sections: str = "") -> str:
@@ -198,12 +219,21 @@ def workbook_of(
     texts: Sequence[tuple[str, str]] = (),
     tables: Sequence[Table] = (),
     last: Sequence[Table] = (),
+    *,
+    numbers: bool = False,
 ) -> bytes:
     """Return the answer and the tables of a view, with the parts of `Sections.for_workbook`."""
     opening = view.opening or Opening("", is_trouble=False)
     verdict = [("Verdict", opening.sentence)] if opening.sentence else []
     rows = [*verdict, *opening.reasons, *texts, ("Report", view.title)]
-    return workbook({"answer": rows}, [*tables, *opening.tables, *last], is_report=True)
+    own = opening.sheets(numbers=numbers)
+    return workbook({"answer": rows}, [*tables, *own, *last], is_report=True, blank_nan=numbers)
+
+
+def markdown_of(view: View, sections: str = "") -> str:
+    """Return the answer and the tables of a view, followed by the Markdown of `sections`."""
+    content = FIGURE_OMITTED if view.opening is None else view.opening.markdown()
+    return markdown.blocks(markdown.heading(view.title, 1), content, sections)
 
 
 def page(title: str, body: str, generator: str, scripts: tuple[str, ...] = ()) -> str:

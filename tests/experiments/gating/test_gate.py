@@ -133,12 +133,12 @@ def test_users_text_stays_text_in_both_summaries():
 
     model.__name__ = f"`{MARKUP}\n"
     verdicts = gate(model, seeds=2, at_most={MARKUP: 0})
-    page = rendered(verdicts.markdown().replace("\uffff", ""))  # the test reads HTML as XML
+    page = rendered(verdicts.markdown())
     assert [each.tag for each in page] == ["h3", "table", "pre"]
     assert page.find("h3/code").text == f"`{MARKUP} "
     row = ["".join(cell.itertext()) for cell in page.iter("td")]
     assert row == [f"{MARKUP} at most 0", "missed", "0 of 1", "1", "0"]
-    assert page.find("pre/code").text == f"seed 1: ValueError: {MARKUP}\n```\n# \\x00\\x1b\n"
+    assert page.find("pre/code").text == f"seed 1: ValueError: {MARKUP}\n```\n# \\x00\\x1b\\uffff\n"
 
     limit, completion = cases(verdicts.junit()).values()
     assert limit.get("name") == f"{MARKUP} at most 0"
@@ -164,7 +164,7 @@ def test_command_can_be_repeated_and_replaces_its_summaries(run, tmp_path):
     ("options", "more", "text"),
     [
         ("", "", "nothing to check"),
-        ("--at-most p9=1", "", "did you mean"),
+        ("--at-most maen=1", "", "did you mean"),
         ("--junit shop.yaml", SUCCESS, "is not a gate summary"),
         ("--junit a --markdown a", SUCCESS, "a different file"),
     ],

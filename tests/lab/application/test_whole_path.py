@@ -4,7 +4,6 @@ import asyncio
 import random
 import time
 from contextlib import ExitStack, suppress
-from importlib import import_module
 
 import httpx
 import pytest
@@ -17,11 +16,10 @@ from foundation_lab.errors import InvalidRecording
 from foundation_lab.formatting import share_text
 from foundation_lab.recording.texts.redaction import is_shown
 from foundation_lab.reporting.key_findings.problems import problems_of
+from foundation_lab.reporting.key_findings.tiles import tiles
 from foundation_lab.reporting.recording_charts import overview
 from foundation_lab.reporting.views.evidence import Evidence
 from foundation_lab.summary.summary import summarise
-
-report = import_module("foundation_lab.reporting.report")
 
 FIRST_ID = 2**63 + 1
 PASSWORD = "correct-horse-42"
@@ -118,7 +116,7 @@ def test_every_outermost_span_is_judged(wall, tmp_path):
         ("shop.pay", True),
         ("shop.browse", False),
     ]
-    alarming = [card for card in report.tiles(evidence, summarise(run)) if card.is_bad]
+    alarming = [card for card in tiles(evidence, summarise(run)) if card.is_bad]
     assert [card[1] for card in alarming] == [share_text(0.8)]
     assert lab.percentiles(run, by="service").frame["count"].sum() == 500
     lab.report(run, tmp_path / "shop.html")

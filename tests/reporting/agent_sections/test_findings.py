@@ -32,14 +32,14 @@ def of(function, sim):
 
 def test_key_figures_count_completed_failed_and_open_sessions():
     assert of(key_figures, sessions((1, None), (3, None))) == [
-        ("Sessions completed", "2 of 2", "0 failed", False),
-        ("Median time to a result", "2 s", "p99 2.98 s", False),
+        ("Sessions completed", "2 of 2", "0 failed", False, 2, "count"),
+        ("Median time to a result", "2 s", "p99 2.98 s", False, 2, "s"),
     ]
     assert of(key_figures, sessions((1, "outbid"), (None, None))) == [
-        ("Sessions completed", "0 of 1", "1 failed, 1 still open", True)
+        ("Sessions completed", "0 of 1", "1 failed, 1 still open", True, 0, "count")
     ]
     assert of(key_figures, sessions((None, None))) == [
-        ("Sessions still open", "1", "none ended", True)
+        ("Sessions still open", "1", "none ended", True, 1, "count")
     ]
 
 
@@ -113,7 +113,7 @@ def test_lost_messages_are_trouble_only_without_sessions():
         "agents lost 1 of 1 message in the whole run (1 in the network)",
         "1 agent crashed and stayed down",
     ]
-    assert of(key_figures, sim) == [("Agent messages lost", "1", "of 1 sent", False)]
+    assert of(key_figures, sim) == [("Agent messages lost", "1", "of 1 sent", False, 1, "count")]
     PeerSession(ada, "probe").fail("outbid")
     assert of(trouble, sim) == [
         (

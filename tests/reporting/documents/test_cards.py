@@ -1,12 +1,14 @@
 """The results of analyses in reports."""
 
+from dataclasses import replace
+
 from bs4 import BeautifulSoup
 
 from foundation_lab import lab
 from foundation_lab.presentation.card import Card
 from foundation_lab.presentation.prose import Note, plain
 from foundation_lab.presentation.table import TextTable
-from foundation_lab.reporting.documents import findings, patterns
+from foundation_lab.reporting.documents import patterns, run_workbook
 from tests.reporting.pages import sheets
 
 
@@ -28,9 +30,10 @@ def test_an_analysis_has_a_report_of_its_own(tmp_path):
 def test_findings_show_cards_without_advice(tmp_path, monkeypatch):
     table = TextTable(["stream"], [["<web>"]])
     card = Card("`<web>` is slow.", table, ["seed 1"], [Note("few rows", "pass more")])
-    for module in (patterns, findings):
-        monkeypatch.setattr(module, "patterns", lambda _: [("Trends", card)])
     run = lab.run("first_run", until=1)
+    result = replace(lab.percentiles(run), _card=card)
+    for module in (patterns, run_workbook):
+        monkeypatch.setattr(module, "analyses_of", lambda _: [("Trends", result)])
     finding = page_of(run, tmp_path).select("#analyses dd")[-1]
     assert (finding.code.text, finding.td.text) == ("<web>", "<web>")
     assert finding.span.text == "⚠ Few rows."

@@ -177,15 +177,13 @@ def test_browser_is_found_at_its_usual_place(monkeypatch, tmp_path, platform, pr
     [
         ("r.pdf", [], "no Chrome, Edge or Chromium installation was found. Install"),
         ("r.pdf", ["missing-browser"], "missing-browser could not be started"),
-        ("r.xlsx", [], "Excel output requires .*excel"),
-        ("r.md", [], r"ends in \.html, \.pdf or \.xlsx"),
+        ("r.docx", [], r"ends in \.html, \.pdf, \.xlsx or \.md"),
     ],
 )
 def test_format_that_cannot_be_written_gives_html_and_a_remedy(
     sweep, monkeypatch, tmp_path, *, name, found, remedy
 ):
     monkeypatch.setattr(browser, "browsers", lambda: found)
-    monkeypatch.setitem(sys.modules, "xlsxwriter", None)
     with pytest.warns(WrittenAsHtml, match=remedy) as caught:
         assert write_report(sweep, tmp_path / name).read_bytes().startswith(b"<!DOCTYPE html>")
     assert caught[0].filename == __file__

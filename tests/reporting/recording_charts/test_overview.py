@@ -7,8 +7,8 @@ import foundation_lab as fl
 from foundation_lab import lab
 from foundation_lab.formatting import window_for
 from foundation_lab.recording.work.kinds import MESSAGES, REQUESTS
+from foundation_lab.reporting.documents.run_page import _picture
 from foundation_lab.reporting.recording_charts.overview import Shown, overview
-from foundation_lab.reporting.report import _picture
 from foundation_lab.reporting.views.evidence import Evidence
 from tests.food_delivery import food_delivery
 from tests.reporting.drawn import InReport

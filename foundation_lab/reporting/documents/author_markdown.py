@@ -1,0 +1,56 @@
+"""Reads the Markdown that a report's author passes in `sections`, in which HTML is only text."""
+
+from __future__ import annotations
+
+import re
+from itertools import groupby
+from typing import TYPE_CHECKING, Final
+
+if TYPE_CHECKING:
+    from markdown_it import MarkdownIt
+
+_TAG_OR_LITERAL: Final = re.compile(
+    r"""
+    \\.                                        # an escaped character
+    | (?<!`)(`++).+?(?<!`)\1(?!`)              # a code span
+    | <[a-z][a-z\d+.-]+[:@][^\s<>]*>           # an autolink
+    | (?P<tag><)(?=[a-z/!?])
+    """,
+    re.VERBOSE | re.DOTALL | re.IGNORECASE,
+)
+
+
+def reader() -> MarkdownIt:
+    """Return a reader of CommonMark with tables, for which HTML is text."""
+    from markdown_it import MarkdownIt  # noqa: PLC0415  (only sections with text need it)
+
+    return MarkdownIt("commonmark", {"html": False}).enable(["table", "strikethrough"])
+
+
+def embeddable(text: str) -> str:
+    """Return Markdown with its HTML escaped, and with an unfinished code block closed.
+
+    >>> embeddable("**A** <b> and `<b>`")
+    '**A** &lt;b> and `<b>`'
+    """
+    lines = re.split(r"\r\n?|\n", text)
+    # The added paragraph is the last token, unless an open fence swallows it.
+    tokens = reader().parse(f"{text}\n\nend")
+    # Prose is escaped block by block, since a code span cannot continue in the next one.
+    block_of = {
+        line: token.map[0]
+        for token in tokens
+        if token.type in {"inline", "tr_open"} and token.map
+        for line in range(*token.map)
+    }
+    parts = []
+    for block, numbers in groupby(range(len(lines)), block_of.get):
+        part = "\n".join(lines[number] for number in numbers)
+        parts.append(part if block is None else _TAG_OR_LITERAL.sub(_without_tag, part))
+    if tokens[-1].type == "fence":
+        parts.append(tokens[-1].markup)
+    return "\n".join(parts)
+
+
+def _without_tag(found: re.Match[str]) -> str:
+    return "&lt;" if found["tag"] else found[0]

@@ -1,0 +1,192 @@
+"""The report on a dict of runs: their metrics side by side, and how each differs from the first."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+from typing import TYPE_CHECKING, Any, Final
+
+import polars as pl
+
+from foundation_lab import analytics
+from foundation_lab.analytics.analyses import api
+from foundation_lab.analytics.changes.redaction import for_pages
+from foundation_lab.analytics.explore.study import ROW_UNIT
+from foundation_lab.analytics.explore.wording.phrases import column_label
+from foundation_lab.analytics.runs import RUN, key_column, require_runs
+from foundation_lab.formatting import first_few
+from foundation_lab.presentation.card import Card
+from foundation_lab.presentation.prose import code, prefixed
+from foundation_lab.presentation.table import Strong, TextTable
+from foundation_lab.presentation.values import MISSING, TEXT, TIME
+from foundation_lab.recording.recording import Recording
+from foundation_lab.reporting.documents.cards import (
+    figure_html,
+    first_rows,
+    text_without_table,
+    without_table,
+)
+from foundation_lab.reporting.documents.comparison import metrics_card, metrics_sheet
+from foundation_lab.reporting.documents.result_sheets import Sheet, analysis_sheet
+from foundation_lab.reporting.documents.run_parts import cautions_of
+from foundation_lab.reporting.documents.run_workbook import objectives_sheet
+from foundation_lab.reporting.impact.table import formatter_of
+from foundation_lab.reporting.result_plots.plots import plot
+from foundation_lab.reporting.svg.elements import safe
+from foundation_lab.reporting.tables import MAX_ROWS, Column, Table
+from foundation_lab.reporting.views.view import Opening, View
+from foundation_lab.summary.slos.table import verdict_table
+from foundation_lab.summary.summary import lazy_summary
+
+if TYPE_CHECKING:
+    from collections.abc import Mapping
+
+    from foundation_lab.analytics.changes.result import Changes
+    from foundation_lab.analytics.explore.result import Analysis
+    from foundation_lab.reporting.drawing.chart import Chart
+
+_NAMED_IN_TITLE: Final = 4
+
+_DIGEST_LENGTH: Final = 12
+"""The characters of a digest that a page shows. A workbook has all of them."""
+
+
+def side_by_side(given: Mapping[Any, Any]) -> View:
+    """Return the view of some named recordings or dataframes. The first one is the baseline."""
+    require_runs(given)
+    metrics = api.percentiles(given)
+    runs = dict(zip(key_column(list(given)), given.values(), strict=True))
+    recordings = {name: run for name, run in runs.items() if isinstance(run, Recording)}
+    baseline = next(iter(runs))
+    changes, obstacles = _comparisons(runs)
+
+    objectives, all_met = _objectives_card(recordings)
+    compared = [(f"{name} vs {baseline}", metrics_card(each)) for name, each in changes.items()]
+    details = [("Service level objectives", objectives)] if objectives.table.rows else []
+    details += compared
+    details += [("Runs", _runs_card(recordings))] if recordings else []
+
+    card = _metrics_card(metrics, list(runs))
+    lines = [f"{code(name)} vs {code(baseline)}: {each.headline}" for name, each in changes.items()]
+    if len(lines) == 1:
+        card, lines = replace(card, headline=lines[0]), []
+    elif lines:
+        card = replace(card, footer=[*card.footer, "each comparison is tested on its own"])
+    lines += filter(None, [objectives.headline, *card.findings])
+    card = replace(card, findings=lines, cautions=[*card.cautions, *obstacles])
+
+    tables = [
+        analysis_sheet(metrics).table("percentiles", numbers=True),
+        *_stacked("objectives", {name: _verdicts_sheet(run) for name, run in recordings.items()}),
+        *_stacked("changes", {name: metrics_sheet(each) for name, each in changes.items()}),
+        *_stacked("runs", {name: _run_sheet(run) for name, run in recordings.items()}),
+    ]
+    opening = Opening(
+        text_without_table(card),
+        is_trouble=not all_met or any(c.regressions or c.undecided for c in changes.values()),
+        reasons=[(title, text) for title, each in details if (text := text_without_table(each))],
+        tables=tables,
+        card=card,
+        numeric_tables=tables,
+        details=details,
+    )
+    chart = _chart(runs, metrics)
+    parts = (f'<h2 class="detail">{safe(title)}</h2>{each.html()}' for title, each in details)
+    title = f"Runs: {first_few(runs, _NAMED_IN_TITLE)}"
+    return View(title, figure_html(chart) + "".join(parts), chart.height, opening=opening)
+
+
+def _comparisons(runs: Mapping[Any, Any]) -> tuple[dict[Any, Changes], list[str]]:
+    """Return how each run differs from the first, and a caution for each incomparable one."""
+    (_, baseline), *others = runs.items()
+    changes, obstacles = {}, []
+    for name, run in others:
+        try:
+            changes[name] = for_pages(analytics.what_changed(baseline, run))
+        except ValueError as error:
+            obstacles.append(f"{code(name)} was not compared with the first run. {error}")
+    return changes, obstacles
+
+
+def _chart(runs: Mapping[Any, Any], metrics: Analysis) -> Chart:
+    """Return the runs over time or, if they have no series in common, their percentiles."""
+    try:
+        return plot(runs)
+    except ValueError:
+        return plot(metrics)
+
+
+def _metrics_card(metrics: Analysis, order: list[Any]) -> Card:
+    """Return the percentiles of all runs, with the rows of each stream next to each other."""
+    data, frame = metrics._plot, metrics.frame
+    units, write = dict(data.columns), data.scope.write
+    keys = [name for name in frame.columns if name not in {RUN, *units}]
+    shown = dict.fromkeys([*keys, RUN], TEXT) | units
+    groups: dict[tuple[Any, ...], dict[Any, list[str]]] = {}
+    for row, own in zip(frame.iter_rows(named=True), data.units, strict=True):
+        cells = [write.value(row[name], own if u == ROW_UNIT else u) for name, u in shown.items()]
+        groups.setdefault(tuple(row[name] for name in keys), {})[row[RUN]] = cells
+    rows = [group[run] for group in groups.values() for run in order if run in group]
+    headings = list(map(column_label, units))
+    card = without_table(metrics)
+    table = TextTable([*keys, RUN, *headings], rows, headings)
+    return first_rows(replace(card, table=table), MAX_ROWS)
+
+
+def _objectives_card(runs: Mapping[Any, Recording]) -> tuple[Card, bool]:
+    """Return the verdicts of all runs, grouped by objective, and whether all were met."""
+    found = {name: own for name, run in runs.items() if (own := verdict_table(run))}
+    if not found:
+        return Card(""), True
+    groups: dict[str, list[list[str]]] = {}
+    cautions = []
+    for name, verdicts in found.items():
+        for objective, observed, verdict, *_ in verdicts.card.table.rows:
+            groups.setdefault(objective, []).append([objective, str(name), observed, verdict])
+        cautions += [prefixed(f"{code(name)}: ", text) for text in verdicts.card.cautions]
+    rows = [row for group in groups.values() for row in group]
+    table = TextTable(["objective", RUN, "observed", "verdict"], rows, {"observed"})
+    unmet = [code(name) for name, verdicts in found.items() if not verdicts.all_met]
+    headline = f"Not all objectives were met in {first_few(unmet, _NAMED_IN_TITLE)}."
+    card = Card(headline if unmet else "All objectives were met.", table, cautions=cautions)
+    return card.without_advice(), not unmet
+
+
+def _runs_card(runs: Mapping[Any, Recording]) -> Card:
+    rows, cautions = [], []
+    for name, run in runs.items():
+        about = lazy_summary(run).run
+        seed = MISSING if about.is_imported else str(about.seed)
+        period = formatter_of(run).span(*run.horizon)
+        status = about.status if about.status == "complete" else Strong(about.status)
+        digest = run.digest[:_DIGEST_LENGTH]
+        rows.append([str(name), about.call or about.name, seed, period, status, digest])
+        cautions += [f"{code(name)}: {text}" for text in cautions_of(run, lazy_summary(run))]
+    headings = [RUN, "source", "seed", "period", "status", "digest"]
+    return Card("", TextTable(headings, rows, {"seed"}), cautions=cautions)
+
+
+def _run_sheet(run: Recording) -> Sheet:
+    about = lazy_summary(run).run
+    row = {
+        "source": about.call or about.name,
+        "seed": None if about.is_imported else about.seed,
+        "start": about.begin,
+        "end": about.end,
+        "status": about.status,
+        "digest": run.digest,
+    }
+    return Sheet(pl.DataFrame([row]), {"start": TIME, "end": TIME}, about.is_simpy_model)
+
+
+def _verdicts_sheet(run: Recording) -> Sheet:
+    return objectives_sheet(lazy_summary(run).objectives)
+
+
+def _stacked(name: str, sheets: Mapping[Any, Sheet]) -> list[Table]:
+    """Return one table with the rows of each run's sheet, or none if there are no rows."""
+    tables = {run: sheet.table(name, numbers=True) for run, sheet in sheets.items()}
+    rows = tuple((run, *row) for run, table in tables.items() for row in table.rows)
+    if not rows:
+        return []
+    columns = next(iter(tables.values())).columns
+    return [Table(name, name, (Column(RUN, "text"), *columns), rows)]
