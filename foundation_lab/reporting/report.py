@@ -137,7 +137,8 @@ def write_report(
         if isinstance(subject, Recording):
             common: dict[str, Any] = {"sections": own, "title": title}
             common |= {"summary": summary, "evidence": evidence}
-            of_text = dict(common, appendix=appendix, command=command, wall_clock=wall_clock)
+            of_text: dict[str, Any] = {"appendix": appendix, "command": command, **common}
+            of_text["wall_clock"] = wall_clock
             write_page(
                 output,
                 partial(render, subject, metrics=metrics, **of_text),
