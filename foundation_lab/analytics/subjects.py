@@ -155,7 +155,7 @@ def messages_instead(
     return cast("Frame", _chosen(source, main.ended)) if is_of_messages else source
 
 
-def resource_uses_instead(source: Any, *columns: object) -> Any:
+def resource_uses_instead(source: Rows[Frame], *columns: object) -> Rows[Frame]:
     """Return the work at a SimPy model's resources or stores, if only it has the named columns.
 
     The spans of a model are its main work, but have no `wait`. Each of `columns` is an argument of
@@ -169,7 +169,7 @@ def resource_uses_instead(source: Any, *columns: object) -> Any:
         return source
     for work in kinds.work_of(source):
         if work.kind in kinds.OF_SIMPY_MODELS and named <= set(work.ended.columns):
-            return source.work(work.kind.name)
+            return cast("Frame", source.work(work.kind.name))
     return source
 
 

@@ -66,7 +66,7 @@ def add_requested(outcome: Outcome, result: object, metrics: Iterable[str]) -> N
     meter = Meter(result)
     for name, objective in wanted.items():
         try:
-            outcome.readings[name] = reading = meter.read(objective)
+            outcome.readings[name] = meter.read(objective)
         except Unmeasurable as error:
             outcome.readings[name] = str(error)
         except UnknownName as error:  # another setting may have it

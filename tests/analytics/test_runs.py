@@ -113,13 +113,15 @@ def test_frames_of_pandas_give_a_frame_of_pandas(runs):
     assert "2 unusual periods" in picture(plot(found))
 
 
-def test_the_caption_of_nested_calls_begins_with_the_figures_of_the_requests(runs):
+def test_the_caption_of_nested_calls_describes_the_table_and_then_the_requests(runs):
     run = runs["late"]
     with pytest.warns(UserWarning, match="nested calls"):
         found = analytics.percentiles(run, q=0.25)
     assert_frame_equal(found, analytics.percentiles(run.calls, q=0.25))
     p25 = duration_text(run.requests.filter(outcome="ok")["duration"].quantile(0.25, "linear"))
-    assert about_of(found).lead == (f"`web` latency excluding failures: p25 {p25}",)
+    of_table, of_requests = about_of(found).lead
+    assert of_table.endswith(duration_text(found["p25"].item()))
+    assert of_requests == f"`web` latency excluding failures: p25 {p25}"
     assert about_of(analytics.percentiles(run, by="service")).caption.startswith("Percentiles")
 
 

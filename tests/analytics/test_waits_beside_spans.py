@@ -6,7 +6,7 @@ import simpy
 from foundation_lab import analytics, lab, telemetry
 
 
-def clinic(seed=1):
+def clinic():
     env = simpy.Environment()
     nurse = simpy.Resource(env)
 
@@ -14,7 +14,7 @@ def clinic(seed=1):
         with nurse.request() as turn:
             yield turn
             with telemetry.span("jab"):
-                yield env.timeout(2 * seed)
+                yield env.timeout(2)
 
     for _ in range(30):
         env.process(patient())

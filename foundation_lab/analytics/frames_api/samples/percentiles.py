@@ -145,7 +145,10 @@ def percentiles(
     tables = [whole]
     if len(pooled) > 1 or (pooled and is_mixed):
         tables += [_table(part.rows, part.column, (), q, confidence) for part in pooled]
-        lead = (*_of_table(whole, pooled[0], q), *_lead(pooled, q))
+        pairs = zip(pooled, tables[1:], strict=True)
+        in_table = [part for part, table in pairs if table.rows.equals(whole.rows)]
+        opening = _lead(in_table, q) or _of_table(whole, pooled[0], q)
+        lead = tuple(dict.fromkeys([*opening, *_lead(pooled, q)]))
         about = replace(about, lead=lead, parts=_results(pooled, tables[1:]))
     elif is_mixed and len(requests := cast("Recording", given).requests):
         part = Part("requests", requests, column, is_seconds=True, noun="request")

@@ -26,9 +26,14 @@ from foundation_lab.telemetry.events import queue
 
 if TYPE_CHECKING:
     from foundation_lab.recording.recording import Recording
+    from foundation_lab.telemetry.event import Event
 
-_OUTCOMES: Final = {queue.Acknowledged: "ok", queue.Rejected: "error", queue.Late: "timeout"}
-_EXITS: Final = {
+_OUTCOMES: Final[dict[type[Event], str]] = {
+    queue.Acknowledged: "ok",
+    queue.Rejected: "error",
+    queue.Late: "timeout",
+}
+_EXITS: Final[dict[type[Event], tuple[str, str]]] = {
     queue.DeadLettered: ("dead-lettered", "error"),
     queue.Dropped: ("dropped", "error"),
     queue.Redriven: ("redriven", "ok"),
@@ -38,12 +43,14 @@ _EXITS: Final = {
 def message_legs(run: Recording, origin: int) -> tuple[list[Leg], dict[int, Leg]]:
     """Return the legs below each publication, and the delivery that each answer ended."""
     published = with_origins(run, run.frame(queue.Published), "sequence").filter(origin=origin)
-    events = defaultdict(list)
-    for event in (queue.Delivered, queue.Redelivered, *_OUTCOMES, *_EXITS):
+    events: dict[str, list[dict[str, Any]]] = defaultdict(list)
+    followed: list[type[Event]] = [queue.Delivered, queue.Redelivered, *_OUTCOMES, *_EXITS]
+    for event in followed:
         for row in run.frame(event).join(published, "message_id", "semi").to_dicts():
             events[row["message_id"]].append(row | {"event": event})
 
-    legs, answered, unread = [], {}, unread_queues(run)
+    answered: dict[int, Leg] = {}
+    legs, unread = [], unread_queues(run)
     for publication in published.to_dicts():
         message = _Message(publication, run.horizon[1])
         for row in sorted(events[publication["message_id"]], key=lambda row: row["sequence"]):

@@ -177,8 +177,8 @@ def _wait_legs(run: Recording, waits: list[Node], answered: dict[int, Leg]) -> I
     backoffs = set(sequences(run, retry.Backoff, model.Call).tolist())
     for wait in waits:
         parent, start, end = wait["parent"], wait["start"], wait["time"]
-        if parent in answered:  # the time before the delivery has legs already
-            parent, start = answered[parent].key, max(start, answered[parent].start)
+        if delivery := answered.get(parent):  # the time before it has legs already
+            parent, start = delivery.key, max(start, delivery.start)
         if wait.get("event") in backoffs:
             yield Leg(None, parent, RETRY_DELAY, start, end, RETRY_DELAY)
         elif end > start + ROUNDING:
