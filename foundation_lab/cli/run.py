@@ -156,7 +156,7 @@ def run(
         of_scenarios = {"--variant": variant, "--row-limit": row_limit, "--notify": notify or None}
         _refuse_options(of_scenarios, "Configure this in the model function instead.")
         if keep == "aggregates":
-            _refuse_what_needs_events((), row_limit=row_limit, report=report)
+            _refuse_what_needs_events((), (), row_limit=row_limit, report=report)
         changes = {"overrides": overrides or (), "until": until, "seed": seed}
         _run_function(given, changes, keep or "events", saving)
         return
@@ -172,7 +172,9 @@ def run(
         for warning in load_warnings(chosen):
             say(f"note: {warning}")
     if chosen.keep == "aggregates":
-        _refuse_what_needs_events(chosen.objectives, row_limit=row_limit, report=report)
+        _refuse_what_needs_events(
+            chosen.objectives, list(chosen.workloads), row_limit=row_limit, report=report
+        )
         _aggregate(partial(lab.aggregate, chosen, notify=notify), run_name(chosen), saving)
         return
     with saving.reserved(run_name(chosen)) as output:
@@ -554,7 +556,11 @@ def _text(path: Path | None) -> str | None:
 
 
 def _refuse_what_needs_events(
-    objectives: Sequence[Any], *, row_limit: int | None, report: bool | None
+    objectives: Sequence[Any],
+    workloads: Sequence[str],
+    *,
+    row_limit: int | None,
+    report: bool | None,
 ) -> None:
     remedy = "Remove it, or pass --keep events."
     if row_limit is not None:
@@ -566,7 +572,8 @@ def _refuse_what_needs_events(
             "An objective with a time range requires events, but this run keeps only aggregates. "
             f"{remedy}"
         )
-    if metric := next((each.metric for each in objectives if each.needs_events), None):
+    unmeasured = (each.metric for each in objectives if not each._fits_aggregates(workloads))
+    if metric := next(unmeasured, None):
         refuse(
             f"The {metric} objective requires events, but this run keeps only aggregates. {remedy}"
         )

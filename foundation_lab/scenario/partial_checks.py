@@ -79,7 +79,11 @@ def _patterns(data: Data) -> Iterator[tuple[DataPath, str]]:
     for pattern, kind in REFERENCES.items():
         yield tuple(pattern.split(".")), kind
     for path, metric in texts_at(data, ("objectives", "*", "metric")):
-        yield (*path[:-1], "client"), "service" if is_of_resources(metric) else "workload"
+        client = (*path[:-1], "client")
+        if is_of_resources(metric):
+            yield client, "service"
+        elif not any(_may_be_other_stream(data, name) for _, name in texts_at(data, client)):
+            yield client, "workload"
     for path, tag in texts_at(data, ("services", "*", "kind")):
         kind = "service or agent" if tag == "supervisor" else "service"
         for key in KINDS[tag].references if tag in KINDS else ():
@@ -87,6 +91,11 @@ def _patterns(data: Data) -> Iterator[tuple[DataPath, str]]:
             is_list = isinstance(value_at(data, place), list)
             for inner in [("*",), ("*", "service")] if is_list else [()]:
                 yield (*place, *inner), kind
+
+
+def _may_be_other_stream(data: Any, name: str) -> bool:
+    """Return whether a name may be that of a queue, a protocol or journeys."""
+    return name in entries_of(data.get("services")) or "agents" in data or name.endswith(")")
 
 
 def _of_valid_parts(data: Any, invalid: set[DataPath]) -> Iterator[Problem]:

@@ -29,6 +29,7 @@ from foundation_lab.experiments.forecasts.reliability import COLLAPSE_MEANS
 from foundation_lab.experiments.outcome import FINAL_WINDOWS, WINDOWS
 from foundation_lab.experiments.settings import VARIANT
 from foundation_lab.formatting import count_text, duration_text
+from foundation_lab.recording.objectives.names import split
 from foundation_lab.reporting.documents.cards import figure_html, text_without_table
 from foundation_lab.reporting.documents.result_sheets import intervals_sheet, runs_sheet
 from foundation_lab.reporting.svg.elements import safe, stretched
@@ -171,7 +172,7 @@ def _fixed_arguments(results: Results) -> str:
 
 
 def _heading(column: Judged, client: str | None, horizons: set[float], consumers: list[str]) -> str:
-    if column.metric.is_latency and column.metric.name.rpartition(".")[0] in consumers:
+    if column.metric.is_latency and split(column.metric.name)[0] in consumers:
         return f"{column.metric.name} from publishing"
     name = column.metric.name.removeprefix(f"{client}.")
     if column.metric.is_latency:

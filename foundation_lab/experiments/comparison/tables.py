@@ -24,6 +24,7 @@ from foundation_lab.presentation.card import Card
 from foundation_lab.presentation.prose import Note
 from foundation_lab.presentation.table import Strong
 from foundation_lab.presentation.titled_tables import Detailed, Table, Tables
+from foundation_lab.recording.objectives.names import split
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterable, Iterator, Sequence
@@ -94,7 +95,7 @@ def _details(
             "The column 'no value' counts the runs that returned no value, or a list containing "
             "NaN. The estimates use the remaining values."
         )
-    if any(metric.name.rpartition(".")[0] in results.consumers for metric in metrics):
+    if any(split(metric.name)[0] in results.consumers for metric in metrics):
         notes.append(FROM_PUBLISHING)
     return _with_trust(results, Tables(tables, notes=notes))
 

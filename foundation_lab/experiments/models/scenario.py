@@ -289,7 +289,9 @@ def _as_json(scenario: Scenario) -> str:
 
 def _least_to_keep(scenario: Scenario) -> Keep:
     """Return aggregates, unless an objective needs events."""
-    needs_events = any(objective.needs_events for objective in scenario.objectives)
+    needs_events = not all(
+        each._fits_aggregates(scenario.workloads) for each in scenario.objectives
+    )
     return scenario.keep if needs_events else "aggregates"
 
 

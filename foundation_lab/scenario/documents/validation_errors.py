@@ -22,7 +22,7 @@ from foundation_lab.scenario.documents.diagnostics import (
     suggestion,
 )
 from foundation_lab.scenario.documents.schema_keys import keys_by_kind, known_keys, known_tags
-from foundation_lab.scenario.schema.section import NAME, TARGET, TITLE
+from foundation_lab.scenario.schema.section import NAME, STREAM, TARGET, TITLE
 
 
 def explain(
@@ -369,6 +369,7 @@ _A_NAME = (
 )
 _PATTERNS = {
     NAME: _A_NAME,
+    STREAM: _A_NAME,
     TARGET: f"{_A_NAME}, or a link between agents, such as a -> b",
     TITLE: "one line of text without control characters",
 }

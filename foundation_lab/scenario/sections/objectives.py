@@ -3,7 +3,8 @@
 from __future__ import annotations
 
 import re
-from typing import Any, Literal
+from collections.abc import Container
+from typing import Annotated, Any, Literal
 
 from pydantic import (
     ConfigDict,
@@ -18,8 +19,8 @@ from foundation_lab.quantities import from_percentage, per_second
 from foundation_lab.recording.objectives import names
 from foundation_lab.recording.objectives.declaring import OF_JOURNEYS, invalid_limit
 from foundation_lab.scenario.schema.section import (
+    STREAM,
     Limit,
-    Name,
     PositiveSeconds,
     Seconds,
     Section,
@@ -28,7 +29,7 @@ from foundation_lab.scenario.schema.section import (
 _UNLISTED = "^({})$".format(
     "|".join(
         [
-            r"(journeys\.)?(success_within_[0-9.].*|p[0-9]{2}|p99[0-9]+)",
+            rf"(journeys\.)?(success_within_[0-9.].*|{names.PERCENTILE})",
             "started_within_[0-9.].*",
             *names.OF_RESOURCES,
         ]
@@ -47,9 +48,9 @@ class ObjectiveSpec(Section):
 
     model_config = ConfigDict(populate_by_name=True)
 
-    client: Name
-    """Name of the workload, or of a service for its metrics, such as `utilisation`, `p95_wait` or
-    `started_within_20ms`."""
+    client: Annotated[str, Field(pattern=STREAM, max_length=100)]
+    """Name of a workload or another stream that `lab.percentiles` lists, or of a service for its
+    metrics, such as `utilisation`, `p95_wait` or `started_within_20ms`."""
     metric: Literal[
         "success",
         "error_rate",
@@ -78,7 +79,7 @@ class ObjectiveSpec(Section):
     among those that finished or are stuck. A request is stuck (`overdue`) if it should have
     finished long ago. `throughput` is the number of finished requests per second, regardless of
     outcome, and `goodput` counts only the successful ones. `error_rate` is 1 minus `success`.
-    `mean`, `max` and the percentiles, also others such as `p90` or `p999`, are latencies of
+    `mean`, `max` and the percentiles, also others such as `p90` or `p99_9`, are latencies of
     successful requests. `success_within_200ms`, with any time, is the fraction that succeeded in
     that time. The remaining metrics count requests. Metrics that start with `journeys.` are
     end-to-end: they cover each request and all the work that it caused."""
@@ -95,9 +96,13 @@ class ObjectiveSpec(Section):
 
     @property
     def needs_events(self) -> bool:
-        """Whether aggregates are not enough to judge it."""
+        """Whether aggregates are not enough to judge its metric or its period."""
         has_period = self.from_ is not None or self.until is not None
         return has_period or not names.is_in_totals(self.metric)
+
+    def _fits_aggregates(self, workloads: Container[str]) -> bool:
+        """Return whether aggregates can judge it. They have totals only for workloads."""
+        return self.client in workloads and not self.needs_events
 
     @field_validator("metric", mode="wrap")
     @classmethod
@@ -110,6 +115,8 @@ class ObjectiveSpec(Section):
             raise ValueError(
                 f"Unknown metric {metric!r}. Include a duration, as in success_within_200ms."
             )
+        if re.search(r"\d", metric) and (hint := names.suggestion_for(metric)):
+            raise ValueError(f"Unknown metric {metric!r}. {hint}")
         return listed(metric)
 
     @field_validator("at_least", "at_most", mode="before")
