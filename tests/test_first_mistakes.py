@@ -95,9 +95,9 @@ def names():
 @pytest.mark.parametrize(
     ("guess", "call"),
     [
-        ("run.plot", "lab.plot(run)"),
-        ("run.report", "lab.report(run, 'report.html')"),
-        ("run.summary", "reporting.summarise(run)"),
+        ("run.chart", "lab.plot(run)"),
+        ("run.to_html", "lab.report(run, 'report.html')"),
+        ("run.stats", "run.summary()"),
         ("run.percentiles", "lab.percentiles(run)"),
         ("run.failures", "run.requests.remove(outcome='ok')"),
         ("run.phases", "run.periods"),
@@ -109,12 +109,12 @@ def names():
         ("analytics.breakdown", "lab.breakdown(run)"),
         ("analytics.time_spent", "analytics.critical_path(run)"),
         ("trend.plot", "lab.plot(result)"),
-        ("changes.plot", "lab.plot(result)"),
-        ("analytics.rolling", "analytics.moving_average(run.work(), 'duration', window='30s')"),
+        ("changes.chart", "lab.plot(result)"),
+        ("analytics.rolling", "lab.percentiles(run, window='1m', every='10s')"),
         ("analytics.throughput", "lab.percentiles(run)"),
         ("analytics.error_rate", "lab.percentiles(run)"),
         ("analytics.sweep", "lab.sweep"),
-        ("lab.compare", "analytics.what_changed(run, other_run)"),
+        ("lab.diff", "lab.compare(run, other_run)"),
         ("lab.open", "lab.load"),
     ],
 )
@@ -203,7 +203,7 @@ def test_a_keyword_of_a_verb_may_be_ours_or_the_models(names):
     )
     assert (
         refusal(lambda: lab.reproduce(names["run"], seed=5))
-        == "to replay a run with a change, call lab.run(run, seed=...)"
+        == "to replay a run with a change, call lab.replay(run, seed=value)"
     )
 
 

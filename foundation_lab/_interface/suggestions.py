@@ -210,7 +210,7 @@ _OTHER_FUNCTIONS: Final = {
     },
     ("plot", "window"): f"use {_OVER_TIME}.plot()",
     ("plot", "outcome"): (
-        "plot an analysis instead, such as lab.histogram(run.work().filter(outcome={!r})['duration'])"
+        "to plot a single outcome, use lab.plot(run.work().filter(outcome={!r}))"
     ),
     **dict.fromkeys(
         (("plot", "start"), ("plot", "end")),

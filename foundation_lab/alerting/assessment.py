@@ -15,7 +15,7 @@ from foundation_lab.instants import passed, reached
 from foundation_lab.presentation.card import Card
 from foundation_lab.presentation.cells import with_frame
 from foundation_lab.quantities import seconds
-from foundation_lab.recording.recording import opened
+from foundation_lab.recording.inputs import opened
 from foundation_lab.telemetry.events.fault import Cleared, Injected
 
 if TYPE_CHECKING:

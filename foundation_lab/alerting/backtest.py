@@ -31,8 +31,9 @@ from foundation_lab.errors import UnknownName, warn
 from foundation_lab.instants import passed
 from foundation_lab.output.reservation import expanded
 from foundation_lab.quantities import seconds
+from foundation_lab.recording.inputs import opened
 from foundation_lab.recording.overview import sample_text
-from foundation_lab.recording.recording import Recording, opened
+from foundation_lab.recording.recording import Recording
 from foundation_lab.telemetry.events.alert import Acknowledged
 from foundation_lab.telemetry.metrics.expression import as_expression, walk
 from foundation_lab.telemetry.metrics.selector import LOOKBACK, Selector, reach

@@ -15,7 +15,7 @@ from foundation_lab.formatting import count_text
 from foundation_lab.instants import reached
 from foundation_lab.presentation.card import Card
 from foundation_lab.presentation.markup import small_print
-from foundation_lab.recording.recording import opened
+from foundation_lab.recording.inputs import opened
 from foundation_lab.telemetry.events.alert import Firing, Pending
 from foundation_lab.telemetry.events.fault import Cleared, Injected, Struck
 

@@ -260,9 +260,7 @@ def lack_of_trees(source: object) -> str | None:
     if kind is None:
         return None
     what = "agent sessions" if kind.name == kinds.SESSIONS.name else kind.plural
-    remedy = _INSTEAD_OF_TREES.get(
-        kind.name, "recording.work() and analytics.percentiles(recording)"
-    )
+    remedy = _INSTEAD_OF_TREES.get(kind.name, "recording.work() and lab.percentiles(recording)")
     return Note(f"this recording has {what}, but no service calls", f"see {remedy}")
 
 

@@ -34,7 +34,7 @@ from foundation_lab.output.ownership import is_saved
 from foundation_lab.output.reservation import expanded
 from foundation_lab.quantities import whole
 from foundation_lab.recording import dataframes
-from foundation_lab.recording.recording import opened_result
+from foundation_lab.recording.inputs import opened_result
 from foundation_lab.recording.texts.secrets import without_secrets
 from foundation_lab.tables.parse_options import DateOrder, Decimal, ParseOptions, TimeUnit
 from foundation_lab.tables.table import Table

@@ -47,8 +47,9 @@ from foundation_lab.investigation.timeline import (
 from foundation_lab.investigation.verdict import Verdict
 from foundation_lab.recording.calls import imported_calls
 from foundation_lab.recording.clock_outliers import clock_outliers_of
+from foundation_lab.recording.inputs import opened
 from foundation_lab.recording.overview import sample_text
-from foundation_lab.recording.recording import Recording, opened
+from foundation_lab.recording.recording import Recording
 from foundation_lab.recording.texts.secrets import without_secrets
 from foundation_lab.recording.traces.attributes import with_routes
 from foundation_lab.recording.work.kinds import REQUESTS, main_work, work_of

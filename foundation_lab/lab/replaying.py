@@ -17,7 +17,7 @@ from foundation_lab.alerting import (
 )
 from foundation_lab.alerting.on_series.rules import alert_rules
 from foundation_lab.alerting.promql import PROMETHEUS
-from foundation_lab.errors import InvalidRecording, warn
+from foundation_lab.errors import warn
 from foundation_lab.experiments.models.source import (
     ModelFunction,
     function_of,
@@ -30,11 +30,11 @@ from foundation_lab.formatting import count_text
 from foundation_lab.lab.running import run
 from foundation_lab.presentation.cells import sentence_cell
 from foundation_lab.recording.difference import Difference, first_difference, note_on
-from foundation_lab.recording.recording import Recording, opened, opened_result
+from foundation_lab.recording.inputs import opened, opened_result
+from foundation_lab.recording.recording import Recording
 from foundation_lab.recording.replay import Player
 from foundation_lab.scenario.alerts import notifications
 from foundation_lab.scenario.alerts.alert_rules import recorded_rules, sample_interval
-from foundation_lab.scenario.inline import is_inline
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Mapping, Sequence
@@ -299,7 +299,6 @@ def replay(
 
 
 def _rerun(given: object, changes: dict[str, Any]) -> Recording | Results:
-    _refuse_scenario(given)
     subject = opened_result(given) if isinstance(given, str | PathLike) else given
     if isinstance(subject, Recording):
         return run(subject, **changes)
@@ -318,17 +317,10 @@ def _rerun(given: object, changes: dict[str, Any]) -> Recording | Results:
 
 
 def _loaded(given: object) -> Recording:
-    _refuse_scenario(given)
     recording = opened(given)
     if not isinstance(recording, Recording):
         raise _not_a_recording(type(recording).__name__)
     return recording
-
-
-def _refuse_scenario(given: object) -> None:
-    """Refuse YAML text before it is taken for a path and quoted, since it may contain secrets."""
-    if isinstance(given, str) and is_inline(given):
-        raise InvalidRecording(str(_not_a_recording("the text of a scenario")))
 
 
 def _not_a_recording(kind: str) -> TypeError:

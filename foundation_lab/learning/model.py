@@ -52,7 +52,8 @@ from foundation_lab.output.ownership import Kind, is_saved
 from foundation_lab.output.reservation import expanded, reserved
 from foundation_lab.quantities import many
 from foundation_lab.recording.calls import imported_calls
-from foundation_lab.recording.recording import Recording, opened
+from foundation_lab.recording.inputs import opened
+from foundation_lab.recording.recording import Recording
 from foundation_lab.recording.traces.requests import MAX_SPANS, requests_in, table_of, valid_name
 from foundation_lab.scenario.documents.document import read_yaml
 from foundation_lab.scenario.documents.yaml_text import MAX_DEPTH

@@ -33,6 +33,7 @@ class Formatter:
     Attributes:
         clock: The run's length, and its wall-clock time if it has one.
         in_model_time: Whether the run is a SimPy model, whose times have no unit.
+        decimals: The decimal places of times. By default, large times are rounded to seconds.
 
     >>> write = Formatter(Clock(None, 300))
     >>> write.change(0.06, 5.07, SECONDS), write.span(120, 160), write.slope(1e-4, SECONDS)
@@ -41,6 +42,7 @@ class Formatter:
 
     clock: Clock = field(default_factory=Clock)
     in_model_time: bool = False
+    decimals: int = 0
 
     def value(self, value: Any, unit: str) -> str:
         """Format a value with its unit. ``None`` and NaN become a dash."""
@@ -70,11 +72,20 @@ class Formatter:
 
     def time(self, seconds: float) -> str:
         """Return a point in time: ``120 s``, ``12:02:00``, or ``t=120`` in a SimPy model."""
-        return f"t={number_text(seconds)}" if self.in_model_time else self.clock.text(seconds)
+        if self.in_model_time:
+            return f"t={self._number(seconds)}"
+        if not self.decimals:
+            return self.clock.text(seconds)
+        if self.clock.start is None:
+            return f"{self._number(seconds)} s"
+        return self.clock.instant(seconds).time().isoformat("milliseconds")
 
     def span(self, start: float, end: float) -> str:
         """Return a time interval, such as ``120–160 s``."""
         if self.in_model_time:
-            return f"{self.time(start)}–{number_text(end)}"
+            return f"{self.time(start)}–{self._number(end)}"
         first = self.time(start).removesuffix(" s")
         return f"{first}–{self.time(end)} {self.clock.zone}".rstrip()
+
+    def _number(self, time: float) -> str:
+        return f"{round(time, self.decimals):,.15g}" if self.decimals else number_text(time)

@@ -7,6 +7,7 @@ from functools import wraps
 from glob import iglob
 from inspect import signature
 from os import PathLike, fspath
+from os.path import lexists
 from pathlib import Path
 from typing import Any, Final, TypeAlias, TypeVar, cast
 
@@ -15,6 +16,7 @@ from foundation_lab._upward import verbs
 from foundation_lab.errors import InvalidFile, InvalidRecording
 from foundation_lab.output.ownership import MANIFEST, is_experiment
 from foundation_lab.output.reservation import expanded
+from foundation_lab.recording.dataframes import is_frame
 from foundation_lab.recording.recording import Recording
 
 DataPath: TypeAlias = str | PathLike[str]
@@ -23,6 +25,7 @@ _Other = TypeVar("_Other")
 
 _MODEL_SUFFIXES: Final = {".py", ".yaml", ".yml"}
 _OF_A_RECORDING: Final = {MANIFEST, "spine.parquet"}
+_RUN_IT: Final = "If it is a scenario, pass it to lab.run first."
 
 
 def opened(given: _Other | DataPath) -> _Other | Recording:
@@ -33,6 +36,8 @@ def opened(given: _Other | DataPath) -> _Other | Recording:
     """
     if not isinstance(given, str | PathLike):
         return given
+    if isinstance(given, str) and _is_content(given):  # not quoted, as it may contain secrets
+        raise InvalidRecording(f"Expected a run or its path, got the text of a file. {_RUN_IT}")
     if not _holds_logs(path := expanded(given)):
         return Recording.load(fspath(given))
     try:
@@ -44,24 +49,39 @@ def opened(given: _Other | DataPath) -> _Other | Recording:
 
 def opened_result(given: Any) -> Any:
     """Like `opened`, but also open a saved sweep, and the paths in a dict of runs."""
-    if isinstance(given, Mapping) and any(isinstance(v, str | PathLike) for v in given.values()):
+    if isinstance(given, Mapping) and _has_paths_of_runs(given):
         return {name: opened(run) for name, run in given.items()}
     if isinstance(given, str | PathLike) and is_experiment(expanded(given)):
         return verbs.load(given)
     return opened(given)
 
 
-def opens_paths(function: Function) -> Function:
-    """Decorate a function so that its first argument may be anything that `opened_result` opens."""
-    first = next(iter(signature(function).parameters))
+def opens_paths(function: Function, count: int = 1) -> Function:
+    """Decorate a function so that `opened_result` is applied to its first `count` arguments."""
+    names = list(signature(function).parameters)[:count]
 
     @wraps(function)
     def opening(*arguments: Any, **keywords: Any) -> Any:
-        if first in keywords:
-            keywords[first] = opened_result(keywords[first])
-        return function(*map(opened_result, arguments[:1]), *arguments[1:], **keywords)
+        keywords |= {name: opened_result(keywords[name]) for name in names if name in keywords}
+        return function(*map(opened_result, arguments[:count]), *arguments[count:], **keywords)
 
     return cast("Function", opening)
+
+
+def opens_two_paths(function: Function) -> Function:
+    """Like `opens_paths`, for a function that compares or joins two inputs."""
+    return opens_paths(function, 2)
+
+
+def _is_content(text: str) -> bool:
+    return ("\n" in text or text.lstrip().startswith("{")) and not lexists(text)
+
+
+def _has_paths_of_runs(entries: Mapping[Any, Any]) -> bool:
+    """Return whether a dict has paths, and otherwise only data. A scenario also has strings."""
+    others = [value for value in entries.values() if not isinstance(value, str | PathLike)]
+    are_data = all(isinstance(value, Recording) or is_frame(value) for value in others)
+    return are_data and len(others) < len(entries)
 
 
 def _holds_logs(path: Path) -> bool:

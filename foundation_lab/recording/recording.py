@@ -4,8 +4,7 @@ from __future__ import annotations
 
 import math
 from functools import cached_property, lru_cache
-from os import PathLike, fspath
-from typing import TYPE_CHECKING, Any, TypeVar, overload
+from typing import TYPE_CHECKING, Any, overload
 
 import polars as pl
 
@@ -13,7 +12,7 @@ from foundation_lab._interface.suggestions import explains_keywords, unknown_att
 from foundation_lab._upward import verbs
 from foundation_lab.clock import Clock
 from foundation_lab.errors import InvalidRecording, UnknownName, warn_without_failing
-from foundation_lab.output.ownership import RECORDING, is_experiment
+from foundation_lab.output.ownership import RECORDING
 from foundation_lab.output.reservation import expanded, reserved
 from foundation_lab.recording import dataframes, overview
 from foundation_lab.recording.absent_events import NoRows, absent_columns, warn_if_misnamed
@@ -77,8 +76,6 @@ if TYPE_CHECKING:
 
     Stored = Mapping[str | None, Iterator[pl.DataFrame]]
     """The batches of each table by event name, and those of the spine under ``None``."""
-
-_Subject = TypeVar("_Subject")
 
 
 class Recording:
@@ -1113,18 +1110,6 @@ class _Holder:
 @lru_cache
 def _without_rows(*columns: tuple[str, pl.DataType]) -> pl.DataFrame:
     return pl.Schema(columns).to_frame()
-
-
-def opened(given: _Subject | str | PathLike[str]) -> _Subject | Recording:
-    """Return the recording in a folder, and anything but a path unchanged."""
-    return Recording.load(fspath(given)) if isinstance(given, str | PathLike) else given
-
-
-def opened_result(given: Any) -> Any:
-    """Return the recording or the sweep in a folder, and anything but a path unchanged."""
-    if isinstance(given, str | PathLike) and is_experiment(expanded(fspath(given))):
-        return verbs.load(given)
-    return opened(given)
 
 
 def frames_by_guess() -> dict[str, str]:

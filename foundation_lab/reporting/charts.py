@@ -28,7 +28,7 @@ from foundation_lab._interface.suggestions import (
     refuse_unknown_keywords,
     unknown_attribute,
 )
-from foundation_lab.recording.recording import frames_by_guess, opened_result
+from foundation_lab.recording.recording import frames_by_guess
 from foundation_lab.reporting.drawing.chart import Chart
 from foundation_lab.reporting.plotly.figure import as_figure
 from foundation_lab.reporting.recording_charts import (
@@ -72,7 +72,6 @@ __all__ = [
 @wraps(plots.plot)
 def _any_plot(result: Any, *arguments: Any, **options: Any) -> Chart:
     """Let the results of a sweep draw themselves."""
-    result = opened_result(result)
     if hasattr(type(result), "_chart"):
         chart: Chart = result._chart(*arguments, **options)
         return chart

@@ -29,7 +29,8 @@ from foundation_lab._interface.suggestions import explains_keywords
 from foundation_lab.output.ownership import export_of, mark_unchanged
 from foundation_lab.output.reservation import reserved
 from foundation_lab.recording.exports.files import write_chrome, write_otlp
-from foundation_lab.recording.recording import Recording, opened
+from foundation_lab.recording.inputs import opened
+from foundation_lab.recording.recording import Recording
 from foundation_lab.recording.storage.batches import written
 from foundation_lab.reporting.tables import Table, tables
 from foundation_lab.reporting.workbook import workbook

@@ -11,7 +11,8 @@ from foundation_lab._interface.suggestions import explains_keywords
 from foundation_lab.output.ownership import REPORT, REPORT_AUTHOR
 from foundation_lab.output.pages import write_page
 from foundation_lab.output.reservation import expanded, reserved
-from foundation_lab.recording.recording import Recording, opened_result
+from foundation_lab.recording.inputs import opened_result
+from foundation_lab.recording.recording import Recording
 from foundation_lab.reporting.documents.run_page import render
 
 if TYPE_CHECKING:

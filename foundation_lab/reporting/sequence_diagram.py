@@ -10,6 +10,7 @@ import polars as pl
 
 from foundation_lab.analytics.calls.session_example import example_session, role_of
 from foundation_lab.formatting import count_text, duration_text
+from foundation_lab.recording.inputs import opens_paths
 from foundation_lab.recording.recording import Recording
 from foundation_lab.recording.sessions.labels import ending_text, noun_for
 from foundation_lab.recording.sessions.table import sessions_of
@@ -61,6 +62,7 @@ _COLOURS: Final = {"handled": GREEN, "waiting": BLUE, "in_flight": GREY, "droppe
 _SPECIAL: Final = re.compile(r"\b[eE][nN][dD]\b|[^\w .,?!()'=/+-]")
 
 
+@opens_paths
 def sequence_diagram(
     messages: Recording | pl.DataFrame,
     *,

@@ -16,8 +16,8 @@ from foundation_lab.analytics.usage.bottleneck import Bottleneck
 from foundation_lab.analytics.usage.reading import overview
 from foundation_lab.formatting import length_text
 from foundation_lab.recording.calls import finished_requests, imported_calls
+from foundation_lab.recording.inputs import opened
 from foundation_lab.recording.overview import understood
-from foundation_lab.recording.recording import opened
 from foundation_lab.recording.sessions.table import (
     NO_PROTOCOL,
     TOO_LATE,

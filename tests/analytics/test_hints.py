@@ -5,11 +5,14 @@ import warnings
 
 import pytest
 
-from foundation_lab import analytics
+from foundation_lab import analytics, lab
 from foundation_lab._interface.suggestions import _ANSWERS, _OF_ALL_CALLS
 from tests.analytics.kinds import KINDS
 
-CALL = re.compile(r"analytics\.\w+\(run(?:\.work\(\))?(?:, (?:\w+=)?'\w+')*\)")
+CALL = re.compile(
+    r"(?:analytics\.\w+|lab\.(?:percentiles|histogram|trends))"
+    r"\(run(?:\.work\(\))?(?:, (?:\w+=)?'\w+')*\)"
+)
 
 
 def hint_of(guess, *arguments, **keywords):
@@ -35,7 +38,7 @@ def test_the_analyses_that_hints_name_do_not_warn(kind):
     with warnings.catch_warnings(record=True) as caught:
         warnings.simplefilter("always")
         for call in calls:
-            eval(call, {"analytics": analytics, "run": run})
+            eval(call, {"analytics": analytics, "lab": lab, "run": run})
     assert [str(each.message) for each in caught] == []
 
 

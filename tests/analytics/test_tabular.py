@@ -55,7 +55,7 @@ def test_a_mistake_suggests_working_code_for_both_libraries(result: Any, mistake
         assert in_pandas.equals(in_polars.to_pandas())
 
 
-@pytest.mark.parametrize(("name", "hint"), [("plot", "lab.plot"), ("hedline", "headline")])
+@pytest.mark.parametrize(("name", "hint"), [("chart", "lab.plot"), ("hedline", "headline")])
 def test_other_attributes_keep_their_hints(result: Any, name: str, hint: str) -> None:
     with pytest.raises(AttributeError, match=hint):
         getattr(result, name)

@@ -77,12 +77,13 @@ def test_the_frame_of_a_comparison_has_the_metrics_of_both_runs():
 
 
 def test_a_period_that_changed_has_its_own_rows():
-    run = lab.run("library_outage", until=240)
+    blip = {"kind": "slow_down", "factor": 8, "service": "db", "start": 100, "duration": 5}
+    run = lab.run("library_outage", overrides={"faults": [blip]})
     frame = lab.compare(lab.replay(run, overrides={"faults": []}), run).frame
     assert frame["stream", "metric"].is_unique().all()
-    errors = frame.filter(pl.col("stream").str.starts_with("readers"), metric="error_rate")
-    during, overall = errors["after"]
-    assert during > 0.9 > 0.2 > overall
+    medians = frame.filter(pl.col("stream").str.starts_with("readers"), metric="p50")
+    during, overall = medians["after"]
+    assert during > 3 * overall
 
 
 def test_the_comparison_of_a_sweep_begins_with_the_setting():

@@ -90,7 +90,7 @@ def check_tour(notebook: nbformat.NotebookNode) -> None:
     lengths = table_lengths(displayed(notebook), "table:not(details table)")
     assert len(lengths) == 12
     assert max(lengths) <= 10
-    assert sum(FIGURE in bundle for bundle in displayed(notebook)) == 5
+    assert sum(FIGURE in bundle for bundle in displayed(notebook)) == 6
     shown = str(displayed(notebook))
     assert "caused 301 `readers` requests to fail" in shown
     assert "error rate temporarily rose" in shown

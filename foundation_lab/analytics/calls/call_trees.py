@@ -47,6 +47,7 @@ from foundation_lab.errors import warn
 from foundation_lab.formatting import count_text
 from foundation_lab.recording.calls import incoming_among, requests_among
 from foundation_lab.recording.dataframes import sample_rate_of, start_of
+from foundation_lab.recording.inputs import opens_paths
 from foundation_lab.recording.overview import warn_of_sample
 from foundation_lab.recording.recording import Recording
 from foundation_lab.recording.sessions.table import are_sessions
@@ -69,6 +70,7 @@ clock. The value is a convention."""
 
 
 @explains_keywords
+@opens_paths
 def requests(calls: Rows[Frame]) -> Frame:
     """Return the requests: the outermost calls of any kind, without waits for a pool.
 
@@ -97,6 +99,7 @@ def requests(calls: Rows[Frame]) -> Frame:
 
 
 @explains_keywords
+@opens_paths
 def self_times(calls: Rows[Frame]) -> Frame:
     """Return the calls with their self time: the duration without that of the calls they made.
 
@@ -142,6 +145,7 @@ def self_times(calls: Rows[Frame]) -> Frame:
 
 
 @explains_keywords
+@opens_paths
 def critical_path(
     calls: Rows[Frame], request: str | None = None, *, correlation_id: str | None = None
 ) -> Frame:
@@ -238,6 +242,7 @@ def add_inner_calls(outermost: pl.DataFrame, calls: pl.DataFrame) -> pl.DataFram
 
 
 @explains_keywords
+@opens_paths
 def incoming(calls: Rows[Frame]) -> Frame:
     """Return the calls that services received, without their inner and outgoing spans.
 
@@ -263,6 +268,7 @@ def incoming(calls: Rows[Frame]) -> Frame:
 
 
 @explains_keywords
+@opens_paths
 def service_map(calls: Rows[Frame], pools: Any = None) -> Frame:
     """Return which service calls which, how often, with which errors and how long.
 

@@ -27,6 +27,7 @@ from foundation_lab.errors import UnknownName, nearest, warn
 from foundation_lab.formatting import count_text
 from foundation_lab.recording.calls import IMPORTED
 from foundation_lab.recording.dataframes import is_frame
+from foundation_lab.recording.inputs import opens_paths, opens_two_paths
 from foundation_lab.recording.recording import Recording
 from foundation_lab.recording.sessions.table import sessions_of
 from foundation_lab.telemetry.events import coordination
@@ -39,6 +40,7 @@ How = Literal["inner", "left", "full", "semi", "anti"]
 
 
 @explains_keywords
+@opens_two_paths
 def correlate(left: Rows[Frame], right: Any, suffix: str = "_right", how: How = "inner") -> Frame:
     """Join two frames of events by correlation id.
 
@@ -85,6 +87,7 @@ def correlate(left: Rows[Frame], right: Any, suffix: str = "_right", how: How = 
 
 
 @explains_keywords
+@opens_paths
 def affected(events: Rows[Frame], struck: Any, fault_id: str | Iterable[str]) -> Frame:
     """Return all events of the requests that a fault affected.
 
@@ -119,6 +122,7 @@ def affected(events: Rows[Frame], struck: Any, fault_id: str | Iterable[str]) ->
 
 
 @explains_keywords
+@opens_paths
 def journeys(events: Rows[Frame]) -> Frame:
     """Return one row per correlation id that summarises its events.
 
@@ -173,6 +177,7 @@ def journeys(events: Rows[Frame]) -> Frame:
 
 
 @explains_keywords
+@opens_paths
 def causes(
     events: Rows[Frame], request: int | str | None = None, *, sequence: int | str | None = None
 ) -> Frame:
@@ -236,6 +241,7 @@ def causes(
 
 
 @explains_keywords
+@opens_paths
 def effects(events: Rows[Frame], sequence: int) -> Frame:
     """Return all events that followed from an event, directly or through others.
 

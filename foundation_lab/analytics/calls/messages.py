@@ -18,6 +18,7 @@ from foundation_lab.analytics.display import About, described
 from foundation_lab.analytics.frames import Frame, Rows, as_polars, require_recording
 from foundation_lab.clock import Moment
 from foundation_lab.formatting import count_text
+from foundation_lab.recording.inputs import opens_paths
 from foundation_lab.recording.recording import Recording
 from foundation_lab.recording.sessions.table import TOO_LATE, sessions_of
 from foundation_lab.telemetry.pattern import StoredName
@@ -49,6 +50,7 @@ _FAMILY: Final = "foundation.mabeam.coordination."
 
 
 @explains_keywords
+@opens_paths
 def messages(
     recording: Recording,
     *,
@@ -171,6 +173,7 @@ def select_messages(
 
 
 @explains_keywords
+@opens_paths
 def agent_activity(messages: Rows[Frame]) -> Frame:
     """Return what each agent did: its messages, and its time at work.
 
@@ -218,6 +221,7 @@ def agent_activity(messages: Rows[Frame]) -> Frame:
 
 
 @explains_keywords
+@opens_paths
 def known_messages(recording: Recording, agent: str, sequence: int | str) -> pl.DataFrame:
     """Return what an agent knew at an event, such as its decision: the messages that it had read.
 

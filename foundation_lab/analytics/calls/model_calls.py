@@ -13,6 +13,7 @@ from foundation_lab.analytics.arguments import require_columns
 from foundation_lab.analytics.display import About, described
 from foundation_lab.analytics.frames import require_recording
 from foundation_lab.formatting import count_text
+from foundation_lab.recording.inputs import opens_paths
 from foundation_lab.recording.overview import warn_of_sample
 from foundation_lab.recording.recording import Recording
 from foundation_lab.telemetry.pattern import StoredName
@@ -23,6 +24,7 @@ _PRICES: Final = (
 
 
 @explains_keywords
+@opens_paths
 def model_usage(
     recording: Recording,
     by: str | Sequence[str] = ("agent_id", "caller"),

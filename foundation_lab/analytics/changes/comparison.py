@@ -28,7 +28,8 @@ from foundation_lab.analytics.runs import Sweep
 from foundation_lab.analytics.subjects import other_work
 from foundation_lab.formatting import share_text
 from foundation_lab.presentation.prose import Note
-from foundation_lab.recording.recording import Recording, opened_result
+from foundation_lab.recording.inputs import opened_result
+from foundation_lab.recording.recording import Recording
 
 MEASURES: Final[tuple[Measure, ...]] = get_args(Measure)
 

@@ -62,7 +62,7 @@ def headline(found: Overview, *, is_identical: bool) -> str:
 
 def clause(move: Move, write: Formatter, *, is_named: bool = True) -> str:
     """Return a clause such as "`web` p99 latency rose from 95 ms to 12.6 s"."""
-    row, (before, after), unit = move.row, move.values, _unit(move.metric)
+    row, (before, after), unit = move.row, move.values, unit_of(move.metric)
     name = phrases.metric_name(move.metric, "" if row.noun == "value" else "latency")
     if move.metric in _OTHERS:
         name = f"stuck {row.noun}s" if move.metric == "stuck" else _OTHERS[move.metric][0]
@@ -86,7 +86,7 @@ def table(found: Overview) -> TextTable:
     def text_of(cell: Cell | None, metric: str) -> str:
         if cell is None:
             return ""
-        text = found.write.change(cell.before, cell.after, _unit(metric))
+        text = found.write.change(cell.before, cell.after, unit_of(metric))
         return Strong(f"{text}*") if cell.is_significant else text
 
     def keys(row: Row) -> list[str]:
@@ -189,5 +189,6 @@ def _with_setting(row: Row, text: str) -> str:
     return phrases.with_variant(row.setting and f"with {code(row.setting)}", text)
 
 
-def _unit(metric: str) -> str:
+def unit_of(metric: str) -> str:
+    """Return the unit of a metric in the table."""
     return _OTHERS[metric][1] if metric in _OTHERS else UNITS[metric]

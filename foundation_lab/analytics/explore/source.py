@@ -88,6 +88,8 @@ class Source:
             unfinished=source.unfinished_work(source.parents or source.subjects),
             omits_late_work=bool(source.parents),
         )
+        if query.windows:
+            scope = replace(scope, write=replace(scope.write, decimals=query.windows.decimals))
         if not isinstance(data, Recording):
             scope = replace(scope, rows=sum(len(subject.work) for subject in source.subjects))
         if sample := text_of_sample_rate(dataframes.sample_rate_of(data)):

@@ -41,6 +41,13 @@ class Windows:
         lengths = [positive_seconds(name, one) for name, one in given.items() if one is not None]
         return cls(lengths[0], lengths[-1]) if lengths else None
 
+    @property
+    def decimals(self) -> int:
+        """The decimal places that tell the edges apart; 0 if they are whole seconds apart."""
+        if self.length % 1 == self.step % 1 == 0:
+            return 0
+        return max(2 - math.floor(math.log10(min(self.length, self.step))), 1)
+
     def over(self, period: tuple[float, float], origin: float) -> dict[int, tuple[float, float]]:
         """Return the start and end of each window in a period, numbered from 0 at `origin`.
 

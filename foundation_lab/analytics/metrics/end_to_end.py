@@ -81,7 +81,7 @@ def derived_name(kind: Kind, group: str | None, taken: Collection[str]) -> str:
         return kinds.end_to_end_name(group)
     if kind == PROCESSES:
         return f"{group} ({kind.plural})" if group in taken else group
-    return f"{group} (until done)"
+    return group + kinds.UNTIL_DONE
 
 
 def leading_streams(run: Recording) -> list[Stream]:

@@ -39,6 +39,7 @@ from foundation_lab.formatting import count_text
 from foundation_lab.presentation.prose import Note
 from foundation_lab.recording.dataframes import backdrop_of, in_seconds
 from foundation_lab.recording.excerpt import whole_run
+from foundation_lab.recording.inputs import opens_paths
 from foundation_lab.recording.recording import Recording
 from foundation_lab.telemetry.events.simpy import is_simpy_model
 from foundation_lab.telemetry.pattern import StoredName
@@ -71,6 +72,7 @@ _OF_SERVICES: Final = (
 
 
 @explains_keywords
+@opens_paths
 def resource_usage(
     recording: Rows[Frame] | Runs[Frame],
     *,

@@ -16,6 +16,7 @@ from foundation_lab.analytics.frames import Timed, as_polars
 from foundation_lab.analytics.subjects import messages_instead, require_calls, warn_of_rows
 from foundation_lab.formatting import duration_text, value_text
 from foundation_lab.recording.dataframes import column_name, sample_rate_of
+from foundation_lab.recording.inputs import opens_paths
 from foundation_lab.recording.overview import warn_of_sample
 
 if TYPE_CHECKING:
@@ -59,6 +60,7 @@ class LittlesLawInModelTime(LittlesLaw):
 
 
 @explains_keywords
+@opens_paths
 def littles_law(
     frame: Any,
     start: str = "start",

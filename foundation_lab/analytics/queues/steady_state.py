@@ -41,6 +41,7 @@ from foundation_lab.analytics.stats.ranks import ranked
 from foundation_lab.analytics.subjects import messages_instead, unmixed
 from foundation_lab.clock import Moment
 from foundation_lab.presentation.prose import Note, statement_of
+from foundation_lab.recording.inputs import opens_paths
 from foundation_lab.recording.recording import Recording
 
 if TYPE_CHECKING:
@@ -69,6 +70,7 @@ class ConfidenceInterval(NamedTuple):
 
 
 @explains_keywords
+@opens_paths
 def batch_means(values: Values, batches: int = 20) -> list[float]:
     """Return the means of consecutive batches of equal length.
 
@@ -164,6 +166,7 @@ def finite(argument: str, values: Values) -> NDArray[np.float64]:
 
 
 @explains_keywords
+@opens_paths
 def effective_sample_size(values: Values) -> float:
     """Return how many independent values would give the mean the same precision.
 
@@ -193,6 +196,7 @@ def effective_sample_size(values: Values) -> float:
 
 
 @explains_keywords
+@opens_paths
 def run_length(
     values: Values,
     precision: float = 0.05,
@@ -239,6 +243,7 @@ def warm_up(values: Values, batch: int = 5) -> int: ...
 @overload
 def warm_up(values: Sweep, batch: int = 5) -> pl.DataFrame: ...
 @explains_keywords
+@opens_paths
 def warm_up(values: Values | Sweep, batch: int = 5) -> int | pl.DataFrame:
     """Find the warm-up period of a run or a sweep, which should be left out of its metrics.
 

@@ -24,10 +24,11 @@ from foundation_lab.experiments.models.parameters import arguments_in
 from foundation_lab.output.ownership import is_saved
 from foundation_lab.output.reservation import expanded
 from foundation_lab.quantities import seconds
+from foundation_lab.recording.inputs import opened
 from foundation_lab.recording.objectives.declaring import Objective
 from foundation_lab.recording.objectives.stored import applied_to
 from foundation_lab.recording.origin import model_of
-from foundation_lab.recording.recording import Recording, opened
+from foundation_lab.recording.recording import Recording
 from foundation_lab.scenario.inline import is_inline
 from foundation_lab.simulation.engine import Simulation
 from foundation_lab.simulation.overrides import warn_of_ignored_overrides
@@ -182,7 +183,7 @@ def function_of(model: ModelFunction) -> Callable[..., Any]:
     if isinstance(model, Recording):
         raise TypeError(
             "Expected a model function, got Recording. To compare two runs, use "
-            "analytics.what_changed(run, other_run)."
+            "lab.compare(run, other_run)."
         )
     if not callable(model):
         given = model if isinstance(model, str | PathLike) else type(model).__name__

@@ -20,7 +20,8 @@ from foundation_lab.experiments.replays.counterfactuals import (
     model_for_counterfactuals,
 )
 from foundation_lab.output.reservation import whole_or_interrupted
-from foundation_lab.recording.recording import Recording, opened
+from foundation_lab.recording.inputs import opened
+from foundation_lab.recording.recording import Recording
 from foundation_lab.recording.work.kinds import DERIVED, work_named
 from foundation_lab.reporting.impact.effect import Effect
 from foundation_lab.reporting.impact.result import Impact

@@ -11,6 +11,7 @@ from foundation_lab.output.ownership import Kind
 from foundation_lab.output.reservation import reserved
 from foundation_lab.recording.exports.chrome import chrome_lines
 from foundation_lab.recording.exports.otlp import otlp_lines
+from foundation_lab.recording.inputs import opens_paths
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator
@@ -24,6 +25,7 @@ MARK: Final = b"foundation_lab."
 
 
 @explains_keywords
+@opens_paths
 def write_otlp(
     recording: Recording,
     path: str | Path,
@@ -68,6 +70,7 @@ def write_otlp(
 
 
 @explains_keywords
+@opens_paths
 def write_chrome(recording: Recording, path: str | Path, *, force: bool = False) -> Path:
     """Write the calls of a recording as a Chrome trace, for Perfetto and ``chrome://tracing``.
 

@@ -127,6 +127,7 @@ KINDS: Final = {
 DERIVED: Final = {kind.name: kind for kind in (JOURNEYS, PROCESSES, STORE_ITEMS, RESOURCE_VISITS)}
 """The kinds that `work_of` does not list. An own event or a stream with such a name comes first."""
 
+UNTIL_DONE: Final = " (until done)"
 _END_TO_END: Final = " (end to end)"
 
 _ROWS: Final = {
@@ -330,8 +331,8 @@ def stream_named(recording: Recording, name: str) -> tuple[Work, str | None]:
         )
     if found:
         return found[0]
-    if derived := _derived_stream(recording, name):
-        return derived
+    if other := _derived_stream(recording, name) or _by_other_spelling(recording, name):
+        return other
     is_event = name in recording.counts or f"{NAMESPACE}.{name}" in recording.counts
     if is_event or name in DERIVED or not (every or _process_names(recording)):
         return work_named(recording, name), None  # unless derived, it raises with the remedy
@@ -503,6 +504,26 @@ def _derived_stream(recording: Recording, name: str) -> tuple[Work, str] | None:
         return (work, group) if group in work.groups else None
     group = name.removesuffix(f" ({PROCESSES.plural})")
     return (Work(PROCESSES, recording), group) if group in _process_names(recording) else None
+
+
+def _by_other_spelling(recording: Recording, name: str) -> tuple[Work, str | None] | None:
+    """Resolve the names of comparisons and limits: ``all requests``, ``journeys.web``."""
+    candidates = list(work_of(recording))
+    derived = DERIVED.values() if recording.facts.entities is not None else [JOURNEYS]
+    candidates += [
+        Work(kind, recording) for kind in derived if not obstacle_to_derived_work(recording, kind)
+    ]
+    for work in candidates:
+        if name == f"all {work.kind.plural}":
+            return work, None
+        group = name
+        if work.kind == JOURNEYS:
+            group = name.removeprefix(f"{JOURNEYS.name}.")
+        elif work.kind in {STORE_ITEMS, RESOURCE_VISITS}:
+            group = name.removesuffix(UNTIL_DONE)
+        if group != name and group in work.groups:
+            return work, group
+    return None
 
 
 def _process_names(recording: Recording) -> list[str]:

@@ -8,7 +8,7 @@ from typing import Final
 from foundation_lab.analytics.changes.changed_metrics import METRIC_OF_MEASURE
 from foundation_lab.analytics.changes.redaction import for_pages
 from foundation_lab.analytics.changes.result import Changes
-from foundation_lab.analytics.changes.wording import _unit as unit_of
+from foundation_lab.analytics.changes.wording import unit_of
 from foundation_lab.presentation.card import Card
 from foundation_lab.presentation.prose import plain, sentence, statement_of
 from foundation_lab.presentation.table import Strong, TextTable

@@ -13,6 +13,7 @@ from typing import Any, Final, ParamSpec
 import plotly.graph_objects as go
 
 from foundation_lab._interface.suggestions import explains_keywords
+from foundation_lab.recording.inputs import opens_paths
 from foundation_lab.reporting.drawing.chart import Chart
 from foundation_lab.reporting.plotly.reading import from_plotly
 from foundation_lab.reporting.plotly.templates import initial_template, is_dark, recolour
@@ -128,7 +129,7 @@ def as_figure(
     draw: Callable[Arguments, Chart], *, checks_keywords: bool = True
 ) -> Callable[Arguments, Figure]:
     """Return the function of `reporting.charts` that returns the chart of `draw` as a figure."""
-    explaining = explains_keywords(draw) if checks_keywords else draw
+    explaining = opens_paths(explains_keywords(draw) if checks_keywords else draw)
 
     @wraps(draw)
     def figure(*arguments: Arguments.args, **options: Arguments.kwargs) -> Figure:

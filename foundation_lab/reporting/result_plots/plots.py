@@ -117,7 +117,7 @@ def plot(
     by: str | Sequence[str] | None = None,
     time: str = "time",
     title: str | None = None,
-    request: str | None = None,
+    request: str | int | None = None,
     journey: bool = False,
 ) -> Chart:
     """Plot a recording, an analysis result or a time series.
@@ -145,6 +145,7 @@ def plot(
         request: For a recording, the correlation id of a request to draw as a waterfall, or the id
             of a session to draw as a sequence diagram.
         journey: Whether the waterfall of `request` continues through queues to the last consumer.
+            Without `request`, the slowest journey is drawn.
 
     Returns:
         A chart, which `lab.plot` and `charts.plot` return as a plotly figure.
@@ -163,12 +164,7 @@ def plot(
         >>> figure = lab.plot(recording, "shop")  # one stream over time
     """
     column = None if column is None else dataframes.column_name(column)
-    if journey and request is None:
-        raise TypeError(
-            "journey=True draws one request. Also pass request=, with a correlation_id from "
-            "run.work('journeys')."
-        )
-    if request is None:
+    if request is None and not journey:
         chart = _of_anything(result, series, column, by, time)
     else:
         chart = _of_request(result, request, journey=journey)
@@ -179,9 +175,10 @@ def plot(
     return replace(chart, title=shortened(str(title), LONGEST_TOOLTIP), finding="", notes=notes)
 
 
-def _of_request(recording: object, request: str, *, journey: bool) -> Chart:
+def _of_request(recording: object, request: Any, *, journey: bool) -> Chart:
     if not isinstance(recording, Recording):
-        raise TypeError(f"request={request!r} needs a recording, got {type(recording).__name__}.")
+        argument = "journey=True" if request is None else f"request={request!r}"
+        raise TypeError(f"{argument} needs a recording, got {type(recording).__name__}.")
     if journey:
         return waterfall(recording, request, journey=True)
     has_messages = events.coordination.MessageSent.event_name in recording.counts
@@ -196,9 +193,8 @@ def _of_anything(
     if isinstance(result, Mapping):
         return _of_runs(result, series, column, by, time)
     if isinstance(result, Analysis):
-        return analysis_chart(
-            result, [*_names(series if isinstance(series, str | list) else None), *_names(column)]
-        )
+        names = _names(series) if isinstance(series, str | list) else ()
+        return analysis_chart(result, [*names, *_names(column)])
     # Naming the class would load the add-on for every plot.
     if "foundation_lab.investigation" in sys.modules and isinstance(
         result, analytics.Investigation

@@ -14,8 +14,9 @@ from foundation_lab import analytics
 from foundation_lab.analytics.calls.recordings import Calls, as_recording
 from foundation_lab.formatting import duration_text, share_text
 from foundation_lab.recording.dataframes import is_frame
+from foundation_lab.recording.inputs import opened
 from foundation_lab.recording.overview import sample_text
-from foundation_lab.recording.recording import Recording, opened
+from foundation_lab.recording.recording import Recording
 from foundation_lab.reporting.drawing.scales import Numbers, Scale, Tick
 from foundation_lab.reporting.svg.elements import safe, stretched
 from foundation_lab.reporting.svg.panels import area, cells, legend, settled, y_axis

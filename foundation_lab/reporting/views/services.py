@@ -16,8 +16,8 @@ import polars as pl
 from foundation_lab.analytics.calls.agent_calls import with_agents_as_callers
 from foundation_lab.analytics.calls.groups import AGENTS, work_of_agents
 from foundation_lab.formatting import duration_text
+from foundation_lab.recording.inputs import opened
 from foundation_lab.recording.overview import sample_text
-from foundation_lab.recording.recording import opened
 from foundation_lab.reporting.drawing.layout import Layout, Room, layers
 from foundation_lab.reporting.svg.elements import PICTURE_WIDTH, safe, stretched
 from foundation_lab.reporting.svg.panels import area, cells, legend, settled

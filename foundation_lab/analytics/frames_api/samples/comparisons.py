@@ -48,6 +48,7 @@ from foundation_lab.analytics.subjects import (
     rows_text,
     warn_of_rows,
 )
+from foundation_lab.recording.inputs import opens_two_paths
 
 _RESULTS = ("first", "second", "difference", "low", "high", "is_significant", "effect")
 _SCHEMA = {
@@ -58,6 +59,7 @@ _SCHEMA = {
 
 
 @explains_keywords
+@opens_two_paths
 def compare_samples(
     first: Rows[Frame],
     second: Any = None,

@@ -47,6 +47,7 @@ from foundation_lab.analytics.subjects import (
 )
 from foundation_lab.formatting import value_text
 from foundation_lab.presentation.prose import Note, statement_of
+from foundation_lab.recording.inputs import opens_two_paths
 
 _MIN_VALUES = 10  # a convention: fewer values say little about any quantile
 _NEGLIGIBLE = 1e-15  # weight of a value that is too far from the quantile to count
@@ -92,6 +93,7 @@ class QuantileDifference(Described):
 
 
 @explains_keywords
+@opens_two_paths
 def quantile_difference(
     first: Any,
     second: Any,
@@ -167,6 +169,7 @@ def quantile_difference(
 
 
 @explains_keywords
+@opens_two_paths
 def effect_size(first: Any, second: Any, column: str = "duration") -> float:
     """Return by how much the values of one frame tend to exceed those of another (Cliff's delta).
 
