@@ -34,6 +34,7 @@ MAIN_NAMES = {
     },
     "Explore": {
         "lab.percentiles": "analyses/percentiles.md",
+        "lab.histogram": "analyses/percentiles.md",
         "lab.trends": "analyses/trends.md",
         "lab.correlations": "analyses/correlations.md",
         "lab.anomalies": "analyses/anomalies.md",
@@ -41,8 +42,9 @@ MAIN_NAMES = {
         "lab.Analysis": "analytics.md",
     },
     "Replay and compare": {
+        "lab.replay": "start/one_change.md",
+        "lab.compare": "start/one_change.md",
         "lab.impact": "faults.md",
-        "analytics.what_changed": "start/one_change.md",
         "lab.sweep": "experiments.md",
         "lab.find": "experiments.md",
     },
