@@ -10,16 +10,19 @@ from foundation_lab.services.connection_pool.connection_manager import Connectio
 from foundation_lab.services.resource_manager import ResourceManager
 from foundation_lab.services.service import Service
 from foundation_lab.telemetry import events
+from foundation_lab.telemetry.metrics.metric import Metric
+from foundation_lab.testing.configuration import DEFAULT_WITHIN
 from foundation_lab.testing.formatting import describe_record, describe_wanted
 from foundation_lab.testing.past_events import past_records
 from foundation_lab.testing.vacuity.activity import services_in, unstarted_users
+from foundation_lab.testing.waiting.metric_values import MetricWatch, observed_metrics
 from foundation_lab.testing.waiting.reported_states import (
     MetricReports,
     PoolReports,
     ResourceReports,
 )
 from foundation_lab.testing.waiting.service_waits import metrics_of, of_class, what_is_there
-from foundation_lab.testing.waiting.waits import MatchingEvents, Wait, until
+from foundation_lab.testing.waiting.waits import MatchingEvents, Wait, time_limit, until
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -34,8 +37,9 @@ if TYPE_CHECKING:
 def wait_for_resource_cleanup(
     sim: Simulation,
     resource: str,
-    within: Seconds = 5.0,
+    within: Seconds = DEFAULT_WITHIN,
     *,
+    timeout: Seconds | None = None,
     since: Mark | int | None = None,
     block: Callable[[], object] | None = None,
 ) -> Any:
@@ -56,6 +60,7 @@ def wait_for_resource_cleanup(
         >>> wait_for_resource_cleanup(sim, "cad"), sim.now
         (True, 3.0)
     """
+    within = time_limit(within, timeout)
     reports = ResourceReports(sim, resource)
 
     def out() -> dict[str, float]:
@@ -91,8 +96,9 @@ def wait_for_resource_cleanup(
 def wait_for_connection_pool_ready(
     sim: Simulation,
     pool_id: str,
-    within: Seconds = 5.0,
+    within: Seconds = DEFAULT_WITHIN,
     *,
+    timeout: Seconds | None = None,
     since: Mark | int | None = None,
     block: Callable[[], object] | None = None,
 ) -> Any:
@@ -113,6 +119,7 @@ def wait_for_connection_pool_ready(
         >>> wait_for_connection_pool_ready(sim, "db") is pool, sim.now
         (True, 3.0)
     """
+    within = time_limit(within, timeout)
 
     def ready() -> ConnectionManager | None:
         pool = sim.components.get((ConnectionManager.kind, pool_id))
@@ -143,20 +150,33 @@ def wait_for_connection_pool_ready(
 
 def wait_for_metric_threshold(
     sim: Simulation,
-    metric: str | Callable[[], float],
+    metric: Metric | str | Callable[[], float],
     threshold: float,
-    within: Seconds = 5.0,
+    within: Seconds = DEFAULT_WITHIN,
     *,
+    timeout: Seconds | None = None,
     comparison: Literal[">=", "<="] = ">=",
     since: Mark | int | None = None,
     block: Callable[[], object] | None = None,
 ) -> Any:
     """Wait until a metric is at least its threshold, or with ``comparison="<="`` at most.
 
-    `metric` is a metric of a service's health check as ``<service>.<metric>``, for instance
-    ``db.waiting``, a field of an event as ``<event>.<field>``, or a function that returns a number.
-    The result is its latest value. The wait times out if there is no such metric.
-    Other arguments and errors are those of `wait_for`.
+    `metric` is one of:
+
+    - a `Counter` or `Gauge`, or the name of one that `sim` observes, including ``NAME_count`` and
+      ``NAME_sum`` of a histogram. It is computed from the start of the run, at every event.
+    - a metric of a service's health check as ``<service>.<metric>``, for instance ``db.waiting``.
+    - a field of an event as ``<event>.<field>``.
+    - a function that returns a number.
+
+    The result is its latest value or, if a gauge crossed the threshold and went back at once, the
+    value that crossed it. The wait times out if there is no such metric. Other arguments and errors
+    are those of `wait_for`.
+
+    Raises:
+        TypeError: The metric is a distribution or a PromQL expression.
+        ValueError: The metric has several series. Select one, as in ``requests(outcome="ok")``.
+        EventsNotKept: The simulation keeps aggregates only, and has discarded the metric's events.
 
     Examples:
         >>> from foundation_lab import Backend, Simulation
@@ -167,9 +187,40 @@ def wait_for_metric_threshold(
         >>> wait_for_metric_threshold(sim, "db.waiting", 2)
         2
     """
+    within = time_limit(within, timeout)
     if comparison not in (">=", "<="):
         raise ValueError(f"comparison must be '>=' or '<=', got {comparison!r}")
 
+    def is_reached(value: float) -> bool:
+        return value >= threshold if comparison == ">=" else value <= threshold
+
+    if isinstance(metric, str):
+        metric = observed_metrics(sim).get(metric, metric)
+    goal = f"{comparison} {threshold:g}"
+    if isinstance(metric, Metric):
+        watch = MetricWatch(sim, metric, is_reached)
+        what = f"{metric} {goal}"
+        wait = Wait(watch.reached, within, what, watch.seen, give=watch.result, during=watch)
+    elif isinstance(metric, str) or callable(metric):
+        wait = _polled_metric(sim, metric, is_reached, within, goal, rises=comparison == ">=")
+    else:
+        raise TypeError(
+            f"Cannot wait for {metric}. Pass a Counter, a Gauge, a metric name or a function that "
+            "returns a number."
+        )
+    return until(sim, "wait_for_metric_threshold", wait, since=since, block=block)
+
+
+def _polled_metric(
+    sim: Simulation,
+    metric: str | Callable[[], float],
+    is_reached: Callable[[float], bool],
+    within: float,
+    goal: str,
+    *,
+    rises: bool,
+) -> Wait:
+    """Return the wait for a service's metric, an event's field or a function."""
     reports = MetricReports(sim, metric if isinstance(metric, str) else "")
 
     def value() -> float | None:
@@ -177,7 +228,7 @@ def wait_for_metric_threshold(
 
     def reached() -> tuple[float] | None:
         now = value()
-        if now is None or not (now >= threshold if comparison == ">=" else now <= threshold):
+        if now is None or not is_reached(now):
             return None
         return (now,)  # a tuple, because the value 0 would be false
 
@@ -185,12 +236,17 @@ def wait_for_metric_threshold(
         now = value()
         if now is not None:
             return [f"the current value is {now:g}"]
-        known = metrics_of(sim)
+        known = [*metrics_of(sim), *observed_metrics(sim)]
         hint = ", ".join(nearest(str(metric), known) or sorted(known)[:5]) or "none"
-        return [f"no service has this metric. Use the form <service>.<metric>. Available: {hint}"]
+        return [
+            (
+                "no metric has this name. Pass a Counter or Gauge, a name from sim.observe(), or "
+                f"<service>.<metric>. Available: {hint}"
+            )
+        ]
 
     def callers() -> list[str]:
-        if comparison == ">=":  # a threshold that was reached stays reached, as an event does
+        if rises:  # a threshold that was reached stays reached, as an event does
             return []
         if not isinstance(metric, str):
             return unstarted_users(sim, services_in(metric))
@@ -198,12 +254,11 @@ def wait_for_metric_threshold(
         return unstarted_users(sim, (s for s in services if metric.startswith(f"{s.name}.")))
 
     name = metric if isinstance(metric, str) else describe_wanted(metric)
-    what = f"{name} {comparison} {threshold:g}"
+    what = f"{name} {goal}"
     during = reports if isinstance(metric, str) and metric not in metrics_of(sim) else None
-    wait = Wait(
+    return Wait(
         reached, within, what, seen, give=lambda found: found[0], during=during, unstarted=callers
     )
-    return until(sim, "wait_for_metric_threshold", wait, since=since, block=block)
 
 
 # -- Agents and coordination sessions --------------------------------------------------------------
@@ -220,8 +275,9 @@ class Session(Protocol):
 def wait_for_agent_registration(
     sim: Simulation,
     agent_id: str,
-    within: Seconds = 5.0,
+    within: Seconds = DEFAULT_WITHIN,
     *,
+    timeout: Seconds | None = None,
     since: Mark | int | None = None,
     block: Callable[[], object] | None = None,
 ) -> Any:
@@ -240,6 +296,7 @@ def wait_for_agent_registration(
         >>> wait_for_agent_registration(sim, "ann").time
         2.0
     """
+    within = time_limit(within, timeout)
     kinds = _with_and_without_prefix("agent.registered", "agent.unregistered")
     collected = MatchingEvents(sim, kinds, since, agent_id=agent_id)
 
@@ -258,8 +315,9 @@ def wait_for_agent_registration(
 def wait_for_coordination_completion(
     sim: Simulation,
     session_id: str | Session | PeerSession,
-    within: Seconds = 5.0,
+    within: Seconds = DEFAULT_WITHIN,
     *,
+    timeout: Seconds | None = None,
     since: Mark | int | None = None,
     block: Callable[[], object] | None = None,
 ) -> Any:
@@ -278,6 +336,7 @@ def wait_for_coordination_completion(
         >>> wait_for_coordination_completion(sim, "vote").event.result
         'yes'
     """
+    within = time_limit(within, timeout)
     if not isinstance(session_id, str):
         session_id = session_id.session_id
     endings = ("completed", "peer_completed", "failed", "peer_failed")

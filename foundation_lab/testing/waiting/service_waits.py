@@ -17,19 +17,27 @@ from foundation_lab.services.service import Health, Service
 from foundation_lab.simulation.engine import Simulation
 from foundation_lab.telemetry import events
 from foundation_lab.telemetry.record import Record
+from foundation_lab.testing.configuration import DEFAULT_WITHIN
 from foundation_lab.testing.expecting.expected_event import wanted_event
 from foundation_lab.testing.expecting.history import Mark, Seen, sequence_at
 from foundation_lab.testing.past_events import past_records
 from foundation_lab.testing.vacuity.activity import unstarted_users
 from foundation_lab.testing.waiting.reported_states import ServiceReports
-from foundation_lab.testing.waiting.waits import MatchingEvents, Wait, nothing_since, until
+from foundation_lab.testing.waiting.waits import (
+    MatchingEvents,
+    Wait,
+    nothing_since,
+    time_limit,
+    until,
+)
 
 
 def wait_for_service_ready(
     sim: Simulation,
     name: str,
-    within: Seconds = 5.0,
+    within: Seconds = DEFAULT_WITHIN,
     *,
+    timeout: Seconds | None = None,
     kind: str | None = None,
     since: Mark | int | None = None,
     block: Callable[[], object] | None = None,
@@ -56,6 +64,7 @@ def wait_for_service_ready(
         >>> wait_for_service_ready(sim, "db") is db, sim.now
         (True, 4.0)
     """
+    within = time_limit(within, timeout)
     wait = _state(sim, name, kind, since, within, what="ready", good=lambda up, _: up)
     wait = _or_as_reported(wait, ServiceReports(sim, _name(name), since), ServiceReports.start)
     return until(sim, "wait_for_service_ready", wait, block=block)
@@ -65,8 +74,9 @@ def wait_for_service_health(
     sim: Simulation,
     name: str,
     expected: Health | str,
-    within: Seconds = 5.0,
+    within: Seconds = DEFAULT_WITHIN,
     *,
+    timeout: Seconds | None = None,
     kind: str | None = None,
     since: Mark | int | None = None,
     block: Callable[[], object] | None = None,
@@ -85,6 +95,7 @@ def wait_for_service_health(
         >>> wait_for_service_health(sim, "db", "unhealthy") is db, sim.now
         (True, 4.0)
     """
+    within = time_limit(within, timeout)
     health = _health(expected)
     wait = _state(sim, name, kind, since, within, what=health, good=lambda _, now: now is health)
     wait = _or_as_reported(
@@ -96,8 +107,9 @@ def wait_for_service_health(
 def wait_for_health_improvement(
     sim: Simulation,
     name: str,
-    within: Seconds = 5.0,
+    within: Seconds = DEFAULT_WITHIN,
     *,
+    timeout: Seconds | None = None,
     than: Health | str | None = None,
     kind: str | None = None,
     since: Mark | int | None = None,
@@ -123,6 +135,7 @@ def wait_for_health_improvement(
         >>> wait_for_health_improvement(sim, "db") is db, sim.now
         (True, 4.0)
     """
+    within = time_limit(within, timeout)
     if _is_of_the_application(sim, name, kind):
         wait = _reported_improvement(sim, name, within, than, since)
         return until(sim, "wait_for_health_improvement", wait, block=block)
@@ -144,8 +157,9 @@ def wait_for_health_improvement(
 def wait_for_process_restart(
     sim: Simulation,
     name: str,
-    within: Seconds = 5.0,
+    within: Seconds = DEFAULT_WITHIN,
     *,
+    timeout: Seconds | None = None,
     above: int = 0,
     since: Mark | int | None = None,
     kind: str | None = None,
@@ -171,6 +185,7 @@ def wait_for_process_restart(
         >>> wait_for_process_restart(sim, "db", block=db.kill) is db, sim.now
         (True, 3.0)
     """
+    within = time_limit(within, timeout)
     if _is_of_the_application(sim, name, kind):
         first = sim.telemetry.sequence if since is None and block and not above else since
         wait = _reported_restart(sim, name, within, above, first)

@@ -15,32 +15,43 @@ process that uses the same service has been started and has not yet taken a step
 
 from __future__ import annotations
 
+import math
 from collections.abc import Callable, Iterable
-from typing import Any, Self
+from typing import Any, Final, Self
 
 import msgspec
 
-from foundation_lab.quantities import Seconds
+from foundation_lab.errors import warn_without_failing
+from foundation_lab.quantities import Seconds, as_number
 from foundation_lab.simulation.engine import Simulation
 from foundation_lab.telemetry.application import EMITTING
 from foundation_lab.telemetry.pattern import OwnName
 from foundation_lab.telemetry.record import Record
+from foundation_lab.testing.configuration import DEFAULT_WITHIN
 from foundation_lab.testing.expecting.conditions import ConditionExpectation
 from foundation_lab.testing.expecting.expected_event import wanted_event
 from foundation_lab.testing.expecting.history import Mark, sequence_at
 from foundation_lab.testing.expecting.listener import free_id
-from foundation_lab.testing.following.run_until import require_no_driven_loop, waits_later
+from foundation_lab.testing.following.run_until import (
+    require_no_driven_loop,
+    require_seconds,
+    waits_later,
+)
 from foundation_lab.testing.formatting import describe_wanted
 from foundation_lab.testing.past_events import past_records, timed_in_test
 from foundation_lab.testing.vacuity.activity import services_in, unstarted_users
 from foundation_lab.testing.waiting.seen_values import describe_seen
 
+LIKELY_MILLISECONDS: Final = 1000
+"""The lowest `timeout` that looks like milliseconds: 1 s is a common limit, and 17 min is not."""
+
 
 def wait_for(
     sim: Simulation,
     predicate: Callable[[], object],
-    within: Seconds = 5.0,
+    within: Seconds = DEFAULT_WITHIN,
     *,
+    timeout: Seconds | None = None,
     what: str | None = None,
     since: Mark | int | None = None,
     block: Callable[[], object] | None = None,
@@ -52,7 +63,9 @@ def wait_for(
         predicate: A cheap function without arguments or side effects. A wait in the main program
             calls it immediately and after every step. A wait in a process or coroutine calls it at
             the end of every instant.
-        within: Timeout in virtual seconds.
+        within: Timeout in virtual seconds, or a string such as ``"500ms"``.
+        timeout: Another name for `within`. A number of 1,000 or more gives a warning, because it
+            was probably meant as milliseconds.
         what: Description of the condition for the failure message.
         since: A mark; the wait warns if nothing at all has happened since.
         block: The action to run first; the wait warns if the predicate held before it.
@@ -62,6 +75,7 @@ def wait_for(
 
     Raises:
         AssertionError: The wait timed out.
+        TypeError: Both `within` and `timeout` were passed.
 
     Examples:
         >>> from foundation_lab import Simulation
@@ -72,6 +86,7 @@ def wait_for(
         >>> wait_for(sim, lambda: answers), sim.now
         (['ready'], 1.5)
     """
+    within = time_limit(within, timeout)
     wait = _wait_for(sim, predicate, within, what)
     return until(sim, "wait_for", wait, since=since, block=block)
 
@@ -87,7 +102,7 @@ def assert_condition(
 ) -> ConditionExpectation:
     """Expect a predicate to become true: `wait_for` with all the forms of an expectation.
 
-    Arguments are those of `wait_for`.
+    Arguments are those of `wait_for`, except for `timeout` and `since`.
 
     Returns:
         The expectation; its `value` is the first true value of the predicate.
@@ -152,6 +167,24 @@ class Wait(msgspec.Struct, frozen=True):
     held_before: Callable[[], bool] | None = None
     during: Any = None
     unstarted: Callable[[], list[str]] = list
+
+
+def time_limit(within: Seconds, timeout: Seconds | None) -> float:
+    """Return the limit of a wait in seconds, under whichever name it was passed; see `wait_for`."""
+    if timeout is None:
+        return require_seconds(within)
+    if within is not DEFAULT_WITHIN:
+        raise TypeError(
+            f"Got both within={within!r} and timeout={timeout!r}, which are two names for the same "
+            "limit. Pass only one."
+        )
+    limit = require_seconds(timeout, "timeout")
+    if as_number(timeout) is not None and LIKELY_MILLISECONDS <= limit < math.inf:
+        warn_without_failing(
+            f"timeout={limit} is in seconds, not milliseconds. Write timeout='{limit}ms' or "
+            f"timeout='{limit}s' to state the unit."
+        )
+    return limit
 
 
 def until(
