@@ -199,6 +199,19 @@ def _alias(former: str, present: ModuleType) -> None:
         _alias(f"{former}.{inner.name}", import_module(f"{present.__name__}.{inner.name}"))
 
 
+def moved_names(module: str, **homes: str) -> Callable[[str], object]:
+    """Return a ``__getattr__`` that finds a module's released names at their present paths."""
+
+    def load(name: str) -> object:
+        if name not in homes:
+            raise AttributeError(f"module {module!r} has no attribute {name!r}")
+        import pkgutil  # noqa: PLC0415  (it would slow down every start)
+
+        return pkgutil.resolve_name(_PACKAGE + homes[name])
+
+    return load
+
+
 def modules_on_first_use(package: str) -> Callable[[str], ModuleType]:
     """Return a ``__getattr__`` for a package that imports its present and former modules."""
 
