@@ -4,7 +4,7 @@ import shutil
 
 import pytest
 
-from foundation_lab import analytics, lab
+from foundation_lab import analytics, lab, testing
 from foundation_lab.errors import InvalidRecording
 from foundation_lab.reporting import charts
 from tests.lab.inputs import QUIET, depot_run, request_log
@@ -53,6 +53,11 @@ def test_paths_work_in_dicts_comparisons_and_reports(folder, tmp_path):
     assert lab.compare(logs, logs).requests == (80, 80)
     assert analytics.effect_size(logs, logs) == analytics.effect_size(*[lab.read(logs)] * 2)
     assert "12.5" in lab.report(logs, tmp_path / "logs.md").read_text("utf-8")
+
+
+def test_properties_are_judged_on_a_saved_run(folder):
+    with pytest.raises(AssertionError, match=r"fault\.injected"):
+        testing.judge(folder / "runs" / "monday", testing.never("fault.injected")).check()
 
 
 def test_the_folder_of_a_sweep_stands_for_its_results(tmp_path):

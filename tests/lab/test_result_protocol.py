@@ -77,12 +77,12 @@ def test_the_frame_of_a_comparison_has_the_metrics_of_both_runs():
 
 
 def test_a_period_that_changed_has_its_own_rows():
-    blip = {"kind": "slow_down", "factor": 8, "service": "db", "start": 100, "duration": 5}
+    blip = {"kind": "outage", "service": "db", "start": 100, "duration": 1}
     run = lab.run("library_outage", overrides={"faults": [blip]})
     frame = lab.compare(lab.replay(run, overrides={"faults": []}), run).frame
     assert frame["stream", "metric"].is_unique().all()
     medians = frame.filter(pl.col("stream").str.starts_with("readers"), metric="p50")
-    during, overall = medians["after"]
+    overall, during = medians["after"]
     assert during > 3 * overall
 
 

@@ -32,6 +32,7 @@ from foundation_lab.testing.vacuity.vacuous import warn, warn_of
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator
 
+    from foundation_lab.recording.inputs import DataPath
     from foundation_lab.recording.recording import Recording
     from foundation_lab.simulation.engine import Simulation
     from foundation_lab.telemetry.record import Invariant, Record
@@ -426,14 +427,16 @@ def monitor(sim: Simulation, *properties: Property | Invariant, stop: bool = Fal
     return Monitor(sim, tuple(map(as_property, properties)), stop=stop)
 
 
-def judge(recording: Recording, *properties: Property | Invariant, start: float = 0.0) -> Judgement:
+def judge(
+    recording: Recording | DataPath, *properties: Property | Invariant, start: float = 0.0
+) -> Judgement:
     """Return the verdicts on a recorded run; they equal those of a monitor.
 
     If a predicate reads state outside its record, the verdicts can differ: it sees the final state
     in `judge`, but the state at the time of the event in a monitor.
 
     Args:
-        recording: The recording.
+        recording: The recording, or the folder where it is saved.
         properties: The properties, and invariants such as those of `foundation_lab.agents`.
         start: When the run began, in virtual seconds.
 
@@ -447,6 +450,9 @@ def judge(recording: Recording, *properties: Property | Invariant, start: float 
         >>> _ = sim.telemetry.emit("shop.placed")
         >>> judge(sim.recording, never("shop.lost")).check()
     """
+    from foundation_lab.recording.inputs import opened  # noqa: PLC0415  (imports polars)
+
+    recording = opened(recording)
     _some(properties)
     checked = [as_property(one) for one in properties]
     custom = [name for name in recording.counts if class_of_table(name) is None]
