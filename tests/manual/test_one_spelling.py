@@ -21,7 +21,6 @@ TEXTS = [
     *ROOT.glob("foundation_lab/cli/starter/*.*"),
 ]
 METHODS = {
-    r"\bresults\.plot\b": "plot",
     r"\b(Recording|Results)\.load\b": "load",
 }
 """The methods that do what a verb does."""
@@ -74,8 +73,8 @@ def test_older_analyses_are_listed_on_one_page_and_taught_nowhere_else():
     assert "change_points" in older
     assert {name for name in older if f"`{name}`" not in text_of(reference)} == set()
 
-    # The plot gallery shows these two, which have no current equivalent.
-    names = "|".join(older - {"histogram", "heat_map"})
+    # The plot gallery shows the heat map, which has no current equivalent.
+    names = "|".join(older - {"heat_map"})
     use = re.compile(rf"analytics\.({names})\(|analytics import .*\b({names})\b")
     assert [path for path in TEXTS if use.search(text_of(path))] == [reference]
 
