@@ -49,9 +49,9 @@ def percentiles(
 
     Args:
         data: A recording, a dict of recordings, the results of `lab.sweep`, the path of a saved run
-            or a log, or a polars or pandas dataframe.
-            A dataframe with a `duration` column is read as requests, where an `outcome`
-            of ``ok`` marks a success. Otherwise, each numeric column is a time series.
+            or a log, or a polars or pandas dataframe. A dataframe with a `duration` column is read
+            as requests, where an `outcome` of ``ok`` marks a success. Otherwise, each numeric
+            column is a time series.
         stream: Streams, services or series to include. Defaults to all streams.
         series: Event fields to analyse instead of a run's streams, such as ``"gpu.batch.size"``
             for ``emit("gpu.batch", size=n)``.
@@ -75,9 +75,9 @@ def percentiles(
 
     Returns:
         An `Analysis` whose frame has the columns `stream`, `count`, `error_rate`, `throughput`,
-        `p50`, `p95` and `p99`. For a sweep, percentiles are pooled across seeds to within 1%, and
-        `p99_low` and `p99_high` are added. Windows add `start`, `end` and `mean`, and have null
-        latencies if nothing succeeded.
+        `p50`, `p95` and `p99`. For a sweep, percentiles are pooled across seeds, to within 1% of
+        the value at the nearest rank, and `p99_low` and `p99_high` are added. Windows add `start`,
+        `end` and `mean`, and have null latencies if nothing succeeded.
 
     Raises:
         ValueError: If a name is unknown, the selection is empty, or there would be more than
@@ -129,9 +129,9 @@ def histogram(
 
     Args:
         data: A recording, a dict of recordings, the results of `lab.sweep`, the path of a saved run
-            or a log, or a polars or pandas dataframe.
-            A dataframe with a `duration` column is read as requests, where an `outcome`
-            of ``ok`` marks a success. Otherwise, each numeric column is a time series.
+            or a log, or a polars or pandas dataframe. A dataframe with a `duration` column is read
+            as requests, where an `outcome` of ``ok`` marks a success. Otherwise, each numeric
+            column is a time series.
         bins: Number of bins for each stream. A stream with constant latency gets one bin.
         stream: Streams, services or series to include. Defaults to all streams.
         series: Event fields to analyse instead of a run's streams, such as ``"gpu.batch.size"``
@@ -193,9 +193,9 @@ def trends(
 
     Args:
         data: A recording, a dict of recordings, the results of `lab.sweep`, the path of a saved run
-            or a log, or a polars or pandas dataframe.
-            A dataframe with a `duration` column is read as requests, where an `outcome`
-            of ``ok`` marks a success. Otherwise, each numeric column is a time series.
+            or a log, or a polars or pandas dataframe. A dataframe with a `duration` column is read
+            as requests, where an `outcome` of ``ok`` marks a success. Otherwise, each numeric
+            column is a time series.
         stream: Streams, services or series to include. Defaults to all streams.
         series: Event fields to analyse instead of a run's streams, such as ``"gpu.batch.size"``
             for ``emit("gpu.batch", size=n)``.
@@ -260,10 +260,9 @@ def correlations(
 
     Args:
         data: A recording, a dict of recordings, the results of `lab.sweep`, the path of a saved run
-            or a log, or a polars or pandas dataframe.
-            A dataframe with a `duration` column is read as requests, and its other
-            numeric columns as possible explanations. Otherwise, each numeric column is a time
-            series, and every pair is compared.
+            or a log, or a polars or pandas dataframe. A dataframe with a `duration` column is read
+            as requests, and its other numeric columns as possible explanations. Otherwise, each
+            numeric column is a time series, and every pair is compared.
         stream: Streams or series to explain. They are still compared with all the others.
         series: Event fields to test as explanations, such as ``"gpu.batch.size"`` for
             ``emit("gpu.batch", size=n)``. Each gets a row, even if it does not correlate. They are
@@ -333,9 +332,8 @@ def anomalies(
 
     Args:
         data: A recording, a dict of recordings, the results of `lab.sweep`, the path of a saved run
-            or a log, or a polars or pandas dataframe.
-            A dataframe with a `duration` column is read as requests. Otherwise, each
-            numeric column is a time series.
+            or a log, or a polars or pandas dataframe. A dataframe with a `duration` column is read
+            as requests. Otherwise, each numeric column is a time series.
         stream: Streams, services or series to include. Defaults to all streams.
         series: Event fields to analyse instead of a run's streams, such as ``"gpu.batch.size"``
             for ``emit("gpu.batch", size=n)``.

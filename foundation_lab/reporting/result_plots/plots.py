@@ -128,10 +128,9 @@ def plot(
 
     Args:
         result: A recording, the path of a saved run or a log, any result of `lab`, or a `Trend`,
-            `QuantileDifference` or frame from `analytics`. Other
-            polars or pandas frames and series are drawn as lines. A dict of recordings compares
-            their rates and latencies over time, and a dict of results is drawn like the result for
-            a dict of runs.
+            `QuantileDifference` or frame from `analytics`. Other polars or pandas frames and series
+            are drawn as lines. A dict of recordings compares their rates and latencies over time,
+            and a dict of results is drawn like the result for a dict of runs.
         series: For a recording, the name of a single stream or service to plot. For a recording or
             a dict of them, an event field such as ``"gpu.batch.size"``. For `change_points`,
             `anomalies` and `trend`, the analysed frame, to draw in the background.

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import heapq
 import math
 from itertools import chain
 from typing import TYPE_CHECKING, Final
@@ -11,6 +10,7 @@ import numpy as np
 
 from foundation_lab.analytics.analyses.histogram import wording
 from foundation_lab.analytics.explore.study import MOST_ROWS, ROW_UNIT, Excerpt, Row
+from foundation_lab.formatting import count_text
 from foundation_lab.presentation.values import COUNT
 
 if TYPE_CHECKING:
@@ -25,6 +25,9 @@ if TYPE_CHECKING:
 MOST_BINS: Final = 500_000
 """The limit for all subjects together, which take a few seconds."""
 
+_MOST_DISPLAYED: Final = 60
+"""As in pandas. This fits a whole histogram with the default bins."""
+
 _COLUMNS: Final = {"low": ROW_UNIT, "high": ROW_UNIT, "count": COUNT}
 
 
@@ -34,7 +37,7 @@ def examine(source: Source) -> dict[Label, Numbers]:
 
 
 def conclude(study: Study[dict[Label, Numbers]]) -> Analysis:
-    """Return each subject's bins in ascending order, starting with the busiest stream."""
+    """Return each subject's bins in ascending order, starting with the slowest stream."""
     subjects, bins = list(study.by_subject(dict)), study.query.bins
     if bins * len(subjects) > MOST_BINS:
         raise ValueError(
@@ -58,7 +61,7 @@ def conclude(study: Study[dict[Label, Numbers]]) -> Analysis:
         rows,
         footer=wording.footer(rows, is_sweep=study.is_sweep),
         cautions=wording.on_empty(empty),
-        excerpt=_fullest(rows),
+        excerpt=_displayed(histograms) if len(rows) > MOST_ROWS else None,
     )
 
 
@@ -73,16 +76,24 @@ def _bins(values: Numbers, count: int) -> list[dict[str, float]]:
     ]
 
 
-def _importance(bins: Sequence[Row]) -> tuple[bool, int]:
-    """Rank declared entities and a dataframe's main column first, and then streams by size."""
+def _importance(bins: Sequence[Row]) -> tuple[bool, float]:
+    """Rank declared entities and a dataframe's main column first, and then the slowest streams."""
     scope, label = bins[0].variant.scope, bins[0].label
-    size = sum(row.values["count"] for row in bins) if label.noun else 0
-    return scope.leads(label) or label.name in scope.peers, size
+    highest = bins[-1].values["high"] if label.noun else 0  # series may differ in their units
+    return scope.leads(label) or label.name in scope.peers, highest
 
 
-def _fullest(rows: Sequence[Row]) -> Excerpt | None:
-    if len(rows) <= MOST_ROWS:
-        return None
-    filled = [place for place, row in enumerate(rows) if row.values["count"]]
-    places = heapq.nlargest(MOST_ROWS, filled, lambda place: rows[place].values["count"])
-    return Excerpt(sorted(places), "with the highest counts")
+def _displayed(histograms: Sequence[Sequence[Row]]) -> Excerpt:
+    """Choose the filled bins of the first histograms. A partial one would hide its tail."""
+    places: list[int] = []
+    offset = 0
+    for number, bins in enumerate(histograms):
+        filled = [offset + place for place, row in enumerate(bins) if row.values["count"]]
+        if len(places) + len(filled) > _MOST_DISPLAYED:
+            if not places:
+                return Excerpt(filled[:_MOST_DISPLAYED], "with only the lowest bins")
+            others = count_text(len(histograms) - number, "further histogram")
+            return Excerpt(places, f"without empty bins and {others}")
+        places += filled
+        offset += len(bins)
+    return Excerpt(places, "without empty bins")

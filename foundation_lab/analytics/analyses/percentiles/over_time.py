@@ -46,7 +46,7 @@ def examine(source: Source, windows: Windows, runs: int) -> Summary:
     windows.require_few(last - first, [len(subject.work) for subject in subjects] * runs)
     origin = first if query.start is None else scope.write.clock.seconds(query.start, "start")
     periods = windows.over(scope.period, origin)
-    starts, ends = np.reshape(list(periods.values()), (-1, 2)).T
+    starts, ends = np.array(list(periods.values()), dtype=float).reshape(-1, 2).T
     ends[ends == last] = math.inf  # this also covers data that has only one timestamp
 
     def distributions(subject: Subject) -> Iterator[Distribution]:

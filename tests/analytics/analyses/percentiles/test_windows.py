@@ -20,6 +20,7 @@ INPUTS = {
     "excerpt": (lambda: depot_run().between(12, 55), {}),
     "dict": (lambda: {"four": depot_run(), "one": depot_run(1)}, {}),
     "sweep": (depot_sweep, {}),
+    "warm-up": (lambda: lab.sweep(depot, seeds=2, until=60, warm_up=10, **QUIET), {}),
     "simpy": (lambda: lab.run(car_wash), {}),
     "seeds of unequal length": (lambda: lab.sweep(car_wash, seeds=4, **QUIET), {}),
     "log": (request_log, {"failed": pl.col("status") >= 500}),
