@@ -216,6 +216,7 @@ _OTHER_FUNCTIONS: Final = {
         (("plot", "start"), ("plot", "end")),
         "to plot a period, use run.between(start, end).plot()",
     ),
+    ("compare", "stream"): "use lab.compare(run, other_run).frame.filter(stream={!r})",
     ("trend", "by"): "to test each group, use lab.trends(run, by={!r})",
 }
 """The keywords that users give to one function, and the function that does what they mean."""

@@ -410,7 +410,8 @@ def _add(outcome: Outcome, result: Any) -> None:
         _add_recording(outcome, result)
     elif result is None:
         raise TypeError(
-            "The model function returned nothing. Return a number, a dict or the simulation."
+            "The model function returned nothing. Return a number, a dict or the simulation. For a "
+            "SimPy model, end the function with `return env`."
         )
     else:
         for name, value in _by_name(result).items():

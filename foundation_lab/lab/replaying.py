@@ -299,7 +299,7 @@ def replay(
 
 
 def _rerun(given: object, changes: dict[str, Any]) -> Recording | Results:
-    subject = opened_result(given) if isinstance(given, str | PathLike) else given
+    subject = opened_result(given) if isinstance(given, str | PathLike) else opened(given)
     if isinstance(subject, Recording):
         return run(subject, **changes)
 

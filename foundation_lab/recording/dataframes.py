@@ -130,6 +130,8 @@ def to_polars(frame: Any) -> pl.DataFrame:
         hint = ""
         if isinstance(frame, str | PathLike):
             hint = ". To read a file, use lab.read(path).work()."
+        elif hasattr(type(frame), "recording"):
+            hint = ". Pass its .recording instead."
         elif frame is None:
             hint = ". sim.run() returns nothing; use sim.recording or lab.run(sim, until=...)."
         raise TypeError(f"Expected a polars or pandas DataFrame, got {type(frame).__name__}{hint}")

@@ -1,4 +1,4 @@
-"""Opens a path that was passed in place of data: a saved run, a saved sweep, or logs to import."""
+"""Opens what stands for data: the path of a saved run, sweep or log, or a `lab.record` block."""
 
 from __future__ import annotations
 
@@ -29,11 +29,13 @@ _RUN_IT: Final = "If it is a scenario, pass it to lab.run first."
 
 
 def opened(given: _Other | DataPath) -> _Other | Recording:
-    """Return the saved run or the logs at a path, and anything but a path unchanged.
+    """Return the saved run or the logs at a path, or a block's only recording; else the argument.
 
     Raises:
         InvalidRecording: Nothing at that path can be read.
     """
+    if only_recording := getattr(type(given), "_only_recording", None):  # `Runs`, a higher layer
+        return cast("Recording", only_recording(given))
     if not isinstance(given, str | PathLike):
         return given
     if isinstance(given, str) and _is_content(given):  # not quoted, as it may contain secrets
@@ -49,7 +51,7 @@ def opened(given: _Other | DataPath) -> _Other | Recording:
 
 def opened_result(given: Any) -> Any:
     """Like `opened`, but also open a saved sweep, and the paths in a dict of runs."""
-    if isinstance(given, Mapping) and _has_paths_of_runs(given):
+    if isinstance(given, Mapping) and _has_unopened_runs(given):
         return {name: opened(run) for name, run in given.items()}
     if isinstance(given, str | PathLike) and is_experiment(expanded(given)):
         return verbs.load(given)
@@ -77,9 +79,13 @@ def _is_content(text: str) -> bool:
     return ("\n" in text or text.lstrip().startswith("{")) and not lexists(text)
 
 
-def _has_paths_of_runs(entries: Mapping[Any, Any]) -> bool:
-    """Return whether a dict has paths, and otherwise only data. A scenario also has strings."""
-    others = [value for value in entries.values() if not isinstance(value, str | PathLike)]
+def _has_unopened_runs(entries: Mapping[Any, Any]) -> bool:
+    """Return whether a dict has runs to open, and otherwise only data, unlike a scenario."""
+    others = [
+        value
+        for value in entries.values()
+        if not (isinstance(value, str | PathLike) or hasattr(type(value), "_only_recording"))
+    ]
     are_data = all(isinstance(value, Recording) or is_frame(value) for value in others)
     return are_data and len(others) < len(entries)
 

@@ -50,12 +50,6 @@ def depot(seed=1, slots=4):
 
 def car_wash(seed=1):
     """A plain SimPy model that ends with its last car, so each seed has a different length."""
-    with lab.record() as runs:
-        _car_wash(seed).run()
-    return runs[0]
-
-
-def _car_wash(seed):
     env, draw = simpy.Environment(), random.Random(seed)
     bay = simpy.Resource(env, 2)
 
@@ -70,6 +64,7 @@ def _car_wash(seed):
             env.process(car())
 
     env.process(arrivals())
+    env.run()
     return env
 
 

@@ -55,6 +55,11 @@ if TYPE_CHECKING:
 
 _T = TypeVar("_T")
 
+_NEEDS_AN_END = (
+    "The model function returned a SimPy environment that has not run. Pass until= to run it, or "
+    "call env.run() before returning it."
+)
+
 
 @dataclass(frozen=True, eq=False)
 class FunctionSource:
@@ -402,7 +407,7 @@ class FunctionSource:
                     raise
                 _conclude_once(returned)
                 return _kept_by(returned), obstacle
-        if isinstance(returned, simpy.Environment) and end is not None:
+        if isinstance(returned, simpy.Environment) and (end is not None or returned.now > 0):
             return self._of_plain_environment(end), f"{self.name} is a plain SimPy model"
         return self._own_result(returned), obstacle
 
@@ -425,7 +430,7 @@ class FunctionSource:
         else:
             self._require_end_at(sim.now)
 
-    def _of_plain_environment(self, end: float) -> Recording:
+    def _of_plain_environment(self, end: float | None) -> Recording:
         """Call the function again, because a SimPy model is recorded only from its construction."""
         seed = self.effective_seed
         with (
@@ -434,19 +439,18 @@ class FunctionSource:
             recorded(self.name, seed, None, is_for_one_model=True) as recordings,
         ):
             env = self.build()
-            if reached(end, env.now):
+            if end is not None and reached(end, env.now):
                 self._require_end_at(env.now)
-            else:
+            elif end is not None:
                 env.run(until=end)
+        if end is None and not recordings:  # its clock starts late, but it never ran
+            raise TypeError(_NEEDS_AN_END)
         return self._only(recordings)
 
     def _own_result(self, returned: Any) -> Any:
         """Return the result of a function that has run its model itself."""
         if isinstance(returned, simpy.Environment):
-            raise TypeError(
-                "The model function returned a SimPy environment. Pass until= to run it, or create "
-                "and run it inside `with lab.record() as runs` and return runs[0]."
-            )
+            raise TypeError(_NEEDS_AN_END)
         if isinstance(returned, Recordings):
             returned = self._only(returned)
         is_run = isinstance(returned, Recording | Aggregates)
@@ -483,7 +487,8 @@ class FunctionSource:
             returned = "nothing" if result is None else f"a value of type {type(result).__name__}"
             raise TypeError(
                 f"{self.name} returned {returned}, so there is no recording. Return the "
-                "simulation, or use lab.sweep to collect numbers from multiple runs."
+                "simulation or SimPy environment, or use lab.sweep to collect numbers from "
+                "multiple runs."
             )
         if keep == "events" and isinstance(result, Aggregates):
             raise EventsNotKept(

@@ -22,7 +22,8 @@ if TYPE_CHECKING:
 class Runs(Recordings):
     """The recordings from a `record` block: one per model, or else one for the application.
 
-    Inside the block, they are snapshots of the events so far.
+    Inside the block, they are snapshots of the events so far. If there is only one, the sequence
+    can stand in for it, as in ``lab.percentiles(runs)`` or ``runs.summary()``.
     """
 
     def __init__(
@@ -70,6 +71,29 @@ class Runs(Recordings):
         if isinstance(index, slice) or self._application is None:
             return found
         return self._application.adopted(found, self._runs[index].sim)
+
+    if not TYPE_CHECKING:  # a type checker would then accept any attribute
+
+        def __getattr__(self, name: str) -> object:
+            if name.startswith("_") or hasattr(type(self), name):
+                return object.__getattribute__(self, name)
+            if len(self) != 1:
+                raise AttributeError(f"Cannot access {name!r}. {self._ambiguity()}")
+            return getattr(self[0], name)
+
+    def _only_recording(self) -> Any:
+        """Return the recording that the block stands for; see `recording.inputs`."""
+        if len(self) != 1:
+            raise TypeError(self._ambiguity())
+        return self[0]
+
+    def _ambiguity(self) -> str:
+        if not self:
+            return "The lab.record block recorded nothing. Run a model or emit events inside it."
+        return (
+            f"The lab.record block has {len(self)} recordings. Select one, such as runs[0], or "
+            "analyse them side by side with lab.percentiles(dict(enumerate(runs)))."
+        )
 
     @contextmanager
     def _recording(self, out: Path | None) -> Iterator[None]:
