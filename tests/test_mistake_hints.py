@@ -173,7 +173,7 @@ def test_looking_for_a_hint_does_not_mask_the_error():
         (lambda run: run.with_objectives({}), TypeError, "at_most"),
         (lambda run: run.metrics, AttributeError, "lab.percentiles"),
         (lambda run: lab.trends(run, stream="web, orders"), ValueError, "['web', 'orders']"),
-        (lambda run: lab.trends(run, stream="db"), ValueError, 'by="service"'),
+        (lambda run: lab.trends(run, stream=["web", "db"]), ValueError, 'by="service"'),
     ],
 )
 def test_guesses_from_other_tools(mistake, error, hint):
@@ -223,7 +223,7 @@ def shop(seed=1, *, fault=False, label="false"):
     ("mistake", "error", "hint"),
     [
         (lambda run: lab.percentiles(shop().run(2)), TypeError, "sim.recording"),
-        (lambda run: lab.impact(run, run), TypeError, "what_changed"),
+        (lambda run: lab.impact(run, run), TypeError, "lab.compare"),
         (lambda run: lab.trends(run, metric="latency"), TypeError, r"\.frame"),
         (lambda run: lab.trends(run, column="latency"), ValueError, "'duration'"),
         (lambda run: lab.trends(run, series="web.p99"), UnknownName, "stream="),
@@ -241,8 +241,8 @@ def test_mistakes_with_a_run_name_the_remedy(mistake, error, hint):
 
 
 @pytest.mark.parametrize("lines", [1, 500])
-def test_yaml_passed_as_a_path_is_not_echoed(lines):
-    with pytest.raises(InvalidFile, match=r"\.yaml") as caught:
+def test_invalid_yaml_text_is_not_echoed(lines):
+    with pytest.raises(InvalidFile, match="<text>") as caught:
         lab.run("name: shop\n" + "password: tulip\n" * lines)
     assert "tulip" not in str(caught.value)
 

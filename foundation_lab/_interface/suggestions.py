@@ -42,6 +42,7 @@ _CALLS: Final = {
     "run.parameters, or run.facts for the seed, end time and model": (
         "seed until function metadata meta info"
     ),
+    "bool(verdicts), with the result of lab.gate": "passed",
     "run.save(folder)": "save",
     "Queue, with a Consumer that processes its messages": "MessageQueue JobQueue TaskQueue",
     "lab.run(model, until='5m')": "simulate start",

@@ -6,8 +6,10 @@ from collections.abc import Mapping, Sequence
 from typing import Any
 
 from foundation_lab._interface.suggestions import explains_keywords
+from foundation_lab._upward import verbs
 from foundation_lab.analytics.changes.comparison import MEASURES, what_changed
 from foundation_lab.analytics.changes.result import Changes
+from foundation_lab.recording import dataframes
 
 
 @explains_keywords
@@ -26,7 +28,8 @@ def compare(
 
     Args:
         before: The baseline: a recording, sweep results, a dataframe of requests, or the path of a
-            saved run or a log. Also accepts a dict of two runs, with the baseline first.
+            saved run or a log. Also accepts a dict of two runs, with the baseline first. A
+            dataframe with neither `duration` nor `outcome` is imported as by `read`.
         after: The data to compare with it. Omit it for a dict, or to compare each setting of a
             sweep with the first.
         by: Columns that narrow down a change, such as ``route``. Defaults to all label columns.
@@ -56,4 +59,14 @@ def compare(
                 f"Expected a dict of two runs, got {len(before)}. To see any number side by side, "
                 "use lab.percentiles(runs) or lab.plot(runs)."
             ) from None
-    return what_changed(before, after, by=by, measures=measures, confidence=confidence)
+    return what_changed(
+        _as_requests(before), _as_requests(after), by=by, measures=measures, confidence=confidence
+    )
+
+
+def _as_requests(side: Any) -> Any:
+    """Import a dataframe that has a log's own column names, just as its file would be."""
+    if not dataframes.is_frame(side) or dataframes.series_name(side) is not None:
+        return side
+    names = dataframes.to_polars(side.head(0)).columns
+    return verbs.read(side) if {"duration", "outcome"}.isdisjoint(names) else side

@@ -53,7 +53,8 @@ def opened_result(given: Any) -> Any:
     """Like `opened`, but also open a saved sweep, and the paths in a dict of runs."""
     if isinstance(given, Mapping) and _has_unopened_runs(given):
         return {name: opened(run) for name, run in given.items()}
-    if isinstance(given, str | PathLike) and is_experiment(expanded(given)):
+    is_path = isinstance(given, str | PathLike) and not _is_content(fspath(given))
+    if is_path and is_experiment(expanded(given)):
         return verbs.load(given)
     return opened(given)
 

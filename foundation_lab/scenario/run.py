@@ -144,14 +144,16 @@ class RecordedScenario:
 
 def require_scenario(facts: Facts) -> None:
     """Raise `InvalidRecording` if a recording holds no scenario."""
+    to_judge = "To check limits on it, use run.with_objectives(at_most={'p99': '1s'})."
     if facts.files:
         raise InvalidRecording(
             f"Recording {facts.name!r} was imported from files, so it has no model to run. Use "
-            "lab.learn() to build one."
+            f"lab.learn() to build one. {to_judge}"
         )
     if facts.is_of_application:
         raise InvalidRecording(
-            f"Recording {facts.name!r} comes from a real application, so it has no model to rerun."
+            f"Recording {facts.name!r} comes from a real application, so it has no model to rerun. "
+            f"{to_judge}"
         )
     if facts.scenario is None:
         raise InvalidRecording(

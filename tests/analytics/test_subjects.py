@@ -8,7 +8,7 @@ import polars as pl
 import pytest
 from scipy import stats
 
-from foundation_lab import Backend, Simulation, Workload, analytics, poisson
+from foundation_lab import Backend, Simulation, Workload, analytics, lab, poisson
 from foundation_lab.analytics import subjects
 from foundation_lab.analytics.display import about_of
 from tests.analytics import kinds
@@ -180,15 +180,18 @@ def test_journey_of_a_trace_lasts_as_long_as_its_request():
 @pytest.mark.parametrize(
     ("name", "keywords", "remedy"),
     [
-        ("percentiles", {"window": "30s"}, "analytics.tumbling(run.work(), '30s', 'duration')"),
+        ("percentiles", {"window": "30s"}, "lab.percentiles(run, window='30s')"),
         ("histogram", {"window": "30s"}, "analytics.heat_map(run.work(), window='30s')"),
-        ("trend", {"by": "service"}, "analytics.trends(run, by='service')"),
+        ("trend", {"by": "service"}, "lab.trends(run, by='service')"),
     ],
 )
 def test_keyword_of_another_analysis_is_refused_with_a_call_that_works(name, keywords, remedy):
     with pytest.raises(TypeError, match=re.escape(remedy)):
         getattr(analytics, name)(kinds.nested(), **keywords)
-    assert len(eval(remedy, {"analytics": analytics, "run": kinds.nested()})) > 1
+    assert (
+        len(eval(remedy, {"analytics": analytics, "lab": lab, "run": kinds.nested()}).to_pandas())
+        > 1
+    )
 
 
 def test_every_analysis_refuses_an_unknown_keyword_with_those_that_it_takes():
@@ -227,7 +230,7 @@ def test_changes_of_a_broker_are_those_of_its_messages_also_by_service():
 def test_analysis_of_trees_names_what_shows_the_time_of_other_work():
     assert subjects.lack_of_trees(kinds.own_events()) == (
         "this recording has shop.order.packed events, but no service calls; see "
-        "recording.work() and analytics.percentiles(recording)"
+        "recording.work() and lab.percentiles(recording)"
     )
     assert subjects.lack_of_trees(kinds.agents()) == (
         "this recording has agent sessions, but no service calls; see "

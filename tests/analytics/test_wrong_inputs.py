@@ -45,7 +45,8 @@ def test_each_of_several_error_budgets_is_checked():
     ],
 )
 def test_analysis_of_values_asks_for_one_column(function):
-    for given in CALLS.drop("outcome"), CALLS.lazy(), pd.DataFrame(), {"a": 1}, "runs/a":
+    paths = [] if function is analytics.warm_up else ["runs/a"]  # it opens a saved sweep
+    for given in CALLS.drop("outcome"), CALLS.lazy(), pd.DataFrame(), {"a": 1}, *paths:
         with pytest.raises((TypeError, ValueError), match="single numeric column"):
             function(given)
 

@@ -342,7 +342,7 @@ def test_function_may_return_the_one_run_that_it_has_recorded():
     [
         (lambda: lab.run(lambda: None, until=1), "returned nothing, so there is no recording"),
         (lambda: lab.run(lambda: 0.5), "type float, so there is no recording"),
-        (lambda: lab.run(environment), "returned a SimPy environment. Pass until="),
+        (lambda: lab.run(environment), "environment that has not run. Pass until="),
         (lambda: lab.run(lambda: environment(until=3), until=2), "its simulation to t=3"),
         (lambda: lab.run(lambda: recorded(2)), "ran 2 environments"),
         (lambda: lab.run(library, until=1, variant="x"), "variant='x' applies only to scenarios"),

@@ -42,7 +42,7 @@ def test_the_call_in_a_hint_runs(call, saved, tmp_path, monkeypatch):
     names |= {"other_run": depot_run(1), "your_function": depot, "value": 2, "start": 5, "end": 15}
     names |= {"folder": "new" if ".save(" in call else saved, "path": saved}
     names |= {"model": (lambda seed, slots: seed * slots) if "sweep" in call else depot}
-    names |= {"request": run.requests["correlation_id"][0], "name": "new"}
+    names |= {"request": run.requests["correlation_id"][0], "name": "new", "verdicts": None}
     names |= {"session_id": run.sessions["session_id"][0], "queue": Queue(sim, "spare")}
     names |= dict.fromkeys(["call", "handler"], lambda *_: sim.timeout(1))
     assert not SUPERSEDED.search(call)

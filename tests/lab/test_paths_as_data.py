@@ -55,6 +55,18 @@ def test_paths_work_in_dicts_comparisons_and_reports(folder, tmp_path):
     assert "12.5" in lab.report(logs, tmp_path / "logs.md").read_text("utf-8")
 
 
+def test_a_log_is_grouped_by_its_own_name_for_the_route(tmp_path):
+    log = request_log().rename(columns={"service": "Endpoint"})
+    log.to_csv(tmp_path / "log.csv", index=False)
+    frame = lab.percentiles(tmp_path / "log.csv", by="Endpoint").frame
+    assert dict(frame["Endpoint", "count"].rows()) == {"list": 60, "pay": 20}
+
+
+def test_the_dataframe_of_a_log_is_compared_like_its_file(folder):
+    log, path = request_log(), folder / "logs"
+    assert lab.compare(log, log).frame.equals(lab.compare(path, path).frame)
+
+
 def test_properties_are_judged_on_a_saved_run(folder):
     with pytest.raises(AssertionError, match=r"fault\.injected"):
         testing.judge(folder / "runs" / "monday", testing.never("fault.injected")).check()

@@ -70,7 +70,6 @@ class ConfidenceInterval(NamedTuple):
 
 
 @explains_keywords
-@opens_paths
 def batch_means(values: Values, batches: int = 20) -> list[float]:
     """Return the means of consecutive batches of equal length.
 
@@ -166,7 +165,6 @@ def finite(argument: str, values: Values) -> NDArray[np.float64]:
 
 
 @explains_keywords
-@opens_paths
 def effective_sample_size(values: Values) -> float:
     """Return how many independent values would give the mean the same precision.
 
@@ -196,7 +194,6 @@ def effective_sample_size(values: Values) -> float:
 
 
 @explains_keywords
-@opens_paths
 def run_length(
     values: Values,
     precision: float = 0.05,

@@ -12,6 +12,7 @@ from typing import TYPE_CHECKING, Any, Final, Literal, NamedTuple
 import polars as pl
 
 from foundation_lab._interface.suggestions import explains_options
+from foundation_lab.analytics.display import Redirecting
 from foundation_lab.analytics.result import Result
 from foundation_lab.errors import ignoring_warnings, warn_without_failing
 from foundation_lab.experiments.cautions.coverage import (
@@ -303,7 +304,7 @@ class Objective(NamedTuple):
 
 
 @dataclass(repr=False, eq=False)
-class Verdicts(Result):
+class Verdicts(Result, Redirecting):
     """The result of `lab.gate`. It is truthy if every run completed and met every objective.
 
     Attributes:

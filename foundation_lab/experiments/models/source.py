@@ -11,7 +11,7 @@ from __future__ import annotations
 from contextlib import suppress
 from dataclasses import dataclass, replace
 from os import PathLike
-from typing import TYPE_CHECKING, Any, Protocol, TypeAlias
+from typing import TYPE_CHECKING, Any, Protocol, TypeAlias, cast
 
 import simpy
 
@@ -157,8 +157,10 @@ def source_of(
 
 def resolved(given: Runnable) -> Runnable:
     """Return the function at ``file.py:name``, the recording in a folder, or else the argument."""
-    if is_inline(given) or not isinstance(given, str | PathLike):
+    if is_inline(given):
         return given
+    if not isinstance(given, str | PathLike):
+        return cast("Runnable", opened(given))  # it may be a `lab.record` block
     if reference := reference_in(given):
         return function_at(reference)
     if str(given).endswith(".py"):

@@ -127,7 +127,10 @@ def read_manifest(folder: Path) -> Manifest:
     if not folder.is_dir():
         remove_abandoned(folder.parent)  # restores a folder that a killed process was replacing
     if not folder.is_dir():
-        raise InvalidRecording(f"{folder}: no such recording. Specify the folder of a saved run")
+        of_logs = ", or import this file with lab.read" if folder.is_file() else ""
+        raise InvalidRecording(
+            f"{folder}: no such recording. Specify the folder of a saved run{of_logs}"
+        )
     if not path.is_file() and is_experiment(folder):
         raise InvalidRecording(
             f"{folder} contains a sweep, not a single run. Open it with lab.load(), or create a "

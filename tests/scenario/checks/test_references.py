@@ -171,7 +171,7 @@ def test_unknown_shared_budget_is_rejected_with_a_suggestion(
 
 def test_error_lists_all_names_if_none_is_similar(tmp_path: Path) -> None:
     (found,) = wrong(tmp_path, ("{client: web,", "{client: xyz,"))
-    assert found.message == "Unknown workload 'xyz'. Available: web"
+    assert found.message == "Unknown workload 'xyz'. Available: web, majority_vote"
 
 
 PARTS = [

@@ -70,7 +70,7 @@ def conclude(study: Study[Summary], windows: Windows) -> Analysis:
     write = study.variants[0].scope.write
     return study.result(
         "percentiles_over_time",
-        wording.headline_of_windows(peaks, tail),
+        wording.headline_of_windows(peaks, tail, rows),
         {"start": TIME, "end": TIME} | columns,
         rows,
         footer=[

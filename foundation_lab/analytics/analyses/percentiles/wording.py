@@ -49,7 +49,7 @@ def headline(rows: Sequence[Row], tail: str, typical: str) -> str:
     return with_variant(variant.phrase, clause)
 
 
-def headline_of_windows(peaks: Mapping[str, Row], tail: str) -> str:
+def headline_of_windows(peaks: Mapping[str, Row], tail: str, rows: Sequence[Row]) -> str:
     """Name the worst window for each metric in `peaks`."""
     clauses, previous = [], None
     for metric, (variant, label, values, unit) in peaks.items():
@@ -57,7 +57,11 @@ def headline_of_windows(peaks: Mapping[str, Row], tail: str) -> str:
         span = write.span(values["start"], values["end"])
         if metric == tail:
             quantity = f"{column_label(tail)} {label.quantity}".rstrip()
-            clause = f"{name} {quantity} peaked at {write.value(values[tail], unit)} in {span}"
+            peak = write.value(values[tail], unit)
+            own = (row for row in rows if row.variant is variant and row.label == label)
+            is_level = all(write.value(row.values[tail], unit) == peak for row in own)
+            verb = f"was {peak} in every window" if is_level else f"peaked at {peak} in {span}"
+            clause = f"{name} {quantity} {verb}"
         else:
             rate = share_text(values[metric])
             clause = f"{name} had the most failures in {span} (error rate {rate})"

@@ -119,6 +119,10 @@ def test_the_headline_and_the_table_show_the_worst_windows(q, order):
     assert "rows," not in result.plot().to_json()
 
 
+def test_the_headline_names_no_window_if_all_are_equal():
+    assert not re.search(r"\d–\d", lab.percentiles(requests(range(9)), window=3).headline)
+
+
 def test_series_in_different_units_do_not_compete_for_the_headline():
     samples = pl.DataFrame({"time": range(9), "load": 0.5, "bytes": 1e6})
     assert "load" in lab.percentiles(samples, window=3).headline
