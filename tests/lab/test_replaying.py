@@ -60,12 +60,14 @@ def test_sweep_keeps_its_settings_seeds_and_options():
         "warm_up": 1,
         "measure": lambda run: {"size": len(run)},
         "workers": 0,
+        "progress": True,
     }
     first, second = "faults[0].start=3", "faults[0].duration=1"
     results = lab.sweep(TEXT, overrides=first, **options)
     again = lab.replay(results, overrides=second, until=5, variant="slow")
     both = lab.sweep(TEXT, overrides=[first, second], until=5, variants=True, **options)
     assert again.frame.equals(both.frame.filter(variant="slow"))
+    assert again.workers == results.workers
 
 
 def test_sweep_refuses_what_it_cannot_change(tmp_path):

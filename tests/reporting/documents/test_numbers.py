@@ -94,7 +94,7 @@ def test_rows_of_different_metrics_have_their_own_units(book):
 
 def test_the_times_of_a_simpy_model_are_not_seconds(book):
     sweep = lab.sweep(car_wash, seeds=2, workers=0, progress=False)
-    found = book(car_wash(), sections=[sweep])
+    found = book(lab.run(car_wash), sections=[sweep])
     headings = {heading for rows in found.values() for heading in rows[0]}
     assert {"p99 (model time)", "mean wait (model time)", "bay.mean_wait (model time)"} <= headings
     assert not [heading for heading in headings if heading.endswith(("(s)", "/s)"))]

@@ -47,7 +47,7 @@ def test_a_workbook_has_the_numbers_of_each_run(tmp_path):
     assert (book["runs"][0]["end (s)"], book["runs"][0]["digest"]) == (20, run().digest)
 
 
-@pytest.mark.parametrize("make", [application, car_wash, request_log])
+@pytest.mark.parametrize("make", [application, lambda: lab.run(car_wash), request_log])
 def test_other_kinds_of_data_are_reported(make, tmp_path):
     rows = table_rows(page_of({"a": make(), "b": make()}, tmp_path))
     assert [cell for row in rows[:2] for cell in row if cell in {"a", "b"}] == ["a", "b"]

@@ -123,6 +123,12 @@ def test_the_headline_names_no_window_if_all_are_equal():
     assert not re.search(r"\d–\d", lab.percentiles(requests(range(9)), window=3).headline)
 
 
+def test_the_footer_states_the_unit_of_the_windows_and_what_latency_excludes():
+    footer = lab.percentiles(lab.run(car_wash), window=20).footer
+    assert "20 units" in footer
+    assert "excludes failures" in footer
+
+
 def test_series_in_different_units_do_not_compete_for_the_headline():
     samples = pl.DataFrame({"time": range(9), "load": 0.5, "bytes": 1e6})
     assert "load" in lab.percentiles(samples, window=3).headline
