@@ -197,7 +197,8 @@ _OTHER_FUNCTIONS: Final = {
     },
     **{
         (function, "metric"): (
-            "for a run, omit it and filter the result's .frame; for a dataframe, pass column={!r}"
+            "for a run, omit it and filter the result's .frame; for a dataframe, pass column={!r}; "
+            "for queue lengths and utilisation, use analytics.resource_usage(run, window='10s')"
         )
         for function in ("trends", "anomalies", "correlations")
     },

@@ -144,7 +144,7 @@ class RecordedScenario:
 
 def require_scenario(facts: Facts) -> None:
     """Raise `InvalidRecording` if a recording holds no scenario."""
-    to_judge = "To check limits on it, use run.with_objectives(at_most={'p99': '1s'})."
+    to_judge = "For its verdicts, use run.with_objectives(at_most=...).frame('objectives')."
     if facts.files:
         raise InvalidRecording(
             f"Recording {facts.name!r} was imported from files, so it has no model to run. Use "
