@@ -66,7 +66,7 @@ def test_period_has_the_usage_of_that_time_in_the_whole_run():
 def test_mistakes_name_their_remedy(tmp_path):
     runs = recorded()
     with pytest.raises(TypeError, match=r"runs\[0\]"):
-        analytics.resource_usage(runs)
+        analytics.resource_usage([runs[0], runs[0]])
     with pytest.raises(ValueError, match="empty period"):
         analytics.resource_usage(runs[0], start=18)
     with pytest.raises(ValueError, match="the whole recording"):
