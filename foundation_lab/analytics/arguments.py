@@ -17,6 +17,7 @@ from foundation_lab.errors import warn
 from foundation_lab.quantities import as_number, as_whole_number, seconds
 from foundation_lab.recording.calls import ROOT_COLUMNS
 from foundation_lab.recording.dataframes import column_name, index_columns, is_pandas, series_name
+from foundation_lab.tables.roles.columns import HEADINGS, find
 
 _ATTRIBUTES = ("route", "node")
 """The columns that `Recording.with_attributes` adds to all calls."""
@@ -71,6 +72,8 @@ def require_columns(frame: pl.DataFrame, argument: str, names: Iterable[str]) ->
             )
         if name not in frame.columns:
             hint = _other_columns(frame, argument, name)
+            if {"sequence", "route"} <= set(frame.columns) and find([name], HEADINGS["operation"]):
+                hint = f"A log's endpoint or path is stored as 'route'. Use {argument}='route'."
             if name in _ATTRIBUTES and {"sequence", "operation"} <= set(frame.columns):
                 hint = "Use recording.with_attributes() to add this column to the requests."
             if name in _ELSEWHERE and {"sequence", "outcome"} <= set(frame.columns):

@@ -55,11 +55,26 @@ def test_paths_work_in_dicts_comparisons_and_reports(folder, tmp_path):
     assert "12.5" in lab.report(logs, tmp_path / "logs.md").read_text("utf-8")
 
 
-def test_a_log_is_grouped_by_its_own_name_for_the_route(tmp_path):
-    log = request_log().rename(columns={"service": "Endpoint"})
+@pytest.mark.parametrize("name", ["endpoint", "url", "span_name"])
+def test_the_route_of_a_log_never_stands_in_for_another_column(name, tmp_path):
+    log = request_log().rename(columns={"service": "endpoint"}).assign(url=["/a", "/b"] * 40)
     log.to_csv(tmp_path / "log.csv", index=False)
-    frame = lab.percentiles(tmp_path / "log.csv", by="Endpoint").frame
-    assert dict(frame["Endpoint", "count"].rows()) == {"list": 60, "pay": 20}
+    with pytest.raises(ValueError, match="by='route'"):
+        lab.percentiles(tmp_path / "log.csv", by=name)
+    frame = lab.percentiles(tmp_path / "log.csv", by="route").frame
+    assert dict(frame["route", "count"].rows()) == {"list": 60, "pay": 20}
+
+
+@pytest.mark.filterwarnings("ignore")
+def test_a_log_without_statuses_has_no_error_rate_to_compare():
+    log = request_log()
+    frame = lab.compare(log, log.drop(columns="status")).frame
+    assert frame.filter(stream="all requests", metric="error_rate").row(0)[2:] == (
+        0.125,
+        None,
+        False,
+    )
+    assert frame.filter(metric="p50")["after"].null_count() == 0
 
 
 def test_the_dataframe_of_a_log_is_compared_like_its_file(folder):

@@ -63,3 +63,12 @@ def test_a_breakdown_accepts_other_spellings_of_its_journeys():
     assert set(lab.breakdown(run, stream="requests").frame["stream"]) == {"web", "office"}
     with pytest.raises(UnknownName, match=r"stages of.*'web'"):
         lab.breakdown(run, stream="labels")
+
+
+def test_p9_is_refused_because_a_limit_meant_for_p99_would_pass():
+    with pytest.raises(UnknownName, match="p99"):
+        lab.gate("first_run", at_most={"p9": "10ms"}, seeds=1, until=2, workers=0)
+    with pytest.raises(UnknownName, match="p09"):
+        depot_run().with_objectives(at_most={"web.p9": 1})
+    judged = depot_run().with_objectives(at_most={"web.p09": 1, "web.p5": 1})
+    assert judged.frame("objectives")["verdict"].to_list() == ["met", "met"]

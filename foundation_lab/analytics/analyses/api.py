@@ -67,7 +67,7 @@ def percentiles(
         failed: Which rows are failed requests: a boolean column's name, Series or array, a polars
             expression, or a function of the dataframe. Implies ``kind="requests"``.
         q: Quantiles to compute, from 0 to 1. Defaults to p50, p95 and p99.
-        window: Length of time windows, such as ``"30s"``, for one row per stream and window. They
+        window: Window size, such as ``"30s"``, for one row per stream and window. Windows
             begin at `start` or with the run, and are cut off at its end. Work belongs to the
             window in which it started.
         every: Time between the starts of windows. Defaults to `window`. A shorter step gives

@@ -150,7 +150,13 @@ def what_changed(
     if _is_whole_run(before) and _is_whole_run(after):
         return _of_runs(before, after, by, wanted, confidence)
     found = _searched(populations_of(before, after, by), wanted, confidence)
-    return replace(found, notes=(*found.notes, *_on_other_work(before, after)))
+    without_outcomes = tuple(
+        name
+        for name, side in zip(NAMES, (before, after), strict=True)
+        if isinstance(side, Recording) and side.facts.unknown_outcomes
+    )
+    notes = (*found.notes, *_on_other_work(before, after))
+    return replace(found, notes=notes, _without_outcomes=without_outcomes)
 
 
 def _is_whole_run(side: object) -> bool:

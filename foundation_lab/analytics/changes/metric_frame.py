@@ -44,6 +44,9 @@ def of_slices(result: Changes) -> pl.DataFrame:
         for change in (*result.findings, *result.undecided, *result.overall)
     ]
     frame = _frame(rows).drop("setting")
+    is_known = pl.col("metric") != "error_rate"
+    for side in result._without_outcomes:
+        frame = frame.with_columns(pl.when(is_known).then(side), pl.col("significant") & is_known)
     return frame.unique(["stream", "metric"], keep="first", maintain_order=True)
 
 

@@ -234,6 +234,7 @@ class Changes(Tabular):
     across_seeds: About | None = field(default=None, kw_only=True)
     of_streams: OfStreams | None = field(default=None, kw_only=True, compare=False)
     _overview: Overview | None = field(default=None, kw_only=True, compare=False)
+    _without_outcomes: tuple[str, ...] = field(default=(), kw_only=True, compare=False)
 
     @property
     def headline(self) -> str:
@@ -259,7 +260,7 @@ class Changes(Tabular):
         first column, `setting`.
 
         Imports and dataframes have a row for each finding, and `p50` and `error_rate` for
-        ``all requests``.
+        ``all requests``. The error rate of a log without statuses is null.
         """
         if (found := self._displayed) is None:
             return metric_frame.of_slices(self)

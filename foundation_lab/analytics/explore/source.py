@@ -46,7 +46,6 @@ from foundation_lab.recording.recording import Recording
 from foundation_lab.recording.work.estimates import caution_on, estimates_in
 from foundation_lab.recording.work.kinds import OF_SIMPY_MODELS, work_named, work_of
 from foundation_lab.recording.work.service_calls import service_calls
-from foundation_lab.tables.roles.columns import HEADINGS, find
 from foundation_lab.telemetry.events.simpy import is_simpy_model
 
 _CALL_COLUMNS: Final = {"service", "kind"}
@@ -341,14 +340,7 @@ def _has_columns(rows: pl.DataFrame, query: Query) -> bool:
 
 def _with_attributes(run: Recording, rows: pl.DataFrame, query: Query) -> pl.DataFrame:
     is_complete = _has_columns(rows, query) or "parent" not in rows.columns
-    if is_complete:
-        return rows
-    rows = run.with_attributes(rows)
-    if not run.facts.files or "route" not in rows.columns:
-        return rows
-    # An import stores a log's `endpoint` or `path` column as `route`.
-    renamed = [name for name in query.groups if find([name], HEADINGS["operation"])]
-    return rows.with_columns(pl.col("route").alias(name) for name in renamed if name not in rows)
+    return rows if is_complete else run.with_attributes(rows)
 
 
 def _of_work(rows: pl.DataFrame, query: Query, label: Label) -> list[Subject]:

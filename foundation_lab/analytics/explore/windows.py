@@ -9,7 +9,7 @@ from datetime import timedelta
 from typing import Final, TypeAlias
 
 from foundation_lab.analytics.arguments import positive_seconds
-from foundation_lab.analytics.metrics.ledger import ROUNDING
+from foundation_lab.analytics.metrics.ledger import DECIMALS, ROUNDING
 
 Length: TypeAlias = float | str | timedelta
 
@@ -18,9 +18,6 @@ MOST_WINDOWS: Final = 200_000
 
 _MOST_VALUES: Final = 500_000_000
 """Each window sorts its own values, and sorting this many takes about ten seconds."""
-
-_DECIMALS: Final = 9
-"""Edges are rounded to nanoseconds, so the fourth window of 0.1 s starts at exactly 0.3."""
 
 
 class TooManyWindows(ValueError):
@@ -59,8 +56,9 @@ class Windows:
         total = max(math.ceil((last - ROUNDING - origin) / self.step), 1)
         self.require_few((total - skipped) * self.step)
         starts = {number: origin + number * self.step for number in range(skipped, total)}
+        # Rounded like start times, so the fourth window of 0.1 s starts at exactly 0.3.
         return {
-            number: (round(start, _DECIMALS), min(round(start + self.length, _DECIMALS), last))
+            number: (round(start, DECIMALS), min(round(start + self.length, DECIMALS), last))
             for number, start in starts.items()
         }
 

@@ -24,7 +24,7 @@ from foundation_lab.recording.work.kinds import (
 )
 from foundation_lab.recording.work.rows import ROUNDING as ROUNDING  # noqa: PLC0414
 
-_DECIMALS: Final = 9
+DECIMALS: Final = 9
 """Times are rounded to nanoseconds, because a start computed from an end time is inexact."""
 
 
@@ -206,8 +206,8 @@ def _as_arrays(work: Work) -> Pieces:
         return np.concatenate(parts)
 
     opened = unfinished["start"].to_numpy()
-    start = joined((ended["time"] - durations).to_numpy(), opened).round(_DECIMALS)
-    wait = joined(durations.to_numpy(), work.recording.horizon[1] - opened).round(_DECIMALS)
+    start = joined((ended["time"] - durations).to_numpy(), opened).round(DECIMALS)
+    wait = joined(durations.to_numpy(), work.recording.horizon[1] - opened).round(DECIMALS)
     is_failed = joined((outcomes != "ok").to_numpy(), of_open=False)
     group, groups = _sorted_codes(
         pl.concat([rows["group"].cast(pl.String) for rows in (ended, unfinished)])

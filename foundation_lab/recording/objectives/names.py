@@ -37,8 +37,11 @@ OF_RESOURCES: Final[dict[str, Unit]] = {
 }
 """The keys of a resource, apart from `STARTED_WITHIN`. They are columns of `resource_usage`."""
 
-PERCENTILE: Final = "p(?:[0-9]{1,2}(?:[._][0-9]+)?|99[0-9]+|100)"
-"""The pattern of a percentile's key, which is also valid in a JSON Schema."""
+PERCENTILE: Final = "p(?:[0-8]|[0-9]{2}|[0-9]{1,2}[._][0-9]+|99[0-9]+|100)"
+"""The pattern of a percentile's key, which is also valid in a JSON Schema.
+
+It excludes ``p9``, a likely typo for p90, p95 or p99 that would make a latency limit pass.
+"""
 
 _USUAL_PERCENTILES: Final = ("p50", "p95", "p99")
 _KEY_WITH_DOT: Final = re.compile(r"(?:(.*)\.)?([^.]*within_\d*\.\d[^.]*|[pP]\(?\d+\.\d[^.]*)")
@@ -228,6 +231,8 @@ def _hint_on_percentile(whose: str, key: str, percent: str) -> str:
             return f"Did you mean {join(whose, meant)!r}?"
         share = join(whose, f"{STARTED_WITHIN}200ms")
         return f"Waits do not have this percentile. Use a share such as {share!r}."
+    if percent == "9":
+        return f"The 9th percentile is written 'p09'; did you mean {join(whose, 'p99')!r}?"
     for meant in (f"p{percent.replace(',', '_')}", f"p{percent[:2]}_{percent[2:]}"):
         if percentile_of(meant) is not None:
             return f"Did you mean {join(whose, meant)!r}?"

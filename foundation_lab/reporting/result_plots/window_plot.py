@@ -9,6 +9,7 @@ import numpy as np
 
 from foundation_lab.analytics.explore.wording.phrases import column_label
 from foundation_lab.errors import UnknownName
+from foundation_lab.recording.objectives.names import is_same_key
 from foundation_lab.reporting.drawing.marks import Dash, Line, Marker
 from foundation_lab.reporting.drawing.texts import shortened
 from foundation_lab.reporting.palette import (
@@ -45,6 +46,7 @@ def window_chart(data: PlotData, names: Sequence[str] = ()) -> Chart:
     """Draw the latency and any errors, or only the metrics and streams in `names`."""
     streams = list(dict.fromkeys(curve.panel for curve in data.curves))
     metrics = list(dict.fromkeys(curve.metric for curve in data.curves))
+    names = [next((one for one in metrics if is_same_key(name, one)), name) for name in names]
     for name in names:
         if name not in {*streams, *metrics}:
             raise UnknownName.among("metric or stream", name, [*metrics, *streams])

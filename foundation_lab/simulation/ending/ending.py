@@ -45,7 +45,7 @@ class Ending:
         unsent: The callbacks that send the pending alerts of each open watch.
         defects: The defects that `conclude` has found.
         is_drained: Whether the simulation has been drained; see `drain`.
-        is_silent: Whether its watches never send their alerts, whoever runs it.
+        is_silent: Whether alert notifications are disabled for every run of this simulation.
         plausibility: The checks whose findings are cautions rather than defects.
         foreign_use: The check for components of other simulations.
     """

@@ -112,7 +112,7 @@ class MetricWatch:
         return None if self._crossing is None else (self._crossing,)
 
     def result(self, found: tuple[float]) -> float:
-        """Return the value from `reached`, and warn if it rests on a misspelt event or field."""
+        """Return the value from `reached`, and warn if the metric's event or field is misspelt."""
         for mistake in self._mistakes():
             warn_without_failing(mistake)
         return found[0]

@@ -165,6 +165,7 @@ def test_command_can_be_repeated_and_replaces_its_summaries(run, tmp_path):
     [
         ("", "", "nothing to check"),
         ("--at-most maen=1", "", "did you mean"),
+        ("--at-most p9=1", "", "did you mean"),
         ("--junit shop.yaml", SUCCESS, "is not a gate summary"),
         ("--junit a --markdown a", SUCCESS, "a different file"),
     ],

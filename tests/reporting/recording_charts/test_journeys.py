@@ -236,3 +236,13 @@ def test_unknown_journey_is_refused(unknown):
 
 def test_run_without_journeys_has_an_empty_figure():
     assert not charts.waterfall(billing(until=0.5), journey=True).data
+
+
+def test_waits_between_spans_are_labelled_as_inferred():
+    with lab.record() as runs, telemetry.span("order"):
+        with telemetry.span("pay") as attempt:
+            attempt.set(outcome="error")
+        with telemetry.span("pay"):
+            pass
+    assert "inferred" in runs.plot(journey=True).to_json()
+    assert "inferred" not in lab.run("first_run", until=1).plot(journey=True).to_json()

@@ -42,5 +42,7 @@ def footer(rows: Sequence[Row], *, is_sweep: bool) -> list[str]:
 def on_empty(subjects: Sequence[tuple[Variant[Any], Label]]) -> list[str]:
     """Return the caution, if any, for subjects that have no rows."""
     names = [f"{code(label.name)} {variant.phrase}".rstrip() for variant, label in subjects]
-    lacking = "successful work" if any(label.noun for _, label in subjects) else "values"
-    return [f"no {lacking} to count for {first_few(names, 3)}"] if names else []
+    if not names:
+        return []
+    values = f"{subjects[0][1].quantity} values".lstrip()
+    return [f"no {values} for {first_few(names, 3)}"]

@@ -67,7 +67,8 @@ def headline_of_windows(peaks: Mapping[str, Row], tail: str, rows: Sequence[Row]
             clause = f"{name} had the most failures in {span} (error rate {rate})"
         clauses.append(clause if variant is previous else with_variant(variant.phrase, clause))
         previous = variant
-    return "; ".join(clauses) or "there are no values in this interval"
+    quantity = rows[0].label.quantity if rows else ""
+    return "; ".join(clauses) or "no window has " + f"{quantity} values".lstrip()
 
 
 def footer(rows: Sequence[Row], *, is_sweep: bool) -> list[str]:

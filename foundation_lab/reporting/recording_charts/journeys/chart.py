@@ -54,6 +54,9 @@ def journey_waterfall(recording: Recording, request: str | int | None) -> Chart:
     title = _title(journey.whole, times, is_slowest=request is None)
     canvas = layout.canvas_for(title, texts, times.length / times.unit, times.symbol)
     canvas.notes.append(f"began at {times.beginning}")
+    has_waits = any(leg.state in {WAITING, RETRY_DELAY} for leg, _ in rows)
+    if has_waits and not recording.facts.is_simulated:
+        canvas.notes.append("waits and retry delays are inferred from gaps between spans")
     for state in dict.fromkeys(leg.state for leg, _ in rows):
         own = {row: leg for row, (leg, _) in enumerate(rows) if leg.state == state}
         for mark in _marks(own, state, times, recording.facts):

@@ -66,6 +66,12 @@ def test_a_stream_without_successes_is_named_in_a_caution():
     assert not nothing.plot().data
 
 
+def test_successes_without_a_latency_are_not_called_failures():
+    rows = pl.DataFrame({"stream": ["a", "b"], "duration": [1.0, None], "outcome": "ok"})
+    assert "`b`" in (caution := lab.histogram(rows).cautions[-1])
+    assert "success" not in caution
+
+
 def test_the_suggested_call_for_a_log_keeps_the_bins():
     log = request_log().drop(columns=["timestamp", "service"])
     (call,) = re.findall("`(lab.*)`", lab.histogram(log, bins=2).cautions[0])

@@ -129,6 +129,12 @@ def test_the_footer_states_the_unit_of_the_windows_and_what_latency_excludes():
     assert "excludes failures" in footer
 
 
+@pytest.mark.parametrize("name", ["p99_9", "p99.9", "p999"])
+def test_a_plot_accepts_every_spelling_of_a_percentile(name):
+    figure = lab.percentiles(requests(range(9)), window=3, q=[0.5, 0.999]).plot(name)
+    assert [trace.name for trace in figure.data] == ["p99.9"]
+
+
 def test_series_in_different_units_do_not_compete_for_the_headline():
     samples = pl.DataFrame({"time": range(9), "load": 0.5, "bytes": 1e6})
     assert "load" in lab.percentiles(samples, window=3).headline
