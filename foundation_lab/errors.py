@@ -327,29 +327,52 @@ class SimulationFailed(FoundationLabError, RuntimeError):
         self.aggregates = aggregates
 
 
-class ModelFailed(UserWarning):
+class DoubtfulResult(Warning):
+    """Base class of the warnings that put a result, or a passing test, in doubt.
+
+    With ``pytest --lab-strict``, such a warning fails its test. Warnings about speed or the
+    appearance of a report do not derive from it.
+
+    Examples:
+        >>> from foundation_lab.errors import DoubtfulResult
+        >>> from foundation_lab.testing import VacuousWait
+        >>> issubclass(VacuousWait, DoubtfulResult)
+        True
+    """
+
+
+# Users filter by `UserWarning` or `RuntimeWarning`, so each doubt is also exactly one of those.
+class DoubtfulUserWarning(DoubtfulResult, UserWarning):
+    """A doubt about the arguments or data of a call. Internal: filter by `DoubtfulResult`."""
+
+
+class DoubtfulRuntimeWarning(DoubtfulResult, RuntimeWarning):
+    """A doubt about what happened in a run. Internal: filter by `DoubtfulResult`."""
+
+
+class ModelFailed(DoubtfulResult, UserWarning):
     """A warning that a run of an experiment ended with an exception, usually a bug in the model.
 
     To make pytest fail on it, set ``filterwarnings = error::foundation_lab.errors.ModelFailed``.
     """
 
 
-class ModelDefect(UserWarning):
+class ModelDefect(DoubtfulResult, UserWarning):
     """A warning that a run had a task that died of a bug, a violated rule or an unstarted call.
 
     To make pytest fail on it, set ``filterwarnings = error::foundation_lab.errors.ModelDefect``.
     """
 
 
-class EstimatedSuccess(UserWarning):
+class EstimatedSuccess(DoubtfulResult, UserWarning):
     """A warning that a success rate is estimated, because work was still in flight."""
 
 
-class AgentsBusy(UserWarning):
+class AgentsBusy(DoubtfulResult, UserWarning):
     """A warning that a session failed because it did not wait for its busy agents."""
 
 
-class RunInterrupted(UserWarning):
+class RunInterrupted(DoubtfulResult, UserWarning):
     """A warning that Ctrl-C ended a run early, so that its figures describe only a part of it."""
 
 
@@ -361,8 +384,11 @@ class SchedulingError(FoundationLabError, ValueError):
     """A model scheduled something impossible, such as an event in the past."""
 
 
-def warn(message: str, category: type[Warning] = UserWarning) -> None:
-    """Issue a warning for the user's line, which is the first caller outside this package."""
+def warn(message: str, category: type[Warning] = DoubtfulUserWarning) -> None:
+    """Issue a warning for the user's line, which is the first caller outside this package.
+
+    Pass `UserWarning` or `RuntimeWarning` for advice that leaves the result beyond doubt.
+    """
     frame, level = sys._getframe(), 1
     skipped = "foundation_lab.", "contextlib"
     while frame.f_back and frame.f_globals.get("__name__", "").startswith(skipped):
@@ -370,7 +396,7 @@ def warn(message: str, category: type[Warning] = UserWarning) -> None:
     warnings.warn(message, category, stacklevel=level)
 
 
-def warn_without_failing(message: str, category: type[Warning] = UserWarning) -> None:
+def warn_without_failing(message: str, category: type[Warning] = DoubtfulUserWarning) -> None:
     """Show a warning even if warnings are errors, because the program has done nothing wrong."""
     try:
         warn(message, category)
@@ -515,4 +541,5 @@ def __dir__() -> list[str]:
         name
         for name, value in globals().items()
         if isinstance(value, type) and value.__module__ == __name__ and not name.startswith("_")
+        if value not in (DoubtfulUserWarning, DoubtfulRuntimeWarning)
     ]

@@ -17,6 +17,8 @@ from typing import Any, NamedTuple, Self, cast
 import numpy as np
 
 from foundation_lab.errors import (
+    DoubtfulResult,
+    DoubtfulRuntimeWarning,
     EstimatedSuccess,
     ModelDefect,
     UnknownName,
@@ -81,7 +83,7 @@ class TableNotWritten(RuntimeWarning):
     """The disk had no room for the table of results; the runs are saved and returned."""
 
 
-class SameRuns(RuntimeWarning):
+class SameRuns(DoubtfulResult, RuntimeWarning):
     """All seeds of a function gave the same run, so its intervals have no width."""
 
 
@@ -321,7 +323,7 @@ class Experiment:
                 "runs on a worker share. Unless each run resets this state, results can depend on "
                 "scheduling. Create it inside the function."
             )
-            warn_without_failing(printable(message), RuntimeWarning)
+            warn_without_failing(printable(message), DoubtfulRuntimeWarning)
 
     def _warn_of_collisions(self) -> None:
         outcomes = (outcome for runs in self._entries for outcome in runs.finished)

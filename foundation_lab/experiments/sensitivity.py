@@ -9,7 +9,7 @@ import numpy as np
 import polars as pl
 
 from foundation_lab._interface.suggestions import explains_options
-from foundation_lab.errors import MissingExtra, SimulationFailed, warn
+from foundation_lab.errors import DoubtfulResult, MissingExtra, SimulationFailed, warn
 from foundation_lab.experiments.arguments import scalar
 from foundation_lab.experiments.experiment import Experiment, next_seeds
 from foundation_lab.experiments.settings import printable, require_few_enough
@@ -40,7 +40,7 @@ _SCHEMA: Final = {
 }
 
 
-class RunsFailed(UserWarning):
+class RunsFailed(DoubtfulResult, UserWarning):
     """Some runs failed or have no value, so the effects come from the other runs only."""
 
 

@@ -14,7 +14,7 @@ import msgspec
 import polars as pl
 
 from foundation_lab._interface.suggestions import explains_keywords
-from foundation_lab.errors import InvalidFile, TooLarge, warn
+from foundation_lab.errors import DoubtfulResult, InvalidFile, TooLarge, warn
 from foundation_lab.formats.assembly.recordings import recording_of
 from foundation_lab.formats.assembly.samples import recording_of_samples
 from foundation_lab.formats.attributes import AttributeFilter
@@ -51,11 +51,11 @@ if TYPE_CHECKING:
     Source: TypeAlias = str | Path | pl.DataFrame | pl.LazyFrame | pd.DataFrame
 
 
-class NotAllRead(UserWarning):
+class NotAllRead(DoubtfulResult, UserWarning):
     """Parts of a file could not be read; `Recording.facts.unread` lists them."""
 
 
-class DoesNotFit(UserWarning):
+class DoesNotFit(DoubtfulResult, UserWarning):
     """What was read contradicts itself, as after a wrong unit; the message gives a remedy."""
 
 

@@ -53,7 +53,8 @@ def load(folder: str | Path, model: ModelFunction | None = None) -> Any:
         if is_saved(other := expanded(folder) / name):
             warn_without_failing(
                 f"{folder} contains several recordings, but only the first model's was loaded. "
-                f"Load the others from its subfolders, as in lab.load({str(other)!r})."
+                f"Load the others from its subfolders, as in lab.load({str(other)!r}).",
+                UserWarning,
             )
     if model is None:
         return recording

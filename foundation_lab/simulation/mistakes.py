@@ -15,6 +15,7 @@ from typing import TYPE_CHECKING, Any, Final
 from weakref import ref
 
 from foundation_lab._user_code.own_code import PRODUCT, PRODUCT_FOLDER
+from foundation_lab.errors import DoubtfulResult
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
@@ -126,7 +127,7 @@ def _for_attribute(owner: object, name: str | None) -> str | None:
     return f"Did you mean {meant[0]!r}?" if meant and "sim" in known else None
 
 
-class UncalledFunction(RuntimeWarning):
+class UncalledFunction(DoubtfulResult, RuntimeWarning):
     """A request or handler returned its work without starting it, as in ``lambda: db.request``."""
 
 

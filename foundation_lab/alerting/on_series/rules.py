@@ -17,6 +17,7 @@ from typing import Any, ClassVar, Final
 from foundation_lab.alerting.arguments import check_name, is_whole, set_fields
 from foundation_lab.alerting.on_events.rules import names_of
 from foundation_lab.alerting.templates import Template
+from foundation_lab.errors import DoubtfulResult
 from foundation_lab.telemetry.metrics.expression import Call, Expression, Text, walk
 from foundation_lab.telemetry.metrics.notation import (
     METRIC_NAME,
@@ -32,7 +33,7 @@ EVERY: Final = 15.0
 """The default time between two samples in seconds."""
 
 
-class RefusedByPrometheus(UserWarning):
+class RefusedByPrometheus(DoubtfulResult, UserWarning):
     """A rule can be evaluated here, but Prometheus would refuse it."""
 
 

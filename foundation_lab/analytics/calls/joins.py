@@ -339,7 +339,7 @@ def _notes_on_session(source: object, chain: pl.DataFrame) -> tuple[str, ...]:
             f"ran in the same process; use causes(recording, {name}) to see lost messages, late "
             "messages and agents that were down"
         )
-        warn(notes[-1])
+        warn(notes[-1], UserWarning)
     return tuple(notes)
 
 

@@ -14,7 +14,7 @@ import polars as pl
 from foundation_lab._interface.suggestions import explains_options
 from foundation_lab.analytics.display import Redirecting
 from foundation_lab.analytics.result import Result
-from foundation_lab.errors import ignoring_warnings, warn_without_failing
+from foundation_lab.errors import DoubtfulResult, ignoring_warnings, warn_without_failing
 from foundation_lab.experiments.cautions.coverage import (
     on_uncovered_work,
     uncovered_losses,
@@ -74,7 +74,7 @@ _NOTHING_TO_CHECK: Final = (
 )
 
 
-class IncompleteGate(UserWarning):
+class IncompleteGate(DoubtfulResult, UserWarning):
     """A gate passed, although a fault went untested or its limits leave a gap."""
 
 

@@ -185,12 +185,14 @@ def _flattened(given: Any) -> Iterator[Any]:
     if inspect.isfunction(given) or inspect.ismethod(given):
         warn_without_failing(
             f"A report section is the function {given.__name__!r}, so the report "
-            "shows only its name. Call it and pass the result, as in lab.percentiles(run)."
+            "shows only its name. Call it and pass the result, as in lab.percentiles(run).",
+            UserWarning,
         )
     if isinstance(given, str) and given in _ANALYSES:
         warn_without_failing(
             f"A report section is the string {given!r}, so the report shows only that word. To "
-            f"include the analysis, pass lab.{given}(run)."
+            f"include the analysis, pass lab.{given}(run).",
+            UserWarning,
         )
     if isinstance(given, Mapping):
         for title, content in given.items():

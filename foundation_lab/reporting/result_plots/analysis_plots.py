@@ -41,7 +41,8 @@ def analysis_chart(result: Analysis, names: Sequence[str] = ()) -> Chart:
     if names and not has_windows:
         warn_without_failing(
             f"{names[0]!r} is ignored, because this plot shows the whole result. Select the data "
-            f"in the call to lab.{data.analysis} instead, for example with stream=."
+            f"in the call to lab.{data.analysis} instead, for example with stream=.",
+            UserWarning,
         )
     if has_windows and data.curves:
         chart = window_chart(data, names)

@@ -244,7 +244,10 @@ def _with_headline(chart: Chart, about: About) -> Chart:
 def _of_run(run: Recording, series: Any, by: Sequence[str], *, is_whole: bool) -> tuple[Any, About]:
     """Return the rows that a figure shows of a run; the run itself stands for its main work."""
     if isinstance(series, Recording):
-        warn("Only the first run is drawn. To plot both, pass {'before': first, 'after': second}.")
+        warn(
+            "Only the first run is drawn. To plot both, pass {'before': first, 'after': second}.",
+            UserWarning,
+        )
     if isinstance(series, str):
         return stream_plots.series_named(run, series, by)
     if holds_series(run):
@@ -266,7 +269,10 @@ def _of_runs(
         chart = _of_frame(rows, about, None, column, time)
         return replace(chart, notes=(*about.cautions, *chart.notes))
     if isinstance(series, str):
-        warn(f"series={series!r} is ignored: for a dict of runs, it must name an event field")
+        warn(
+            f"series={series!r} is ignored: for a dict of runs, it must name an event field",
+            UserWarning,
+        )
     if runs and all(map(_can_be_stacked, runs.values())):
         return plot(stacked(runs), column=column, time=time)
     if any(about and about.analysis != "calls" for about in map(about_of, runs.values())):

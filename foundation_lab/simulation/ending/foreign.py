@@ -20,6 +20,7 @@ from itertools import islice
 from typing import TYPE_CHECKING, Any, Final
 from weakref import ref
 
+from foundation_lab.errors import DoubtfulResult
 from foundation_lab.simulation.ending.model_call import current_call
 from foundation_lab.simulation.kernel.process import USE_ONE_SIMULATION
 from foundation_lab.telemetry.application.listeners import SIMULATIONS
@@ -35,7 +36,7 @@ _MOST_PROCESSES: Final = 100
 _MOST_NAMED: Final = 3
 
 
-class ForeignComponent(RuntimeWarning):
+class ForeignComponent(DoubtfulResult, RuntimeWarning):
     """A component was used in a simulation other than its own."""
 
 

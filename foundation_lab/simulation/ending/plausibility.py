@@ -18,7 +18,7 @@ from contextlib import contextmanager
 from typing import TYPE_CHECKING, Any, Final, NamedTuple
 from weakref import WeakSet
 
-from foundation_lab.errors import warn_without_failing
+from foundation_lab.errors import DoubtfulResult, warn_without_failing
 from foundation_lab.instants import reached
 
 if TYPE_CHECKING:
@@ -50,7 +50,7 @@ _WORDING: Final = {
 }
 
 
-class LostWait(RuntimeWarning):
+class LostWait(DoubtfulResult, RuntimeWarning):
     """A process tried to wait in a way that takes no virtual time."""
 
 

@@ -14,7 +14,7 @@ import msgspec
 import simpy
 from simpy.events import Condition
 
-from foundation_lab.errors import warn_without_failing
+from foundation_lab.errors import DoubtfulResult, warn_without_failing
 from foundation_lab.simulation.engine import Simulation
 from foundation_lab.simulation.simpy_models.assigned_items import AssignedItems
 from foundation_lab.simulation.simpy_models.lineage import Lineage
@@ -59,7 +59,7 @@ _NEW_ITEMS: Final = (
 )
 
 
-class NotRecorded(RuntimeWarning):
+class NotRecorded(DoubtfulResult, RuntimeWarning):
     """A part of a SimPy model, or an event of an application, is missing from its recording."""
 
 

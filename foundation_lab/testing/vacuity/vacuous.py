@@ -5,13 +5,13 @@ from __future__ import annotations
 import sys
 import warnings
 
-from foundation_lab.errors import ModelDefect
+from foundation_lab.errors import DoubtfulResult, ModelDefect
 from foundation_lab.testing.following.missed_events import Doubt, Evidence
 
 _OURS = "foundation_lab.testing"
 
 
-class VacuousWait(UserWarning):
+class VacuousWait(DoubtfulResult, UserWarning):
     """A check passed, but it could not have failed; the message says why.
 
     Refutations, upper counts, empty captures, monitors and `judge` warn if their event cannot
