@@ -384,23 +384,34 @@ class SchedulingError(FoundationLabError, ValueError):
     """A model scheduled something impossible, such as an event in the past."""
 
 
-def warn(message: str, category: type[Warning] = DoubtfulUserWarning) -> None:
+def doubtful(category: type[Warning]) -> type[Warning]:
+    """Return the class for a doubt that was released as a `UserWarning` or a `RuntimeWarning`.
+
+    Programs may test ``warning.category is UserWarning``. So the class derives from
+    `DoubtfulResult` only if a filter asks for that, as the one of ``--lab-strict`` does.
+    """
+    if not any(each[2] is DoubtfulResult for each in warnings.filters):
+        return category
+    return DoubtfulRuntimeWarning if category is RuntimeWarning else DoubtfulUserWarning
+
+
+def warn(message: str, category: type[Warning] | None = None) -> None:
     """Issue a warning for the user's line, which is the first caller outside this package.
 
-    Pass `UserWarning` or `RuntimeWarning` for advice that leaves the result beyond doubt.
+    By default it is a doubt. Pass `UserWarning` for advice that leaves the result beyond doubt.
     """
     frame, level = sys._getframe(), 1
     skipped = "foundation_lab.", "contextlib"
     while frame.f_back and frame.f_globals.get("__name__", "").startswith(skipped):
         frame, level = frame.f_back, level + 1
-    warnings.warn(message, category, stacklevel=level)
+    warnings.warn(message, category or doubtful(UserWarning), stacklevel=level)
 
 
-def warn_without_failing(message: str, category: type[Warning] = DoubtfulUserWarning) -> None:
+def warn_without_failing(message: str, category: type[Warning] | None = None) -> None:
     """Show a warning even if warnings are errors, because the program has done nothing wrong."""
     try:
         warn(message, category)
-    except category:
+    except category or UserWarning:
         with warnings.catch_warnings(action="always"):
             warn(message, category)
 

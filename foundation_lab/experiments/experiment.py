@@ -18,10 +18,10 @@ import numpy as np
 
 from foundation_lab.errors import (
     DoubtfulResult,
-    DoubtfulRuntimeWarning,
     EstimatedSuccess,
     ModelDefect,
     UnknownName,
+    doubtful,
     warn,
     warn_without_failing,
 )
@@ -323,7 +323,7 @@ class Experiment:
                 "runs on a worker share. Unless each run resets this state, results can depend on "
                 "scheduling. Create it inside the function."
             )
-            warn_without_failing(printable(message), DoubtfulRuntimeWarning)
+            warn_without_failing(printable(message), doubtful(RuntimeWarning))
 
     def _warn_of_collisions(self) -> None:
         outcomes = (outcome for runs in self._entries for outcome in runs.finished)

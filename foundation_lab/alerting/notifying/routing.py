@@ -25,7 +25,7 @@ from foundation_lab.alerting.notifying.routes import (
 )
 from foundation_lab.alerting.on_events.alert import known_notifiers, labels_of, matchers, shown
 from foundation_lab.alerting.on_events.rules import unique
-from foundation_lab.errors import DoubtfulUserWarning, UnknownName
+from foundation_lab.errors import UnknownName, doubtful
 from foundation_lab.instants import reached
 
 if TYPE_CHECKING:
@@ -245,7 +245,7 @@ class Router:
                 f"warnings go to {_listed(earlier)}. Add a severity label, such as "
                 "labels={'severity': 'warning'}."
             )
-            warnings.warn(message, DoubtfulUserWarning, stacklevel=1)
+            warnings.warn(message, doubtful(UserWarning), stacklevel=1)
 
     def _reached(self, rule: Rule | AlertRule, labels: Labels, time: float) -> set[str]:
         """Return the notifiers of an alert with these labels; none if it is muted."""

@@ -8,7 +8,7 @@ from typing import Any, cast
 
 from foundation_lab._interface.suggestions import explains_keywords
 from foundation_lab.analytics.replays.episodes import Episode
-from foundation_lab.errors import DoubtfulUserWarning, warn
+from foundation_lab.errors import doubtful, warn
 from foundation_lab.experiments.models.source import (
     ModelFunction,
     source_of,
@@ -112,13 +112,13 @@ def impact(
         caution = (
             f"{', '.join(edits)} changed after the run, so these results may reflect that edit."
         )
-        warn(f"{caution} Run the model again, and measure the new run.", DoubtfulUserWarning)
+        warn(f"{caution} Run the model again, and measure the new run.", doubtful(UserWarning))
     elif not all(each.is_deterministic for each in effects):
         caution = "The model is not deterministic, so these results include random variation."
         warn(
             f"{run.facts.name} is not deterministic: a rerun diverged before the fault began. "
             "Draw random numbers from sim.stream(name), and create all state inside the function.",
-            DoubtfulUserWarning,
+            doubtful(UserWarning),
         )
     return Impact(run, effects, episodes, caution)
 

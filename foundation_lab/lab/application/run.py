@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING
 
 from msgspec.structs import replace
 
-from foundation_lab.errors import DoubtfulRuntimeWarning, warn
+from foundation_lab.errors import doubtful, warn
 from foundation_lab.lab.application.bus import ApplicationBus, simulation_that_keeps_time
 from foundation_lab.lab.application.recorder import ApplicationRecorder
 from foundation_lab.lab.application.sampling import ApplicationObservation
@@ -115,4 +115,4 @@ class ApplicationRun:
             warn(problem, NotRecorded)
         self.observation.warn_of_missed_events()
         for handler in self.observation.failed_handlers():
-            warn(f"handler {handler.id!r} failed: {handler.last_error}", DoubtfulRuntimeWarning)
+            warn(f"handler {handler.id!r} failed: {handler.last_error}", doubtful(RuntimeWarning))

@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING, Any, Final, NamedTuple
 from msgspec.structs import astuple
 
 from foundation_lab._core import accelerated
-from foundation_lab.errors import DoubtfulRuntimeWarning, warn_without_failing
+from foundation_lab.errors import doubtful, warn_without_failing
 from foundation_lab.recording.storage.columns import (
     NO_CODE,
     TYPE_ERRORS,
@@ -219,7 +219,7 @@ class Table:
                 f"Field {name!r} of {self.name} is stored as a float, because it also contains "
                 "floats or needs more than 64 bits. Large integers will be rounded, so pass ids "
                 "as strings.",
-                DoubtfulRuntimeWarning,
+                doubtful(RuntimeWarning),
             )
 
     def _add_value(self, name: str, value: Any) -> list[TypeMismatch]:

@@ -17,7 +17,7 @@ from typing import TYPE_CHECKING, Any, Final
 import simpy
 from simpy.resources.base import BaseResource
 
-from foundation_lab.errors import DoubtfulRuntimeWarning, warn_without_failing
+from foundation_lab.errors import doubtful, warn_without_failing
 from foundation_lab.simulation.engine import Simulation
 from foundation_lab.simulation.kernel.instant_hooks import next_instant
 from foundation_lab.simulation.simpy_models.model_bus import is_cleaning_up, running_environment
@@ -119,7 +119,7 @@ def recorded_in(block: Recordings) -> Iterator[Recordings]:
                 f"lab.record() recorded a model from thread {block._stranger!r}, which was not "
                 "started in the block. If that is intended, start the thread in the block or use "
                 "a ThreadPoolExecutor. Otherwise, run that model with lab.run.",
-                DoubtfulRuntimeWarning,
+                doubtful(RuntimeWarning),
             )
         if block._stray_event is not None:
             warn_without_failing(

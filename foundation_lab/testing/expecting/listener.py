@@ -8,7 +8,7 @@ from contextlib import ExitStack
 from itertools import count
 from typing import TYPE_CHECKING, Any, Self
 
-from foundation_lab.errors import DoubtfulRuntimeWarning
+from foundation_lab.errors import doubtful
 from foundation_lab.telemetry.application import receiver, receiving
 from foundation_lab.testing.expecting.history import sequence_at
 from foundation_lab.testing.expecting.pending import attempt
@@ -126,7 +126,7 @@ class Listener:
     def __del__(self) -> None:
         """Warn if the block was never entered, because nothing was checked."""
         if not getattr(self, "_entered", True) and not self._attempt.cut_short:
-            warnings.warn(self._unused, DoubtfulRuntimeWarning, stacklevel=2)
+            warnings.warn(self._unused, doubtful(RuntimeWarning), stacklevel=2)
 
     def __bool__(self) -> bool:
         """Return true if the block was entered.

@@ -9,7 +9,7 @@ from collections.abc import Callable, Iterable
 from contextlib import ExitStack
 from typing import TYPE_CHECKING, Any, Self
 
-from foundation_lab.errors import DoubtfulRuntimeWarning, UnknownName
+from foundation_lab.errors import UnknownName, doubtful
 from foundation_lab.quantities import seconds as length_of_time
 from foundation_lab.recording.replay import records
 from foundation_lab.telemetry.application import EMITTING, receiver, receiving
@@ -296,7 +296,7 @@ class Monitor:
                 f"monitor({', '.join(map(str, self._properties))}) was never {what}, {effect}. "
                 "Wrap the run in 'with monitor(...):'. In a model function, call "
                 "'monitor(...).attach()' and pass the function to lab.run.",
-                DoubtfulRuntimeWarning,
+                doubtful(RuntimeWarning),
                 stacklevel=2,
             )
 

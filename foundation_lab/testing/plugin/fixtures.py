@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING, Any
 
 import pytest
 
-from foundation_lab.errors import DoubtfulRuntimeWarning
+from foundation_lab.errors import doubtful
 from foundation_lab.testing.plugin.hanging import watch
 from foundation_lab.testing.plugin.internals import why_no_fixtures
 from foundation_lab.testing.plugin.name_conflicts import is_needed_only_by, uses_our_fixture
@@ -170,7 +170,7 @@ def _warn_of_pending_expectations(simulation: Simulation) -> None:
             f"The test ended at t={simulation.now:.9g} while {expectation} was still pending, so "
             "it checked nothing. Run the simulation until the waiting process ends, or make that "
             "process a daemon.",
-            DoubtfulRuntimeWarning,
+            doubtful(RuntimeWarning),
             stacklevel=2,
         )
 
