@@ -144,7 +144,7 @@ class RecordedScenario:
 
 def require_scenario(facts: Facts) -> None:
     """Raise `InvalidRecording` if a recording holds no scenario."""
-    to_judge = "For its verdicts, use run.with_objectives(at_most=...).frame('objectives')."
+    to_judge = "To check it as a single run, use lab.gate(run, at_most=...)."
     if facts.files:
         raise InvalidRecording(
             f"Recording {facts.name!r} was imported from files, so it has no model to run. Use "

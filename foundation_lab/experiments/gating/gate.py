@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections import Counter, defaultdict
-from collections.abc import Callable, Iterable, Sequence
+from collections.abc import Callable, Collection, Iterable, Sequence
 from dataclasses import dataclass, field, replace
 from datetime import timedelta
 from functools import cached_property, partial
@@ -15,6 +15,7 @@ from foundation_lab._interface.suggestions import explains_options
 from foundation_lab.analytics.display import Redirecting
 from foundation_lab.analytics.result import Result
 from foundation_lab.errors import DoubtfulResult, ignoring_warnings, warn_without_failing
+from foundation_lab.experiments.cautions import run_length
 from foundation_lab.experiments.cautions.coverage import (
     on_uncovered_work,
     uncovered_losses,
@@ -24,6 +25,11 @@ from foundation_lab.experiments.cautions.failed_runs import on_doubtful_metrics,
 from foundation_lab.experiments.forecasts.ranges import SLOWER, meaning
 from foundation_lab.experiments.gating import summaries
 from foundation_lab.experiments.gating.each_client import is_general, limits_for_each
+from foundation_lab.experiments.gating.recorded import (
+    as_only_run,
+    is_single_run,
+    model_or_recording,
+)
 from foundation_lab.experiments.gating.weak_limits import on_weak_limits
 from foundation_lab.experiments.journeys import wanted_for
 from foundation_lab.experiments.layout import Layout
@@ -73,6 +79,8 @@ _NOTHING_TO_CHECK: Final = (
     "at_least={'success': 0.99} (--at-least success=0.99 on the command line)."
 )
 
+_SINGLE_RUN: Final = "Single run; the recording has no model to rerun with other seeds."
+
 
 class IncompleteGate(DoubtfulResult, UserWarning):
     """A gate passed, although a fault went untested or its limits leave a gap."""
@@ -98,7 +106,8 @@ def gate(
     written, so a gate is safe to rerun.
 
     Args:
-        model: A scenario or model function, as for `sweep`.
+        model: A scenario or model function, as for `sweep`. A recording without a model, such as an
+            application's or an imported log, is judged as a single run.
         seeds: Number of seeds, or the seeds themselves. Defaults to 20, counting up from the
             scenario's seed.
         at_most: Upper limits that each run must meet in addition to the objectives, such as
@@ -135,21 +144,21 @@ def gate(
         >>> verdicts.headline
         'first_run passed: 1 objective met in 3 runs.'
     """
-    for name in ("vary", "variants"):
-        if name in options:
-            raise TypeError(
-                f"A gate runs one setting, so it does not accept {name}=. Use overrides= or "
-                "variant= instead."
-            )
-    if not isinstance(each, bool):
-        raise TypeError(f"each={each!r} is not a boolean. Pass each=True to check every client.")
+    _require_valid_options(each, options)
     setting = {} if variant is None else {VARIANT: variant}
-    limits, source = limits_of(at_most, at_least), source_of(model, overrides, until)
+    limits, model = limits_of(at_most, at_least), model_or_recording(model)
+    is_recorded = False
+    if not (setting or overrides) and until is None and is_single_run(model, seeds):
+        source, is_recorded, seeds = as_only_run(model, each=each), True, 1
+        options |= {"workers": 0, "executor": None, "precision": None, "progress": False}
+        has_checks = bool(limits or model.facts.objectives)
+    else:
+        source = source_of(model, overrides, until)
+        has_checks = bool(limits or source.objectives)
     as_written = at_most or {}, at_least or {}
     if each:
         options["journeys"] = True
         at_most, at_least = _before_clients_are_known(at_most), _before_clients_are_known(at_least)
-    has_checks = bool(limits or source.objectives)
     if scenario := source.declared_for(setting):
         if not (has_checks or scenario.objectives):
             raise ValueError(_NOTHING_TO_CHECK)
@@ -177,12 +186,24 @@ def gate(
         if options.get("out") is not None and not results.interrupted:
             results.save(options["out"], force=True)  # the sweep saved them without these limits
     verdicts = Verdicts(results)
+    verdicts._is_recorded = is_recorded
     _warn_of_doubtful_metrics(results)
     if verdicts:
         weak = on_weak_limits(*as_written, results.runs[0].finished)
         verdicts._weak_limits = tuple(map(sentence, weak))
         _warn_of_gaps(verdicts)
     return verdicts
+
+
+def _require_valid_options(each: object, options: Collection[str]) -> None:
+    for name in ("vary", "variants"):
+        if name in options:
+            raise TypeError(
+                f"A gate runs one setting, so it does not accept {name}=. Use overrides= or "
+                "variant= instead."
+            )
+    if not isinstance(each, bool):
+        raise TypeError(f"each={each!r} is not a boolean. Pass each=True to check every client.")
 
 
 def _before_clients_are_known(limits: Limits | None) -> Limits:
@@ -314,6 +335,7 @@ class Verdicts(Result, Redirecting):
 
     results: Results
     _weak_limits: tuple[str, ...] = field(default=(), init=False)
+    _is_recorded: bool = field(default=False, init=False)
 
     @property
     def name(self) -> str:
@@ -378,7 +400,9 @@ class Verdicts(Result, Redirecting):
         if self.errors:
             reasons.append(f"{planned - complete} of {count_text(planned, 'run')} did not complete")
         if unmet := sum(each.verdict != "met" for each in self.objectives):
-            reasons.append(f"{unmet} of {objectives} not met in every run")
+            reasons.append(
+                f"{unmet} of {objectives} not met{'' if self._is_recorded else ' in every run'}"
+            )
         return f"failed: {'; '.join(reasons)}."
 
     @property
@@ -390,7 +414,11 @@ class Verdicts(Result, Redirecting):
     def cautions(self) -> list[str]:
         """Caveats that apply to this result."""
         uncovered = on_uncovered_work(self._complete.values(), self.results.limits)
-        return [*self.results._cautions_on_runs, *self._weak_limits, *uncovered]
+        on_runs = self.results._cautions_on_runs
+        if self._is_recorded:  # it is judged for what happened, not as a sample of a steady state
+            on_length = set(run_length.cautions(self.results._by_label))
+            on_runs = [each for each in on_runs if each not in on_length]
+        return [*on_runs, *self._weak_limits, *uncovered]
 
     @property
     def notes(self) -> list[str]:
@@ -398,7 +426,7 @@ class Verdicts(Result, Redirecting):
         return [*self.cautions, *self._footer()]
 
     def _footer(self) -> list[str]:
-        notes = [self._reach()] if self else []
+        notes = [_SINGLE_RUN] if self._is_recorded else [self._reach()] if self else []
         if any(each.clients for each in self._complete.values()):
             notes.append(ONLY_SUCCESSFUL)
         if note := note_on_limits(self.results.limits, list(self._complete.values())):
@@ -422,6 +450,8 @@ class Verdicts(Result, Redirecting):
             }
             for each in self.objectives
         )
+        if self._is_recorded:
+            rows = ({key: row[key] for key in ("objective", "verdict", "observed")} for row in rows)
         tables = [Table.of("Objectives", rows)] if self.objectives else []
         return Tables(tables, self.headline, [*self.errors, *self.notes])
 
@@ -442,7 +472,7 @@ class Verdicts(Result, Redirecting):
         for each in self.objectives:
             missed = first_few(each.misses, _MOST_SEEDS)
             noun = "seed" if len(each.misses) == 1 else "seeds"
-            seeds = f" (not met with {noun} {missed})" if each.misses else ""
+            seeds = f" (not met with {noun} {missed})" if missed and not self._is_recorded else ""
             lines.append(f"{self._label(each)}: {each.verdict}, {each.observed}{seeds}")
         return printable("\n".join([*lines, *self.errors, *self.notes]))
 

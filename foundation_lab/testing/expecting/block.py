@@ -31,6 +31,7 @@ from foundation_lab.testing.following.run_until import (
 from foundation_lab.testing.formatting import seconds
 from foundation_lab.testing.past_events import now_in_test
 from foundation_lab.testing.vacuity.activity import doubt_about_result
+from foundation_lab.testing.vacuity.repairs.repair import Call
 from foundation_lab.testing.vacuity.vacuous import warn_of
 
 if TYPE_CHECKING:
@@ -156,6 +157,10 @@ class Expectation(Listener):
 
     def __str__(self) -> str:
         return f"{self._call}({', '.join(map(str, self._wanted))})"
+
+    @property
+    def _as_written(self) -> Call:
+        return Call(self._call, {} if self.within is DEFAULT_WITHIN else {"within": self.within})
 
     @property
     def _proper_use(self) -> str:

@@ -27,6 +27,9 @@ from foundation_lab.testing.following.real_time import Stopwatch, real_time_of
 from foundation_lab.testing.following.run_until import Ending
 from foundation_lab.testing.formatting import describe_record, record_lines
 from foundation_lab.testing.past_events import now_in_test
+from foundation_lab.testing.vacuity.repairs.repair import Call
+from foundation_lab.testing.vacuity.repairs.search import why_mistaken
+from foundation_lab.testing.vacuity.subject import Subject
 from foundation_lab.testing.vacuity.vacuous import warn_of
 
 
@@ -94,7 +97,15 @@ class CountExpectation(Expectation):
             lines += record_lines(self.records[-most:])
         if count < self.least:
             lines += near_misses(self._sim, wanted, self.since, but=self.records)
+            lines += [] if count else _slips(self, wanted)
         return compose(headline, lines, describe_simulation(self._sim))
+
+    @property
+    def _as_written(self) -> Call:
+        limits = {"at_least": self.least, "at_most": self.most}
+        given = {name: count for name, count in limits.items() if count}
+        bounds = {"exactly": self.least} if self.least == self.most else given
+        return Call(self._call, {**bounds, **super()._as_written.options})
 
     @property
     def _bounds(self) -> str:
@@ -136,6 +147,13 @@ def _is_whole(number: object) -> bool:
     return number is None or as_whole_number(number) is not None
 
 
+def _slips(failed: Expectation, wanted: Wanted) -> list[str]:
+    """Return a line for the failure message if a slightly different filter was probably meant."""
+    with EMITTING:
+        reason = why_mistaken(wanted, Subject(failed._sim, failed.since), failed._as_written)
+    return [reason] if reason else []
+
+
 def _were(count: int) -> str:
     return f"{count} {'was' if count == 1 else 'were'}"
 
@@ -170,6 +188,7 @@ class EventExpectation(Expectation):
         return [
             *near_misses(self._sim, wanted, self.since),
             *earlier(self._sim, wanted, self.since, "the block"),
+            *(_slips(self, wanted) if self._call == "assert_event" else ()),
         ]
 
 
@@ -259,7 +278,7 @@ class Capture(Listener):
             AssertionError: No record matches.
             UnknownName: There is no such event or field.
         """
-        sought = wanted_event(name, {**(wanted or {}), **fields}, where, self._sim)
+        sought = wanted_event(name, wanted, where, self._sim, keywords=fields)
         for place, record in enumerate(self.records):
             if sought.matches(record):
                 return self.records.pop(place)
@@ -276,6 +295,10 @@ class Capture(Listener):
     def clear(self) -> None:
         """Remove all records."""
         self.records.clear()
+
+    @property
+    def _as_written(self) -> Call:
+        return Call("capture_events")
 
     @property
     def _proper_use(self) -> str:

@@ -103,7 +103,7 @@ def assert_event(
         `refute_event` asserts the opposite. `assert_telemetry_event`, `refute_telemetry_event` and
         the other long names are aliases.
     """
-    sought = wanted_event(name, {**(wanted or {}), **fields}, where, sim)
+    sought = wanted_event(name, wanted, where, sim, keywords=fields)
     return EventExpectation(
         sim, "assert_event", [sought], within, since=since, block=block
     ).called()
@@ -143,7 +143,7 @@ def refute_event(
         >>> with refute_event(sim, Backend.Served, within=1.5):
         ...     process = sim.process(db.request())
     """
-    sought = wanted_event(name, {**(wanted or {}), **fields}, where, sim)
+    sought = wanted_event(name, wanted, where, sim, keywords=fields)
     return Refutation(sim, "refute_event", [sought], within, since=since, block=block).called()
 
 
@@ -187,7 +187,7 @@ def assert_count(
         [2.0, 4.0]
     """
     least, most = bounds(exactly, at_least, at_most)
-    sought = wanted_event(name, {**(wanted or {}), **fields}, where, sim)
+    sought = wanted_event(name, wanted, where, sim, keywords=fields)
     return CountExpectation(
         sim, sought, within, least=least, most=most, since=since, block=block
     ).called()

@@ -23,6 +23,7 @@ from foundation_lab.telemetry.pattern import (
     matcher,
 )
 from foundation_lab.telemetry.record import Record, stamped_fields
+from foundation_lab.testing.expecting.time_limits import limit_in
 from foundation_lab.testing.formatting import describe_got, describe_record, describe_wanted
 from foundation_lab.testing.matching import agrees, holds
 
@@ -177,6 +178,7 @@ class Wanted(msgspec.Struct, frozen=True):
         matches_name: Returns whether an event name matches.
         spelt: The name as it was given, for the event bus.
         doubt: The error to raise unless an application emits the event; see `wanted_later`.
+        keywords: The fields that were passed as keyword arguments, and may be meant as options.
     """
 
     pattern: str
@@ -185,6 +187,7 @@ class Wanted(msgspec.Struct, frozen=True):
     matches_name: Callable[[str], bool]
     spelt: EventName
     doubt: str | None = None
+    keywords: tuple[str, ...] = ()
 
     def difference(
         self, record: Record, bound: Mapping[str, Any] | None = None
@@ -265,6 +268,8 @@ def wanted_event(
     fields: Mapping[str, Any] | None = None,
     where: Callable[[Record], object] | None = None,
     sim: Any = None,
+    *,
+    keywords: Mapping[str, Any] = {},
 ) -> Wanted:
     """Return an expected event; its name and the names of its fields are checked.
 
@@ -290,29 +295,36 @@ def wanted_event(
     names = _public_names(classes)
     closed = exact is not None or (not text.startswith("*") and _all_of_namespace(classes))
     wanted = {}
-    for key, value in (fields or {}).items():
+    for key, value in {**(fields or {}), **keywords}.items():
         if closed and key not in names and not isinstance(name, OwnName):
+            if (limit := limit_in(key, value)) is not None and key != "within":
+                raise UnknownName(
+                    f"unknown field of {pattern} {key!r}; for a time limit, pass within={limit!r}"
+                )
             raise UnknownName.among(f"field of {pattern}", key, sorted({*names.values()}))
         is_stored_as_text = key in CONTEXT_FIELDS and isinstance(value, int | UUID)
         wanted[names.get(key, _without_underscore(key))] = (
             str(value) if is_stored_as_text else value
         )
-    return Wanted(pattern, wanted, where, matches_name, name)
+    return Wanted(pattern, wanted, where, matches_name, name, keywords=tuple(keywords))
 
 
 def wanted_later(
     name: EventName,
     fields: Mapping[str, Any] | None = None,
     where: Callable[[Record], object] | None = None,
+    *,
+    keywords: Mapping[str, Any] = {},
 ) -> Wanted:
     """Return `wanted_event` for a property, which does not know yet whose events it will check."""
     try:
-        return wanted_event(name, fields, where)
+        return wanted_event(name, fields, where, keywords=keywords)
     except UnknownName as error:
         if declared_class(name) is not None:
             raise
         doubt = str(error)
-    return msgspec.structs.replace(wanted_event(as_own_name(name), fields, where), doubt=doubt)
+    own = wanted_event(as_own_name(name), fields, where, keywords=keywords)
+    return msgspec.structs.replace(own, doubt=doubt)
 
 
 def may_be_own(name: EventName, sim: Any) -> bool:

@@ -12,6 +12,7 @@ from foundation_lab.errors import doubtful
 from foundation_lab.telemetry.application import receiver, receiving
 from foundation_lab.testing.expecting.history import sequence_at
 from foundation_lab.testing.expecting.pending import attempt
+from foundation_lab.testing.expecting.recorded_enums import RecordedEnums
 from foundation_lab.testing.following import crashes
 from foundation_lab.testing.following.application import Application
 from foundation_lab.testing.following.missed_events import Doubt
@@ -30,6 +31,7 @@ if TYPE_CHECKING:
     from foundation_lab.telemetry.record import Record
     from foundation_lab.testing.expecting.expected_event import Wanted
     from foundation_lab.testing.expecting.history import Mark
+    from foundation_lab.testing.vacuity.repairs.repair import Call
 
 
 class Listener:
@@ -146,6 +148,11 @@ class Listener:
         raise NotImplementedError
 
     @property
+    def _as_written(self) -> Call:
+        """The call without its filter, for a corrected line."""
+        raise NotImplementedError
+
+    @property
     def _unused(self) -> str:
         """The message for a listener whose block was never entered."""
         return f"{self} was never entered, so it checked nothing. Use {self._proper_use}."
@@ -164,7 +171,8 @@ class Listener:
 
     def _warn_if_vacuous(self, idle: str | None, short: str | None = None) -> bool:
         """Warn if no event could have matched; arguments and result are as in `warn_if_vacuous`."""
-        return warn_if_vacuous(self, Subject(self._sim), self._wanted, idle, short)
+        subject = Subject(self._sim, self.since)
+        return warn_if_vacuous(self, subject, self._wanted, idle, short, call=self._as_written)
 
     def _doubt(self, *, has_waited: bool = True) -> Doubt | None:
         """Return a doubt if the application could not act while the simulation's time passed."""
@@ -204,8 +212,9 @@ class Listener:
         def is_heard(name: str) -> bool:
             return self.listens_to_all or any(each.matches_name(name) for each in self._wanted)
 
+        enums = RecordedEnums(self._wanted, Subject(self._sim).object_fields)
         for record in past_records(self._sim, is_heard, since=mark, before=self.since):
-            self._take(record)
+            self._take(enums.restored(record))
         self.since = mark
 
     @property

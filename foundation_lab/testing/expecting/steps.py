@@ -70,7 +70,7 @@ def step(
         >>> paid.time
         2.0
     """
-    sought = wanted_event(name, {**(wanted or {}), **fields}, where)
+    sought = wanted_event(name, wanted, where, keywords=fields)
     return SequenceStep(sought, require_seconds(within))
 
 

@@ -13,6 +13,9 @@ from foundation_lab.instants import passed
 from foundation_lab.telemetry.record import Invariant, Record
 from foundation_lab.testing.expecting.expected_event import Wanted
 from foundation_lab.testing.monitoring.open_cases import OpenCases, as_key
+from foundation_lab.testing.vacuity.guard import warn_if_exceptions_escape, warn_if_vacuous
+from foundation_lab.testing.vacuity.repairs.repair import Call
+from foundation_lab.testing.vacuity.subject import Subject
 from foundation_lab.testing.vacuity.vacuous import warn
 
 #
@@ -101,6 +104,7 @@ class Machine:
     """
 
     time_limit = math.inf
+    _call = Call("step")
 
     def __init__(self, property_: Property, start: float) -> None:
         self.why = ""
@@ -127,6 +131,10 @@ class Machine:
     def absent(self) -> tuple[Wanted, ...]:
         """Return the events whose absence may be all that lets the property hold."""
         return () if self.why or self._hits else self._property.wanted
+
+    def guard(self, subject: Subject, idle: str | None, short: str | None = None) -> bool:
+        """Warn if the property could not have been violated, as `warn_if_vacuous` does."""
+        return warn_if_vacuous(f"'{self}'", subject, self.absent(), idle, short, call=self._call)
 
     def why_too_short(self, end: float) -> str | None:  # noqa: ARG002
         """Return a reason if a run until `end` is too short for a violation."""
@@ -161,6 +169,19 @@ class Always(Machine):
             return ()
         return (msgspec.structs.replace(wanted, fields=predicates),)
 
+    def guard(self, subject: Subject, idle: str | None, short: str | None = None) -> bool:
+        """Warn if the rule missed its events. Its fields are demands, so they are not repaired."""
+        (rule,), name = self._property.wanted, f"'{self}'"
+        if warn_if_vacuous(name, subject, self.absent(), idle, short):
+            return True
+        if not self.why:
+            warn_if_exceptions_escape(name, subject, rule)
+        if not self._hits:
+            demands = rule.fields | ({"where": rule.where} if rule.where else {})
+            event = msgspec.structs.replace(rule, fields={}, where=None)
+            return warn_if_vacuous(name, subject, [event], call=Call("always", demands))
+        return False
+
     def _take(self, record: Record) -> None:
         (wanted,) = self._property.wanted
         if not wanted.matches_name(record.name):
@@ -173,6 +194,8 @@ class Always(Machine):
 
 class Never(Machine):
     """The event is never emitted."""
+
+    _call = Call("never")
 
     def _take(self, record: Record) -> None:
         if self._property.wanted[0].matches(record):

@@ -18,6 +18,7 @@ from foundation_lab.testing.expecting.expected_event import Wanted, may_be_own
 from foundation_lab.testing.expecting.failure_message import compose, describe_simulation
 from foundation_lab.testing.expecting.listener import free_id
 from foundation_lab.testing.expecting.pending import attempt, gather, is_kept, keep
+from foundation_lab.testing.expecting.recorded_enums import RecordedEnums
 from foundation_lab.testing.following.missed_events import Doubt
 from foundation_lab.testing.following.real_time import LATE_IN_REAL_TIME, Stopwatch, real_time_of
 from foundation_lab.testing.formatting import record_lines
@@ -25,7 +26,6 @@ from foundation_lab.testing.monitoring.message_history import Traffic, message_h
 from foundation_lab.testing.monitoring.properties import as_property
 from foundation_lab.testing.past_events import now_in_test, timed_in_test
 from foundation_lab.testing.vacuity.activity import Period, why_too_early
-from foundation_lab.testing.vacuity.guard import warn_if_vacuous
 from foundation_lab.testing.vacuity.subject import Subject
 from foundation_lab.testing.vacuity.vacuous import warn, warn_of
 
@@ -126,6 +126,7 @@ class Monitor:
         self._attempt = attempt()
         self._machines: list[Machine] = []
         self._id = ""
+        self._since = 0
         self._broken: Exception | None = None
         self._raised = False
         self._read: list[Verdict] | None = None  # the verdicts that the test has read
@@ -152,6 +153,7 @@ class Monitor:
         self._machines = [one.begin(now_in_test(self._sim)) for one in self._properties]
         self._period = Period(self._sim)
         telemetry = self._sim.telemetry
+        self._since = telemetry.sequence
         self._id = free_id(telemetry, "monitor")
         names = [wanted.spelt for one in self._properties for wanted in one.wanted]
         telemetry.attach_many(self._id, names, self._handle)
@@ -202,7 +204,9 @@ class Monitor:
         self.verdicts().check()
         if self._is_attached and not is_kept(self._sim) and not self._is_in_block:
             idle = self._period.why_idle() if self._period else None
-            _guard(self._machines, self._sim, idle)  # it may never be detached
+            subject = Subject(self._sim, self._since)
+            for machine in self._machines:  # it may never be detached
+                machine.guard(subject, idle)
 
     def conclude(self) -> None:
         """Detach at the end of a test, and check the verdicts that the test has not read.
@@ -313,12 +317,11 @@ class Monitor:
 
     def _guard(self, idle: str | None) -> None:
         """Warn at the end of the properties that hold, but could not have been violated."""
-        verdicts, subject, end = self._verdicts(), Subject(self._sim), now_in_test(self._sim)
+        verdicts, end = self._verdicts(), now_in_test(self._sim)
+        subject = Subject(self._sim, self._since)
         for one, machine, verdict in zip(self._properties, self._machines, verdicts, strict=True):
             name, absent = f"'{machine}'", machine.absent()
-            if not verdict.holds or warn_if_vacuous(
-                name, subject, absent, idle, machine.why_too_short(end)
-            ):
+            if not verdict.holds or machine.guard(subject, idle, machine.why_too_short(end)):
                 continue
             if not self._in_real_time(one, machine, verdict).holds:
                 warn_of(Doubt(LATE_IN_REAL_TIME), f"{name} may have been violated")
@@ -369,13 +372,6 @@ class Monitor:
                 return
             if self._stop and machine.why:
                 self._sim.stop()
-
-
-def _guard(machines: list[Machine], run: Simulation | Recording, idle: str | None) -> None:
-    """Warn of the properties that hold, but could not have been violated."""
-    subject = Subject(run)
-    for machine in machines:
-        warn_if_vacuous(f"'{machine}'", subject, machine.absent(), idle)
 
 
 def _sentence_on(violated: Verdict) -> str:
@@ -461,15 +457,19 @@ def judge(
     machines = [one.begin(length_of_time(start, "start")) for one in checked]
     tests = [wanted.matches_name for one in checked for wanted in one.wanted]
     names = [StoredName(name) for name in recording.counts if any(test(name) for test in tests)]
+    subject = Subject(recording)
+    enums = [RecordedEnums(one.wanted, subject.object_fields) for one in checked]
     for record in records(recording, names):
-        for machine in machines:
-            machine.take(record)
+        for machine, mentioned in zip(machines, enums, strict=True):
+            machine.take(mentioned.restored(record))
     facts = recording.facts
     about = [f"seed {facts.seed}, {facts.name!r}, recorded until t={facts.until:.9g}"]
     verdicts = [machine.verdict(facts.until) for machine in machines]
     is_gathered = gather(verdicts)
     holding = [one for one, verdict in zip(machines, verdicts, strict=True) if verdict.holds]
-    _guard(holding, recording, why_too_early(recording))
+    idle = why_too_early(recording)
+    for machine in holding:
+        machine.guard(subject, idle)
     judgement = Judgement(
         verdicts, facts.seed, lambda: about, lambda: Traffic.of_recording(recording)
     )

@@ -59,7 +59,7 @@ def always(
     """
     if callable(what) and not isinstance(what, type):
         return always("**", where=what)
-    sought = wanted_later(what, {**(wanted or {}), **fields}, where)
+    sought = wanted_later(what, wanted, where, keywords=fields)
     if not sought.fields and sought.where is None:
         message = (
             f"always({sought.pattern!r}) has no condition to check. Pass an expected field value "
@@ -88,7 +88,7 @@ def never(
         >>> verdict.holds
         False
     """
-    sought = wanted_later(name, {**(wanted or {}), **fields}, where)
+    sought = wanted_later(name, wanted, where, keywords=fields)
     return Property(f"never {sought}", (sought,), Never)
 
 
@@ -119,7 +119,7 @@ def eventually(
         >>> verdict.holds
         True
     """
-    sought = wanted_later(name, {**(wanted or {}), **fields}, where)
+    sought = wanted_later(name, wanted, where, keywords=fields)
     return Property(
         f"eventually {sought}{_within(within)}",
         (sought,),
@@ -216,7 +216,7 @@ def sometimes(
         >>> verdict.holds, verdict.hits
         (True, 0)
     """
-    sought = wanted_later(name, {**(wanted or {}), **fields}, where)
+    sought = wanted_later(name, wanted, where, keywords=fields)
     return Property(f"sometimes {sought}", (sought,), Sometimes)
 
 

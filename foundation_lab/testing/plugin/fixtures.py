@@ -12,6 +12,7 @@ from typing import TYPE_CHECKING, Any
 import pytest
 
 from foundation_lab.errors import doubtful
+from foundation_lab.testing.objectives import warn_of_objectives
 from foundation_lab.testing.plugin.hanging import watch
 from foundation_lab.testing.plugin.internals import why_no_fixtures
 from foundation_lab.testing.plugin.name_conflicts import is_needed_only_by, uses_our_fixture
@@ -30,7 +31,7 @@ if TYPE_CHECKING:
 
 @pytest.fixture
 def sim(request: pytest.FixtureRequest) -> Generator[Simulation, None, None]:
-    """A fresh `Simulation`, checked for leaks, invariants and monitors if the test passes."""
+    """A fresh `Simulation`, checked at the end for leaks, invariants, monitors and objectives."""
     if refusal := why_no_fixtures(request.node):
         pytest.fail(refusal, pytrace=False)
     # With --lab-virtual, a test that has this fixture only for its assertions stays on the clock of
@@ -104,6 +105,8 @@ def _own_simulation(request: pytest.FixtureRequest, bench: Bench) -> Iterator[Si
             _warn_of_pending_expectations(simulation)
             if bench.run is None:  # a search judges dead tasks itself
                 _warn_of_defects(simulation, request.node)
+                if simulation._objectives:
+                    warn_of_objectives(simulation)
     finally:
         simulation.telemetry.seal()
 

@@ -36,6 +36,7 @@ MARKERS: Final = {
 """The declaration of each marker."""
 
 SETTINGS: Final = {
+    "lab_strict": ("default value for --lab-strict", False),
     "lab_wall_limit": ("default value for --lab-wall-limit", ""),
     "lab_search_budget": ("default value for --lab-search-budget", ""),
     "lab_leaks": (
@@ -133,4 +134,4 @@ def add_settings(parser: pytest.Parser) -> None:
     """Declare the settings, except those that another plugin has declared already."""
     for name, (description, default) in SETTINGS.items():
         if not declaration_of(parser, name):
-            parser.addini(name, description, default=default)
+            parser.addini(name, description, "bool" if default is False else None, default=default)

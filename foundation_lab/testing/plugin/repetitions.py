@@ -167,6 +167,8 @@ def command_of(item: Any, trial: Trial, points: Collection[object] = ()) -> str:
     words = [command(item.nodeid, trial, points)]
     if runs_unchanged(item) and not points:  # disturbances imply it
         words.append("--lab-virtual")
+    if item.config.getoption("--lab-strict"):
+        words.append("--lab-strict")
     values = {name: item.config.getoption(name) for name in ("--lab-start", "--lab-read-cost")}
     words += [quoted(f"{name}={value}") for name, value in values.items() if value is not None]
     return " ".join(words)

@@ -4,5 +4,6 @@ Start with `guard`.
 
 - `subject`: the components and events of the run being checked.
 - `event_names`, `field_values`: decide whether the run can emit a matching event at all.
+- `repairs`: decides whether an event that occurred would have matched a slightly different filter.
 - `activity`: decides whether the simulation actually ran.
 """

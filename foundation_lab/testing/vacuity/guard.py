@@ -4,26 +4,32 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
+from foundation_lab.errors import warn_without_failing
 from foundation_lab.telemetry.application import EMITTING
 from foundation_lab.testing.vacuity.event_names import why_no_event
 from foundation_lab.testing.vacuity.field_values import why_no_match
-from foundation_lab.testing.vacuity.vacuous import warn
+from foundation_lab.testing.vacuity.repairs.search import why_mistaken
+from foundation_lab.testing.vacuity.repairs.spans import why_exceptions_escape
+from foundation_lab.testing.vacuity.vacuous import VacuousWait, warn
 
 if TYPE_CHECKING:
-    from collections.abc import Iterable
+    from collections.abc import Sequence
 
     from foundation_lab.testing.expecting.expected_event import Wanted
+    from foundation_lab.testing.vacuity.repairs.repair import Call
     from foundation_lab.testing.vacuity.subject import Subject
 
 
 def warn_if_vacuous(
     check: object,
     subject: Subject,
-    absent: Iterable[Wanted],
+    absent: Sequence[Wanted],
     idle: str | None = None,
     short: str | None = None,
+    *,
+    call: Call | None = None,
 ) -> bool:
-    """Warn if a check could not have failed, and return whether that is so.
+    """Warn if a check could not have failed, and return whether that is certain.
 
     Args:
         check: The check, for the message.
@@ -31,6 +37,7 @@ def warn_if_vacuous(
         absent: The events whose absence let it pass.
         idle: Why it observed nothing, if that is so.
         short: Why it ended too early, if that is so; a wrong event is the better reason.
+        call: The call that was given these events, for a corrected line.
     """
     for wanted in absent:
         with EMITTING:
@@ -38,4 +45,17 @@ def warn_if_vacuous(
         if reason is not None:
             warn(f"{check} could not have failed: {reason}")
             return True
+    for wanted in absent:
+        with EMITTING:
+            reason = call and why_mistaken(wanted, subject, call)
+        if reason:  # a guess, so only --lab-strict lets it fail a test
+            warn_without_failing(f"{check} may have passed by mistake: {reason}", VacuousWait)
     return False
+
+
+def warn_if_exceptions_escape(check: object, subject: Subject, rule: Wanted) -> None:
+    """Warn if a rule for every event of a name holds only because failed spans have another."""
+    with EMITTING:
+        reason = subject.keeps_events and why_exceptions_escape(rule, subject)
+    if reason:
+        warn_without_failing(f"{check} may have passed by mistake: {reason}", VacuousWait)

@@ -37,10 +37,13 @@ def returns_nothing(function: object) -> bool:
     return bool(results) and all(results)
 
 
-def compared_texts(function: object, field: str | None = None) -> Iterator[tuple[str, str]]:
+def compared_texts(
+    function: object, field: str | None = None, *, is_sole: bool = False
+) -> Iterator[tuple[str, str]]:
     """Yield each field that a predicate compares with a fixed text, and that text.
 
-    The predicate takes a record, or else the value of `field`.
+    The predicate takes a record, or else the value of `field`. With `is_sole`, it must consist of
+    one test for equality.
 
     >>> list(compared_texts(lambda record: record["to"] == "open" or record.event.to != "shut"))
     [('to', 'open'), ('to', 'shut')]
@@ -51,6 +54,8 @@ def compared_texts(function: object, field: str | None = None) -> Iterator[tuple
         return
     argument = function.__code__.co_varnames[0]
     steps = list(dis.get_instructions(function))
+    if is_sole and (steps[-2].argval != "==" or any(each.is_jump_target for each in steps)):
+        return
     for start, step in enumerate(steps, 1):
         if not (step.opname.startswith("LOAD_FAST") and step.argval == argument):
             continue

@@ -2,16 +2,19 @@
 
 from __future__ import annotations
 
+import json
 from functools import cache, cached_property
 from typing import TYPE_CHECKING, Any, Final, NamedTuple, TypeVar
 
+from foundation_lab.recording.replay import records
 from foundation_lab.services import Backend, ResourceManager, Server, Service
 from foundation_lab.simulation.engine import Simulation
 from foundation_lab.telemetry import events
-from foundation_lab.telemetry.event import NAMESPACE, Event, catalogue
+from foundation_lab.telemetry.event import NAMESPACE, RESERVED_FIELDS, Event, catalogue, fields_of
 from foundation_lab.telemetry.near_names import family_of
-from foundation_lab.telemetry.pattern import StoredName
+from foundation_lab.telemetry.pattern import StoredName, class_of_table
 from foundation_lab.telemetry.record import Record, stamped_fields
+from foundation_lab.testing.expecting.recorded_enums import RecordedEnums
 from foundation_lab.testing.past_events import (
     counts_since,
     first_sequence,
@@ -20,7 +23,7 @@ from foundation_lab.testing.past_events import (
 )
 
 if TYPE_CHECKING:
-    from collections.abc import Iterator
+    from collections.abc import Collection, Iterator
 
     from foundation_lab.recording.recording import Recording
     from foundation_lab.recording.storage.plain_rows import PlainRows
@@ -69,10 +72,22 @@ class Part(NamedTuple):
 
 
 class Subject:
-    """The simulation or recording that a check is about; events are read only when needed."""
+    """The simulation or recording that a check is about; events are read only when needed.
 
-    def __init__(self, run: Simulation | Recording) -> None:
+    Args:
+        run: The simulation or recording.
+        since: The sequence number of the first event that the check observed.
+    """
+
+    def __init__(self, run: Simulation | Recording, since: int = 0) -> None:
         self._run = run
+        self._since = since
+        self._records: dict[str, list[Record]] = {}
+
+    @property
+    def is_live(self) -> bool:
+        """Whether the check sees values as they are emitted, and not as they are recorded."""
+        return isinstance(self._run, Simulation)
 
     @property
     def keeps_events(self) -> bool:
@@ -87,6 +102,17 @@ class Subject:
         if isinstance(self._run, Simulation) and first_sequence(self._run):
             return list(counts_since(self._run, 0))
         return list((self._rows or self._recording).counts)
+
+    @cached_property
+    def custom_events(self) -> list[str]:
+        """Those of `event_names` that have no class."""
+        return [name for name in self.event_names if class_of_table(name) is None]
+
+    @cached_property
+    def spans(self) -> list[str]:
+        """The names of the spans that have started."""
+        starts = (name for name in self.custom_events if name.endswith(".start"))
+        return [name.removesuffix(".start") for name in starts if "span_id" in self._emitted(name)]
 
     @cached_property
     def is_imported(self) -> bool:
@@ -165,6 +191,52 @@ class Subject:
             return [value for name in having for value in self._rows.distinct(name, field)]
         columns = [self._recording.frame(StoredName(name))[field] for name in having]
         return [value for each in columns for value in each.unique(maintain_order=True).to_list()]
+
+    def knows(self, wanted: Wanted) -> bool:
+        """Return whether an event with a wanted name has occurred."""
+        return any(map(wanted.matches_name, self.event_names))
+
+    def own_fields(self, wanted: Wanted) -> list[str]:
+        """Return the fields of the events with a wanted name, except those of the bus."""
+        names = filter(wanted.matches_name, self.event_names)
+        return sorted(set().union(*map(self._emitted, names)).difference(RESERVED_FIELDS))
+
+    def possible_fields(self, wanted: Wanted) -> set[str]:
+        """Return the fields that events with a wanted name have had, or that a class declares."""
+        names = () if self.has_emitted_its_own(wanted) else filter(wanted.matches_name, catalogue)
+        declared = (field.name for name in names for field in fields_of(catalogue[name]))
+        return {*RESERVED_FIELDS, *self.own_fields(wanted), *declared}
+
+    def object_fields(self, name: str) -> Collection[str]:
+        """Return the fields of an event that are neither numbers nor texts, and stored as JSON."""
+        if isinstance(self._run, Simulation):
+            return self._run.recorder.tables[name].mappings
+        return self._run.tables[name].json
+
+    def decoded_values(self, name: str, field: str) -> list[Any]:
+        """Return the distinct values of a field as records have them, except ``None``."""
+        values = [each for each in self.values([name], field) if each is not None]
+        is_decoded = isinstance(self._run, Simulation) and first_sequence(self._run)
+        is_json = field in self.object_fields(name) and not is_decoded
+        return list(map(json.loads, values)) if is_json else values
+
+    def records(self, wanted: Wanted) -> Iterator[Record]:
+        """Yield the events with a wanted name that the check observed, grouped by name."""
+        enums = RecordedEnums([wanted], self.object_fields)
+        for name in filter(wanted.matches_name, self.event_names):
+            if name not in self._records:
+                self._records[name] = (
+                    past_records(self._run, name.__eq__, since=self._since)
+                    if isinstance(self._run, Simulation)
+                    else list(records(self._run, [StoredName(name)]))
+                )
+            yield from map(enums.restored, self._records[name])
+
+    def _emitted(self, name: str) -> Collection[str]:
+        """Return an event's fields. A simulation also knows those that were always ``None``."""
+        if isinstance(self._run, Simulation):
+            return self._run.recorder.tables[name].field_names()
+        return self.fields([name])
 
     def _records_of_one_test(self, names: list[str]) -> list[Record] | None:
         """Return the events with some names, if the simulation also has those of other tests."""

@@ -1,0 +1,57 @@
+"""Lets a gate judge a recording that has no model to rerun, such as an application's or a log."""
+
+from __future__ import annotations
+
+from copy import copy
+from os import PathLike
+from typing import TYPE_CHECKING, Final, TypeGuard
+
+from foundation_lab.experiments.models.function import FunctionSource
+from foundation_lab.experiments.models.source import Runnable, resolved
+from foundation_lab.experiments.settings import SEEDS
+from foundation_lab.recording.inputs import opened
+from foundation_lab.recording.origin import model_of
+from foundation_lab.recording.recording import Recording
+from foundation_lab.scenario.inline import is_inline
+
+if TYPE_CHECKING:
+    from foundation_lab.experiments.models.source import Source
+
+_OF_LOGS: Final = (".csv", ".tsv", ".jsonl", ".ndjson", ".log", ".parquet", ".xlsx")
+"""The suffixes of files that are read as logs. Any other file may be a scenario."""
+
+
+def model_or_recording(given: Runnable) -> Runnable:
+    """Like `resolved`, but also read a log."""
+    given = resolved(given)
+    is_path = isinstance(given, str | PathLike) and not is_inline(given)
+    return opened(given) if is_path and str(given).removesuffix(".gz").endswith(_OF_LOGS) else given
+
+
+def is_single_run(given: Runnable, seeds: object) -> TypeGuard[Recording]:
+    """Return whether this is a recording without a model, and no other seeds are asked for."""
+    if not isinstance(given, Recording) or not (isinstance(seeds, int) and seeds in {1, SEEDS}):
+        return False
+    return given.facts.scenario is None and given.facts.function is None and model_of(given) is None
+
+
+def as_only_run(run: Recording, *, each: bool) -> Source:
+    """Return a model whose run is the recording, so that it is measured like any other run."""
+    if each and (run.facts.is_of_application or run.facts.files):
+        raise ValueError(
+            "each=True follows the journeys of a simulation, which this recording does not have. "
+            "Name each stream instead, as in at_most={'checkout.p99': '200ms'}."
+        )
+    return FunctionSource(_Recorded(run), seed=run.facts.seed)
+
+
+class _Recorded:
+    """A model function that returns a finished run. Unlike a closure, it can be pickled."""
+
+    def __init__(self, run: Recording) -> None:
+        self._run = run
+        is_unnamed = run.facts.is_of_application and run.facts.name == "model"
+        self.__name__ = self.__qualname__ = "application" if is_unnamed else run.facts.name
+
+    def __call__(self, seed: int) -> Recording:  # noqa: ARG002  (it only labels the run)
+        return copy(self._run)  # the caller marks the result as the run of a function

@@ -1,0 +1,41 @@
+"""Warns at the end of a test if its simulation did not meet its declared objectives."""
+
+# ruff: noqa: PLC0415  (summaries are slow to load, and the light installation cannot load them)
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING
+
+from foundation_lab.errors import DoubtfulUserWarning, warn_without_failing
+
+if TYPE_CHECKING:
+    from collections.abc import Iterator
+
+    from foundation_lab.simulation.engine import Simulation
+
+
+def warn_of_objectives(sim: Simulation) -> None:
+    """Warn once about the objectives that were missed, or have no verdict."""
+    try:
+        problems = list(_problems(sim))
+    except Exception as error:  # noqa: BLE001  (the test has passed, and did not ask for this)
+        problems = [f"they could not be checked: {error}"]
+    if problems:
+        lines = "".join(f"\n  {problem}" for problem in problems)
+        warn_without_failing(
+            f"Objectives were not met in {sim.name} (seed {sim.seed}):{lines}\n"
+            "To make this a failure, end the test with `assert lab.gate(sim.recording)`.",
+            DoubtfulUserWarning,
+        )
+
+
+def _problems(sim: Simulation) -> Iterator[str]:
+    from foundation_lab.presentation.prose import plain
+    from foundation_lab.summary.objectives import objectives
+    from foundation_lab.summary.slos.table import label_of
+
+    for verdict in objectives(sim.recording):
+        # A fixture may declare objectives for tests that only inspect the model.
+        is_untried = verdict.undecided and not sim.now
+        if not (verdict.met or is_untried):
+            yield f"{plain(label_of(verdict))}: {verdict.verdict}, {verdict.observed_text}"

@@ -1,0 +1,92 @@
+"""Repairs of a field that none of the events has.
+
+Optional fields are absent from healthy runs, so absence needs further evidence: a similar field
+has the value, the events' classes exclude the field, or the events are failures themselves.
+"""
+
+from __future__ import annotations
+
+import re
+from functools import partial
+from typing import TYPE_CHECKING, Final
+
+from foundation_lab.tables.roles.statuses import TEXTS
+from foundation_lab.telemetry.event import catalogue
+from foundation_lab.telemetry.spelling import is_inflected
+from foundation_lab.testing.vacuity.repairs.repair import Repair, with_fields
+from foundation_lab.testing.vacuity.repairs.values import of_value
+
+if TYPE_CHECKING:
+    from collections.abc import Iterator
+
+    from foundation_lab.telemetry.record import Record
+    from foundation_lab.testing.expecting.expected_event import Wanted
+    from foundation_lab.testing.vacuity.subject import Subject
+
+_FILLERS: Final = frozenset(
+    {"id", "name", "number", "no", "code", "key", "type", "text", "message", "is", "http"}
+    | {"s", "ms", "seconds"}
+)
+"""Words that leave a field's meaning as it is, unlike "previous" in ``previous_state``."""
+
+_SYNONYMS: Final = (
+    {"status", "state", "outcome", "result"},
+    {"error", "err", "exception", "reason", "message", "msg"},
+    {"kind", "type"},
+    {"ok", "success"},
+    {"duration", "latency", "elapsed"},
+)
+
+
+def of_absent_field(wanted: Wanted, field: str, subject: Subject) -> Iterator[Repair]:
+    """Yield the filter with other fields in the place of an absent one, and then without it."""
+    value, reason = wanted.fields[field], f"these events have no field {field!r}"
+    events = list(filter(wanted.matches_name, subject.event_names))
+    is_excluded = all(map(_is_a_failure, events)) or all(
+        event in catalogue and event not in subject.custom_events for event in events
+    )
+    others = [other for other in subject.own_fields(wanted) if other not in wanted.fields]
+    is_specific = not isinstance(value, bool) and isinstance(value, str | int | float | type)
+    is_wildcard = not callable(value) and (field not in wanted.conditions or _fits_anything(value))
+    for other in others:
+        is_similar = _are_alike(field, other, wanted.pattern)
+        # An expected `error=ANY` is no slip for a `reason` or `message` that every event has.
+        is_synonym = not is_wildcard and any({field, other} <= group for group in _SYNONYMS)
+        if is_similar or is_synonym or (is_excluded and is_specific):
+            moved = with_fields(wanted, field, {other: value})
+            yield Repair(reason, moved, requires=partial(_is_set, other) if is_wildcard else None)
+            yield from (each._replace(reason=reason) for each in of_value(moved, other, subject))
+    if isinstance(value, dict) and value and value.keys() <= set(others):  # as in `metadata={...}`
+        yield Repair(reason, with_fields(wanted, field, value))
+    if is_excluded:
+        yield Repair(reason, with_fields(wanted, field, {}))
+
+
+def _are_alike(field: str, other: str, event: str) -> bool:
+    """Return whether two fields differ only in grammar, or in words that add nothing.
+
+    >>> [_are_alike("state", other, "job.done") for other in ("jobState", "state_id", "old_state")]
+    [True, True, False]
+    """
+    ones, others = _words(field), _words(other)
+    is_shortened = ones <= others or others <= ones
+    shares_a_word = is_shortened or bool((ones & others) - _FILLERS)
+    implied = _FILLERS | _words(event)
+    return (shares_a_word and ones ^ others <= implied) or is_inflected(field, other)
+
+
+def _words(name: str) -> set[str]:
+    return {word.casefold() for word in re.split(r"[\W_]+|(?<=[a-z])(?=[A-Z])", name) if word}
+
+
+def _is_a_failure(event: str) -> bool:
+    ending = event.rpartition(".")[2].casefold()
+    return any(TEXTS.get(word, "ok") != "ok" for word in (ending, ending.rpartition("_")[2]))
+
+
+def _fits_anything(value: object) -> bool:
+    return value is ... or (value == object()) is True
+
+
+def _is_set(field: str, record: Record) -> bool:
+    return bool(record.get(field))

@@ -1,0 +1,67 @@
+"""Tries the repairs of a filter on the events that its check observed."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING
+
+from msgspec.structs import replace
+
+from foundation_lab.testing.expecting.time_limits import is_surely_a_limit, limit_in
+from foundation_lab.testing.vacuity.predicates import compared_texts
+from foundation_lab.testing.vacuity.repairs.fields import of_absent_field
+from foundation_lab.testing.vacuity.repairs.repair import source_of, with_fields
+from foundation_lab.testing.vacuity.repairs.spans import of_span
+from foundation_lab.testing.vacuity.repairs.values import of_value
+
+if TYPE_CHECKING:
+    from collections.abc import Iterator
+
+    from foundation_lab.testing.expecting.expected_event import Wanted
+    from foundation_lab.testing.vacuity.repairs.repair import Call, Repair
+    from foundation_lab.testing.vacuity.subject import Subject
+
+
+def why_mistaken(wanted: Wanted, subject: Subject, call: Call) -> str | None:
+    """Return the slip in a filter that matched nothing, with the corrected line, if it has one."""
+    if reason := _why_no_time_limit(wanted, subject, call):
+        return reason
+    for repair in _repairs(wanted, subject) if subject.keeps_events else ():
+        if any(map(repair.is_shown_by, subject.records(repair.wanted))):
+            return f"{repair.reason}. Did you mean {call.line(repair.wanted, repair.written)}?"
+    return None
+
+
+def _why_no_time_limit(wanted: Wanted, subject: Subject, call: Call) -> str | None:
+    """Return a reason if a keyword such as `timeout` was meant as the check's time limit."""
+    for name in wanted.keywords:
+        value = wanted.fields.get(name)
+        limit = limit_in(name, value)
+        if limit is None or name in subject.possible_fields(wanted):
+            continue
+        # No event is needed as evidence, since the check may have ended too early to see one.
+        if is_surely_a_limit(name) or subject.knows(wanted):
+            has_limit = call.function.startswith(("assert", "refute"))
+            written = {"within": source_of(limit)} if has_limit else {}
+            return (
+                f"{name}= filters on a field, and is not a time limit. Did you mean "
+                f"{call.line(with_fields(wanted, name, {}), written)}? If the field is intended, "
+                f"pass it in a dict: {{{name!r}: {source_of(value)}}}."
+            )
+    return None
+
+
+def _repairs(wanted: Wanted, subject: Subject) -> Iterator[Repair]:
+    for each in (wanted, *_comparisons_in(wanted)):
+        yield from of_span(each, subject)
+        for field, value in each.fields.items():
+            if field in subject.possible_fields(each):
+                yield from of_value(each, field, subject)
+            elif value is not None and limit_in(field, value) is None:
+                yield from of_absent_field(each, field, subject)
+
+
+def _comparisons_in(wanted: Wanted) -> Iterator[Wanted]:
+    """Yield the plain filter for each predicate that only compares a field with a text."""
+    for field, predicate in (*wanted.conditions.items(), (None, wanted.where)):
+        for name, text in compared_texts(predicate, field, is_sole=True):
+            yield with_fields(wanted if field else replace(wanted, where=None), name, {name: text})

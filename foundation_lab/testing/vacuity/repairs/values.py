@@ -1,0 +1,116 @@
+"""Repairs of a value that has the right meaning in the wrong form, such as a class for its name."""
+
+from __future__ import annotations
+
+import re
+from enum import Enum
+from numbers import Real
+from typing import TYPE_CHECKING, Any, Final
+
+from foundation_lab.testing.matching import agrees
+from foundation_lab.testing.vacuity.repairs.repair import Repair, source_of, with_fields
+from foundation_lab.testing.vacuity.subject import subclasses
+
+if TYPE_CHECKING:
+    from collections.abc import Iterator
+
+    from foundation_lab.testing.expecting.expected_event import Wanted
+    from foundation_lab.testing.vacuity.subject import Subject
+
+_MESSAGES: Final = frozenset({"error", "message", "msg", "detail"})
+"""The fields with prose, of which a test may quote a part. Elsewhere a part is another value."""
+
+
+def of_value(wanted: Wanted, field: str, subject: Subject) -> Iterator[Repair]:
+    """Yield the filter with each recorded value that is another form of the expected one."""
+    value = wanted.conditions.get(field, ...)
+    forms = _forms(value)
+    if not (forms or isinstance(value, re.Pattern | dict)):
+        return
+    for event in filter(wanted.matches_name, subject.custom_events):
+        holds_objects = field in subject.object_fields(event)
+        seen = subject.decoded_values(event, field)
+        if not holds_objects and any(agrees(value, each) for each in seen):
+            continue  # the form is right, so another field has decided
+        for each in seen:
+            if holds_objects and isinstance(each, str):
+                written = _as_object(value, forms, each, is_live=subject.is_live)
+            else:
+                is_meant = _is_respelt(value, forms, each) or _is_part(field, value, each)
+                written = source_of(each) if is_meant else None
+            if written is not None:
+                reason = f"{source_of(value)} does not match {field} as it was emitted"
+                yield Repair(reason, with_fields(wanted, field, {field: each}), {field: written})
+
+
+def _forms(value: Any) -> set[str]:
+    """Return the texts that stand for a value, in lower case; a matcher has none.
+
+    >>> sorted(_forms(Enum("State", {"LOST": 4}).LOST))
+    ['4', 'lost', 'state.lost']
+    """
+    if isinstance(value, Enum):
+        return {str(value).casefold(), str(value.name).casefold()} | _forms(value.value)
+    if isinstance(value, type):
+        classes = subclasses(value) if issubclass(value, BaseException) else [value]
+        return {each.__name__.casefold() for each in classes}
+    if isinstance(value, BaseException):
+        return {type(value).__name__.casefold(), str(value).casefold()}
+    if isinstance(value, list | tuple | set | frozenset):  # meant as "any of these"
+        return set().union(*map(_forms, value))
+    if isinstance(value, bytes):
+        value = value.decode(errors="replace")
+    if value is None or value is ... or callable(value) or isinstance(value, re.Pattern | dict):
+        return set()
+    return {(source_of(value) if isinstance(value, float) else str(value)).casefold()}
+
+
+def _is_respelt(value: Any, forms: set[str], seen: Any) -> bool:
+    return (
+        isinstance(seen, str | Real)
+        and type(seen) is not type(value)
+        and not forms.isdisjoint(_forms(seen))
+    )
+
+
+def _is_part(field: str, value: Any, seen: Any) -> bool:
+    """Return whether a value is a part of a message or a dict, which match only as a whole."""
+    if isinstance(value, dict) and isinstance(seen, dict):
+        return 0 < len(value) < len(seen) and agrees(value, {key: seen.get(key) for key in value})
+    if field not in _MESSAGES or not isinstance(seen, str) or " " not in seen:
+        return False
+    if isinstance(value, re.Pattern):
+        return value.search(seen) is not None
+    text = value.__name__ if isinstance(value, type) else value  # as in repr(error)
+    return isinstance(text, str) and bool(text and re.search(rf"\b{re.escape(text)}\b", seen))
+
+
+def _as_object(value: Any, forms: set[str], text: str, *, is_live: bool) -> str | None:
+    """Return what to write instead of `value`, if it means the object that is recorded as `text`.
+
+    A check during the run sees the object itself, whereas `judge` sees its text unless it is a
+    member of an enum.
+    """
+    if members := _members_shown_as(text):
+        is_right = isinstance(value, Enum | type) or (not is_live and value == text)
+        meant = (source_of(each) for each in members if not is_right and forms & _forms(each))
+        return next(meant, None)
+    if not is_live:
+        return repr(text) if value != text and str(value) == text else None
+    if not isinstance(value, str):
+        return None
+    if value == text:
+        return f"lambda value: str(value) == {text!r}"
+    if text == repr(value.encode(errors="replace")):
+        return text
+    # An exception is recorded as its message, so its class is unknown. But no text can match it.
+    is_exception = any(each.__name__ == value for each in subclasses(BaseException))
+    return value if is_exception else None
+
+
+def _members_shown_as(text: str) -> list[Enum]:
+    owner, _, name = text.partition(".")
+    if not (owner.isidentifier() and name.isidentifier()):
+        return []
+    namesakes = (each for each in subclasses(Enum) if each.__name__ == owner)
+    return [each[name] for each in namesakes if name in each.__members__]
