@@ -6,21 +6,14 @@ import re
 from collections.abc import Mapping
 from typing import Any, Final
 
-from foundation_lab.tables.roles.statuses import HTTP
-
-GRPC: Final = {1: "cancelled", 4: "timeout", 8: "rejected", 14: "rejected"}
-"""The outcomes of gRPC status codes; 0 is ``ok``, and other codes are errors."""
-
-_GRPC_NAMES: Final = (
-    "ok", "cancelled", "unknown", "invalidargument", "deadlineexceeded", "notfound",
-    "alreadyexists", "permissiondenied", "resourceexhausted", "failedprecondition", "aborted",
-    "outofrange", "unimplemented", "internal", "unavailable", "dataloss", "unauthenticated",
-)  # fmt: skip
-_GRPC_CODES: Final = {"canceled": 1} | {
-    spelling: code for code, name in enumerate(_GRPC_NAMES) for spelling in (name, str(code))
-}
-GRPC_SERVER_ERRORS: Final = (2, 12, 13, 15)
-"""The codes beside those of `GRPC` that the server causes; the client causes the others."""
+from foundation_lab.tables.roles.statuses import (
+    GRPC,
+    GRPC_SERVER_ERRORS,
+    HTTP,
+    grpc_code,
+    of_error,
+    of_http,
+)
 
 _OF_HTTP: Final = ("http.response.status_code", "http.status_code")
 _OF_GRPC: Final = (
@@ -55,15 +48,6 @@ such as ``23``. .NET's type for a time-out is that of a cancellation. The word "
 not do, since a message may be about a setting of that name."""
 
 
-def of_http(code: int) -> str:
-    """Return the outcome of an HTTP status code.
-
-    >>> of_http(204), of_http(404), of_http(504)
-    ('ok', 'error', 'timeout')
-    """
-    return HTTP.get(code, "error" if code >= 400 else "ok")
-
-
 def of_span(attributes: Mapping[str, Any], message: str, *, failed: bool) -> tuple[str, str | None]:
     """Return the outcome and the error of a span; `failed` and `message` come from its status.
 
@@ -95,27 +79,6 @@ def add_exception(attributes: dict[str, Any], message: str, exception: Mapping[s
     cause = exception.get("exception.message")
     # Without a type, the message is the name of the error, and stays as it is.
     return f"{message}\n{cause}" if cause and attributes.get("error.type") else message
-
-
-def of_error(name: str) -> str:
-    """Return the outcome of a call that failed with an error of this name.
-
-    >>> of_error("ReadTimeout"), of_error("KeyError")
-    ('timeout', 'error')
-    """
-    plain = name.lower().replace(" ", "").replace("_", "")
-    if any(word in plain for word in ("timeout", "timedout", "deadlineexceeded")):
-        return "timeout"
-    return "cancelled" if "cancel" in plain else "error"
-
-
-def grpc_code(status: object) -> int | None:
-    """Return the number of a status of gRPC, or ``None`` for anything else.
-
-    >>> grpc_code("DEADLINE_EXCEEDED"), grpc_code("NotFound"), grpc_code(14), grpc_code("fine")
-    (4, 5, 14, None)
-    """
-    return _GRPC_CODES.get(str(status).lower().replace("_", ""))
 
 
 def _of_message(message: str) -> str | None:

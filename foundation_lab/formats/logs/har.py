@@ -15,8 +15,9 @@ import polars as pl
 
 from foundation_lab.clock import LATEST, nanoseconds
 from foundation_lab.formats.documents import documents
-from foundation_lab.formats.outcomes import of_error, of_span
+from foundation_lab.formats.outcomes import of_span
 from foundation_lab.formats.schema import CALL, ROWS
+from foundation_lab.tables.roles.statuses import of_error
 
 if TYPE_CHECKING:
     from pathlib import Path

@@ -15,23 +15,21 @@ from typing import TYPE_CHECKING, Final, NamedTuple, TypeAlias
 import msgspec
 import polars as pl
 
-from foundation_lab.formats.outcomes import (
-    GRPC,
-    GRPC_SERVER_ERRORS,
-    grpc_code,
-    of_error,
-    of_http,
-    of_span,
-)
+from foundation_lab.formats.outcomes import of_span
 from foundation_lab.formats.tabular.flags import ANY_FLAG, OF_WINDOWS, of_flags, of_termination
 from foundation_lab.tables.agreement import agreed
 from foundation_lab.tables.roles.statuses import (
     BOOLEANS,
-    HTTP,
+    GRPC,
     HTTP_STATUS,
     NO_ERROR,
     SUCCESS,
     TEXTS,
+    as_word,
+    grpc_code,
+    is_client_error,
+    of_error,
+    of_http,
 )
 
 if TYPE_CHECKING:
@@ -196,10 +194,10 @@ def _of_status(text: str, rules: Rules) -> _Meaning | None:
         return _Meaning(special, f"HTTP {text}" if int(text) else "no response")
     if http := HTTP_STATUS.fullmatch(text):
         code = int(http[1])
-        by_client = 400 <= code < 500 and code not in HTTP
+        by_client = is_client_error(code)
         return _Meaning(of_http(code), f"HTTP {code}" if code >= 400 else None, by_client)
     heading = rules.heading.lower()
-    word = re.sub(r"[\s-]+", "_", text.lower()).removeprefix("status_code_")
+    word = as_word(text)
     is_grpc = "rpc" in heading or not (word.isdecimal() or word == "unknown")
     about_failure = re.search(r"err|fail|exception|fault", heading) is not None
     about_success = re.search(r"ok|succe|pass", heading) is not None
@@ -219,7 +217,7 @@ def _of_status(text: str, rules: Rules) -> _Meaning | None:
 def _of_grpc(code: int, error: str) -> _Meaning:
     if code == 0:
         return _Meaning("ok", None)
-    return _Meaning(GRPC.get(code, "error"), error, code not in {*GRPC, *GRPC_SERVER_ERRORS})
+    return _Meaning(GRPC.get(code, "error"), error, is_client_error(code))
 
 
 def _with_grpc(meaning: _Meaning, case: _Case) -> _Meaning:

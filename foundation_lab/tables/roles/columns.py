@@ -13,6 +13,7 @@ from typing import Final
 
 from foundation_lab.tables.layout import plain
 from foundation_lab.tables.roles.dialects import DIALECTS, TABLE, Dialect
+from foundation_lab.tables.roles.statuses import FIELDS
 
 NO_COLUMN: Final = "none"
 """Given instead of a heading, it says that the file has no such column."""
@@ -22,7 +23,6 @@ _DURATIONS = tuple(
     for name in ("duration", "latency", "elapsed", "response_time", "request_time", "time_taken")
     for unit in ("", "_ms", "_s", "_us", "_ns", "_seconds", "_sec", "_millis", "_micros", "_nano")
 )
-_GRPC_STATUSES = ("grpc_code", "grpc_status", "grpc_status_code", "grpc_status_number")
 
 HEADINGS: Final = {
     "start": ("start", "start_time", "started_at", "start_time_unix_nano", "start_timestamp"),
@@ -41,13 +41,9 @@ HEADINGS: Final = {
         "request_url", "request",
     ),
     "method": ("method", "request_method", "http_method", "http_request_method"),
-    "outcome": (
-        "outcome", "status", "status_code", "http_status", "response_code", "http_status_code",
-        "response_status", "response_status_code", "result_code", "http_response_status",
-        "http_response_status_code", "res_status", "res_status_code", *_GRPC_STATUSES,
-    ),
-    "success": ("success",),
-    "error": ("error", "error_type", "exception"),
+    "outcome": FIELDS["outcome"],
+    "success": FIELDS["success"],
+    "error": FIELDS["error"],
     "attempt": ("attempt",),
     "correlation_id": (
         "correlation_id", "trace_id", "trace.trace_id", "request_id", "x_request_id",
@@ -57,14 +53,11 @@ HEADINGS: Final = {
     "attributes": ("span_attributes",),
     "status_message": ("status_message",),
     "events": ("events.attributes",),
-    "failure": (
-        "fault", "failed", "is_error", "has_error", "err", "err.type", "err.message",
-        "error_message",
-    ),
+    "failure": FIELDS["failure"],
     "flags": ("response_flags", "response_flags_long", "x-edge-detailed-result-type"),
     "termination": ("termination_state", "term_state", "haproxy.termination_state"),
-    "grpc": _GRPC_STATUSES,
-    "ok": ("ok", "is_ok", "succeeded", "successful"),
+    "grpc": FIELDS["grpc"],
+    "ok": FIELDS["ok"],
     "completion": ("request_completion",),
     "win32": ("sc-win32-status",),
 }  # fmt: skip
