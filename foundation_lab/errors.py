@@ -331,7 +331,8 @@ class DoubtfulResult(Warning):
     """Base class of the warnings that put a result, or a passing test, in doubt.
 
     With ``pytest --lab-strict``, such a warning fails its test. Warnings about speed or the
-    appearance of a report do not derive from it.
+    appearance of a report do not derive from it. A warning without a class of its own derives
+    from it only in strict mode, or if a filter names this class.
 
     Examples:
         >>> from foundation_lab.errors import DoubtfulResult

@@ -13,8 +13,14 @@ from typing import Any, Final, TypeAlias, TypeVar, cast
 
 from foundation_lab._interface.suggestions import Function
 from foundation_lab._upward import verbs
-from foundation_lab.errors import InvalidFile, InvalidRecording
-from foundation_lab.output.ownership import MANIFEST, is_experiment
+from foundation_lab.errors import InvalidFile, InvalidRecording, warn_without_failing
+from foundation_lab.output.ownership import (
+    APPLICATION_FOLDER,
+    MANIFEST,
+    RUN_FOLDER,
+    is_experiment,
+    is_saved,
+)
 from foundation_lab.output.reservation import expanded
 from foundation_lab.recording.dataframes import is_frame
 from foundation_lab.recording.recording import Recording
@@ -41,12 +47,26 @@ def opened(given: _Other | DataPath) -> _Other | Recording:
     if isinstance(given, str) and _is_content(given):  # not quoted, as it may contain secrets
         raise InvalidRecording(f"Expected a run or its path, got the text of a file. {_RUN_IT}")
     if not _holds_logs(path := expanded(given)):
-        return Recording.load(fspath(given))
+        return load_first(fspath(given))
     try:
         return verbs.read(path)
     except InvalidFile as error:
         remedy = "To pass options for reading a log, call lab.read(path, ...) first."
         raise InvalidRecording(f"{error}\n{remedy}") from error
+
+
+def load_first(folder: str | Path) -> Recording:
+    """Load a saved run, and warn if `lab.record` saved others in its subfolders."""
+    recording = Recording.load(folder)
+    others = {APPLICATION_FOLDER: "the application's", RUN_FOLDER.format(2): "the next model's"}
+    for name, whose in others.items():
+        if is_saved(other := expanded(folder) / name):
+            warn_without_failing(
+                f"{folder} contains several recordings, but only the first model's was loaded. "
+                f"Load {whose} with lab.load({str(other)!r}).",
+                UserWarning,
+            )
+    return recording
 
 
 def opened_result(given: Any) -> Any:

@@ -24,7 +24,7 @@ def warn_of_objectives(sim: Simulation) -> None:
         lines = "".join(f"\n  {problem}" for problem in problems)
         warn_without_failing(
             f"Objectives were not met in {sim.name} (seed {sim.seed}):{lines}\n"
-            "To make this a failure, end the test with `assert lab.gate(sim.recording)`.",
+            "To check them in the test itself, use `assert lab.gate(sim.recording)`.",
             DoubtfulUserWarning,
         )
 
@@ -33,9 +33,11 @@ def _problems(sim: Simulation) -> Iterator[str]:
     from foundation_lab.presentation.prose import plain
     from foundation_lab.summary.objectives import objectives
     from foundation_lab.summary.slos.table import label_of
+    from foundation_lab.testing.vacuity.subject import Subject
 
+    # A fixture may declare objectives for tests that only inspect the model.
+    if not (sim._runs or sim.now or Subject(sim).custom_events):
+        return
     for verdict in objectives(sim.recording):
-        # A fixture may declare objectives for tests that only inspect the model.
-        is_untried = verdict.undecided and not sim.now
-        if not (verdict.met or is_untried):
+        if not verdict.met:
             yield f"{plain(label_of(verdict))}: {verdict.verdict}, {verdict.observed_text}"

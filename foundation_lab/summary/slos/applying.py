@@ -2,8 +2,10 @@
 
 from __future__ import annotations
 
+import linecache
 from typing import TYPE_CHECKING
 
+from foundation_lab.errors import DoubtfulUserWarning, warn_without_failing
 from foundation_lab.recording.excerpt import copy_of
 from foundation_lab.recording.objectives import names
 from foundation_lab.recording.objectives.declaring import Limits, declare
@@ -11,9 +13,12 @@ from foundation_lab.recording.objectives.stored import with_applied
 from foundation_lab.recording.origin import made_by, model_of
 from foundation_lab.summary.indicators.readings import Meter
 from foundation_lab.summary.indicators.subjects import Unmeasurable
+from foundation_lab.summary.objectives import objectives as verdicts_of
 from foundation_lab.telemetry.events.simpy import is_simpy_model
 
 if TYPE_CHECKING:
+    from types import FrameType
+
     from foundation_lab.clock import Moment
     from foundation_lab.recording.recording import Recording
 
@@ -37,6 +42,17 @@ def with_objectives(
             raise ValueError(f"Cannot measure {objective.name!r}: {error}.") from None
     model = model_of(run)
     return judged if model is None else made_by(model, judged)
+
+
+def warn_if_asserted(run: Recording, caller: FrameType) -> None:
+    """Warn if the caller asserts a recording that misses an objective; ``if run:`` is harmless."""
+    line = linecache.getline(caller.f_code.co_filename, caller.f_lineno)
+    if line.split()[:1] == ["assert"] and not all(verdict.met for verdict in verdicts_of(run)):
+        warn_without_failing(
+            "An objective was not met, but a recording with events is always truthy. Use "
+            "`assert lab.gate(run)` instead.",
+            DoubtfulUserWarning,
+        )
 
 
 def _time(run: Recording, moment: Moment | None, argument: str) -> float | None:

@@ -23,9 +23,9 @@ from foundation_lab.telemetry.pattern import (
     matcher,
 )
 from foundation_lab.telemetry.record import Record, stamped_fields
-from foundation_lab.testing.expecting.time_limits import limit_in
 from foundation_lab.testing.formatting import describe_got, describe_record, describe_wanted
 from foundation_lab.testing.matching import agrees, holds
+from foundation_lab.testing.time_limits import limit_in
 
 
 class Absent(msgspec.Struct, frozen=True):

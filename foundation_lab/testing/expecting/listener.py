@@ -12,12 +12,12 @@ from foundation_lab.errors import doubtful
 from foundation_lab.telemetry.application import receiver, receiving
 from foundation_lab.testing.expecting.history import sequence_at
 from foundation_lab.testing.expecting.pending import attempt
-from foundation_lab.testing.expecting.recorded_enums import RecordedEnums
 from foundation_lab.testing.following import crashes
 from foundation_lab.testing.following.application import Application
 from foundation_lab.testing.following.missed_events import Doubt
 from foundation_lab.testing.following.real_work import stray_thread
 from foundation_lab.testing.past_events import past_records, timed_in_test
+from foundation_lab.testing.recorded_enums import RecordedEnums
 from foundation_lab.testing.vacuity.activity import Period, unstarted_calls
 from foundation_lab.testing.vacuity.guard import warn_if_vacuous
 from foundation_lab.testing.vacuity.subject import Subject

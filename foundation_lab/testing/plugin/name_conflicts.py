@@ -134,4 +134,5 @@ def add_settings(parser: pytest.Parser) -> None:
     """Declare the settings, except those that another plugin has declared already."""
     for name, (description, default) in SETTINGS.items():
         if not declaration_of(parser, name):
-            parser.addini(name, description, "bool" if default is False else None, default=default)
+            kind: Any = "bool" if default is False else None
+            parser.addini(name, description, kind, default=default)

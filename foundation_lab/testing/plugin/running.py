@@ -26,6 +26,7 @@ from foundation_lab.testing.plugin.plan import (
 )
 from foundation_lab.testing.plugin.repetitions import BENCH, bench_of
 from foundation_lab.testing.plugin.search_summary import summary_lines
+from foundation_lab.testing.plugin.strict import Doubted
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Generator, Iterator
@@ -149,7 +150,8 @@ def pytest_runtest_makereport(
         item.stash[_ATTEMPT].cut_short = True
     bench = item.stash.get(BENCH, None)
     failure = None if call.excinfo is None else call.excinfo.value
-    if report.failed and (bench is None or bench.run is None):  # else the plain run has passed
+    is_unexplained = report.failed and not isinstance(failure, Doubted)
+    if is_unexplained and (bench is None or bench.run is None):  # else the plain run has passed
         report.sections.extend(_refusals(failure, report.longreprtext))
         report.sections.extend(_limits(item, failure, report.longreprtext))
     if bench is None:
@@ -158,7 +160,7 @@ def pytest_runtest_makereport(
     if report.when == "call":
         bench.passed = report.passed
     if report.failed and not bench.is_silent:
-        _explain(item, bench, report, failure)
+        _explain(item, bench, report, failure if is_unexplained else None)
     if report.when == "teardown":
         del item.stash[BENCH]  # a rerun starts afresh, and the simulation can be freed
     return report
@@ -214,7 +216,9 @@ def _explain(
     for sim in bench.sims:
         has_command = "rerun: pytest " in report.longreprtext or len(plan_of(item).trials) > 1
         test = "" if has_command or bench.run is not None else item.nodeid
-        report.sections.append(("virtual time", _virtual_time(sim, test, report.longreprtext)))
+        options = " --lab-strict" if item.config.getoption("--lab-strict") else ""
+        section = _virtual_time(sim, test, report.longreprtext, options)
+        report.sections.append(("virtual time", section))
     report.sections.extend(bench.notes)
     folder = item.config.getoption("--lab-artifacts")
     if folder is not None and uses_simulation(item):
@@ -264,7 +268,7 @@ def _limits(
     )
 
 
-def _virtual_time(sim: Simulation, test: str, failure: str) -> str:
+def _virtual_time(sim: Simulation, test: str, failure: str, options: str = "") -> str:
     """Return the report section on the simulation, with the command to repeat `test` if given.
 
     The waiting processes and the last events are left out if the text of the `failure` has them.
@@ -276,7 +280,7 @@ def _virtual_time(sim: Simulation, test: str, failure: str) -> str:
 
     trial = trial_of(sim)
     lines = [f"seed {sim.seed}, t={seconds(now_in_test(sim))}"]
-    lines += [f"rerun: {command(test, trial)}"] if test else []
+    lines += [f"rerun: {command(test, trial)}{options}"] if test else []
     try:
         lines += _schedule(sim, trial) if trial.explores else []
         if not all(line.strip() in failure for line in excerpt(sim)):

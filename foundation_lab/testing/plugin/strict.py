@@ -19,6 +19,10 @@ if TYPE_CHECKING:
     from collections.abc import Generator
 
 
+class Doubted(pytest.fail.Exception):  # type: ignore[misc, name-defined]
+    """The failure of a test that passed with a warning, which needs no other explanation."""
+
+
 class Strict:
     """The hooks that watch the warnings of each test, and fail the phase that ends after them."""
 
@@ -52,19 +56,25 @@ class Strict:
         return report
 
     def _collect(
-        self, message: object, category: type[Warning], file: str, line: int, *more: Any
+        self,
+        message: object,
+        category: type[Warning],
+        filename: str,
+        lineno: int,
+        *more: Any,
+        **named: Any,
     ) -> None:
         if issubclass(category, DoubtfulResult):
-            self._doubts.append(f"{message}\n  ({category.__name__} at {file}:{line})")
+            self._doubts.append(f"{message}\n  ({category.__name__} at {filename}:{lineno})")
         if self._show is not None:
-            self._show(message, category, file, line, *more)
+            self._show(message, category, filename, lineno, *more, **named)
 
     def _fail(self) -> None:
         remedy = (
             "--lab-strict fails a test for such warnings. If one is expected, use pytest.warns, or "
             'add @pytest.mark.filterwarnings("ignore:START OF THE MESSAGE").'
         )
-        pytest.fail("\n".join([*dict.fromkeys(self._doubts), remedy]), pytrace=False)
+        raise Doubted("\n".join([*dict.fromkeys(self._doubts), remedy]), pytrace=False)
 
 
 def _let_doubts_through(item: pytest.Item) -> None:

@@ -8,7 +8,7 @@ from foundation_lab.errors import warn_without_failing
 from foundation_lab.telemetry.application import EMITTING
 from foundation_lab.testing.vacuity.event_names import why_no_event
 from foundation_lab.testing.vacuity.field_values import why_no_match
-from foundation_lab.testing.vacuity.repairs.search import why_mistaken
+from foundation_lab.testing.vacuity.repairs.search import repair_of, why_mistaken
 from foundation_lab.testing.vacuity.repairs.spans import why_exceptions_escape
 from foundation_lab.testing.vacuity.vacuous import VacuousWait, warn
 
@@ -41,7 +41,8 @@ def warn_if_vacuous(
     """
     for wanted in absent:
         with EMITTING:
-            reason = idle or why_no_event(wanted, subject) or why_no_match(wanted, subject) or short
+            reason = idle or why_no_event(wanted, subject) or _why_no_match(wanted, subject, call)
+        reason = reason or short
         if reason is not None:
             warn(f"{check} could not have failed: {reason}")
             return True
@@ -51,6 +52,14 @@ def warn_if_vacuous(
         if reason:  # a guess, so only --lab-strict lets it fail a test
             warn_without_failing(f"{check} may have passed by mistake: {reason}", VacuousWait)
     return False
+
+
+def _why_no_match(wanted: Wanted, subject: Subject, call: Call | None) -> str | None:
+    """Like `why_no_match`, but end with the corrected line if the reason suggests nothing."""
+    reason = why_no_match(wanted, subject)
+    if reason and call and not reason.endswith("?") and (repair := repair_of(wanted, subject)):
+        return repair._replace(reason=reason.removesuffix(".")).advice(call)
+    return reason
 
 
 def warn_if_exceptions_escape(check: object, subject: Subject, rule: Wanted) -> None:

@@ -14,13 +14,13 @@ from foundation_lab.telemetry.event import NAMESPACE, RESERVED_FIELDS, Event, ca
 from foundation_lab.telemetry.near_names import family_of
 from foundation_lab.telemetry.pattern import StoredName, class_of_table
 from foundation_lab.telemetry.record import Record, stamped_fields
-from foundation_lab.testing.expecting.recorded_enums import RecordedEnums
 from foundation_lab.testing.past_events import (
     counts_since,
     first_sequence,
     past_records,
     plain_rows,
 )
+from foundation_lab.testing.recorded_enums import RecordedEnums
 
 if TYPE_CHECKING:
     from collections.abc import Collection, Iterator

@@ -18,10 +18,8 @@ class VacuousWait(DoubtfulResult, UserWarning):
     occur, or if they watched a simulation that did not run. A wait warns if its condition held
     before the action. The fixture `sim` warns of calls of services that never started.
 
-    To make the warning an error in pytest, set ``filterwarnings =
-    ["error::foundation_lab.testing.VacuousWait"]``. A warning about real threads that may merely be
-    idle is raised only by such a filter, not by a plain ``error``; and one about threads that may
-    be unrelated to the test is never raised.
+    ``pytest --lab-strict`` fails the test for this warning. An ``error`` filter raises it only if
+    the mistake is certain or, if the filter names this class, the test's own threads still run.
 
     Examples:
         >>> import pytest

@@ -37,6 +37,10 @@ class Repair(NamedTuple):
         """Return whether an event is evidence for this repair."""
         return may_match(self.wanted, record) and (not self.requires or self.requires(record))
 
+    def advice(self, call: Call) -> str:
+        """Return the reason and the corrected line."""
+        return f"{self.reason}. Did you mean {call.line(self.wanted, self.written)}?"
+
 
 class Call(NamedTuple):
     """The function that was given a filter, and its other keyword arguments."""

@@ -6,7 +6,7 @@ from typing import TYPE_CHECKING
 
 from msgspec.structs import replace
 
-from foundation_lab.testing.expecting.time_limits import is_surely_a_limit, limit_in
+from foundation_lab.testing.time_limits import is_surely_a_limit, limit_in
 from foundation_lab.testing.vacuity.predicates import compared_texts
 from foundation_lab.testing.vacuity.repairs.fields import of_absent_field
 from foundation_lab.testing.vacuity.repairs.repair import source_of, with_fields
@@ -25,9 +25,15 @@ def why_mistaken(wanted: Wanted, subject: Subject, call: Call) -> str | None:
     """Return the slip in a filter that matched nothing, with the corrected line, if it has one."""
     if reason := _why_no_time_limit(wanted, subject, call):
         return reason
+    repair = repair_of(wanted, subject)
+    return None if repair is None else repair.advice(call)
+
+
+def repair_of(wanted: Wanted, subject: Subject) -> Repair | None:
+    """Return the first repair with which an observed event would have matched."""
     for repair in _repairs(wanted, subject) if subject.keeps_events else ():
         if any(map(repair.is_shown_by, subject.records(repair.wanted))):
-            return f"{repair.reason}. Did you mean {call.line(repair.wanted, repair.written)}?"
+            return repair
     return None
 
 

@@ -26,7 +26,7 @@ if TYPE_CHECKING:
     from foundation_lab.testing.vacuity.subject import Subject
 
 _ENDINGS: Final = ("exception", "stop")
-_OF_A_FAILURE: Final = ("outcome", "kind", "error")
+_OF_A_FAILURE: Final[tuple[str, ...]] = ("outcome", "kind", "error")
 _MEANT_ENDINGS: Final = {
     **dict.fromkeys(("begin", "began"), "start"),
     **dict.fromkeys(("end", "ended", "finish", "finished", "done"), "stop"),

@@ -1,0 +1,71 @@
+"""Checks on recorded events agree with live ones about enums."""
+
+import http
+from enum import Enum, Flag, StrEnum
+from functools import partial
+from operator import is_
+
+import pytest
+
+from foundation_lab import Simulation, lab
+from foundation_lab.testing import assert_event, eventually, judge, monitor
+
+Light = Enum("Light", "RED GREEN")
+Lane = StrEnum("Lane", "BUS CAR")
+Turn = Flag("Turn", "LEFT RIGHT")
+STOPPING = {Light.RED}
+
+
+def is_stopping(light):
+    return light in STOPPING
+
+
+def same_as(member):
+    return lambda value: value is member
+
+
+def emitting(sim, values):
+    for value in values:
+        sim.telemetry.emit("signal.set", value=value)
+    return sim
+
+
+@pytest.mark.parametrize(
+    ("emitted", "fields", "holds"),
+    [
+        ([Light.RED], {"value": Light.RED}, True),
+        ([Light.RED], {"value": Light.GREEN}, False),
+        ([Light.RED], {"value": Light}, True),
+        (["off", Light.RED], {"value": Light.RED}, True),
+        (["Light.RED"], {"value": Light.RED}, False),
+        ([Light.RED], {"value": lambda light: light != Light.RED}, False),
+        ([Light.RED], {"value": same_as(Light.RED)}, True),
+        ([Light.RED], {"value": partial(is_, Light.RED)}, True),
+        ([Light.RED], {"value": STOPPING.__contains__}, True),
+        ([Light.RED], {"where": lambda event: is_stopping(event["value"])}, True),
+        ([[Light.RED]], {"value": lambda lights: any(each is Light.RED for each in lights)}, True),
+        ([{"north": Light.RED}], {"value": {"north": Light.RED}}, True),
+        ([Turn.LEFT | Turn.RIGHT], {"value": Turn.LEFT | Turn.RIGHT}, True),
+        ([Lane.BUS], {"value": same_as(Lane.BUS)}, True),
+        (['"bus"'], {"value": Lane.BUS}, False),
+        ([http.HTTPStatus.GONE], {"value": lambda status: status is http.HTTPStatus.GONE}, True),
+    ],
+)
+def test_judge_agrees_with_monitor(emitted, fields, holds):
+    sim, rule = Simulation(), eventually("signal.set", **fields)
+    watching = monitor(sim, rule).attach()
+    emitting(sim, emitted)
+    assert [watching.verdicts()[0].holds, judge(sim.recording, rule)[0].holds] == [holds, holds]
+
+
+def test_a_saved_run_matches_the_member_and_also_its_text(tmp_path):
+    emitting(Simulation(), [Light.RED]).recording.save(tmp_path / "run")
+    rules = [eventually("signal.set", value=value) for value in (Light.RED, "Light.RED")]
+    assert [each.holds for each in judge(lab.load(tmp_path / "run"), *rules)] == [True, True]
+
+
+def test_an_assertion_on_past_events_matches_the_member():
+    sim = emitting(Simulation(), [Light.GREEN, Light.RED])
+    with assert_event(sim, "signal.set", value=Light.RED, since=0) as found:
+        pass
+    assert found.record.sequence == 1

@@ -1,0 +1,119 @@
+"""``--lab-strict`` fails doubtful tests, which pass without it under any filter."""
+
+import warnings
+
+import pytest
+
+from foundation_lab.errors import DoubtfulResult, doubtful, warn, warn_without_failing
+from foundation_lab.experiments.running.worker_warnings import collected
+from tests.testing.inner import run_pytest
+
+pytest_plugins = ["pytester"]
+
+SUITE = """
+import contextlib, threading
+import pytest
+from foundation_lab import Backend, Workload, lab, poisson, telemetry
+from foundation_lab.errors import DoubtfulResult, warn_without_failing
+
+def serve(sim, error_rate, metric="web.error_rate", until=5):
+    db = Backend(sim, "db", service_time=0.01, error_rate=error_rate)
+    Workload(sim, "web", poisson(10), db.request)
+    sim.add_objectives(at_most={metric: "1%"})
+    if until:
+        sim.run(until=until)
+
+def slip(refute_event):
+    with refute_event("cart.failed", timeout=1, within=0):
+        telemetry.emit("cart.failed")
+
+@pytest.fixture
+def doubtful_fixture():
+    warn_without_failing("in setup")
+
+def test_doubtful_check(refute_event):
+    with contextlib.suppress(Exception):
+        slip(refute_event)
+
+def test_doubtful_objective(sim):
+    serve(sim, 0.5)
+
+def test_doubtful_stream(sim):
+    serve(sim, 0, "wbe.error_rate")
+
+@pytest.mark.seeds(3)
+def test_doubtful_second_seed(sim):
+    serve(sim, 0.5 if sim.seed == 1 else 0)
+
+def test_doubtful_setup(doubtful_fixture):
+    pass
+
+def test_doubtful_thread():
+    thread = threading.Thread(target=warn_without_failing, args=["in a thread"])
+    thread.start()
+    thread.join()
+
+def test_objective(sim):
+    serve(sim, 0)
+
+def test_model_that_never_runs(sim):
+    sim.add_objectives(at_most={"web.error_rate": "1%"})
+
+def test_advice():
+    warn_without_failing("this is slow", UserWarning)
+
+def test_expected(refute_event):
+    with pytest.warns(DoubtfulResult):
+        slip(refute_event)
+
+@pytest.mark.filterwarnings("ignore:Objectives were not met")
+def test_ignored_by_message(sim):
+    serve(sim, 0.5)
+
+@pytest.mark.filterwarnings("ignore::UserWarning")
+def test_ignored_by_class(refute_event):
+    slip(refute_event)
+"""
+DOUBTFUL = {"check", "objective", "stream", "second_seed", "setup", "thread"}
+
+
+@pytest.mark.parametrize(
+    ("options", "failing"),
+    [
+        (["-W", "error::foundation_lab.testing.VacuousWait"], set()),
+        (["-o", "lab_strict=false"], set()),
+        (["--lab-strict"], DOUBTFUL),
+        (["-o", "lab_strict=true", "-W", "default", "--lab-virtual"], DOUBTFUL),
+        (["--lab-strict", "-W", "ignore:in setup", "-W", "ignore"], DOUBTFUL - {"setup"}),
+    ],
+)
+def test_only_strict_mode_fails_doubtful_tests(pytester, options, failing):
+    pytester.makepyfile(SUITE)
+    reports = run_pytest(pytester, *options).reprec.getreports("pytest_runtest_logreport")
+    failed = [each.head_line.removeprefix("test_doubtful_") for each in reports if each.failed]
+    assert sorted(failed) == sorted(failing)
+    assert len({each.nodeid for each in reports}) == SUITE.count("def test_")
+
+
+def test_an_invalid_setting_is_a_usage_error(pytester):
+    assert run_pytest(pytester, "-o", "lab_strict=maybe").ret == pytest.ExitCode.USAGE_ERROR
+
+
+@pytest.mark.parametrize("category", [UserWarning, RuntimeWarning])
+def test_a_plain_category_gains_the_base_class_only_if_a_filter_names_it(category):
+    assert doubtful(category) is category
+    with warnings.catch_warnings(action="error", category=DoubtfulResult):
+        assert set(doubtful(category).__bases__) == {DoubtfulResult, category}
+
+
+def test_warnings_from_workers_stay_doubts_and_keep_their_severity():
+    with warnings.catch_warnings(action="always"), collected() as forwarded:
+        warn_without_failing("a guess")
+        warn("a fact")
+    guess, fact = forwarded
+    with warnings.catch_warnings(record=True, action="error") as shown:
+        guess.give()
+    assert [each.category for each in shown] == [UserWarning]
+    warnings.simplefilter("error", DoubtfulResult)
+    with pytest.raises(DoubtfulResult):
+        fact.give()
