@@ -7,10 +7,10 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
 from foundation_lab._interface.suggestions import explains_keywords
-from foundation_lab.errors import warn, warn_without_failing
-from foundation_lab.output.ownership import APPLICATION_FOLDER, RUN_FOLDER, is_experiment, is_saved
+from foundation_lab.errors import warn
+from foundation_lab.output.ownership import is_experiment
 from foundation_lab.output.reservation import expanded
-from foundation_lab.recording.recording import Recording
+from foundation_lab.recording.inputs import load_first
 
 if TYPE_CHECKING:
     from foundation_lab.experiments.models.source import ModelFunction
@@ -48,14 +48,7 @@ def load(folder: str | Path, model: ModelFunction | None = None) -> Any:
         from foundation_lab.experiments.results import Results
 
         return Results.load(folder, model)
-    recording = Recording.load(folder)
-    for name in (APPLICATION_FOLDER, RUN_FOLDER.format(2)):
-        if is_saved(other := expanded(folder) / name):
-            warn_without_failing(
-                f"{folder} contains several recordings, but only the first model's was loaded. "
-                f"Load the others from its subfolders, as in lab.load({str(other)!r}).",
-                UserWarning,
-            )
+    recording = load_first(folder)
     if model is None:
         return recording
     from foundation_lab.experiments.models.source import repeatable, with_function

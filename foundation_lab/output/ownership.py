@@ -13,6 +13,7 @@ from typing import Any, Final, NamedTuple
 
 import msgspec
 
+from foundation_lab.output.file_names import escaped_file, plain_file
 from foundation_lab.telemetry import catalogue
 
 RUNS: Final = "runs.jsonl"
@@ -111,7 +112,7 @@ def _no_recording(folder: Path) -> str | None:
         manifest = msgspec.json.decode((folder / MANIFEST).read_bytes(), type=_Manifest)
     except (OSError, ValueError, RecursionError):  # includes msgspec's errors
         return "is not a recording, so it will not be replaced"
-    own = {f"{name}.parquet" for name in manifest.tables}
+    own = {file(name) for name in manifest.tables for file in (plain_file, escaped_file)}
     events = folder / "events"
     found = {entry.name for entry in events.iterdir()} if events.is_dir() else set()
     return _foreign_entry((f"events/{name}" for name in found - own), "part of the recording")

@@ -21,6 +21,7 @@ from functools import partial
 from pathlib import Path
 from typing import Final
 
+from foundation_lab.output.file_names import DEVICES_OF_WINDOWS
 from foundation_lab.output.ownership import Kind
 from foundation_lab.output.scratch import (
     SUFFIX,
@@ -50,9 +51,6 @@ _MAX_NAME_BYTES: Final = 80
 """File systems allow 255 bytes; this leaves room for suffixes, and for Windows' short paths."""
 
 _FORBIDDEN_ON_WINDOWS: Final = re.compile(r'[<>:"|?*\x00-\x1f]')
-_DEVICES_OF_WINDOWS: Final = re.compile(
-    r"(con|prn|aux|nul|(com|lpt)[1-9¹²³])(\..*)?", re.IGNORECASE
-)
 
 
 def expanded(path: str | os.PathLike[str]) -> Path:
@@ -177,7 +175,7 @@ def safe_name(text: str) -> str:
     letters = unicodedata.normalize("NFC", text).lstrip(".-") or "_"
     name = "".join(c if c in ".-" or unicodedata.category(c)[0] in "LMN" else "_" for c in letters)
     name = name.encode()[:_MAX_NAME_BYTES].decode(errors="ignore")
-    return f"_{name}" if "." in name and _DEVICES_OF_WINDOWS.fullmatch(name) else name
+    return f"_{name}" if "." in name and DEVICES_OF_WINDOWS.fullmatch(name) else name
 
 
 def require_valid_name(path: Path) -> None:
@@ -194,7 +192,7 @@ def require_valid_name(path: Path) -> None:
                 f"{path}: Windows does not allow {found[0]!r} in file names. Choose a different "
                 "path."
             )
-        if _DEVICES_OF_WINDOWS.fullmatch(name):
+        if DEVICES_OF_WINDOWS.fullmatch(name):
             raise OSError(
                 f"{path}: {name} is a reserved device name on Windows. Choose a different path."
             )

@@ -63,7 +63,7 @@ def load_first(folder: str | Path) -> Recording:
         if is_saved(other := expanded(folder) / name):
             warn_without_failing(
                 f"{folder} contains several recordings, but only the first model's was loaded. "
-                f"Load {whose} with lab.load({str(other)!r}).",
+                f"Load {whose} from its subfolders, as in lab.load({str(other)!r}).",
                 UserWarning,
             )
     return recording

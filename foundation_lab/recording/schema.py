@@ -26,6 +26,12 @@ STAMPS = ("sequence", "time", "node", "process", "correlation_id", "cause")
 CHECKPOINT_FORMAT: Final = 2
 """The `format_version` of a folder that is still growing. A finished one has `FORMAT_VERSION`."""
 
+ESCAPED_NAMES_FORMAT: Final = 3
+"""The `format_version` of any folder with a file that is not named after its event."""
+
+DECLARED_FORMAT: Final = 3
+"""The `format_version` of a recording with `Facts.failures`, which older versions would ignore."""
+
 INCOMPLETE: Final = "incomplete"
 """The status of a checkpoint: the process may have emitted later events, which were not saved."""
 
@@ -123,10 +129,11 @@ class Defect(msgspec.Struct, frozen=True):
 
 
 class Caution(msgspec.Struct, frozen=True):
-    """A sign that a model does not do what its author meant. Unlike a defect, it fails nothing.
+    """A sign that a run is not what its author meant. Unlike a defect, it fails nothing.
 
     Attributes:
-        kind: ``late_fault``, ``ineffective_fault``, ``real_sleep`` or ``unused_timeout``.
+        kind: ``late_fault``, ``ineffective_fault``, ``real_sleep``, ``unused_timeout``,
+            ``dropped_events`` or ``null_values``.
         text: What was found.
         advice: What to do about it.
     """
@@ -137,13 +144,25 @@ class Caution(msgspec.Struct, frozen=True):
 
     @property
     def is_about_a_fault(self) -> bool:
-        """Whether a fault went untested. The other kinds mean that latencies are too low."""
+        """Whether a fault went untested."""
         return self.kind.endswith("_fault")
+
+    @property
+    def _is_about_a_wait(self) -> bool:
+        """Whether a wait took no simulated time, so that latencies are too low."""
+        return self.kind in {"real_sleep", "unused_timeout"}
 
     @property
     def note(self) -> Note:
         """The caution as results show it."""
         return Note(self.text, self.advice)
+
+
+_UNDECLARED: Final = Caution(
+    "lost_declaration",
+    "aggregates have the recorded outcomes, and ignore `with_failures`",
+    "analyse the recording instead",
+)
 
 
 class LaterWork(msgspec.Struct, frozen=True):
@@ -188,6 +207,12 @@ class Estimate(msgspec.Struct, frozen=True):
 NO_STATUSES: Final = "no column with statuses"
 """Words of the note on a file that does not say which calls failed; stored recordings have them."""
 
+CLIENT_ERRORS: Final = "client errors such as 404"
+"""Words of the note on a file in which a call may have an error without having failed."""
+
+FAILED_CALLS: Final = "failed:"
+"""The beginning of the note that counts the failures of an import."""
+
 DOES_NOT_FIT: Final = "does not fit:"
 """The beginning of the notes that are `Facts.doubts`."""
 
@@ -206,6 +231,20 @@ class WholeRun(msgspec.Struct, frozen=True):
     kinds: tuple[str, ...] = ()
     unread_queues: tuple[str, ...] = ()
     has_clients: bool = False
+
+
+class DeclaredFailures(msgspec.Struct, frozen=True):
+    """The outcomes that `Recording.with_failures` declared.
+
+    Attributes:
+        decided: One bit for each event, by `sequence`: whether it ends work with such an outcome.
+        failed: Likewise, whether that work failed.
+        is_applied: False if the model function declares them itself, and so does in every rerun.
+    """
+
+    decided: bytes = b""
+    failed: bytes = b""
+    is_applied: bool = True
 
 
 class Facts(msgspec.Struct, frozen=True):
@@ -253,7 +292,8 @@ class Facts(msgspec.Struct, frozen=True):
             of version 0.6.0 and earlier.
         is_of_application: Whether `lab.record` took the events from a real application.
         objectives: The SLOs that were added in Python. Those of a scenario are in `scenario`.
-        cautions: The findings of the plausibility checks, at most one of each kind.
+        cautions: Implausible behaviour and lost data, at most one of each kind.
+        failures: The outcomes that the user declared, which replace the recorded ones.
     """
 
     name: str = "simulation"
@@ -291,6 +331,7 @@ class Facts(msgspec.Struct, frozen=True):
     is_of_application: bool = False
     cautions: tuple[Caution, ...] = ()
     objectives: tuple[Objective, ...] = ()
+    failures: DeclaredFailures | None = None
 
     @property
     def is_simulated(self) -> bool:
@@ -331,6 +372,8 @@ class Facts(msgspec.Struct, frozen=True):
             handovers=b"",
             entities=None,
             busy_ids=(),
+            failures=None,
+            cautions=self.cautions if self.failures is None else (*self.cautions, _UNDECLARED),
         )
 
     @property

@@ -59,7 +59,7 @@ def doubts_about(handler_id: str, pattern: EventName, fields: Iterable[str]) -> 
     try:
         matcher(pattern)
         _check_fields(catalogue.get(dotted(pattern)), fields)
-    except UnknownName:
+    except ValueError:
         return [Selection(f"Handler {handler_id!r}", dotted(pattern), optional=tuple(fields))]
     return []
 

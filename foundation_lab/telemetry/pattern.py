@@ -68,8 +68,8 @@ def valid_own_name(name: EventName) -> EventName:
     own = as_own_name(name)
     if own.__class__ is str and not is_own_name(own):
         raise ValueError(
-            f"{own!r} is not a valid event name. Use a dotted name such as 'shop.order.paid', and "
-            "put free text in a field."
+            f"{own!r} is not a valid event name. Use a short name such as 'shop.order.paid' or "
+            "'GET /orders', and put free text in a field."
         )
     return own
 
@@ -81,10 +81,30 @@ def _own_name(text: str) -> OwnName | None:
 
 def is_own_name(text: str) -> bool:
     """Return whether an application may give this name to an event."""
-    return text != NAMESPACE and _WORDS.fullmatch(text) is not None
+    return text != NAMESPACE and (_WORDS.fullmatch(text) is not None or is_free_form(text))
+
+
+def is_free_form(text: str) -> bool:
+    """Return whether a name is valid, but has spaces or punctuation, as OpenTelemetry's have.
+
+    >>> is_free_form("GET /orders/{id}"), is_free_form("shop.*"), is_free_form("Loading...")
+    (True, False, False)
+    """
+    if _WORDS.fullmatch(text.replace("*", "a")) or text.startswith(_PREFIX):
+        return False
+    is_short = len(without_span_ending(text)) <= _LONGEST_FREE_FORM
+    return is_short and text.isprintable() and all(map(str.strip, text.split(".")))
+
+
+def without_span_ending(name: str) -> str:
+    """Return the name of the span that would emit an event, or else the event's own name."""
+    return _SPAN_ENDING.sub("", name)
 
 
 _WORDS = re.compile(r"\w+|[\w-]+(\.[\w-]+)+")
+_SPAN_ENDING = re.compile(r"\.(start|stop|exception)$")
+_LONGEST_FREE_FORM = 1000
+"""Far longer than any route, and short enough to search for secrets while the application waits."""
 
 
 def dotted(name: EventName) -> str:
@@ -183,6 +203,11 @@ def matcher(pattern: EventName) -> Callable[[str], bool]:
     """
     matches = name_matcher(pattern)
     if not isinstance(pattern, OwnName | StoredName) and not any(map(matches, catalogue)):
+        if is_free_form(dotted(pattern)):
+            raise ValueError(
+                f"{pattern!r} is not a valid event pattern: a model's event names may contain "
+                "only letters, digits and underscores"
+            )
         _refuse_misspelt(dotted(pattern))
     return matches
 
@@ -203,7 +228,7 @@ def name_matcher(pattern: EventName) -> Callable[[str], bool]:
         return lambda name: name in reused or as_written(name) is not None
     if text.startswith(_PREFIX):
         _refuse_misspelt(text)
-    with_prefix = re.compile(_expression(_PREFIX + text)).fullmatch
+    with_prefix = re.compile(_translated(_PREFIX + text)).fullmatch
     if any(map(with_prefix, catalogue)):
         return lambda name: bool(with_prefix(name) or as_written(name))
     return lambda name: as_written(name) is not None
@@ -222,8 +247,8 @@ def _expression(pattern: str) -> str:
         raise ValueError(f"{pattern!r} is not a valid event pattern: it has an empty segment")
     if not is_own_name(pattern.replace("*", "a")) and pattern != NAMESPACE:
         raise ValueError(
-            f"{pattern!r} is not a valid event pattern: names may contain only letters, digits "
-            "and underscores"
+            f"{pattern!r} is not a valid event pattern: use a name such as 'shop.order.paid' or "
+            "'GET /orders', in which * matches any text"
         )
     return _translated(pattern)
 

@@ -128,8 +128,11 @@ def _take_group(
 def sort_fields(fields: Mapping[str, Any], numbers: dict[str, Any], labels: dict[str, Any]) -> None:
     """Add the fields that are numbers to `numbers`, and the others to `labels`."""
     for name, given in fields.items():
-        value = plain(given) if hasattr(given, "dtype") else given
-        is_number = isinstance(value, _NUMBERS) and value.__class__ is not bool
+        try:
+            value = plain(given) if hasattr(given, "dtype") else given
+            is_number = isinstance(value, _NUMBERS) and value.__class__ is not bool
+        except Exception:  # noqa: BLE001  (such as an unbound proxy, which the recorder reports)
+            value, is_number = given, False
         (numbers if is_number else labels)[name] = value
 
 
@@ -169,6 +172,12 @@ def _check_own_fields(name: str, numbers: dict[str, Any], labels: dict[str, Any]
     if not (_RESERVED.isdisjoint(numbers) and _RESERVED.isdisjoint(labels)):
         for key in (*numbers, *labels):
             check_field_name(name, key)
+    try:
+        "".join((*numbers, *labels)).encode()
+    except (TypeError, UnicodeError):
+        raise TypeError(
+            f"The field names of {name} must be valid strings, got {[*numbers, *labels]!a}."
+        ) from None
     for key, number in numbers.items():
         if number is not None and not hasattr(number, "__float__"):
             raise TypeError(

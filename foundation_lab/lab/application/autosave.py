@@ -109,7 +109,7 @@ class Autosave:
         application = self._application.recording
         with self._writing:
             error = self._write(application, recordings if self._models else [], is_final=True)
-        self._warn(error, "Use runs[0].save(...) to save the recording elsewhere.")
+        self._warn(error, "Use runs[0].save(...) or runs.application.save(...) to save elsewhere.")
 
     def can_save(self, frame: FrameType | None) -> bool:
         """Return whether `save` is safe while the calling thread is interrupted in `frame`."""
@@ -179,7 +179,9 @@ def _by_folder(
 ) -> dict[str, Recording]:
     """Return the recordings by subfolder, in the order in which they must be written."""
     # The first model takes over the main folder, so the application's events move out first.
-    recordings = {APPLICATION_FOLDER: application} if application else {}
+    recordings = {}
+    if application is not None and (len(application) or application.facts.cautions):
+        recordings[APPLICATION_FOLDER] = application
     for number, model in enumerate(models, start=1):
         if model is not None:
             recordings[RUN_FOLDER.format(number) if number > 1 else ""] = model

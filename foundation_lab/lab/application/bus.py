@@ -4,7 +4,11 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
+from foundation_lab.errors import warn_without_failing
 from foundation_lab.simulation.patching.originals import CLOCKS
+from foundation_lab.simulation.simpy_models.block import is_in_a_plain_model
+from foundation_lab.simulation.simpy_models.model_bus import is_cleaning_up
+from foundation_lab.simulation.simpy_models.run import NotRecorded
 from foundation_lab.telemetry.application.listeners import EMITTING, REAL_TIME_BUSES, receiver
 from foundation_lab.telemetry.application.ownership import Scope, scopes
 from foundation_lab.telemetry.application.real_time_bus import RealTimeBus
@@ -15,6 +19,9 @@ if TYPE_CHECKING:
     from foundation_lab.recording.recorder import Recorder
     from foundation_lab.simulation.engine import Simulation
     from foundation_lab.telemetry.bus import Telemetry
+    from foundation_lab.telemetry.context import Emitter
+    from foundation_lab.telemetry.event import Event
+    from foundation_lab.telemetry.record import AdHoc
 
 
 class ApplicationBus(RealTimeBus):
@@ -23,7 +30,7 @@ class ApplicationBus(RealTimeBus):
     Args:
         recorder: The recorder for the events.
         timekeeper: The simulation in whose virtual time the application runs, if any.
-        has_models: Returns whether SimPy models are being recorded instead of the application.
+        has_models: Returns whether the block has recorded a model.
 
     Attributes:
         virtual_times: The simulations to which the application has emitted under `virtual_time`.
@@ -37,7 +44,7 @@ class ApplicationBus(RealTimeBus):
         self._timekeeper = timekeeper
         read: Callable[[], float] = _real_time if timekeeper is None else lambda: timekeeper.now
         start = read()
-        super().__init__(lambda: read() - start, recorder)
+        super().__init__(lambda: read() - start, recorder, recorder.losses)
         self._outer_scopes = scopes("application")
         self._scope = Scope("application").__enter__()
 
@@ -52,14 +59,35 @@ class ApplicationBus(RealTimeBus):
             return False
         if simulation is not None and _is_in_a_block(simulation._clock):
             self.virtual_times.add(simulation._clock)
+        if self._is_from_a_plain_model():
+            return False
         if self._timekeeper is not None:
             return simulation is self._timekeeper.telemetry
-        if self._has_models():
-            return False
-        if simulation is None:
+        # A blocked run also takes the events of unrelated threads, in case it is waiting for them.
+        if simulation is None or simulation is not receiver():
             return True
         with EMITTING:  # a check holds this lock while it runs an unused simulation
             return not _is_in_virtual_time(simulation)
+
+    def __exit__(self, *_: object) -> None:
+        is_outermost = self._depth == 1
+        super().__exit__()
+        for message in self._losses.new_warnings() if is_outermost else ():
+            warn_without_failing(message, NotRecorded)
+
+    def _write(
+        self, emitter: Emitter, event: Event | AdHoc, cause: int | None
+    ) -> tuple[int, float, int]:
+        stamp = super()._write(emitter, event, cause)
+        self._sink.check_last(event.event_name)
+        return stamp
+
+    def _is_from_a_plain_model(self) -> bool:
+        # The processes of earlier models may emit when they are collected. That alone must not
+        # give a block of models an application.
+        return self._has_models() and (
+            is_in_a_plain_model() or (not self.sequence and is_cleaning_up())
+        )
 
     def _is_for_another_block(self) -> bool:
         """Return whether the caller works for a block that is neither in this one nor around it."""

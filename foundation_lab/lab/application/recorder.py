@@ -7,11 +7,10 @@ from threading import Thread
 from typing import TYPE_CHECKING
 
 from foundation_lab.recording.recorder import Recorder
-from foundation_lab.recording.storage.columns import Frozen
+from foundation_lab.telemetry.losses import Losses
 
 if TYPE_CHECKING:
     from foundation_lab.recording.storage.parts import MemoryPart
-    from foundation_lab.recording.storage.tables import Table, TypeMismatch
 
 
 class ApplicationRecorder(Recorder):
@@ -24,16 +23,14 @@ class ApplicationRecorder(Recorder):
     Args:
         row_limit: See `Recorder`.
         in_background: Whether to write in a thread. In virtual time, pausing is harmless.
-
-    Attributes:
-        problems: The first error message for each field, and for the disk.
     """
 
+    losses: Losses
     batch_size = 256  # packing a batch takes less than a millisecond
 
     def __init__(self, row_limit: int | None, *, in_background: bool) -> None:
         super().__init__(row_limit)
-        self.problems: dict[object, str] = {}
+        self.losses = Losses()
         self._in_background = in_background
         self._writer: Thread | None = None
         if row_limit is not None:  # import now, or the first write would be slow
@@ -48,18 +45,6 @@ class ApplicationRecorder(Recorder):
         """Wait for any write in progress. Any thread may call this."""
         if self._writer is not None:
             self._writer.join()
-
-    def _record_mismatch(
-        self, table: Table, mismatches: list[TypeMismatch], _sequence_of: object
-    ) -> None:
-        for field, _, value, _ in mismatches:
-            kind = "objects or collections" if isinstance(value, Frozen) else type(value).__name__
-            self.problems.setdefault(
-                (table.name, field),
-                f"Field {field!r} of {table.name} holds {table.columns[field].kind} values, so "
-                f"values of other types, such as {kind}, were recorded as null. Convert all "
-                "values to one type with float() or str().",
-            )
 
     def _spill(self) -> None:
         self.await_writer()
@@ -76,8 +61,8 @@ class ApplicationRecorder(Recorder):
         try:
             self.parts[number] = self._written(rows, number)
         except OSError as error:
-            self.problems.setdefault(
-                OSError,
+            self.row_limit = None
+            self.losses.warn_soon(
                 "Events stayed in memory despite row_limit, because they could not be written to "
                 f"disk: {error}",
             )

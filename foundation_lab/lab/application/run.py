@@ -7,10 +7,11 @@ from typing import TYPE_CHECKING
 
 from msgspec.structs import replace
 
-from foundation_lab.errors import doubtful, warn
+from foundation_lab.errors import doubtful, warn, warn_without_failing
 from foundation_lab.lab.application.bus import ApplicationBus, simulation_that_keeps_time
 from foundation_lab.lab.application.recorder import ApplicationRecorder
 from foundation_lab.lab.application.sampling import ApplicationObservation
+from foundation_lab.recording.lost_data import cautions_on
 from foundation_lab.recording.schema import Facts
 from foundation_lab.simulation.simpy_models.run import NotRecorded
 from foundation_lab.telemetry.application.listeners import REAL_TIME_BUSES
@@ -34,7 +35,7 @@ class ApplicationRun:
         warm_up: The number of seconds at the start to exclude from metrics.
         row_limit: The number of events to keep in memory.
         keep_fields: The fields whose values may appear on pages.
-        has_models: Returns whether SimPy models are being recorded instead.
+        has_models: Returns whether the block has recorded a model.
     """
 
     keep = "events"
@@ -78,7 +79,9 @@ class ApplicationRun:
 
         with self.telemetry:
             until = self.telemetry.now if self._until is None else self._until
-            return Recording.of(self.recorder, replace(self._facts, until=until))
+            self.recorder.flush()  # so that the cautions count every lost value
+            cautions = cautions_on(self.recorder.losses)
+            return Recording.of(self.recorder, replace(self._facts, until=until, cautions=cautions))
 
     def adopted(self, recording: Recording, sim: Simulation) -> Recording:
         """Attribute a simulation's recording to the application, if it only supplied time."""
@@ -103,16 +106,17 @@ class ApplicationRun:
             finally:
                 self.telemetry.seal()
 
-    def warn_of_losses(self) -> None:
-        """Warn if events or values are missing from the recording, or a handler has failed."""
-        if self.telemetry.rejected:
-            reasons = "\n".join(self.telemetry.problems)
-            warn(
-                f"Invalid events were not recorded ({self.telemetry.rejected}):\n{reasons}",
-                NotRecorded,
+    def warn_of_problems(self, *, may_fail: bool) -> None:
+        """Warn about the total of dropped events, idle metrics and failed handlers."""
+        losses = self.recorder.losses
+        if losses.dropped > len(losses.reasons):  # each reason has already warned once
+            reasons = "\n".join(losses.reasons)
+            warn_without_failing(
+                f"Invalid events were not recorded ({losses.dropped}):\n{reasons}", NotRecorded
             )
-        for problem in self.recorder.problems.values():
-            warn(problem, NotRecorded)
         self.observation.warn_of_missed_events()
+        warn_of_handler = warn if may_fail else warn_without_failing
         for handler in self.observation.failed_handlers():
-            warn(f"handler {handler.id!r} failed: {handler.last_error}", doubtful(RuntimeWarning))
+            warn_of_handler(
+                f"handler {handler.id!r} failed: {handler.last_error}", doubtful(RuntimeWarning)
+            )

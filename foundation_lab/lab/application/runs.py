@@ -5,14 +5,20 @@ from __future__ import annotations
 from contextlib import contextmanager, nullcontext
 from typing import TYPE_CHECKING, Any
 
+from foundation_lab.errors import warn_without_failing
 from foundation_lab.lab.application.run import ApplicationRun
 from foundation_lab.quantities import PositiveSeconds, converts_arguments
+from foundation_lab.recording.recorder import Recorder
+from foundation_lab.recording.schema import Facts
 from foundation_lab.simulation.simpy_models.block import Recordings, recorded_in
+from foundation_lab.simulation.simpy_models.run import NotRecorded
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Iterator
+    from collections.abc import Iterator
     from pathlib import Path
 
+    from foundation_lab.lab.application.autosave import Autosave
+    from foundation_lab.recording.recording import Recording
     from foundation_lab.simulation.simpy_models.run import Run
     from foundation_lab.telemetry.bus import Telemetry
     from foundation_lab.telemetry.metrics.metric import Metric
@@ -22,9 +28,14 @@ if TYPE_CHECKING:
 class Runs(Recordings):
     """The recordings from a `record` block: one per model, or else one for the application.
 
-    Inside the block, they are snapshots of the events so far. If there is only one, the sequence
-    can stand in for it, as in ``lab.percentiles(runs)`` or ``runs.summary()``.
+    Inside the block, they are snapshots of the events so far. If there is only one, and no separate
+    `application`, the sequence can stand in for it, as in ``lab.percentiles(runs)``.
     """
+
+    # Defaults on the class, because pickles of earlier releases lack these attributes.
+    _final_application: Recording | None = None
+    _autosave: Autosave | None = None
+    _began_as_application = False
 
     def __init__(
         self,
@@ -38,6 +49,28 @@ class Runs(Recordings):
         self._application: ApplicationRun | None = ApplicationRun(
             name, warm_up, row_limit, keep_fields=keep_fields, has_models=lambda: bool(self._runs)
         )
+
+    @property
+    def application(self) -> Recording:
+        """The recording of the events emitted outside any model; empty if there were none.
+
+        In a block without models, this is ``runs[0]``.
+
+        Examples:
+            >>> from foundation_lab import lab, telemetry
+            >>> with lab.record() as runs, telemetry.span("GET /forecast"):
+            ...     _ = lab.run("breaker_flapping", until=1)
+            >>> runs.application.counts
+            {'GET /forecast.start': 1, 'GET /forecast.stop': 1}
+        """
+        from foundation_lab.recording.recording import Recording  # noqa: PLC0415  (polars is heavy)
+
+        if (separate := self._separate_application()) is not None:
+            return separate
+        for recording in self:
+            if recording.facts.is_of_application:
+                return recording
+        return Recording.of(Recorder(), Facts(name="application", is_of_application=True))
 
     @property
     def telemetry(self) -> Telemetry:
@@ -72,28 +105,71 @@ class Runs(Recordings):
             return found
         return self._application.adopted(found, self._runs[index].sim)
 
+    def __repr__(self) -> str:
+        separate = self._separate_application()
+        return super().__repr__() + ("" if separate is None else f"\napplication: {separate!r}")
+
     if not TYPE_CHECKING:  # a type checker would then accept any attribute
 
         def __getattr__(self, name: str) -> object:
             if name.startswith("_") or hasattr(type(self), name):
                 return object.__getattribute__(self, name)
-            if len(self) != 1:
-                raise AttributeError(f"Cannot access {name!r}. {self._ambiguity()}")
+            if ambiguity := self._ambiguity():
+                raise AttributeError(f"Cannot access {name!r}. {ambiguity}")
             return getattr(self[0], name)
 
     def _only_recording(self) -> Any:
         """Return the recording that the block stands for; see `recording.inputs`."""
-        if len(self) != 1:
-            raise TypeError(self._ambiguity())
+        if ambiguity := self._ambiguity():
+            raise TypeError(ambiguity)
         return self[0]
 
-    def _ambiguity(self) -> str:
+    def _ambiguity(self) -> str | None:
+        """Return why the block cannot stand in for one recording, if it cannot."""
         if not self:
             return "The lab.record block recorded nothing. Run a model or emit events inside it."
+        if self._separate_application() is not None:
+            return (
+                "The lab.record block has both a model and application events. Select runs[0] for "
+                "the first model, or runs.application."
+            )
+        if len(self) == 1:
+            return None
         return (
             f"The lab.record block has {len(self)} recordings. Select one, such as runs[0], or "
             "analyse them side by side with lab.percentiles(dict(enumerate(runs)))."
         )
+
+    def _separate_application(self) -> Recording | None:
+        """Return the application's recording, if it has events and is not one of the items."""
+        application = self._application
+        if application is None:
+            return self._final_application
+        if not (self._runs and application.has_events):
+            return None
+        # The simulation that supplies virtual time has the same events, and may have no others.
+        clocks = (
+            place for place, run in enumerate(self._runs) if run.sim is application.timekeeper
+        )
+        is_an_item = any(self[place].facts.is_of_application for place in clocks)
+        return None if is_an_item else application.recording
+
+    def _add(self, run: Run) -> None:
+        if not self._runs:
+            self._began_as_application = self._has_events
+        super()._add(run)
+        if self._autosave is not None:
+            self._autosave.add_model(run)
+
+    def _warn_of_stray_event(self) -> None:
+        if self._is_of_a_model:  # a model function returns only the model's recording
+            super()._warn_of_stray_event()
+        elif not self._began_as_application:
+            warn_without_failing(
+                f"{self._stray_event!r} is in runs.application rather than runs[0], because no "
+                "SimPy model was running. If it belongs to the model, emit it from a process.",
+                NotRecorded,
+            )
 
     @contextmanager
     def _recording(self, out: Path | None) -> Iterator[None]:
@@ -106,10 +182,11 @@ class Runs(Recordings):
                 finally:
                     application.finish()
                     has_models = bool(self._runs)
+                    self._final_application = self._separate_application()
         finally:
-            self._application = None
-        if not has_models:
-            application.warn_of_losses()
+            self._application = self._autosave = None
+        if application.has_events or not has_models:
+            application.warn_of_problems(may_fail=not has_models)
 
     @contextmanager
     def _saving(self, out: Path, application: ApplicationRun) -> Iterator[None]:
@@ -120,7 +197,7 @@ class Runs(Recordings):
         except BaseException:
             application.finish()
             raise
-        self._runs = _ObservedRuns(autosave.add_model)
+        self._autosave = autosave
         with autosave:
             try:
                 yield
@@ -139,14 +216,3 @@ class Runs(Recordings):
                 "block."
             )
         return self._application
-
-
-class _ObservedRuns(list["Run"]):
-    """Reports each new model of a block, including those that a nested block has found."""
-
-    def __init__(self, on_append: Callable[[Run], None]) -> None:
-        self._on_append = on_append
-
-    def append(self, run: Run) -> None:
-        super().append(run)
-        self._on_append(run)

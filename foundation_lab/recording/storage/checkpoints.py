@@ -3,7 +3,7 @@
 Parquet files cannot be appended to, so an unfinished folder holds consecutive parts:
 
 ```
-manifest.json           format 2: as usual, but with a list of parts in place of the digest
+manifest.json           as usual, but with a list of parts in place of the digest
 checkpoint-parts/7/     spine.parquet and events/*.parquet as usual, and their tables.json
 ```
 
@@ -30,8 +30,13 @@ from foundation_lab.recording.schema import CHECKPOINT_FORMAT, Manifest, TableFa
 from foundation_lab.recording.storage.batches import ROWS, batches_of, written
 from foundation_lab.recording.storage.dtypes import SPINE
 from foundation_lab.recording.storage.forks import require_threads
-from foundation_lab.recording.storage.parquet_folder import read_manifest, versions, write_files
-from foundation_lab.recording.storage.parts import FolderPart, spine_path, table_path
+from foundation_lab.recording.storage.parquet_folder import (
+    format_of,
+    read_manifest,
+    versions,
+    write_files,
+)
+from foundation_lab.recording.storage.parts import FolderPart, new_table_paths, spine_path
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -82,7 +87,7 @@ class CheckpointFolder:
                 _write_part(recording, saved, folder)
                 parts[number] = new
             manifest = Manifest(
-                format_version=CHECKPOINT_FORMAT,
+                format_version=format_of(recording, CHECKPOINT_FORMAT),
                 digest="",
                 events=len(recording),
                 facts=recording.facts,
@@ -143,10 +148,10 @@ def _write_part(recording: Recording, saved: Counter[str], folder: Path) -> None
     (folder / "events").mkdir()
     spine = batches_of(parts, None, pl.Schema(SPINE), skip=saved.total())
     deque(written(spine, spine_path(folder)), maxlen=0)
-    for name in tables:
+    for name, path in new_table_paths(folder, tables).items():
         schema = next(part for part in reversed(parts) if name in part.tables).schema(name)
         rows = batches_of(parts, name, schema, skip=saved[name])
-        deque(written(rows, table_path(folder, name)), maxlen=0)
+        deque(written(rows, path), maxlen=0)
     (folder / TABLES).write_bytes(msgspec.json.encode(tables))
 
 
@@ -182,7 +187,7 @@ class _CopiedPart(FolderPart):
     def __init__(self, folder: Path) -> None:
         tables = msgspec.json.decode((folder / TABLES).read_bytes(), type=dict[str, TableFacts])
         super().__init__(folder, tables)
-        rows = {table_path(folder, name): facts.rows for name, facts in tables.items()}
+        rows = {self._paths[name]: facts.rows for name, facts in tables.items()}
         rows[spine_path(folder)] = sum(rows.values())
         self._files = {path: path.read_bytes() for path in rows}
         for path, expected in rows.items():

@@ -184,7 +184,7 @@ class Column:
             return value
         try:
             return Frozen(_TEXTS[self.kind](value))
-        except TYPE_ERRORS:
+        except Exception:  # noqa: BLE001  (the value's own methods may raise anything)
             return value
 
     def pad(self, count: int) -> None:

@@ -4,7 +4,8 @@
 manifest.json                 format version, digest, seed, scenario, package versions, row counts,
                               and the SHA-256 of each Parquet file
 spine.parquet                 one row per event
-events/<event name>.parquet   one row per event of this name, one column per field
+events/<event name>.parquet   one row per event of this name, one column per field;
+                              see `output.file_names` for names that a file cannot have
 ```
 
 `Integrity` checks that the files of a saved recording are unchanged and belong together.
@@ -26,13 +27,24 @@ import msgspec
 import polars as pl
 
 from foundation_lab.errors import InvalidRecording, too_deep
+from foundation_lab.output.file_names import escaped_file, has_escaped_files, plain_file
 from foundation_lab.output.ownership import MANIFEST, is_experiment
 from foundation_lab.output.scratch import remove_abandoned
-from foundation_lab.recording.schema import CHECKPOINT_FORMAT, FORMAT_VERSION, Manifest
+from foundation_lab.recording.schema import (
+    ESCAPED_NAMES_FORMAT,
+    FORMAT_VERSION,
+    Manifest,
+)
 from foundation_lab.recording.storage.batches import written
 from foundation_lab.recording.storage.dtypes import SPINE
 from foundation_lab.recording.storage.forks import require_threads
-from foundation_lab.recording.storage.parts import FolderPart, scan, spine_path, table_path
+from foundation_lab.recording.storage.parts import (
+    FolderPart,
+    new_table_paths,
+    scan,
+    spine_path,
+    table_path,
+)
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Generator, Iterable, Iterator
@@ -70,9 +82,9 @@ def write_files(recording: Recording, folder: Path) -> None:
     is_large_import = recording.facts.files and len(recording) >= WITH_THREAD
     with ExitStack() as files:
         (folder / "events").mkdir(parents=True)
-        stored = {}
+        stored, paths = {}, new_table_paths(folder, recording.tables)
         for name, batches in recording._stored().items():
-            path = spine_path(folder) if name is None else table_path(folder, name)
+            path = spine_path(folder) if name is None else paths[name]
             stored[name] = files.enter_context(closing(written(batches, path)))
             if is_large_import:
                 stored[name] = files.enter_context(closing(_one_ahead(stored[name])))
@@ -144,15 +156,15 @@ def read_manifest(folder: Path) -> Manifest:
         raise InvalidRecording(message)
     try:
         text = path.read_bytes().removeprefix(codecs.BOM_UTF8)  # some editors add it
-        require_version(path, text, CHECKPOINT_FORMAT)
+        require_version(path, text, ESCAPED_NAMES_FORMAT)
         manifest = msgspec.json.decode(text, type=Manifest)
     except RecursionError:
         raise InvalidRecording(f"{path} is not a valid manifest: {too_deep()}") from None
     except (msgspec.DecodeError, UnicodeDecodeError) as error:
         message = f"{path} is not a valid manifest ({error}). The file may be truncated."
         raise InvalidRecording(message) from error
-    for name in manifest.tables:
-        table_path(folder, name)
+    if manifest.format_version < ESCAPED_NAMES_FORMAT:
+        _require_plain_names(folder, manifest.tables)
     return manifest
 
 
@@ -164,6 +176,11 @@ def require_version(path: Path, text: bytes, newest: int) -> None:
             f"{path} has format_version {version}, but this release supports only versions up to "
             f"{newest}. Upgrade foundation-lab to read it."
         )
+
+
+def format_of(recording: Recording, usual: int) -> int:
+    """Return the lowest `format_version` for a recording, so that older releases can read it."""
+    return ESCAPED_NAMES_FORMAT if has_escaped_files(recording.tables) else usual
 
 
 def versions() -> dict[str, str]:
@@ -217,7 +234,7 @@ class _Version(msgspec.Struct):
 
 def _manifest_json(recording: Recording, folder: Path) -> bytes:
     manifest = Manifest(
-        format_version=FORMAT_VERSION,
+        format_version=format_of(recording, FORMAT_VERSION),
         digest=recording.digest,
         events=len(recording),
         facts=recording.facts,
@@ -229,6 +246,14 @@ def _manifest_json(recording: Recording, folder: Path) -> bytes:
         },
     )
     return msgspec.json.format(msgspec.json.encode(manifest), indent=2)
+
+
+def _require_plain_names(folder: Path, names: Iterable[str]) -> None:
+    for name in names:
+        if plain_file(name) is None:
+            raise InvalidRecording(
+                f"{folder} has a corrupt manifest: {name!r} is not a valid event name."
+            )
 
 
 def _version(package: str) -> str:
@@ -295,7 +320,8 @@ class Integrity:
             InvalidRecording: A file was changed, copied from another recording, or replaced by
                 another run.
         """
-        for path in (spine_path(self._folder), *(table_path(self._folder, n) for n in names)):
+        files = filter(None, (file(name) for name in names for file in (plain_file, escaped_file)))
+        for path in (spine_path(self._folder), *(self._folder / "events" / each for each in files)):
             if path in self._expected:
                 try:
                     self._check(path, verify)

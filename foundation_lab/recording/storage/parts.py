@@ -2,18 +2,19 @@
 
 from __future__ import annotations
 
+from functools import cached_property
 from types import MappingProxyType
 from typing import TYPE_CHECKING, Protocol
 
 import polars as pl
 
-from foundation_lab.errors import InvalidRecording
+from foundation_lab.output.file_names import escaped_file, plain_file, table_files
 from foundation_lab.recording.schema import STAMPS, TableFacts
 from foundation_lab.recording.storage.dtypes import KINDS
 from foundation_lab.recording.storage.forks import require_threads
 
 if TYPE_CHECKING:
-    from collections.abc import Mapping, Sequence
+    from collections.abc import Collection, Mapping, Sequence
     from pathlib import Path
 
     from foundation_lab.recording.recorder import Recorder
@@ -153,7 +154,7 @@ class FolderPart:
 
     def table(self, name: str) -> pl.LazyFrame:
         """Return the table of an event."""
-        rows = self._rows(table_path(self.folder, name))
+        rows = self._rows(self._paths[name])
         if dtypes := self.dtypes.get(name):
             stored = rows.collect_schema()
             return rows.cast({field: dtypes[field] for field in dtypes if field in stored})
@@ -162,6 +163,10 @@ class FolderPart:
     def frame(self, name: str, columns: Sequence[str] | None = None) -> pl.LazyFrame:
         """Return the table of an event with the columns of `Recording.frame`, or some of them."""
         return stamped(self.table(name), self.spine().filter(event=name), columns)
+
+    @cached_property
+    def _paths(self) -> dict[str, Path]:
+        return {name: table_path(self.folder, name) for name in self.tables}
 
     def _rows(self, path: Path) -> pl.LazyFrame:
         return scan(path)
@@ -190,8 +195,8 @@ def write_rows(part: Part, folder: Path) -> FolderPart:
     """Write the rows of a part to a new folder, and return them as they are there."""
     (folder / "events").mkdir(parents=True)
     part.spine().collect().write_parquet(spine_path(folder))
-    for name in part.tables:
-        part.table(name).collect().write_parquet(table_path(folder, name))
+    for name, path in new_table_paths(folder, part.tables).items():
+        part.table(name).collect().write_parquet(path)
     return FolderPart(folder, part.tables)
 
 
@@ -213,14 +218,12 @@ def spine_path(folder: Path) -> Path:
     return folder / "spine.parquet"
 
 
-def table_path(folder: Path, name: str) -> Path:
-    """Return the path of an event's table in a recording's folder.
+def new_table_paths(folder: Path, names: Collection[str]) -> dict[str, Path]:
+    """Return where to write each of the tables of a folder."""
+    return {name: folder / "events" / file for name, file in table_files(names).items()}
 
-    Raises:
-        InvalidRecording: The name would lead to a path outside of the folder.
-    """
-    if not name or name.startswith(".") or any(c in name for c in "/\\\0:"):
-        raise InvalidRecording(
-            f"{folder} has a corrupt manifest: {name!r} is not a valid event name."
-        )
-    return folder / "events" / f"{name}.parquet"
+
+def table_path(folder: Path, name: str) -> Path:
+    """Return where an event's table was written. Earlier releases escaped no names."""
+    escaped, plain = folder / "events" / escaped_file(name), plain_file(name)
+    return escaped if plain is None or escaped.is_file() else escaped.with_name(plain)

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from operator import attrgetter
 from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
@@ -11,7 +12,6 @@ from foundation_lab._core import accelerated
 from foundation_lab.errors import doubtful, warn_without_failing
 from foundation_lab.recording.storage.columns import (
     NO_CODE,
-    TYPE_ERRORS,
     Buffer,
     Codebook,
     Column,
@@ -23,9 +23,12 @@ from foundation_lab.recording.storage.columns import (
 from foundation_lab.recording.storage.large_integers import NumericField
 from foundation_lab.recording.storage.numbers import number_in, plain_duration
 from foundation_lab.telemetry.event import Event, call_part_of, field_values, fields_of, subject_of
+from foundation_lab.telemetry.losses import text_of
 from foundation_lab.telemetry.record import AdHoc
 
 if TYPE_CHECKING:
+    from collections.abc import Iterable
+
     from foundation_lab.telemetry.context import Context, Emitter
 
 
@@ -40,6 +43,33 @@ class TypeMismatch(NamedTuple):
     row: int
     value: Any
     why: str
+
+    @property
+    def shown(self) -> str:
+        """The `repr` of the value, or its type if that raises."""
+        try:
+            return repr(self.value)
+        except Exception:  # noqa: BLE001  (that may be why it does not fit)
+            return f"a value of type {type(self.value).__name__}"
+
+    def why_null(self, kind: str) -> str:
+        """Return why a column of some kind has a null instead, without quoting the value."""
+        cls = _storage_type(self.value)
+        if cls is not type(self.value):
+            return (
+                "has text that is not valid Unicode, which was recorded as null. Convert it with "
+                "ascii()."
+            )
+        if kind == "json":
+            return (
+                f"has a {cls.__name__} that cannot be stored as JSON, so it was recorded as null. "
+                "Emit a number or a string instead."
+            )
+        other = "objects or collections" if cls is Frozen else cls.__name__
+        return (
+            f"holds {kind} values, so values of other types, such as {other}, were recorded as "
+            "null. Convert all values to one type with float() or str()."
+        )
 
 
 class Table:
@@ -80,6 +110,7 @@ class Table:
         self.converted: set[str] = set()
         self._was_flushed = False
         self._emitted: set[str] = set()
+        self._seen_types: set[tuple[object, type]] = set()
         self._numeric: dict[str, NumericField] = {}
         self.begin(codebook)
         if cls is None:
@@ -145,6 +176,20 @@ class Table:
             values[place] = columns[place].freeze(values[place])
         self.pending += values or (None,)
 
+    def last_has_new_types(self) -> bool:
+        """Return whether the last pending event has a type that is new to one of its fields."""
+        if not self.pending:
+            return False
+        last = self.pending[-1]
+        fields: Iterable[tuple[object, Any]] = (
+            (last.measurements | last.metadata).items()
+            if self.cls is None
+            else enumerate(self.pending[-self.width :])
+        )
+        known = len(self._seen_types)
+        self._seen_types.update([(field, _storage_type(value)) for field, value in fields])
+        return len(self._seen_types) > known
+
     def flush(self) -> list[TypeMismatch]:
         """Pack the pending events; return the values that do not fit, which are stored as nulls."""
         batch = self.pending
@@ -165,12 +210,8 @@ class Table:
 
     def _add_typed(self, batch: list[Any]) -> list[TypeMismatch]:
         mismatches = []
-        for place, (name, column) in enumerate(self.columns.items()):
-            try:
-                column.extend(batch, place, self.width)
-            except TYPE_ERRORS:
-                for value in batch[place :: self.width]:
-                    mismatches += self._add_value(name, value)
+        for place, name in enumerate(self.columns):
+            mismatches += self._add_values(name, batch, place, self.width)
         return mismatches
 
     def _add_untyped(self, batch: list[AdHoc]) -> list[TypeMismatch]:
@@ -184,11 +225,7 @@ class Table:
             values = [row.get(name) for row in rows]
             if name in self._numeric:
                 self._make_room(name, values)
-            try:
-                self.columns[name].extend(values)
-            except TYPE_ERRORS:
-                for value in values:
-                    mismatches += self._add_value(name, value)
+            mismatches += self._add_values(name, values)
         return sorted(mismatches, key=attrgetter("row"))
 
     def _add_columns(self, batch: list[AdHoc]) -> None:
@@ -222,6 +259,19 @@ class Table:
                 doubtful(RuntimeWarning),
             )
 
+    def _add_values(
+        self, name: str, values: list[Any], place: int = 0, width: int = 1
+    ) -> list[TypeMismatch]:
+        """Add ``values[place::width]`` to a column, one by one if some do not fit."""
+        try:
+            self.columns[name].extend(values, place, width)
+        except MemoryError:
+            raise
+        except Exception:  # noqa: BLE001  (a value's own methods must not block the table)
+            self.columns[name].truncate(self.packed)
+            return [each for value in values[place::width] for each in self._add_value(name, value)]
+        return []
+
     def _add_value(self, name: str, value: Any) -> list[TypeMismatch]:
         column = self.columns[name]
         if isinstance(value, Frozen) and column.kind == "float":
@@ -229,9 +279,11 @@ class Table:
             value = value if number is None else number
         try:
             column.extend([value])
-        except TYPE_ERRORS as error:
+        except MemoryError:
+            raise
+        except Exception as error:  # noqa: BLE001  (the value's own methods may raise anything)
             column.skip()
-            return [TypeMismatch(name, len(column) - 1, value, str(error))]
+            return [TypeMismatch(name, len(column) - 1, value, text_of(error))]
         return []
 
 
@@ -251,6 +303,12 @@ def _as_untyped(event: Event | AdHoc) -> AdHoc:
     )
 
 
+def _storage_type(value: Any) -> type:
+    """Return a value's type, or `bytes` for a string that UTF-8 cannot encode."""
+    is_broken = isinstance(value, str) and not value.isascii() and _SURROGATE.search(value)
+    return bytes if is_broken else type(value)
+
+
 def _frozen(value: Any) -> Any:
     value = plain_duration(value)
     if isinstance(value, _SCALARS):
@@ -258,6 +316,7 @@ def _frozen(value: Any) -> Any:
     return Column(kind_of_value(value), Codebook(), optional=True).freeze(value)
 
 
+_SURROGATE = re.compile(r"[\ud800-\udfff]")
 _SCALARS = (str, int, float, type(None))
 _EXACT_SCALARS = frozenset({*_SCALARS, bool})
 

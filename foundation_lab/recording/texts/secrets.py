@@ -77,6 +77,11 @@ def without_secrets(text: str) -> str:
     return str(column_without_secrets(polars.Series([text], dtype=polars.String)).item())
 
 
+def has_secrets(text: str) -> bool:
+    """Return whether `without_secrets` would change a short text. This never uses polars."""
+    return _with_module_re(text) != text
+
+
 def may_have_secrets(texts: pl.Series) -> pl.Series:
     """Return, for each text, whether any of the patterns occurs in it."""
     return texts.str.contains(_ANY)

@@ -146,7 +146,7 @@ def warn_of_lost_waits(cautions: Iterable[Caution]) -> None:
     for caution in cautions:
         first.setdefault(caution.kind, caution)
     for caution in first.values():
-        if not caution.is_about_a_fault:
+        if caution._is_about_a_wait:
             warn_without_failing(str(caution.note), LostWait)
 
 

@@ -72,6 +72,17 @@ class Recordings(Sequence["Recording"]):
     def __repr__(self) -> str:
         return repr(list(self))
 
+    def _add(self, run: Run) -> None:
+        """Add a model, from its own thread. A nested block may have found it."""
+        self._runs.append(run)
+
+    def _warn_of_stray_event(self) -> None:
+        warn_without_failing(
+            f"{self._stray_event!r} was not recorded, because no SimPy model was running. "
+            "Call telemetry.emit and telemetry.span from inside a SimPy process.",
+            NotRecorded,
+        )
+
 
 _BLOCKS: Final[list[Recordings]] = []
 """The open blocks, the innermost last."""
@@ -122,11 +133,13 @@ def recorded_in(block: Recordings) -> Iterator[Recordings]:
                 doubtful(RuntimeWarning),
             )
         if block._stray_event is not None:
-            warn_without_failing(
-                f"{block._stray_event!r} was not recorded, because no SimPy model was running. "
-                "Call telemetry.emit and telemetry.span from inside a SimPy process.",
-                NotRecorded,
-            )
+            block._warn_of_stray_event()
+
+
+def is_in_a_plain_model() -> bool:
+    """Return whether the caller is a process or callback of a recorded ``simpy.Environment``."""
+    run = _RUNS.get(id(running_environment())) if _RUNS else None
+    return run is not None and run.sim is not run.env
 
 
 def _run_of(env: Any) -> Run | None:
@@ -144,7 +157,7 @@ def _run_of(env: Any) -> Run | None:
         _RUNS[id(env)] = run
         blocks[-1]._own_environments.append(id(env))
         for block in blocks:
-            block._runs.append(run)
+            block._add(run)
             if block._scope not in scopes("simpy"):
                 block._stranger = name_of(this_thread())
     return run

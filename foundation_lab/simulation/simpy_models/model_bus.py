@@ -11,11 +11,11 @@ from typing import TYPE_CHECKING, Any, Final
 
 import simpy
 
-from foundation_lab.recording.storage.columns import ColumnTypeError
 from foundation_lab.simulation.asyncio_loop.finalizers import is_closing_garbage, is_finalizing
 from foundation_lab.telemetry.bus import DISABLED, Telemetry
 from foundation_lab.telemetry.context import Main
 from foundation_lab.telemetry.event import Event
+from foundation_lab.telemetry.losses import Losses
 from foundation_lab.telemetry.pattern import valid_own_name
 
 if TYPE_CHECKING:
@@ -29,8 +29,6 @@ if TYPE_CHECKING:
 _RESUME: Final = simpy.Process._resume.__code__
 _STEP: Final = simpy.Environment.step.__code__
 """The SimPy methods that call a model's processes, and its callbacks."""
-
-_MOST_PROBLEMS: Final = 5
 
 
 def running_environment() -> Any:
@@ -65,7 +63,7 @@ class ModelBus(Telemetry):
     same call does nothing.
 
     Attributes:
-        problems: The first few reasons why events or values are missing from the recording.
+        losses: The events and values that are missing from the recording.
     """
 
     def __init__(self, run: Run) -> None:
@@ -74,7 +72,7 @@ class ModelBus(Telemetry):
         self._run = run
         self._recording_bus = run.sim.telemetry
         self._emitters: dict[Any, _Process] = {}
-        self.problems: dict[str, None] = {}
+        self.losses = run.sim.recorder.losses = Losses()
 
     @property
     def running(self) -> Emitter:
@@ -107,30 +105,25 @@ class ModelBus(Telemetry):
         cause: int | None = None,
     ) -> int:
         """Record an event at the model's current time."""
-        if self.sealed:
+        if self.sealed or not self._recording_bus.enabled:
             return DISABLED
         self._run.catch_up()
+        bus = self._recording_bus
         try:
             own = name if isinstance(name, Event) else valid_own_name(name)
-            return self._recording_bus.emit_as(emitter, own, measurements, metadata, cause)
-        except (TypeError, ValueError) as error:
-            self._note(f"An invalid event was not recorded: {error}")
-            return DISABLED
-
-    def check_types(self) -> None:
-        """Note any value that does not fit its column, which a snapshot would otherwise raise."""
-        try:
-            self._run.sim.recorder.flush()
-        except ColumnTypeError as error:
-            self._note(str(error))
+            emitter, event = bus._prepared(emitter, own, measurements, metadata, cause)
+            sequence = bus._stamp(emitter, event, cause)
+        except Exception as error:  # noqa: BLE001  (a field's own methods may raise anything)
+            self.losses.drop(name, error)
+            sequence = DISABLED
+        else:
+            self._run.sim.recorder.check_last(event.event_name)
+        self._run.warn_of_losses()
+        return sequence
 
     def _add(self, process: Any) -> _Process:
         emitter = self._emitters[process] = _Process(self._run.living[process][0])
         return emitter
-
-    def _note(self, problem: str) -> None:
-        if len(self.problems) < _MOST_PROBLEMS:
-            self.problems[problem] = None
 
 
 class _Process(Main):

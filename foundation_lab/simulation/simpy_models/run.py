@@ -379,7 +379,7 @@ class Run:
                     self._lost.add((watch, what))
                     watch.lost(what)
         if self._bus is not None:
-            self._bus.check_types()
+            self.sim.recorder.flush()  # so that the facts count every lost value
         recording = self.sim.recording
         if self.sim is not self.env:
             has_run = self._has_begun or self.env.now != self._start
@@ -421,8 +421,12 @@ class Run:
         self.sim.telemetry.span_ended = None
         if self._bus is not None:
             self._bus.seal()
-            for problem in self._bus.problems:
-                warn_without_failing(problem, NotRecorded)
+        self.warn_of_losses()
+
+    def warn_of_losses(self) -> None:
+        """Warn about the model's own events and values that were lost since the last call."""
+        for message in () if self._bus is None else self._bus.losses.new_warnings():
+            warn_without_failing(message, NotRecorded)
 
     def _facts(self) -> dict[str, Any]:
         """Return the fields of `Facts` that say what the events of the model do not."""

@@ -14,6 +14,7 @@ from foundation_lab.telemetry.application.listeners import EMITTING
 from foundation_lab.telemetry.bus import DISABLED, Telemetry
 from foundation_lab.telemetry.context import NO_CAUSE, UNRECORDED, Context, Main, StandIn
 from foundation_lab.telemetry.event import Event
+from foundation_lab.telemetry.losses import Losses
 from foundation_lab.telemetry.pattern import valid_own_name
 from foundation_lab.telemetry.real_threads import module_of, stack_of, this_thread
 from foundation_lab.telemetry.sink import slow_emitter
@@ -25,8 +26,6 @@ if TYPE_CHECKING:
     from foundation_lab.telemetry.pattern import EventName
     from foundation_lab.telemetry.record import AdHoc
     from foundation_lab.telemetry.sink import FastEmitter, Sink
-
-_MOST_PROBLEMS: Final = 5
 
 _HANDLE_LOG_RECORD: Final = logging.Handler.handle.__code__
 """The function that holds a logging handler's lock."""
@@ -49,19 +48,27 @@ class RealTimeBus(Telemetry):
     Args:
         now: Returns the seconds since the start.
         sink: Records every event.
-
-    Attributes:
-        rejected: The number of application events that were invalid and therefore not recorded.
-        problems: The first few reasons for rejection.
+        losses: Collects the invalid events.
     """
 
-    def __init__(self, now: Callable[[], float], sink: Sink | None) -> None:
+    def __init__(
+        self, now: Callable[[], float], sink: Sink | None, losses: Losses | None = None
+    ) -> None:
         super().__init__(_Clock(now), sink, None)
-        self.rejected = 0
-        self.problems: dict[str, None] = {}
+        self._losses = Losses() if losses is None else losses
         self._caller = Caller(self, _CurrentThread())
         self._depth = 0
         self._postponed: deque[tuple[Emitter, Event | AdHoc, int | None]] = deque()
+
+    @property
+    def rejected(self) -> int:
+        """The number of application events that were invalid and therefore not recorded."""
+        return self._losses.dropped
+
+    @property
+    def problems(self) -> dict[str, None]:
+        """The first few reasons for rejection."""
+        return self._losses.reasons
 
     @property
     def is_recorded(self) -> bool:
@@ -89,11 +96,9 @@ class RealTimeBus(Telemetry):
         try:
             own = name if isinstance(name, Event) else valid_own_name(name)
             emitter, event = self._prepared(emitter, own, measurements, metadata, cause)
-        except (TypeError, ValueError) as error:
-            with EMITTING:
-                self.rejected += 1
-                if len(self.problems) < _MOST_PROBLEMS:
-                    self.problems[str(error)] = None
+        except Exception as error:  # noqa: BLE001  (a field's own methods may raise anything)
+            with self:
+                self._losses.drop(name, error)
             return DISABLED
         return self._stamp(emitter, event, cause)
 
@@ -109,7 +114,7 @@ class RealTimeBus(Telemetry):
     def __exit__(self, *_: object) -> None:
         try:
             while self._depth == 1 and self._postponed:
-                super()._stamp(*self._postponed.popleft())
+                self._record(*self._postponed.popleft())
         finally:
             self._depth -= 1
             EMITTING.release()
@@ -125,12 +130,22 @@ class RealTimeBus(Telemetry):
             if not self._enabled:
                 return DISABLED
             if self._depth == 1:
-                return super()._stamp(emitter, event, cause)
+                return self._record(emitter, event, cause)
             cause = self._handling if cause is None else cause
             self._postponed.append((StandIn(emitter, emitter.context), event, cause))
             return DISABLED
         finally:
             self.__exit__()
+
+    def _record(self, emitter: Emitter, event: Event | AdHoc, cause: int | None) -> int:
+        sequence = self._sequence
+        try:
+            return super()._stamp(emitter, event, cause)
+        except Exception as error:  # a field's own methods may raise anything
+            if self._sequence != sequence:  # it was stored, so the error is a handler's
+                raise
+            self._losses.drop(event, error)
+            return DISABLED
 
     def _fast_emitter(self, cls: Callable[..., Event]) -> FastEmitter:
         return self._known.setdefault(cls, slow_emitter(self, cls))

@@ -217,17 +217,18 @@ def test_failing_batch_handler_is_reported_at_the_end(handler):
 
 @pytest.mark.parametrize(
     ("name", "fields"),
-    [("shop.paid", {"time": 3}), ("GET /cart", {}), (None, {}), ("shop.paid", {"cause": 7})],
+    [("shop.paid", {"time": 3}), ("cart..paid", {}), (None, {}), ("shop.paid", {"cause": 7})],
 )
-def test_invalid_event_is_reported_at_the_end(name, fields):
+def test_invalid_events_are_counted_at_the_end(name, fields):
     def record():
         with lab.record() as runs:
             results = [telemetry.emit(name, **fields) for _ in range(3)]
             results.append(telemetry.emit("shop.closed"))
         return runs, results
 
-    with pytest.warns(NotRecorded, match=r"\(3\)"):
+    with pytest.warns(NotRecorded) as warned:
         runs, results = record()
+    assert ["(3)" in str(each.message) for each in warned] == [False, True]
     assert (runs[0].counts, results) == ({"shop.closed": 1}, [-1, -1, -1, 0])
 
 
@@ -278,14 +279,14 @@ def test_forked_child_records_nothing():
     assert os.waitpid(child, 0)[1] == 0
 
 
-def test_model_is_recorded_instead_of_the_application():
+def test_model_replaces_the_application_among_the_items():
     def customer(env):
         yield env.timeout(3)
         sequences.append(telemetry.emit("shop.paid"))
 
     sequences = []
     with lab.record(row_limit=1) as runs:
-        telemetry.emit("shop.opened", time=8)
+        telemetry.emit("shop.opened")
         env = simpy.Environment()
         env.process(customer(env))
         env.run()

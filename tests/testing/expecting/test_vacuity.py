@@ -480,8 +480,8 @@ def test_a_predicate_that_returns_a_coroutine_is_refused(
     ("name", "words"),
     [
         (Event, "Event is not a concrete event class"),
-        ("kit.pi ng", "'kit.pi ng' is not a valid event pattern"),
-        ("kit-ping", "only letters, digits and underscores"),
+        ("kit..ping", "'kit..ping' is not a valid event pattern"),
+        ("kit\nping", "not a valid event pattern"),
     ],
 )
 def test_an_impossible_event_name_is_refused(sim: Simulation, name: Any, words: str) -> None:

@@ -1,0 +1,188 @@
+"""Unusual names are recorded, and anything that is lost is disclosed at once."""
+
+import json
+import re
+from contextlib import suppress
+from functools import reduce
+
+import pytest
+import simpy
+
+from foundation_lab import Counter, Simulation, lab, telemetry
+from foundation_lab.lab.application import autosave, termination
+from foundation_lab.recording.storage import table_names
+from foundation_lab.recording.storage.columns import ColumnTypeError
+from foundation_lab.simulation.simpy_models.run import NotRecorded
+
+pytestmark = pytest.mark.filterwarnings("ignore:.*recording is incomplete")
+
+ROUTE = "GET /orders/{id}"
+
+
+@pytest.fixture
+def checkpoint(monkeypatch, tmp_path):
+    """Saves the open block, and returns what a crash would leave."""
+
+    def save():
+        termination._SAVERS[-1].checkpoint()
+        return lab.load(tmp_path)
+
+    monkeypatch.setattr(autosave, "INTERVAL", 1e5)
+    return save
+
+
+class Unprintable(Exception):
+    def __repr__(self):
+        raise RuntimeError
+
+    __str__ = __repr__
+
+
+class Unbound:
+    def __getattr__(self, name):
+        raise RuntimeError
+
+
+def format_of(folder):
+    return json.loads((folder / "manifest.json").read_bytes())["format_version"]
+
+
+def kinds(run):
+    return [each.kind for each in run.facts.cautions]
+
+
+@pytest.mark.parametrize(
+    ("names", "formats"),
+    [
+        (["Shop.Paid", "größe", "x" * 120], [2, 1]),
+        ([ROUTE, "GET /orders/<id>", "/a/b", 'C:\\a|"b"?', "GET /*"], [3, 3]),
+        (["shop.paid", "shop.Paid"], [3, 3]),
+        (["aux.started"], [3, 3]),
+        (["é" * 124, "x" * 325, "x" * 326], [3, 3]),
+    ],
+    ids=["plain", "routes", "case", "device", "long"],
+)
+def test_names_get_portable_files(names, formats, checkpoint, tmp_path):
+    with lab.record(out=tmp_path, row_limit=2) as runs:
+        for number, name in enumerate(names):
+            telemetry.emit(name, number=number)
+            growing = checkpoint()
+        first_format = format_of(tmp_path)
+    assert [first_format, format_of(tmp_path)] == formats
+    for run in (runs[0], growing, lab.load(tmp_path)):
+        assert run.wide().select("number", "event").rows() == list(enumerate(names))
+    files = {file.name.lower() for file in (tmp_path / "events").iterdir()}
+    assert len(files) == len(names)
+    assert all(re.fullmatch(r"(?!aux\.)[\w.~]+", file) for file in files)
+    runs[0].save(tmp_path, force=True)
+
+
+def test_routes_are_streams_like_any_other(wall):
+    handled = []
+    with lab.record() as runs:
+        runs.telemetry.attach("ends", f"{ROUTE}.stop", handled.append)
+        for number in range(4):
+            with telemetry.span(ROUTE, outcome="ok" if number else "error"):
+                wall.now += 1
+            with telemetry.span("GET /*"):
+                wall.now += 2
+    run = runs[0].with_objectives(at_most={f"{ROUTE}.error_rate": "1%"})
+    rows = lab.percentiles(run).frame.select("stream", "count", "error_rate", "p50").rows()
+    assert sorted(rows) == [("GET /*", 4, 0, 2), (ROUTE, 4, 0.25, 1)]
+    assert run.frame("objectives")["verdict"].to_list() == ["missed"]
+    assert (
+        run.series(Counter("n_total", f"{ROUTE}.stop"), every=1)["value"][-1] == len(handled) == 4
+    )
+
+
+def test_check_waits_for_a_route(assert_event):
+    with assert_event(f"{ROUTE}.stop", status=200), telemetry.span(ROUTE, status=200):
+        pass
+
+
+@pytest.mark.parametrize(
+    ("name", "fields"),
+    [
+        ("a\udc80", {}),
+        ("two\nlines", {}),
+        ("GET /" + "x" * 996, {}),
+        ("GET /pay?key=hunter2", {}),
+        ("job", {"metadata": {1: 2}}),
+        ("job", {"\udc80": 1}),
+        ("job", {"measurements": {"size": "hunter2"}}),
+        ("job", {"measurements": {"size": Unprintable()}}),
+    ],
+    ids=range(8),
+)
+def test_dropped_event_warns_at_once_and_is_in_every_checkpoint(name, fields, checkpoint, tmp_path):
+    with lab.record(out=tmp_path):
+        with pytest.warns(NotRecorded):
+            assert telemetry.emit(name, **fields) == -1
+        telemetry.emit("job", duration=1)
+        growing = checkpoint()
+    for run in (growing, lab.load(tmp_path)):
+        assert (run.counts, kinds(run)) == ({"job": 1}, ["dropped_events"])
+    assert b"hunter2" not in (tmp_path / "manifest.json").read_bytes()
+
+
+@pytest.mark.parametrize(
+    ("usual", "odd"),
+    [
+        (1, lambda: "one"),
+        ("é", lambda: "\udc80"),
+        ("a", Unprintable),
+        ([], Unprintable),
+        ([], Unbound),
+        ([], lambda: reduce(lambda inner, _: [inner], range(200_000), [])),
+    ],
+)
+def test_null_warns_at_once_and_is_in_every_checkpoint(usual, odd, checkpoint, tmp_path):
+    with lab.record(out=tmp_path):
+        telemetry.emit("job", value=usual)
+        with pytest.warns(NotRecorded):
+            telemetry.emit("job", value=odd())
+        telemetry.emit("job", value=odd())
+        telemetry.emit("job", value=usual)
+        run = checkpoint()
+    assert run.frame("job")["value"].is_null().to_list() == [False, True, True, False]
+    assert [(each.kind, each.text[0]) for each in run.facts.cautions] == [("null_values", "2")]
+
+
+def test_span_ends_with_an_unprintable_exception():
+    with lab.record() as runs, suppress(Unprintable), telemetry.span("job"):
+        raise Unprintable
+    assert runs[0].work("job")["error"].to_list() == ["Unprintable"]
+
+
+@pytest.mark.filterwarnings("ignore:.*not recorded")
+@pytest.mark.parametrize(("limit", "most"), [("MOST_FREE_FORM", 2), ("MOST_TABLES", 4)])
+def test_ids_in_names_cannot_create_unlimited_tables(limit, most, monkeypatch):
+    monkeypatch.setattr(table_names, limit, most)
+    with lab.record() as runs:
+        for number in (1, 2, 3, 1):
+            with telemetry.span(f"GET /{number}"):
+                pass
+    assert list(runs[0].counts.values()) == [2, 2, 1, 1]
+    assert runs[0].facts.cautions[0].note in lab.percentiles(runs).cautions[0]
+
+
+def test_plain_model_discloses_its_losses_in_the_same_way():
+    def customer(env):
+        yield env.timeout(1)
+        telemetry.emit(ROUTE, size=1)
+        for fields in ({"time": 1}, {"size": "big"}):
+            with pytest.warns(NotRecorded):
+                telemetry.emit(ROUTE, **fields)
+
+    with lab.record() as runs:
+        env = simpy.Environment()
+        env.run(env.process(customer(env)))
+    assert runs[0].frame(ROUTE)["size"].to_list() == [1, None]
+    assert kinds(runs[0]) == ["dropped_events", "null_values"]
+
+
+def test_simulation_still_raises_for_an_odd_value():
+    sim = Simulation()
+    sim.telemetry.emit("shop.paid", cart=Unprintable())
+    with pytest.raises(ColumnTypeError, match="Unprintable"):
+        sim.recorder.flush()
