@@ -16,6 +16,8 @@ from foundation_lab.testing.following.run_until import (
     DONE,
     Ending,
     advance,
+    in_the_process,
+    is_a_coroutine_process,
     is_of_a_suite,
     is_on_the_clock,
     is_running,
@@ -287,6 +289,8 @@ class Expectation(Listener):
             sim.run(until=sim.now + passed)
 
     async def _leave_async(self) -> None:
+        if not self._waited and is_a_coroutine_process(self._sim):
+            await in_the_process(self.wait())
         if self._waited:
             return
         ending = DONE

@@ -6,6 +6,7 @@ import math
 import sys
 from collections import Counter
 from dis import get_instructions
+from types import CoroutineType, coroutine
 from typing import TYPE_CHECKING, Any, Literal, NamedTuple
 
 from simpy.core import EmptySchedule, StopSimulation
@@ -21,7 +22,7 @@ from foundation_lab.testing.following.instant_hooks import Window
 from foundation_lab.testing.wall_clock import Watch, describe_stack
 
 if TYPE_CHECKING:
-    from collections.abc import Callable
+    from collections.abc import Callable, Generator
 
     from foundation_lab.simulation.engine import Simulation
 
@@ -191,6 +192,17 @@ def running_loop() -> Any:
     """Return the event loop in which the caller runs, or ``None``."""
     asyncio: Any = sys.modules.get("asyncio")
     return None if asyncio is None else asyncio._get_running_loop()
+
+
+def is_a_coroutine_process(sim: Simulation) -> bool:
+    """Return whether the caller was started by ``sim.process(coroutine())``, and so has no task."""
+    return isinstance(getattr(sim.active_process, "generator", None), CoroutineType)
+
+
+@coroutine
+def in_the_process(steps: Generator[Any, Any, None]) -> Generator[Any, Any, None]:
+    """Let such a coroutine await the steps of a process."""
+    yield from steps
 
 
 def is_on_the_clock(loop: Any, sim: Simulation) -> bool:

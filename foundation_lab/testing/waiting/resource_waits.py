@@ -224,7 +224,9 @@ def _polled_metric(
     reports = MetricReports(sim, metric if isinstance(metric, str) else "")
 
     def value() -> float | None:
-        return metrics_of(sim).get(metric, reports.value()) if isinstance(metric, str) else metric()
+        if isinstance(metric, str):
+            return metrics_of(sim, metric).get(metric, reports.value())
+        return metric()
 
     def reached() -> tuple[float] | None:
         now = value()

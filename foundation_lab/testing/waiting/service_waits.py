@@ -411,10 +411,11 @@ def last_health(sim: Simulation, service: Service) -> Health:
     return Health(said[-1]) if said else service.health()
 
 
-def metrics_of(sim: Simulation) -> dict[str, float]:
-    """Return the present metrics of all services by ``service.metric``."""
+def metrics_of(sim: Simulation, wanted: str | None = None) -> dict[str, float]:
+    """Return the metrics by ``service.metric``, of all services or of a `wanted` metric's."""
     return {
         f"{service.name}.{key}": value
         for service in of_class(sim, Service)
+        if wanted is None or wanted.startswith(f"{service.name}.")
         for key, value in service.metrics().items()
     }

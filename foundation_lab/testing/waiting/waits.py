@@ -62,7 +62,8 @@ def wait_for(
         sim: The simulation.
         predicate: A cheap function without arguments or side effects. A wait in the main program
             calls it immediately and after every step. A wait in a process or coroutine calls it at
-            the end of every instant.
+            the end of every instant. If it reads the clock, it is also polled 1,000 times until the
+            timeout, or for a week if that is infinite.
         within: Timeout in virtual seconds, or a string such as ``"500ms"``.
         timeout: Another name for `within`. A number of 1,000 or more gives a warning, because it
             was probably meant as milliseconds.
