@@ -10,10 +10,12 @@ import gc
 import logging
 import sys
 import threading
+from collections import Counter
 from concurrent.futures import Future
 from contextlib import contextmanager
 from traceback import format_exception_only, walk_tb
 from typing import TYPE_CHECKING, Any, Final
+from weakref import WeakKeyDictionary
 
 from foundation_lab._user_code.own_code import is_installed_file
 from foundation_lab.simulation.patching.patches import replaced_below_mocks
@@ -26,6 +28,9 @@ if TYPE_CHECKING:
 MOST: Final = 5
 """The number of different exceptions that a failure message lists, the earliest first."""
 
+_GET_RESULT: Final = "_Future__get_result"
+"""The last step of `Future.result`. It never waits, so its wrapper is in no report of a hang."""
+
 _COLLECTED: Final[list[dict[str, str]]] = []
 """For each open `collecting` block, who has raised each exception, by its description."""
 
@@ -34,19 +39,23 @@ _COLLECTED: Final[list[dict[str, str]]] = []
 def collecting() -> Iterator[None]:
     """Note the exceptions of threads, of pools' jobs and of dropped tasks during the block."""
     outer_hook, set_exception = threading.excepthook, Future.set_exception
-    collected: dict[str, str] = {}
+    get_result = vars(Future)[_GET_RESULT]
+    collected = _Crashes()
+    note = collected.note
 
-    def note(who: str, error: object) -> None:
-        # Only text is kept: an exception would keep its frames, and all that they hold, alive.
-        if isinstance(error, Exception) and len(collected) < MOST:
-            collected.setdefault(_described(error), who)
+    def hand_over(future: Any) -> Any:
+        collected.forget(future)
+        try:
+            return get_result(future)
+        finally:
+            del future  # the exception's traceback would refer to it, in a cycle
 
     def excepthook(args: Any) -> None:
         note(f"the thread {getattr(args.thread, 'name', None)!r}", args.exc_value)
         outer_hook(args)
 
     def fail(future: Any, exception: BaseException | None) -> None:
-        note(f"a job in the thread {threading.current_thread().name!r}", exception)
+        note(f"a job in the thread {threading.current_thread().name!r}", exception, future)
         set_exception(future, exception)
 
     def see_log(record: logging.LogRecord) -> bool:
@@ -56,10 +65,14 @@ def collecting() -> Iterator[None]:
 
     log = logging.getLogger("asyncio")
     log.addFilter(see_log)
-    _COLLECTED.append(collected)
+    _COLLECTED.append(collected.raisers)
     try:
         with replaced_below_mocks(
-            [(threading, "excepthook", excepthook), (Future, "set_exception", fail)]
+            [
+                (threading, "excepthook", excepthook),
+                (Future, "set_exception", fail),
+                (Future, _GET_RESULT, hand_over),
+            ]
         ):
             yield
     finally:
@@ -79,6 +92,30 @@ def describe_crashes(sim: Simulation) -> list[str]:
         who = f"the task {future.get_name()!r}" if hasattr(future, "get_name") else "a future"
         crashes.setdefault(_described(future._exception), who)
     return [f"{who} raised {error}" for error, who in crashes.items()][:MOST]
+
+
+class _Crashes:
+    """The exceptions of one block, as text: an exception would keep its frames alive."""
+
+    def __init__(self) -> None:
+        self.raisers: dict[str, str] = {}
+        self._unseen: Counter[str] = Counter()
+        self._of_futures: WeakKeyDictionary[Future[Any], str] = WeakKeyDictionary()
+
+    def note(self, who: str, error: object, future: Future[Any] | None = None) -> None:
+        if isinstance(error, Exception) and len(self.raisers) < MOST:
+            text = _described(error)
+            self.raisers.setdefault(text, who)
+            self._unseen[text] += 1
+            if future is not None:
+                self._of_futures[future] = text
+
+    def forget(self, future: Future[Any]) -> None:
+        """Drop an exception that `result()` raises: its caller handles it, or crashes in turn."""
+        if (text := self._of_futures.pop(future, None)) is not None:
+            self._unseen[text] -= 1
+            if not self._unseen[text]:
+                self.raisers.pop(text, None)
 
 
 def _failed_futures(sim: Simulation) -> list[Any]:

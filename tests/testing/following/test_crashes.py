@@ -93,6 +93,18 @@ def test_exception_that_a_task_has_handed_over_is_not_named(virtual_time, wait_f
     assert "KeyError" not in str(failure.value)
 
 
+@pytest.mark.parametrize(("jobs", "is_named"), [(1, False), (2, True)])
+def test_exception_that_a_job_has_handed_over_is_not_named(virtual_time, wait_for, jobs, is_named):
+    with ThreadPoolExecutor(1) as pool:
+        futures = [pool.submit(pay) for _ in range(jobs)]
+    for _ in range(2):
+        with pytest.raises(KeyError):
+            futures[0].result()
+    with pytest.raises(AssertionError) as failure:
+        wait_for(bool)
+    assert ("KeyError" in str(failure.value)) is is_named
+
+
 def test_collecting_leaves_the_standard_library_as_it_was():
     def hooks():
         return threading.excepthook, Future.set_exception, [*logging.getLogger("asyncio").filters]
