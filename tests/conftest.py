@@ -111,6 +111,15 @@ def clocks_start_at_the_present() -> None:
 
 
 @pytest.fixture(autouse=True)
+def stopped_threads_are_forgotten() -> None:
+    """Keep the threads that earlier tests have leaked out of warnings and reports."""
+    if scheduler := sys.modules.get("foundation_lab.virtual_runtime.threads.scheduler"):
+        scheduler.ENDED.clear()
+        scheduler.leftovers.LEFTOVERS.clear()
+        scheduler.leftovers.RESTARTED.clear()
+
+
+@pytest.fixture(autouse=True)
 def random_is_unseeded() -> None:
     """Forget that an earlier test called `random.seed`, which simulations would respect."""
     if streams := sys.modules.get("foundation_lab.simulation.streams"):

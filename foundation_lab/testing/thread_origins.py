@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import sys
 import threading
 from contextlib import contextmanager
 from typing import TYPE_CHECKING, Final
@@ -12,6 +13,7 @@ if TYPE_CHECKING:
 
     from foundation_lab.simulation.engine import Simulation
     from foundation_lab.testing.plugin.virtual_session import VirtualSession
+    from foundation_lab.virtual_runtime.threads.leftovers import Leftover
 
 _TESTS: Final[WeakKeyDictionary[threading.Thread, str | None]] = WeakKeyDictionary()
 """For each known thread, the test function that left it behind; ``None`` for all other threads."""
@@ -34,6 +36,14 @@ def begin_test(requested: Iterable[str] = ()) -> None:
     _OLDER[:] = [set(threading.enumerate())]
     _REQUESTED.clear()
     _REQUESTED.update(requested)
+    for leftover in leftovers():
+        leftover.forget_jobs()
+
+
+def leftovers() -> list[Leftover]:
+    """Return the records of stopped and paused threads, without importing virtual time."""
+    module = sys.modules.get("foundation_lab.virtual_runtime.threads.leftovers")
+    return list(getattr(module, "LEFTOVERS", ()))
 
 
 @contextmanager

@@ -6,5 +6,7 @@
 - `real_time`: timestamps their events in real time.
 - `preexisting_threads`: keeps a test of a real application off the suite's virtual clock.
 - `missed_events`: the reasons why a passing check may have missed events.
+- `stopped_threads`: whether a check depends on a thread that ended with an earlier test.
+- `clock_polling`: rechecks a condition that time alone can make true.
 - `crashes`: collects exceptions from background work.
 """

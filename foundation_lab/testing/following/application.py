@@ -24,6 +24,7 @@ from foundation_lab.simulation.kernel.instant_hooks import next_instant
 from foundation_lab.telemetry.application import receiving
 from foundation_lab.testing import thread_origins
 from foundation_lab.testing.configuration import DEFAULT_WITHIN, current
+from foundation_lab.testing.following import stopped_threads
 from foundation_lab.testing.following.missed_events import Doubt, Evidence
 from foundation_lab.testing.following.preexisting_threads import may_serve_the_test
 from foundation_lab.testing.following.real_time import (
@@ -108,6 +109,11 @@ class Application:
 
     def end_block(self) -> None:
         """Note what the action has started; call it before the simulation runs."""
+        if is_of_a_suite(self._sim):
+            from foundation_lab.virtual_runtime.threads.locks import VirtualLock  # noqa: PLC0415  (heavy)
+
+            if VirtualLock.scheduler is not None:
+                VirtualLock.scheduler.resume_loops()
         now = self._simulated_now()
         self._block_has_simulated = self._sim._runs != self._runs
         self._simulated = min(self._simulated, now, key=list(Simulated).index)
@@ -165,7 +171,11 @@ class Application:
                 f"the thread {names[0]!r} is waiting on the suite's shared clock, which is paused "
                 "during tests that use 'sim' or 'virtual_time'. Remove that fixture from the test."
             )
-        return None
+        return self.doubt_about_stopped_threads(self.wanted)
+
+    def doubt_about_stopped_threads(self, wanted: Sequence[Wanted]) -> Doubt | None:
+        """Return a doubt if a thread that an earlier test left behind might have emitted events."""
+        return stopped_threads.doubt(wanted, is_simulated=self.is_simulated)
 
     def doubt_of_a_failure(self, *, blocks_its_loop: bool) -> Doubt | None:
         """Return a doubt that may explain a failure, unless the `ending` has the same facts."""

@@ -25,7 +25,7 @@ from foundation_lab.testing.monitoring.message_history import Traffic, message_h
 from foundation_lab.testing.monitoring.properties import as_property
 from foundation_lab.testing.past_events import now_in_test, timed_in_test
 from foundation_lab.testing.recorded_enums import RecordedEnums
-from foundation_lab.testing.vacuity.activity import Period, why_too_early
+from foundation_lab.testing.vacuity.activity import Period, warn_of_stopped_threads, why_too_early
 from foundation_lab.testing.vacuity.subject import Subject
 from foundation_lab.testing.vacuity.vacuous import warn, warn_of
 
@@ -206,7 +206,8 @@ class Monitor:
             idle = self._period.why_idle() if self._period else None
             subject = Subject(self._sim, self._since)
             for machine in self._machines:  # it may never be detached
-                machine.guard(subject, idle)
+                if not machine.guard(subject, idle):
+                    warn_of_stopped_threads(f"'{machine}'", self._sim, machine.absent())
 
     def conclude(self) -> None:
         """Detach at the end of a test, and check the verdicts that the test has not read.
@@ -469,7 +470,8 @@ def judge(
     holding = [one for one, verdict in zip(machines, verdicts, strict=True) if verdict.holds]
     idle = why_too_early(recording)
     for machine in holding:
-        machine.guard(subject, idle)
+        if not machine.guard(subject, idle):
+            warn_of_stopped_threads(f"'{machine}'", recording, machine.absent())
     judgement = Judgement(
         verdicts, facts.seed, lambda: about, lambda: Traffic.of_recording(recording)
     )

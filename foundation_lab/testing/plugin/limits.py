@@ -13,10 +13,13 @@ from traceback import walk_tb
 from types import CodeType, FunctionType
 from typing import Final
 
+from foundation_lab.formatting import first_few
 from foundation_lab.simulation.asyncio_loop.limits import MET, Limit
 from foundation_lab.simulation.asyncio_loop.tasks import ASYNCIO, OURS
 from foundation_lab.simulation.patching.originals import TOOLS
-from foundation_lab.virtual_runtime.threads.scheduler import ENDED
+from foundation_lab.virtual_runtime.threads.leftovers import LEFTOVERS
+from foundation_lab.virtual_runtime.threads.locks import VirtualLock
+from foundation_lab.virtual_runtime.threads.scheduler import _SCHEDULERS, ENDED
 
 NAMES: Final = {
     Limit.COMPUTING: {"time", "monotonic", "perf_counter", "time_ns", "monotonic_ns", "now"},
@@ -48,17 +51,18 @@ ENDED_THREADS: Final = (
     "that depends on them, such as a shared client or database engine, create that object in a "
     "fixture."
 )
+PAUSED_LOOPS: Final = (
+    "The event loops of these threads were paused at the end of an earlier test: {}. They resume "
+    "when a test on the shared clock uses them. To keep one running, start it in a session fixture."
+)
 
 
-def describe_limits(
-    test: object, failure: BaseException | None, report: str, *, is_unchanged: bool
-) -> str:
+def describe_limits(test: object, failure: BaseException | None, *, is_unchanged: bool) -> str:
     """Return the section of a report on the limits.
 
     Args:
         test: The test function.
         failure: Its exception.
-        report: The text of the failure.
         is_unchanged: Whether it ran with ``--lab-virtual``, and not with the fixture.
     """
     used = {name for code in _functions(test, failure) for name in _names(code)}
@@ -68,9 +72,16 @@ def describe_limits(
         lines += [EXACT] if Limit.COMPUTING in met else []
     else:
         lines = [OF_THE_FIXTURE, *([TOO_EXACT] if Limit.COMPUTING in met else [])]
-    if ENDED and ("DeadlockError" in report or "loop is closed" in report):
-        lines.append(ENDED_THREADS.format(", ".join(dict.fromkeys(ENDED))))
-    return "\n".join([*lines, MANUAL])
+    return "\n".join([*lines, *describe_leftovers(), MANUAL])
+
+
+def describe_leftovers() -> list[str]:
+    """Return a line on the threads that earlier tests left behind, and one on their loops."""
+    schedulers = filter(None, [VirtualLock.scheduler, *_SCHEDULERS.values()])
+    paused = [body.process.name for each in schedulers for body in reversed(each.paused)]
+    stopped = [*(each.name for each in LEFTOVERS if each.has_new_jobs()), *ENDED]
+    lines = [ENDED_THREADS.format(", ".join(dict.fromkeys(stopped)))] if stopped else []
+    return lines + ([PAUSED_LOOPS.format(first_few(dict.fromkeys(paused), 5))] if paused else [])
 
 
 def _functions(test: object, failure: BaseException | None) -> Iterator[CodeType]:

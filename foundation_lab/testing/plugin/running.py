@@ -153,7 +153,7 @@ def pytest_runtest_makereport(
     is_unexplained = report.failed and not isinstance(failure, Doubted)
     if is_unexplained and (bench is None or bench.run is None):  # else the plain run has passed
         report.sections.extend(_refusals(failure, report.longreprtext))
-        report.sections.extend(_limits(item, failure, report.longreprtext))
+        report.sections.extend(_limits(item, failure))
     if bench is None:
         return report
     bench.report_count += 1
@@ -250,21 +250,23 @@ def _refusals(failure: BaseException | None, report: str) -> Iterator[tuple[str,
             return
 
 
-def _limits(
-    item: pytest.Item, failure: BaseException | None, report: str
-) -> Iterator[tuple[str, str]]:
+def _limits(item: pytest.Item, failure: BaseException | None) -> Iterator[tuple[str, str]]:
     """Yield the limits of virtual time that may explain a failure."""
     is_unchanged = item.config.getoption("--lab-virtual") and not (
         uses_simulation(item) or asks_for_real_time(item)
     )
-    if not (is_unchanged or uses_our_fixture(item, "virtual_time")):
+    is_virtual_time = is_unchanged or uses_our_fixture(item, "virtual_time")
+    if not (is_virtual_time or item.config.getoption("--lab-virtual")):
         return
-    from foundation_lab.testing.plugin.limits import describe_limits  # noqa: PLC0415  (heavy)
+    from foundation_lab.testing.plugin.limits import describe_leftovers, describe_limits  # noqa: PLC0415  (heavy)
 
+    if not is_virtual_time:
+        yield from (("threads of earlier tests", line) for line in describe_leftovers())
+        return
     test = getattr(item, "function", None)
     yield (
         "virtual time limitations",
-        describe_limits(test, failure, report, is_unchanged=is_unchanged),
+        describe_limits(test, failure, is_unchanged=is_unchanged),
     )
 
 

@@ -158,7 +158,7 @@ def waits_of_threads(*, only_daemons: bool = False) -> list[Wait]:
     waits = []
     for process in scheduler._processes if scheduler is not None else ():
         body: Any = process._generator
-        innermost = body._green.gr_frame if process.is_alive else None
+        innermost = body._green.gr_frame if process in process.env._living else None
         stack = [] if innermost is None else [frame for frame, _ in walk_stack(innermost)]
         frames = [frame for frame in reversed(stack) if is_under_test(frame.f_code.co_filename)]
         if frames and (process.daemon or not only_daemons):

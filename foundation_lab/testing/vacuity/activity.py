@@ -13,10 +13,12 @@ from foundation_lab.services import Service
 from foundation_lab.simulation.ending.unstarted_calls import is_unstarted
 from foundation_lab.simulation.engine import Simulation
 from foundation_lab.simulation.kernel.process import STARTING
+from foundation_lab.testing.following import stopped_threads
 from foundation_lab.testing.following.application import Application
 from foundation_lab.testing.following.missed_events import Doubt, Evidence
 from foundation_lab.testing.following.real_time import real_time_of
 from foundation_lab.testing.vacuity.subject import INTRODUCTIONS, is_of_this_package
+from foundation_lab.testing.vacuity.vacuous import warn_of
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Iterator, Sequence
@@ -96,7 +98,7 @@ class Period:
         """Return a doubt if virtual time has passed, but not for the code that emits the events."""
         is_real_time = real_time_of(self._sim).is_in_charge
         if not absent or self._sim.now == self._began[1] or is_real_time:
-            return None
+            return self._application.doubt_about_stopped_threads(absent)
         self._application.wanted = absent
         self._application.end_block()
         return self._application.doubt()
@@ -104,6 +106,15 @@ class Period:
     @property
     def _has_events(self) -> bool:
         return self._sim.telemetry.sequence != self._sequence
+
+
+def warn_of_stopped_threads(
+    check: str, run: Simulation | Recording, wanted: Sequence[Wanted]
+) -> None:
+    """Warn if a check depends on a stopped thread; any recording may be that of a model."""
+    is_simulated = not isinstance(run, Simulation) or bool(run.components)
+    if found := stopped_threads.doubt(wanted, is_simulated=is_simulated):
+        warn_of(found, f"{check} may have missed events")
 
 
 def why_too_early(recording: Recording) -> str | None:

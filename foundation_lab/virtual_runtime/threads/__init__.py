@@ -3,6 +3,7 @@
 Start with `patching`, then read `scheduler` and `body`.
 
 - `locks`, `system_waits`, `event_loops`: move blocking waits into virtual time.
+- `parked`, `paused_loops`, `leftovers`: the threads that remain at the end of a block.
 - `preexisting_locks`: handles locks that were created before virtual time began.
 - `simple_queue`: handles the C implementation of `queue.SimpleQueue`.
 """

@@ -78,7 +78,7 @@ def event_loops(sim: Simulation, clock: Clock, *, threads: bool) -> Iterator[Non
     if _uvloop() is not None:
         patches.append((_uvloop(), "run", asyncio.run))
     for loop in _LOOPS:
-        if loop.is_closed():
+        if loop._closed:  # a paused loop only appears to be closed
             _LOOPS.discard(loop)
         elif loop.sim is not sim and not poller_of(loop.sim).is_of_a_suite:
             patches += [(loop, "_closed", True), (loop, "_check_closed", _refuse)]

@@ -105,6 +105,8 @@ class VirtualLock:
 
     def _wait(self, scheduler: ThreadScheduler, timeout: float) -> bool:
         sim, me = scheduler.sim, ident_of_running()
+        if scheduler.paused:
+            scheduler.resume_loops(lambda each: each.ident == self._holder)
         # `Condition.wait` acquires a second time a lock that the thread itself holds.
         holder = name_of_thread(self._holder)
         words = "a notification" if self._holder == me else f"a lock that {holder} holds"

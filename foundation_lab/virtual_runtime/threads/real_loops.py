@@ -26,6 +26,7 @@ from foundation_lab.simulation.patching.dispatch import real
 from foundation_lab.simulation.patching.originals import running_thread
 from foundation_lab.simulation.patching.patches import Patch, replaced
 from foundation_lab.virtual_runtime.threads.locks import VirtualLock
+from foundation_lab.virtual_runtime.threads.paused_loops import IN_A_SELECTOR
 from foundation_lab.virtual_runtime.threads.scheduler import FIRST_IDENT
 from foundation_lab.virtual_runtime.threads.system_waits import Waits
 from foundation_lab.virtual_runtime.wrappers import in_place_of
@@ -92,6 +93,8 @@ def real_loops(waits: Waits) -> Iterator[None]:
             yield
     finally:
         for loop in driver.loops:
+            if (loop._thread_id or 0) >= FIRST_IDENT:  # its virtual thread outlives the block
+                continue
             _shift_timers(loop, real("monotonic") - time.monotonic())  # noqa: TID251  (the virtual one)
 
 
@@ -168,7 +171,7 @@ class VirtualSelector:
         ready = self._waits.until(
             lambda: selector.select(0),
             None if timeout is None else round(timeout, 9),
-            "something to do in an event loop",
+            IN_A_SELECTOR,
             files=self._files,
             hold=lambda: poller.hold_of(self._files()) or self._threads or None,
         )

@@ -28,11 +28,16 @@ from foundation_lab.simulation.patching.dispatch import real
 from foundation_lab.simulation.patching.originals import running_thread
 from foundation_lab.simulation.patching.patches import replaced
 from foundation_lab.simulation.patching.time_functions import length_of_sleep
-from foundation_lab.virtual_runtime.threads import parked as parked_threads
+from foundation_lab.virtual_runtime.threads import leftovers, parked as parked_threads
 from foundation_lab.virtual_runtime.threads.body import FirstThread, ThreadBody, mark_as_ended
 from foundation_lab.virtual_runtime.threads.child_processes import terminate_pool
 from foundation_lab.virtual_runtime.threads.event_loops import loops_of
 from foundation_lab.virtual_runtime.threads.locks import EndlessWait, VirtualLock
+from foundation_lab.virtual_runtime.threads.paused_loops import (
+    PausedLoop,
+    can_be_paused,
+    worth_keeping,
+)
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterable
@@ -93,6 +98,7 @@ class ThreadScheduler:
         starts_lasting: Whether threads started now, and those that they start, outlive the block.
         keeps_idle: Whether daemons that wait for work outlive the block. Libraries start them at
             their first use, and rely on them in later tests.
+        paused: The daemons whose event loops had work left at the end of a block, the oldest first.
     """
 
     def __init__(self, sim: Simulation, *, blocks_loops: bool = False) -> None:
@@ -113,6 +119,8 @@ class ThreadScheduler:
         self._processes: dict[Process, threading.Thread | None] = {}
         self._inherited: list[Process] = []  # the threads of earlier blocks
         self._lasting: dict[Process, Any] = {}
+        self.paused: dict[ThreadBody, PausedLoop] = {}
+        self._busy_loops: list[Process] = []
         self.pools: WeakSet[Any] = WeakSet()
         self._ends: WeakKeyDictionary[threading.Thread, Any] = WeakKeyDictionary()
         self.running_body: ThreadBody | None = None
@@ -157,6 +165,8 @@ class ThreadScheduler:
             RuntimeError: The caller is a process of the simulation, which cannot block.
             BaseException: Another thread has sent it to the caller; see `sent_exceptions`.
         """
+        if self.paused:
+            self.resume_loops()
         value = self._wait(target)
         if self.sent_exceptions and (sent := self.sent_exceptions.pop(self.get_ident(), None)):
             raise sent
@@ -213,9 +223,13 @@ class ThreadScheduler:
         elif body.program is not None and sim.disturber is not None:
             body.program.offer_crash_before_wait(target)
         coroutines, process, own = sim._coroutines, sim._active_proc, body.process
+        body.loop = asyncio._get_running_loop()
         loop, running = coroutines.loop, suspend_running_loop()
         try:
-            return body.suspend(target)
+            value = body.suspend(target)
+            while body in self.paused:
+                body.suspend(self.paused[body].resumed)
+            return value
         finally:
             resume_running_loop(running)
             if own.is_alive:  # else it was parked
@@ -261,19 +275,28 @@ class ThreadScheduler:
         body = ThreadBody(function, next(self._idents), self)
         if isinstance(thread, FirstThread):
             body.program = thread.program
+        if thread is not None and thread.daemon:
+            leftovers.note_start(body, thread, self.paused)
         self._run(body, name, thread)
         return body.ident
 
     def adopt(self, body: ThreadBody, thread: threading.Thread) -> None:
         """Resume a thread that was parked by an earlier block."""
         body.scheduler = self
+        body.emissions.clear()
         self._run(body, thread.name, thread)
 
     def end_of(self, thread: threading.Thread) -> Any:
         """Return the event of a virtual thread's end, or ``None`` for any other thread."""
         if thread not in self._ends and parked_threads.is_parked(thread):
             self._expect_end(thread)
+        self.resume_loops(lambda paused: paused.thread is thread)  # the caller relies on it
         return self._ends.get(thread)
+
+    def resume_loops(self, is_needed: Callable[[PausedLoop], bool] = PausedLoop.is_needed) -> None:
+        """Resume some of the `paused` loops."""
+        for paused in [] if self.is_ending else list(filter(is_needed, self.paused.values())):
+            paused.resume()
 
     def _expect_end(self, thread: threading.Thread) -> None:
         self._ends.setdefault(thread, self.sim.wait(f"the thread {thread.name} to end"))
@@ -335,6 +358,22 @@ class ThreadScheduler:
                 self._join_late_workers()
         for pool in self.pools:
             pool._shutdown = pool in shut  # the ended threads have set it
+        self._let_loops_settle()
+
+    def _let_loops_settle(self) -> None:
+        """Let background loops run the callbacks that are due, such as a final ``loop.stop``."""
+        self._busy_loops = list(filter(self._has_a_busy_loop, self._processes))
+        if self._busy_loops and self.keeps_idle and not self._is_disturbed():
+            self._pass_instant(self.sim.now)
+
+    def _has_a_busy_loop(self, process: Any) -> bool:
+        is_settled = process in self._lasting or process._generator in self.paused
+        return not is_settled and can_be_paused(process) and not _is_idle(process)
+
+    def _pass_instant(self, time: float) -> None:
+        has_passed = self.sim.wait("the threads to end")
+        Timer(self.sim, time, has_passed.succeed, last=True)
+        self.block(has_passed)
 
     def accepts_a_late_job(self, pool: Any) -> bool:
         """Return whether a pool seems shut down only because `join_all` is ending its workers."""
@@ -381,9 +420,7 @@ class ThreadScheduler:
             upcoming = poller.peek()
             if upcoming == inf:
                 return not poller.watches_the_outside()
-            has_passed = self.sim.wait("the threads to end")
-            Timer(self.sim, upcoming, has_passed.succeed, last=True)
-            self.block(has_passed)
+            self._pass_instant(upcoming)
         return False
 
     def _is_awaited(self, process: Process) -> bool:
@@ -415,7 +452,8 @@ class ThreadScheduler:
         self._lasting = {each: body for each, body in self._lasting.items() if each.is_alive}
         # The next run of a search must not meet the threads that a disturbance has left behind.
         may_stay = self._inherited if self._is_disturbed() else self._processes
-        kept = {*self._lasting, *filter(_is_idle, may_stay if self.keeps_idle else ())}
+        idle, paused = self._survivors(list(may_stay)) if self.keeps_idle else ([], [])
+        kept, self._busy_loops = {*self._lasting, *idle, *paused}, []
         present = self._processes.copy()
         for process, thread in present.items():
             if not process.is_alive or process in kept:
@@ -428,6 +466,9 @@ class ThreadScheduler:
         for process, thread in list(self._processes.items()):
             if process not in present:  # started by the clean-up code of a terminated thread
                 self._terminate(process, thread)
+        for process in paused:  # last, because the clean-up code above may have used the loops
+            if process._generator not in self.paused:
+                PausedLoop(process._generator, present[process])
         for pool in self.pools:  # a pool that outlives the block must start new threads then
             pool._threads.intersection_update(map(self._processes.get, kept))
             pool._idle_semaphore = threading.Semaphore(0)
@@ -437,18 +478,28 @@ class ThreadScheduler:
         if kept:
             _SCHEDULERS[self.sim] = self
 
+    def _survivors(self, threads: list[Process]) -> tuple[list[Process], list[Any]]:
+        """Return the daemons that stay as they are, and those that stay with a paused loop."""
+        # A loop that has only just settled is paused too, so that other clocks see it as closed.
+        busy = [each for each in threads if each in self._busy_loops or self._has_a_busy_loop(each)]
+        paused = [*(body.process for body in self.paused), *filter(can_be_paused, busy)]
+        idle = [each for each in threads if _is_idle(each) and each not in paused]
+        return idle, worth_keeping(paused)
+
     def _terminate(self, process: Any, thread: threading.Thread | None) -> None:
         """End a thread and close its event loop, which would accept work that is never done."""
         ENDED.append(process.name)
+        if process._generator in self.paused:
+            self.paused[process._generator].resume()
+        leftovers.remember(process._generator, thread)
         self._refusals = 0
         begun = process._generator._begun
         # A thread that has not begun may be meant to run any loop that has not run yet.
         loops = [
             one for one in loops_of(self.sim) if one.is_running() or not (begun or one.has_run)
         ]
-        idle = getattr(process._target, "loop", None)
-        if idle is not None:
-            _ABANDONED.extend(idle.pending_tasks())
+        if process._generator.loop is not None:
+            _ABANDONED.extend(asyncio.all_tasks(process._generator.loop))
         process.deliver(self.greenlet.GreenletExit())
         for loop in loops:
             if not loop.is_running():
