@@ -5,6 +5,7 @@ from __future__ import annotations
 import _thread
 import os
 import sys
+import threading
 from typing import TYPE_CHECKING, Any, Final
 
 if TYPE_CHECKING:
@@ -20,7 +21,7 @@ def _original(name: str) -> Any:
 
 this_thread: Final[Callable[[], int]] = _original("get_ident")
 
-_RLOCK: Final[Any] = _thread.RLock
+_RLOCK: Final[Any] = getattr(_thread, "RLock", None) or type(threading.RLock())  # undocumented
 _acquire: Final = _original("LockType").acquire
 _NEVER_FREE: Final = _original("allocate_lock")()
 _acquire(_NEVER_FREE)

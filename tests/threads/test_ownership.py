@@ -260,7 +260,7 @@ def test_fast_path_closes_before_a_helper_can_use_it():
 
 
 def test_hooks_cover_queues_once_the_first_thread_starts(monkeypatch):
-    monkeypatch.setattr(ownership, "_THREADS", {})
+    monkeypatch.setattr(ownership, "_threads", dict)
     plain = queue.Queue._put
     with ownership.Scope("model"):
         assert queue.Queue._put is plain

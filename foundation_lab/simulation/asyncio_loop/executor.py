@@ -11,7 +11,6 @@ import asyncio
 import sys
 import threading
 from concurrent.futures import Executor, Future as _Result, ThreadPoolExecutor
-from concurrent.futures.thread import _worker
 from contextlib import suppress
 from math import inf
 from typing import TYPE_CHECKING, Any
@@ -22,6 +21,7 @@ from foundation_lab.simulation.asyncio_loop.poller import PollEntry, poller_of
 from foundation_lab.simulation.asyncio_loop.tasks import Future, settle
 from foundation_lab.simulation.kernel.events import GONE
 from foundation_lab.simulation.patching.dispatch import call_for_the_application
+from foundation_lab.telemetry.real_threads import module_of
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -228,7 +228,7 @@ def is_running_code(ident: int | None) -> bool:
     if frame.f_code is _Result.result.__code__:
         awaited = frame.f_locals.get("self")
         return awaited is None or awaited.done()  # if it is done, the thread is about to resume
-    return frame.f_code is not _worker.__code__
+    return (module_of(frame), frame.f_code.co_name) != ("concurrent.futures.thread", "_worker")
 
 
 def _settle_unless_done(future: Future, value: Any, error: BaseException | None) -> None:

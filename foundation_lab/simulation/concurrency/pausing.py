@@ -7,8 +7,9 @@ can set another thread's trace function only through its C API.
 
 from __future__ import annotations
 
+import _thread
 import sys
-from _thread import _local
+import threading
 from contextlib import suppress
 from functools import cache
 from typing import TYPE_CHECKING, Any, Final
@@ -87,7 +88,7 @@ class _Monitor:
 
 
 _MONITOR: Final = _Monitor()
-_OF_THREAD: Final = _local()
+_OF_THREAD: Final = getattr(_thread, "_local", threading.local)()  # virtual time patches `local`
 
 
 class _Tracer:

@@ -10,6 +10,8 @@ gave it its current work::
 
 These three handovers are hooked while any scope is open. The hooks are on private functions that
 never block, so they appear in no waiting thread's stack, which virtual time and assertions inspect.
+They are looked up on first use. If a Python version lacks one, only that handover goes unseen, and
+`listeners` treats the thread as a stranger.
 """
 
 from __future__ import annotations
@@ -18,8 +20,8 @@ import queue
 import sys
 import threading
 from collections import deque
-from concurrent.futures.thread import _WorkItem
 from functools import cache
+from importlib import import_module
 from typing import TYPE_CHECKING, Any, Final, Literal, Self
 from weakref import WeakKeyDictionary, WeakValueDictionary
 
@@ -45,9 +47,7 @@ _CHANGING: Final = process_lock()
 _GIVEN: Final = "_foundation_lab_scopes"
 _TAKEN: Final = "_foundation_lab_item_scopes"
 
-_THREADS: Final[dict[int, threading.Thread]] = vars(threading)["_active"]
-_RUN_JOB: Final = _WorkItem.run.__code__
-
+_EXECUTOR_MODULE: Final = "concurrent.futures.thread"
 _POOL_MODULE: Final = "multiprocessing.pool"
 _POOL_JOBS: Final[WeakValueDictionary[object, Any]] = WeakValueDictionary()
 """The pending results of that module's pools, by job number, which is all that a worker knows."""
@@ -72,7 +72,7 @@ class Scope:
     def __enter__(self) -> Self:
         self.thread = this_thread()
         with _CHANGING:
-            _install_hooks(has_threads=len(_THREADS) > 1)
+            _install_hooks(has_threads=len(_threads()) > 1)
             _OPEN.append(self)
         return self
 
@@ -97,7 +97,7 @@ def scopes(kind: Kind | None = None) -> list[Scope]:
 
 def helpers_of(scope: Scope) -> list[int]:
     """Return the other threads that are working for a scope."""
-    return [each for each in _THREADS.copy() if each != scope.thread and scope in _given_to(each)]
+    return [each for each in _threads().copy() if each != scope.thread and scope in _given_to(each)]
 
 
 def without_helpers(progress: Callable[[float], object]) -> Callable[[float], object]:
@@ -120,7 +120,13 @@ def without_helpers(progress: Callable[[float], object]) -> Callable[[float], ob
 
 def name_of(thread: int) -> str:
     """Return a thread's name, or its number if `threading` does not know it."""
-    return getattr(_THREADS.get(thread), "name", str(thread))
+    return getattr(_threads().get(thread), "name", str(thread))
+
+
+def _threads() -> dict[int, threading.Thread]:
+    """Return the living threads. The public way takes a lock, which a paused thread may hold."""
+    active: dict[int, threading.Thread] | None = getattr(threading, "_active", None)
+    return {each.ident or 0: each for each in threading.enumerate()} if active is None else active
 
 
 def _given_to(thread: int) -> list[Scope]:
@@ -132,13 +138,29 @@ def _given_to(thread: int) -> list[Scope]:
 def _carrier(thread: int) -> object:
     """Return the job that a pool's worker is running, or else the thread's object."""
     for frame in stack_of(thread):
-        if frame.f_code is _RUN_JOB:
+        if (
+            frame.f_code.co_name == "run"
+            and module_of(frame) == _EXECUTOR_MODULE
+            and _is_job(frame.f_locals.get("self"))
+        ):
             return frame.f_locals.get("self")
-        if frame.f_code.co_name == "_worker" and frame.f_code.co_filename == _RUN_JOB.co_filename:
+        if frame.f_code.co_name == "_worker" and module_of(frame) == _EXECUTOR_MODULE:
             return None
         if frame.f_code.co_name == "worker" and module_of(frame) == _POOL_MODULE:
-            return _POOL_JOBS.get(frame.f_locals.get("job"), _THREADS.get(thread))
-    return _THREADS.get(thread)
+            return _POOL_JOBS.get(frame.f_locals.get("job"), _threads().get(thread))
+    return _threads().get(thread)
+
+
+def _is_job(candidate: object) -> bool:
+    return type(candidate) is _job_class()
+
+
+@cache
+def _job_class() -> type | None:
+    try:
+        return getattr(import_module(_EXECUTOR_MODULE), "_WorkItem", None)
+    except (ImportError, RuntimeError):  # the module cannot be imported while Python exits
+        return None
 
 
 # -- Hooks -----------------------------------------------------------------------------------------
@@ -209,35 +231,49 @@ def _getting(get: Any) -> Any:
     return get_item
 
 
-_QUEUES: Final = [
-    kind
-    for kind in (queue.Queue, queue.LifoQueue, queue.PriorityQueue)
-    if kind.__module__ == "queue"  # gevent replaces them with classes that cannot be patched
-]
-_HOOKS: Final = [
-    (place, name, vars(place)[name], wrap(vars(place)[name]))
-    for place, name, wrap in (
-        (threading, "_start_new_thread", _starting),
-        (threading, "_start_joinable_thread", _starting),  # from Python 3.13
-        (_WorkItem, "__init__", _submitting),
-        *((kind, "_put", _putting) for kind in _QUEUES),
-        *((kind, "_get", _getting) for kind in _QUEUES),
-    )
-    if name in vars(place)
-]
+_Hook = tuple[Any, str, Any, Any]
+"""A module or class, the name of a function in it, that function, and its replacement."""
 
-
-_WITHOUT_QUEUES: Final = [each for each in _HOOKS if each[0] not in _QUEUES]
-_INSTALLED: Final[list[tuple[Any, str, Any, Any]]] = []
+_INSTALLED: Final[list[_Hook]] = []
 
 
 @cache
-def _constructor_hook(kind: type) -> tuple[Any, str, Any, Any]:
+def _thread_hooks() -> list[_Hook]:
+    return [
+        *_hooks(threading, _start_new_thread=_starting),
+        *_hooks(threading, _start_joinable_thread=_starting),  # from Python 3.13
+        *_hooks(_job_class(), __init__=_submitting),
+    ]
+
+
+@cache
+def _queue_hooks() -> list[_Hook]:
+    return [
+        hook
+        for kind in (queue.Queue, queue.LifoQueue, queue.PriorityQueue)
+        # gevent replaces them with classes that cannot be patched.
+        if kind.__module__ == "queue" and hasattr(kind, "_qsize")
+        for hook in _hooks(kind, _put=_putting, _get=_getting)
+    ]
+
+
+def _hooks(place: object, **wrappers: Callable[[Any], Any]) -> list[_Hook]:
+    """Return the hooks for some functions of a module or class, or none if any is missing."""
+    functions = getattr(place, "__dict__", {})
+    if not wrappers.keys() <= functions.keys():
+        return []
+    return [
+        (place, name, functions[name], wrap(functions[name])) for name, wrap in wrappers.items()
+    ]
+
+
+@cache
+def _constructor_hook(kind: type) -> _Hook:
     construct = vars(kind)["__init__"]
     return kind, "__init__", construct, _submitting(construct)
 
 
-def _pool_hooks() -> list[tuple[Any, str, Any, Any]]:
+def _pool_hooks() -> list[_Hook]:
     """Return the hooks for `ThreadPool`, if the program has imported it."""
     module = sys.modules.get(_POOL_MODULE)
     kinds = [getattr(module, name, None) for name in ("ApplyResult", "IMapIterator")]
@@ -246,7 +282,8 @@ def _pool_hooks() -> list[tuple[Any, str, Any, Any]]:
 
 def _install_hooks(*, has_threads: bool) -> None:
     """Install the missing hooks. Without other threads, a queue is only a data structure."""
-    for place, name, original, hook in _HOOKS + _pool_hooks() if has_threads else _WITHOUT_QUEUES:
+    between_threads = _queue_hooks() + _pool_hooks() if has_threads else []
+    for place, name, original, hook in _thread_hooks() + between_threads:
         if getattr(place, name) is original:  # another library's patch stays
             setattr(place, name, hook)
             _INSTALLED.append((place, name, original, hook))
