@@ -16,7 +16,7 @@ from foundation_lab.alerting.history import AlertHistory
 from foundation_lab.alerting.notifying.dispatch import Dispatcher
 from foundation_lab.alerting.notifying.recipients import Recipients, recipients_of
 from foundation_lab.alerting.on_events.alert import Transition
-from foundation_lab.alerting.on_events.rules import selections_of
+from foundation_lab.alerting.on_events.rules import readers_of, selections_of
 from foundation_lab.alerting.on_series.rules import alert_rules, series_rules
 from foundation_lab.alerting.promql import PROMETHEUS, checked_version
 from foundation_lab.clock import Clock
@@ -273,6 +273,7 @@ class Watch:
         for rule in rules:
             if rule.patterns:  # rules on series have none
                 self._sim.telemetry._doubts.selections += selections_of(rule)
+                self._sim.telemetry._doubts.add_readers(readers_of(rule))
         if patterns:
             # A failure in the handler is a bug of this package and must not be hidden.
             self._sim.telemetry.attach_many(

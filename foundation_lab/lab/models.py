@@ -35,7 +35,7 @@ def record(
     keep_fields: str | Sequence[str] = (),
     out: str | Path | None = None,
 ) -> Iterator[Runs]:
-    """Record the SimPy models, or the application telemetry, inside a ``with`` block.
+    """Record the SimPy models and the application telemetry inside a ``with`` block.
 
     A SimPy model needs no changes and behaves exactly as it does outside the block. It can run on a
     `simpy.Environment` or a `Simulation`, and use any resource, store or container from SimPy or
@@ -43,10 +43,10 @@ def record(
     other processes. The model's own `telemetry.span` and `telemetry.emit` calls are recorded in
     model time, and can declare its entities.
 
-    If the block neither creates nor runs a model, it records the application instead. The single
-    recording then contains every `telemetry.emit` and `telemetry.span` call from any thread or task
-    in this process, timed in seconds from the start of the block. An invalid event never raises in
-    the application, but is reported in a warning when the block exits.
+    All other `telemetry.emit` and `telemetry.span` calls, from any thread or task in this process,
+    go to ``runs.application``, timed in seconds from the start of the block. If there is no model,
+    that is also the only item. An invalid event never raises in the application. It warns at once,
+    and is counted in ``facts.cautions``.
 
     Args:
         seed: Seed for `random`, `numpy.random` and any of their generators created without a seed
@@ -62,7 +62,8 @@ def record(
         out: A new or empty directory for `lab.load`. The recording is saved there every second, on
             SIGTERM and when the block exits. After a crash or ``kill -9``, the last checkpoint
             loads with the status ``incomplete``. Further models go to the subdirectories
-            ``run-2``, ``run-3`` and so on. A write error during the block only causes a warning.
+            ``run-2``, ``run-3`` and so on, and an application beside models to ``application``. A
+            write error during the block only causes a warning.
 
     Yields:
         A sequence with one recording per environment, in order of first use. If the model raises an

@@ -98,7 +98,7 @@ def remove_abandoned(around: Path) -> None:
 
     If such a process was replacing an output, the replacement is completed.
     """
-    for lock in around.glob(f"*{LOCK}"):
+    for lock in around.glob(f"?*{LOCK}"):
         folder = lock.with_name(lock.name.removesuffix(LOCK))
         is_scratch = folder.name.endswith(SUFFIX) or folder.name.startswith(TEMPORARY)
         if is_scratch and _is_own(lock) and _is_own(folder):

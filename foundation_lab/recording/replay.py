@@ -55,7 +55,7 @@ class Player:
         """
         run = self._recording
         self.telemetry._doubts.check_recorded(
-            run.counts, run.schema, in_model=not run.facts.is_of_application
+            run, run.counts, run.schema, in_model=not run.facts.is_of_application
         )
         tables = map(StoredName, run.counts)
         wanted = [name for name in tables if self.telemetry.handlers(name)]

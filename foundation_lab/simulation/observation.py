@@ -77,8 +77,9 @@ class Observation:
     def warn_of_missed_events(self) -> None:
         """Warn about metrics, rules and handlers with a wrong event name or an unusable field."""
         doubts = self._sim.telemetry._doubts
-        if doubts.selections:
-            doubts.warn(*self._sim.recorder.emitted_fields(), in_model=self.may_raise)
+        if doubts.selections or doubts.readers:
+            recorder = self._sim.recorder
+            doubts.warn(recorder, *recorder.emitted_fields(), in_model=self.may_raise)
         if self._samples is not None:
             self._samples.warn_of_problems()
 

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Mapping, Sequence
+from functools import lru_cache
 from typing import Any, Final
 
 import msgspec
@@ -172,18 +173,27 @@ def _check_own_fields(name: str, numbers: dict[str, Any], labels: dict[str, Any]
     if not (_RESERVED.isdisjoint(numbers) and _RESERVED.isdisjoint(labels)):
         for key in (*numbers, *labels):
             check_field_name(name, key)
-    try:
-        "".join((*numbers, *labels)).encode()
-    except (TypeError, UnicodeError):
-        raise TypeError(
-            f"The field names of {name} must be valid strings, got {[*numbers, *labels]!a}."
-        ) from None
+    if not _are_column_names((*numbers, *labels)):
+        raise ValueError(
+            f"The fields {[*numbers, *labels]!a} of {name} include an invalid name. Use strings "
+            "such as 'order_id'."
+        )
     for key, number in numbers.items():
         if number is not None and not hasattr(number, "__float__"):
             raise TypeError(
                 f"Measurement {key!r} of {name} must be a number, got {number!r}. To record it as "
                 f"a label, pass metadata={{{key!r}: ...}}."
             )
+
+
+@lru_cache(maxsize=1024)
+def _are_column_names(fields: tuple[str, ...]) -> bool:
+    try:
+        "".join(fields).encode()
+    except (TypeError, UnicodeError):
+        return False
+    # polars takes these for patterns that select other columns.
+    return not any(each == "*" or (each[:1], each[-1:]) == ("^", "$") for each in fields)
 
 
 def _means_a_class(name: OwnName, numbers: dict[str, Any], labels: dict[str, Any]) -> bool:

@@ -16,11 +16,19 @@ from typing import TYPE_CHECKING, Final, NamedTuple
 from foundation_lab.errors import UnknownName, nearest, warn_without_failing
 from foundation_lab.telemetry.event import NAMESPACE, attributes_of, catalogue
 from foundation_lab.telemetry.near_names import resembles
-from foundation_lab.telemetry.pattern import are_alike, matcher, name_matcher, stored_names
+from foundation_lab.telemetry.pattern import (
+    are_alike,
+    is_free_form,
+    matcher,
+    name_matcher,
+    stored_names,
+)
 from foundation_lab.telemetry.spelling import is_misspelt
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Collection, Iterable
+
+    from foundation_lab.telemetry.shared_names import Reader
 
     FieldsOf = Callable[[str], Iterable[str]]
     """Returns the field names of a stored table."""
@@ -49,25 +57,38 @@ class Selection(NamedTuple):
 class Doubts:
     """Selections to check against the recorded events. Each problem is reported once."""
 
-    def __init__(self, selections: Iterable[Selection] = ()) -> None:
+    def __init__(
+        self, selections: Iterable[Selection] = (), readers: Iterable[Reader] = ()
+    ) -> None:
         self.selections = list(selections)
+        self.readers: dict[object, Reader] = {}
+        self.add_readers(readers)
         self._checked = (0, 0)
         self._reported: set[str] = set()
 
+    def add_readers(self, readers: Iterable[Reader]) -> None:
+        """Keep one reader of each kind, since a model may attach a handler for every request."""
+        for reader in readers:
+            self.readers.setdefault((type(reader.event), reader.event, reader.fields), reader)
+
     def check_recorded(
-        self, stored: Collection[str], fields_of: FieldsOf, *, in_model: bool
+        self, run: object, stored: Collection[str], fields_of: FieldsOf, *, in_model: bool
     ) -> None:
         """Check against a finished run, where a certain typo in a model raises `UnknownName`."""
         for selection in self.selections if in_model else ():
             refuse_typo(selection, stored, fields_of)
-        self.warn(stored, fields_of, in_model=in_model)
+        self.warn(run, stored, fields_of, in_model=in_model)
 
-    def warn(self, stored: Collection[str], fields_of: FieldsOf, *, in_model: bool) -> None:
+    def warn(
+        self, run: object, stored: Collection[str], fields_of: FieldsOf, *, in_model: bool
+    ) -> None:
         """Warn about the selections that do not fit the `stored` tables; never raise."""
-        state = len(self.selections), len(stored)
+        state = len(self.selections) + len(self.readers), len(stored)
         if state == self._checked:  # tables only gain fields, so there is no new problem
             return
         self._checked = state
+        for reader in list(self.readers.values()):
+            reader.check(run, stored, fields_of, in_model=in_model)
         for selection in self.selections:
             reason = why_unmatched(selection, stored, fields_of, in_model=in_model)
             if reason is not None and reason not in self._reported:
@@ -97,7 +118,7 @@ def why_unmatched(
         if meant := _meant_name(event, tuple(stored), in_model=in_model):
             return f"found no events named {event!r}. Did you mean {meant!r}?"
         if not in_model or not _built_in_fields(selection):
-            return None
+            return why_absent(event, stored) if in_model and is_free_form(event) else None
     fields = {field for table in tables for field in fields_of(table)}
     are_fixed = all(map(_is_built_in, tables))
     if are_fixed:  # the field may be one of an event that did not occur

@@ -12,7 +12,12 @@ from foundation_lab.alerting.on_events.observation import (
     reaches,
     tests_of,
 )
-from foundation_lab.alerting.on_events.rules import PatternRule, ThresholdRule, selections_of
+from foundation_lab.alerting.on_events.rules import (
+    PatternRule,
+    ThresholdRule,
+    readers_of,
+    selections_of,
+)
 from foundation_lab.telemetry.event import fields_of, subject_of
 from foundation_lab.telemetry.pattern import StoredName, class_of_table
 from foundation_lab.telemetry.unmatched import Doubts
@@ -33,9 +38,12 @@ def observations(
 
     Only the fields that the rules use are filled.
     """
-    doubts = Doubts(each for rule in rules for each in selections_of(rule))
+    doubts = Doubts(
+        (each for rule in rules for each in selections_of(rule)),
+        (each for rule in rules for each in readers_of(rule)),
+    )
     in_model = not recording.facts.is_of_application
-    doubts.check_recorded(recording.counts, recording.schema, in_model=in_model)
+    doubts.check_recorded(recording, recording.counts, recording.schema, in_model=in_model)
     tests = [(rule, hearing(rule)) for rule in rules]
     wanted = [(name, [rule for rule, hears in tests if hears(name)]) for name in recording.counts]
     tables = [_rows(recording, name, concerned) for name, concerned in wanted if concerned]

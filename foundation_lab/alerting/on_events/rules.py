@@ -29,6 +29,7 @@ from foundation_lab.quantities import (
     WholeOrZero,
 )
 from foundation_lab.telemetry.pattern import StoredName, declared_class, dotted, name_matcher
+from foundation_lab.telemetry.shared_names import Reader, filtered_fields
 from foundation_lab.telemetry.unmatched import Selection
 
 if TYPE_CHECKING:
@@ -361,6 +362,15 @@ def selections_of(rule: ThresholdRule | PatternRule) -> list[Selection]:
         return [selection(rule.event, [*rule.where, *rule.matching], rule.measurement)]
     ends = [] if rule.resolve_on is None else [selection(rule.resolve_on, [*rule.resolve_where])]
     return [selection(rule.event, [*rule.where]), *ends]
+
+
+def readers_of(rule: ThresholdRule | PatternRule) -> list[Reader]:
+    """Return a rule's patterns, each with the fields that an event needs in order to count."""
+    title, fields = f"Rule {rule.name!r}", filtered_fields(rule.where)
+    if isinstance(rule, ThresholdRule):
+        return [Reader(title, rule.event, (*fields, *filter(None, [rule.measurement])))]
+    ends = [Reader(title, end, filtered_fields(rule.resolve_where)) for end in rule.patterns[1:]]
+    return [Reader(title, rule.event, fields), *ends]
 
 
 def check_against_classes(rule: ThresholdRule | PatternRule, *, in_scenario: bool = False) -> None:

@@ -16,6 +16,7 @@ from foundation_lab.recording.metrics.sampling import GaugeTrack
 from foundation_lab.recording.storage.namesakes import merged
 from foundation_lab.telemetry.metrics.defaults import find_default
 from foundation_lab.telemetry.metrics.metric import Counter, Gauge
+from foundation_lab.telemetry.shared_names import Reader
 from foundation_lab.telemetry.unmatched import Doubts, Selection
 
 if TYPE_CHECKING:
@@ -86,7 +87,7 @@ class LiveSamples(Samples):
         for track in self.tracks.values():
             if track not in self._defaults and not isinstance(track, ProbeTrack):
                 self._warn(track, is_final=True)
-        self._batch_doubts.warn(*self._tables(), in_model=self._in_model)
+        self._batch_doubts.warn(self._recorder, *self._tables(), in_model=self._in_model)
         for expression in self.expressions:
             self.warn_about(expression)
 
@@ -101,6 +102,7 @@ class LiveSamples(Samples):
         self._feed()
         self._rows.collect(key, event)
         self._batch_doubts.selections.append(Selection(f"Handler {key!r}", event, is_pattern=False))
+        self._batch_doubts.add_readers([Reader(f"Handler {key!r}", event)])
 
     def batch(self, key: str) -> pl.DataFrame:
         """Return the events since the last call, and forget them."""
@@ -168,6 +170,9 @@ class LiveSamples(Samples):
                 self._defaults.remove(track)
                 self._known.clear()
                 self._track(name)
+
+    def _run(self) -> object:
+        return self._recorder
 
     def _tables(self) -> tuple[Collection[str], FieldsOf]:
         return self._recorder.emitted_fields()

@@ -74,6 +74,9 @@ class RecordedSamples(Samples):
             if field is not None and field not in known:
                 raise UnknownName.among(f"field of {metric.event}", field, known)
 
+    def _run(self) -> object:
+        return self._recording
+
     def _tables(self) -> tuple[Collection[str], FieldsOf]:
         return self._recording.counts, self._recording.schema
 

@@ -18,6 +18,7 @@ from foundation_lab.telemetry.metrics.defaults import all_defaults, base_name, f
 from foundation_lab.telemetry.metrics.metric import label_name
 from foundation_lab.telemetry.metrics.series import Latest, Series
 from foundation_lab.telemetry.pattern import stored_names
+from foundation_lab.telemetry.shared_names import Reader, filtered_fields
 from foundation_lab.telemetry.unmatched import Selection, why_absent, why_unmatched
 
 if TYPE_CHECKING:
@@ -226,7 +227,10 @@ class Samples(ABC):
         others = self._others()
         for name, labels in named_labels(expression).items() if others else ():
             track = self._track(name)
-            if track is None or track not in self._defaults:
+            if track is None:
+                continue
+            self._warn_if_shared(track)
+            if track not in self._defaults:
                 continue
             event = track.metric.event
             tables = stored_names(event, others)
@@ -263,6 +267,10 @@ class Samples(ABC):
     def _tables(self) -> tuple[Collection[str], FieldsOf]:
         """Return the names of the stored tables, and a function that gives the fields of each."""
 
+    @abstractmethod
+    def _run(self) -> object:
+        """Return the recording, or the recorder of a run in progress."""
+
     def _read_metric(self, given: Metric | str) -> tuple[Metric, Track[Any]]:
         """Return a metric and its updated track, and warn if it has missed events."""
         metric = self._named(given) if isinstance(given, str) else given
@@ -282,11 +290,18 @@ class Samples(ABC):
         metric = track.metric
         selection = self._selection(track)
         stored, fields_of = self._tables()
+        self._warn_if_shared(track)
         mismatch = why_unmatched(selection, stored, fields_of, in_model=self._in_model and is_final)
         if mismatch is None and is_final:
             mismatch = why_absent(metric.event, stored) or self._why_valueless(track)
         for reason in filter(None, (mismatch, *sorted(track.problems))):
             self._report(f"{selection.reader} {reason}")
+
+    def _warn_if_shared(self, track: Track[Any]) -> None:
+        metric = track.metric
+        fields = (*filtered_fields(metric.where), *filter(None, [metric.value]))
+        reader = Reader(self._selection(track).reader, metric.event, fields)
+        reader.check(self._run(), *self._tables(), in_model=self._in_model)
 
     def _why_valueless(self, track: Track[Any]) -> str | None:
         metric = track.metric

@@ -31,6 +31,7 @@ from foundation_lab.output.file_names import escaped_file, has_escaped_files, pl
 from foundation_lab.output.ownership import MANIFEST, is_experiment
 from foundation_lab.output.scratch import remove_abandoned
 from foundation_lab.recording.schema import (
+    DECLARED_FORMAT,
     ESCAPED_NAMES_FORMAT,
     FORMAT_VERSION,
     Manifest,
@@ -180,6 +181,8 @@ def require_version(path: Path, text: bytes, newest: int) -> None:
 
 def format_of(recording: Recording, usual: int) -> int:
     """Return the lowest `format_version` for a recording, so that older releases can read it."""
+    if recording.facts.failures is not None:
+        return DECLARED_FORMAT
     return ESCAPED_NAMES_FORMAT if has_escaped_files(recording.tables) else usual
 
 

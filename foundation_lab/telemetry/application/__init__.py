@@ -8,7 +8,7 @@ Start with `emitting`, which defines `emit` and `span`.
 - `ownership`: which run or recording each thread is working for.
 - `real_time_bus`: a bus for threads that emit events outside a simulation.
 - `forwarding`: forwards events to OpenTelemetry.
-- `caller`: keeps a separate context for each thread and task.
+- `caller`: keeps a separate context for each thread, task and generator.
 - `bridges`: converts log records and OpenTelemetry spans to events.
 """
 

@@ -6,7 +6,7 @@ from functools import partial
 from types import FunctionType
 from typing import TYPE_CHECKING, Any, Final, Self, TypeVar, cast
 
-from foundation_lab.telemetry.application.caller import CONTEXTS, caller_in
+from foundation_lab.telemetry.application.caller import CONTEXTS, caller_in, outside_generators
 from foundation_lab.telemetry.application.decorating import in_spans
 from foundation_lab.telemetry.application.listeners import (
     EMITTING,
@@ -76,7 +76,7 @@ def emit(
 
     Raises:
         UnknownName: In a simulation, if the name starts with ``foundation.`` but is not a built-in
-            event. Under `lab.record`, a warning is issued at the end of the block instead.
+            event. Under `lab.record`, the event is dropped with a warning instead.
 
     Examples:
         >>> from foundation_lab import Simulation, telemetry
@@ -95,9 +95,10 @@ def emit(
     numbers, labels = split_fields(measurements, metadata, fields)
     sequence = publish(event, numbers, labels, cause, REAL_TIME_BUSES)
     if MODEL_FINDERS and (model := model_bus(event)) is not None:
+        emitter = outside_generators(model, model.running)
         if sequence == NO_SIMULATION:
-            return model.emit_as(model.running, event, numbers, labels, cause)
-        model.emit_as(model.running, event, numbers, labels)  # `cause` is a number of another bus
+            return model.emit_as(emitter, event, numbers, labels, cause)
+        model.emit_as(emitter, event, numbers, labels)  # `cause` is a number of another bus
     return sequence
 
 
@@ -117,8 +118,9 @@ def publish(
         named = event if isinstance(event, Event) else as_own_name(event)
         with EMITTING:
             _prepare(simulation)
-            if CONTEXTS.get():
-                sequence = simulation.emit_as(caller_in(simulation), named, numbers, labels, cause)
+            if CONTEXTS.get() or (simulation.open_spans and simulation.enabled):
+                emitter = outside_generators(simulation, caller_in(simulation))
+                sequence = simulation.emit_as(emitter, named, numbers, labels, cause)
             else:
                 sequence = simulation.emit(named, numbers or None, labels or None, cause)
         if simulation._guard.is_shared:
@@ -149,7 +151,7 @@ def span(name: str, /, **fields: Any) -> ApplicationSpan:
     To mark a span as failed without raising, pass an outcome or error to `ApplicationSpan.set`.
 
     Args:
-        name: A dotted name, such as ``shop.checkout``.
+        name: A fixed name, such as ``shop.checkout`` or ``GET /orders/{id}``.
         fields: Fields for the span's events, as in `emit`. `correlation_id` and `node` also apply
             to every event inside the block, including events from tasks that it starts.
 

@@ -107,12 +107,15 @@ def test_check_waits_for_a_route(assert_event):
         ("two\nlines", {}),
         ("GET /" + "x" * 996, {}),
         ("GET /pay?key=hunter2", {}),
+        ("job", {"*": 1}),
+        ("job", {"^a$": 1}),
+        ("job", {"cause": -(2**32)}),
         ("job", {"metadata": {1: 2}}),
         ("job", {"\udc80": 1}),
         ("job", {"measurements": {"size": "hunter2"}}),
         ("job", {"measurements": {"size": Unprintable()}}),
     ],
-    ids=range(8),
+    ids=range(11),
 )
 def test_dropped_event_warns_at_once_and_is_in_every_checkpoint(name, fields, checkpoint, tmp_path):
     with lab.record(out=tmp_path):

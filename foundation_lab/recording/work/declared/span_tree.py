@@ -28,9 +28,11 @@ from foundation_lab.recording.entities.steps import STEP_SCHEMA
 from foundation_lab.recording.entities.tables import once_per_recording
 from foundation_lab.recording.excerpt import whole_run
 from foundation_lab.recording.work.declared.span_table import span_table
+from foundation_lab.telemetry.context import ENCLOSING_SPAN
+from foundation_lab.telemetry.pattern import StoredName
 
 if TYPE_CHECKING:
-    from collections.abc import Iterator
+    from collections.abc import Iterator, Mapping
 
     from foundation_lab.recording.recording import Recording
 
@@ -48,7 +50,51 @@ def span_tree(recording: Recording) -> SpanTree | None:
     if run is not recording:
         return span_tree(run)
     is_complete = run.facts.is_of_application and run.facts.whole_run is None
-    return SpanTree(span_table(run)) if is_complete else None
+    return SpanTree(span_table(run), _enclosing_spans(run)) if is_complete else None
+
+
+def _enclosing_spans(run: Recording) -> dict[str, str]:
+    """Return the `ENCLOSING_SPAN` of each span that has one."""
+    columns = ["span_id", ENCLOSING_SPAN]
+    found: dict[str, str] = {}
+    for name in run.counts:
+        if name.endswith(".start") and run.schema(name).keys() >= set(columns):
+            found |= dict(run.frame(StoredName(name), columns).drop_nulls().iter_rows())
+    return found
+
+
+def _parents_in_time(spans: pl.DataFrame, enclosing: Mapping[str, str]) -> list[int | None]:
+    """Return the row of the span from whose time each span takes its own: usually its parent.
+
+    A generator's span stays open while its consumer works, so as a sibling it would hide that work:
+
+        chat     |--------------------|
+        stream     |----------|              a generator
+        send          |-|  |-|               children of `chat`, but their time is within `stream`
+        save                  |------|       starts just before the abandoned `stream` is closed
+    """
+    parents: list[int | None] = spans["parent"].to_list()
+    if not enclosing:
+        return parents
+    rows = {span_id: row for row, span_id in enumerate(spans["span_id"])}
+    around = {rows[a]: rows[b] for a, b in enclosing.items() if rows.get(b, inf) < rows.get(a, 0)}
+    ends, is_ok = spans["sequence"].cast(pl.Float64).fill_null(inf).to_list(), spans["is_ok"]
+    generators = set(around.values())
+    found: list[int | None] = []
+    for span, parent in enumerate(parents):
+        outer = around.get(span)
+        while outer is not None and outer != parent:
+            is_awaited = is_ok[outer] if parent is None else ends[outer] < ends[parent]
+            if is_awaited and ends[span] < ends[outer]:
+                break
+            outer = found[outer]
+        if outer is None and parent is not None and parent in generators:
+            # A generator that is closed after its request has ended still did this work for it.
+            request = found[parent]
+            if request is not None and ends[span] < ends[request] < ends[parent]:
+                outer = request
+        found.append(parent if outer is None else outer)
+    return found
 
 
 class SpanTree:
@@ -61,7 +107,7 @@ class SpanTree:
         background: For each name, the names of the spans within it that outlived their parents.
     """
 
-    def __init__(self, spans: pl.DataFrame) -> None:
+    def __init__(self, spans: pl.DataFrame, enclosing: Mapping[str, str] | None = None) -> None:
         self._names: list[str] = spans["name"].to_list()
         # As in `Recording.work`, so that the steps of a span add up to exactly its duration.
         starts = (spans["time"] - spans["duration"]).fill_null(spans["start"])
@@ -72,7 +118,7 @@ class SpanTree:
         self._outermost: dict[str, int] = {}  # rows by id, without recursive calls
         self.callers: dict[str, set[str]] = {name: set() for name in self._names}
         self.background: dict[str, set[str]] = {name: set() for name in self.callers}
-        self._link(spans)
+        self._link(spans, _parents_in_time(spans, enclosing or {}))
         self.with_children = {name for names in self.callers.values() for name in names}
         self.roots = self._root_names(spans)
 
@@ -109,12 +155,12 @@ class SpanTree:
                 ]
         return pl.DataFrame(found, STEP_SCHEMA, orient="row")
 
-    def _link(self, spans: pl.DataFrame) -> None:
+    def _link(self, spans: pl.DataFrame, parents: list[int | None]) -> None:
         """Attach each span to its parent, which always has an earlier row."""
         ids, sequences = spans["span_id"].to_list(), spans["sequence"].to_list()
         extended = cache(lambda names, name: names | {name})  # most spans share their ancestry
         lineages: list[frozenset[str]] = []
-        for span, (name, parent) in enumerate(zip(self._names, spans["parent"], strict=True)):
+        for span, (name, parent) in enumerate(zip(self._names, parents, strict=True)):
             above: frozenset[str] = frozenset()
             if parent is not None and self._outlives(span, parent, sequences):
                 for caller in lineages[parent]:
