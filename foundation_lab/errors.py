@@ -410,9 +410,10 @@ def warn(message: str, category: type[Warning] | None = None) -> None:
 
 def warn_without_failing(message: str, category: type[Warning] | None = None) -> None:
     """Show a warning even if warnings are errors, because the program has done nothing wrong."""
+    category = category or doubtful(UserWarning)
     try:
         warn(message, category)
-    except category or UserWarning:
+    except category:
         with warnings.catch_warnings(action="always"):
             warn(message, category)
 
