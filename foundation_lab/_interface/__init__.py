@@ -4,6 +4,7 @@
 - `former_modules`: keeps moved modules importable under their released names.
 - `keywords`: keeps renamed keyword arguments working.
 - `light`: explains which dependency a light installation is missing.
+- `literals`: writes values as code, for suggested calls.
 - `positional`: explains a missing `sim` argument, or a value that needs a keyword.
 - `suggestions`: finds the name or keyword that the user probably meant.
 """

@@ -24,7 +24,12 @@ from foundation_lab._interface.suggestions import Function, refuse_unknown
 from foundation_lab.analytics.display import about_of, described
 from foundation_lab.analytics.frames import Timed
 from foundation_lab.analytics.runs import Sweep
-from foundation_lab.analytics.subjects import resource_uses_instead, unmixed, with_scope
+from foundation_lab.analytics.subjects import (
+    on_uncounted_failures,
+    resource_uses_instead,
+    unmixed,
+    with_scope,
+)
 from foundation_lab.analytics.unparsed_columns import cautions_on_columns
 from foundation_lab.clock import Moment
 from foundation_lab.errors import UnknownName
@@ -112,10 +117,12 @@ def selects(
 
 
 def _qualified(result: Any, source: object, time: str | None) -> Any:
-    """Return a result that says what it could not see in a dataframe."""
+    """Return a result that says what it could not see in its source."""
     if about := about_of(result):
         are_all_used = about.column in {"", "value"}
-        if cautions := cautions_on_columns(source, time, are_all_used=are_all_used):
+        on_columns = cautions_on_columns(source, time, are_all_used=are_all_used)
+        on_failures = (each for each in on_uncounted_failures(source) if each not in about.cautions)
+        if cautions := [*on_columns, *on_failures]:
             result = described(result, replace(about, cautions=(*about.cautions, *cautions)))
     return with_scope(result, source)
 

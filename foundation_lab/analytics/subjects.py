@@ -30,12 +30,14 @@ from foundation_lab.recording.dataframes import (
     overdue_beside,
     to_polars,
 )
+from foundation_lab.recording.failures.cautions import cautions_on_failures
 from foundation_lab.recording.recording import Recording
 from foundation_lab.recording.schema import SAMPLE
 from foundation_lab.recording.sessions.table import are_sessions
 from foundation_lab.recording.traces.call_table import working_calls
 from foundation_lab.recording.work import kinds
 from foundation_lab.recording.work.declared.doubts import HOW_TO_DECLARE
+from foundation_lab.recording.work.kinds import main_work
 from foundation_lab.recording.work.rows import TIME_UNIT
 from foundation_lab.recording.work.service_calls import listed_service_calls
 from foundation_lab.telemetry.event import NAMESPACE
@@ -285,6 +287,12 @@ def note_on_overdue(source: object) -> list[str]:
     """Return a note on the overdue work that is missing from a recording's ended work."""
     overdue = _overdue_in(source) if isinstance(source, Recording) else overdue_beside(source)
     return [f"stuck work is excluded: {overdue} that never ended"] if overdue else []
+
+
+def on_uncounted_failures(source: object) -> list[Note]:
+    """Return the caution on a recording whose main work has fields that contradict its outcomes."""
+    work = main_work(source) if isinstance(source, Recording) else None
+    return [] if work is None else cautions_on_failures(work.recording, [work.kind.name])
 
 
 def with_scope(result: Result, source: object) -> Result:

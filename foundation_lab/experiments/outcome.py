@@ -41,6 +41,7 @@ from foundation_lab.experiments.resources import resource_figures, service_figur
 from foundation_lab.output.reservation import whole_or_interrupted
 from foundation_lab.recording.aggregates.aggregates import Aggregates, merged
 from foundation_lab.recording.aggregates.sketch import Sample
+from foundation_lab.recording.failures.cautions import caution_on_totals, cautions_on_failures
 from foundation_lab.recording.recording import Recording
 from foundation_lab.recording.schema import Caution, Defect, Estimate
 from foundation_lab.recording.work.custom_services import doubtful_utilisations
@@ -398,6 +399,7 @@ def _outcome_of(result: Any, model: Model, measure: Callable[[Any], Any] | None)
         _add_kind(outcome, each)
     if isinstance(result, Recording) and is_simpy_model(result.counts):
         _add_declarations(outcome, result)
+    _add_uncounted_failures(outcome, result)
     if outcome.clients and outcome.total and _is_free(REQUESTS.name, outcome):
         _add_named(outcome, REQUESTS.name, outcome.total, outcome.samples[LATENCY])
     return outcome
@@ -583,6 +585,22 @@ def _add_declarations(outcome: Outcome, run: Recording) -> None:
         for name, doubt in doubtful_successes(run).items()
         if name in prefixes
     }
+
+
+def _add_uncounted_failures(outcome: Outcome, run: object) -> None:
+    """Add the caution on contradicted outcomes, under each prefix of the affected metrics."""
+    if not isinstance(run, Aggregates | Recording):
+        return
+    streams = [*outcome.kinds, *((REQUESTS, client) for client in outcome.clients)]
+    for kind, work in streams:
+        if isinstance(run, Recording):
+            doubt = next(iter(cautions_on_failures(run, [kind.name])), None)
+        else:
+            failed = 0 if work.success is None else work.finished - work.ok
+            doubt = caution_on_totals(run, kind.name, failed) if kind.is_own else None
+        if doubt is not None:
+            prefixes = [work.name, kind.name, *[""] * (kind == (outcome.work or REQUESTS))]
+            outcome.doubts |= dict.fromkeys(prefixes, (doubt.statement, doubt.advice))
 
 
 def _measured(work: Work) -> _KindOfWork:

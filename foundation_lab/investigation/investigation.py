@@ -45,8 +45,10 @@ from foundation_lab.investigation.timeline import (
     number_findings,
 )
 from foundation_lab.investigation.verdict import Verdict
+from foundation_lab.presentation.prose import plain, sentence
 from foundation_lab.recording.calls import imported_calls
 from foundation_lab.recording.clock_outliers import clock_outliers_of
+from foundation_lab.recording.failures.cautions import cautions_on_failures
 from foundation_lab.recording.inputs import opened
 from foundation_lab.recording.overview import sample_text
 from foundation_lab.recording.recording import Recording
@@ -189,9 +191,10 @@ def investigate(
         found = replace(found, scope=f"{left_out} {found.scope or ''}".rstrip())
     if found.status == "unchanged" and _has_overdue_work(usual, asked):
         found = replace(found, status="changed")
+    on_failures = (plain(sentence(each)) for each in cautions_on_failures(recording))
     return replace(
         found,
-        other_work=_on_other_work(recording),
+        other_work=" ".join(filter(None, [_on_other_work(recording), *on_failures])) or None,
         overdue=_on_overdue_work(usual),
         has_outcomes=not recording.facts.unknown_outcomes,
     )

@@ -170,7 +170,7 @@ class Investigation(Redirecting):
             than a factor of two, with no detected change in the requests).
         reach: If no incident was found, a note on the shortest one that would have been detected.
         has_one_service: Whether there were too few services to choose a cause among them.
-        other_work: If the main kind of work is not requests, a note on how to analyse that work.
+        other_work: A note on how to analyse main work other than requests, or uncounted failures.
         backlog: If a consumer fell behind in the period, a note on what happened to its messages.
             For such an incident, `requests` and `harm` count messages.
         overdue: A note on how much work is stuck, if any. Stuck work sets `status` to ``changed``,

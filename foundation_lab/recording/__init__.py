@@ -6,6 +6,7 @@ Start with `recorder`, which writes events, and `recording`, which reads them.
 - `calls`, `traces`: derive calls and requests from the events.
 - `relays`: services that pass on a failure or a result from elsewhere.
 - `work`: everything that users wait for, such as requests and messages.
+- `failures`, `declared_failures`: work whose fields or user contradict its recorded outcome.
 - `sessions`, `entities`: agent sessions, and the entities of SimPy models.
 - `aggregates`, `metrics`: summarise events during a run.
 - `exports`: writes calls as traces for other tools.

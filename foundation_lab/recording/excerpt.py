@@ -9,6 +9,7 @@ from weakref import WeakKeyDictionary
 import msgspec
 import polars as pl
 
+from foundation_lab.recording.declared_failures import renumbered
 from foundation_lab.recording.overview import sample_text
 from foundation_lab.recording.schema import SAMPLE, Facts
 from foundation_lab.recording.sessions.table import starts_of_sessions
@@ -51,7 +52,7 @@ def excerpt(
         if sequences is not None:
             wanted |= pl.col("sequence").is_in(sequences.implode())
         spine = recording.lazy().filter(wanted).collect(engine="streaming").rechunk()
-    return type(recording)([_Excerpt(recording, spine)], _of_a_part(recording.facts))
+    return type(recording)([_Excerpt(recording, spine)], _of_a_part(recording.facts, spine))
 
 
 def of_events(recording: Recording, sequences: Numbers) -> Recording:
@@ -61,7 +62,7 @@ def of_events(recording: Recording, sequences: Numbers) -> Recording:
     else:
         is_wanted = pl.col("sequence").is_in(pl.Series(sequences).implode())
         spine = recording.lazy().filter(is_wanted).collect(engine="streaming").rechunk()
-    return type(recording)([_Excerpt(recording, spine)], _of_a_part(recording.facts))
+    return type(recording)([_Excerpt(recording, spine)], _of_a_part(recording.facts, spine))
 
 
 def sequences_in_whole(part: Recording) -> pl.Series:
@@ -115,7 +116,7 @@ def with_events(
     rate = (recording.facts.sample_rate or 1) * share
     only = f"only {recording.clock.period(start, end, date=True)}"
     facts = msgspec.structs.replace(
-        _of_a_part(recording.facts),
+        _of_a_part(recording.facts, spine),
         since=start,
         until=end,
         scenario=None,  # it would not give these events again
@@ -144,9 +145,10 @@ def copy_of(recording: Recording) -> Recording:
     return duplicate
 
 
-def _of_a_part(facts: Facts) -> Facts:
+def _of_a_part(facts: Facts, spine: pl.DataFrame) -> Facts:
     resources = tuple(each.without_spans() for each in facts.resources)
-    return msgspec.structs.replace(facts, resources=resources, objectives=())
+    failures = renumbered(facts.failures, spine["sequence"])
+    return msgspec.structs.replace(facts, resources=resources, objectives=(), failures=failures)
 
 
 class _Excerpt:

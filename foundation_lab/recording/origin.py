@@ -6,13 +6,15 @@ recording never runs code.
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, Any, Final, Protocol
+from typing import TYPE_CHECKING, Any, Final, Protocol, runtime_checkable
 from weakref import WeakKeyDictionary
 
 from foundation_lab.recording.excerpt import whole_run
 
 if TYPE_CHECKING:
     from collections.abc import Callable
+
+    import polars as pl
 
     from foundation_lab.recording.recording import Recording
 
@@ -39,6 +41,18 @@ class Repeatable(Protocol):
             ValueError: `prepare` is given despite an `obstacle`.
             SimulationFailed: The model fails, although the first run was complete.
         """
+
+
+@runtime_checkable
+class Redeclaring(Protocol):
+    """A model that applies the conditions of `Recording.with_failures` to its reruns."""
+
+    @property
+    def failures(self) -> tuple[pl.Expr, ...]:
+        """The conditions, in the order of their declaration."""
+
+    def with_failures(self, condition: pl.Expr) -> Repeatable:
+        """Return the model with a further condition."""
 
 
 _MODELS: Final[WeakKeyDictionary[Recording, Repeatable]] = WeakKeyDictionary()
@@ -74,4 +88,22 @@ def obstacle_to_other_seeds(recording: Recording) -> str | None:
         )
     if facts.status != "complete":
         return "did not run to completion. Omit seeds=, or run the model again"
+    return obstacle_to_redeclaring(recording)
+
+
+def obstacle_to_redeclaring(recording: Recording) -> str | None:
+    """Return why a rerun would lack the declared failures, in the form of the function above."""
+    declared, model = recording.facts.failures, model_of(recording)
+    if declared is None or not declared.is_applied:
+        return None
+    if not isinstance(model, Redeclaring):
+        return (
+            "has declared failures, which a rerun of its scenario would lose. Rerun the original, "
+            "and call with_failures() on the result"
+        )
+    if not model.failures:
+        return (
+            "was stored with its declared failures, but not with their condition. Call "
+            "with_failures() on it again"
+        )
     return None

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import math
+import sys
 from functools import cached_property, lru_cache
 from typing import TYPE_CHECKING, Any, overload
 
@@ -26,6 +27,8 @@ from foundation_lab.recording.calls import (
     requests_of,
 )
 from foundation_lab.recording.dates import dated, indexed
+from foundation_lab.recording.failures.declaring import with_failures
+from foundation_lab.recording.objectives.stored import objectives_in
 from foundation_lab.recording.schema import STAMPS, Facts, TableFacts
 from foundation_lab.recording.sessions.table import are_sessions, ended_sessions, open_sessions
 from foundation_lab.recording.storage.batches import ROWS, batches_of
@@ -287,6 +290,14 @@ class Recording:
     def __len__(self) -> int:
         return sum(self.counts.values())
 
+    def __bool__(self) -> bool:
+        """Return whether there are any events. To assert the objectives, use `lab.gate`."""
+        if objectives_in(self.facts):
+            from foundation_lab.summary.slos.applying import warn_if_asserted  # noqa: PLC0415  (a higher layer)
+
+            warn_if_asserted(self, sys._getframe(1))
+        return len(self) > 0
+
     @property
     def counts(self) -> dict[str, int]:
         """The number of events of each name, sorted by name."""
@@ -502,7 +513,7 @@ class Recording:
           `hold` in the model's time unit. A store used as a pool counts as a resource, but if the
           model has only pools, custom events take precedence.
         - The name of a custom event or span with a `duration`. It counts as failed if its `error`
-          field is set or its `outcome` field indicates a failure.
+          field is set or its `outcome` field indicates a failure; see also `with_failures`.
         - ``queued_items``: items in SimPy stores that are used as queues, from put to get.
         - ``agent_messages``: messages between agents, from sending until they have been handled.
 
@@ -627,6 +638,38 @@ class Recording:
         from foundation_lab.summary.slos.applying import with_objectives  # noqa: PLC0415  (a higher layer)
 
         return with_objectives(self, at_most, at_least, start, until)
+
+    def with_failures(self, failed: pl.Expr | str) -> Recording:
+        """Return a copy of the recording in which a condition decides which work failed.
+
+        This applies to spans, custom events with a duration and imported calls. Analyses,
+        objectives, gates and reports of the copy use the new outcomes, and so do reruns of its
+        model function. `save` stores the outcomes, but not the condition.
+
+        The events of spans and custom work are unchanged, as are the digest and metrics of those
+        events. Imported calls are rewritten in memory, so the copy of an import has its own digest.
+
+        Args:
+            failed: A polars expression, or the name of a boolean field. Work fails where it is
+                true and succeeds where it is false. The outcome stays where it is null, and for
+                kinds of work that have none of its fields. It can use the columns of `work`, or for
+                an import those of `with_attributes` and an HTTP `status` of 400 or more.
+
+        Raises:
+            UnknownName: If no work has one of the fields.
+            TypeError: If the condition is not boolean.
+            ValueError: If it cannot be evaluated, or refers to a simulation's built-in work.
+
+        Examples:
+            >>> import polars as pl
+            >>> from foundation_lab import lab, telemetry
+            >>> with lab.record() as runs:
+            ...     for status in (200, 404, 503):
+            ...         _ = telemetry.emit("checkout", duration=0.1, status=status)
+            >>> runs[0].with_failures(pl.col("status") >= 500).work()["outcome"].to_list()
+            ['ok', 'ok', 'error']
+        """
+        return with_failures(self, failed)
 
     def open_requests(self) -> pl.DataFrame:
         """Return the requests that were still in flight at the end of the recording.

@@ -24,6 +24,7 @@ from foundation_lab.presentation import markup
 from foundation_lab.presentation.card import Card
 from foundation_lab.presentation.table import TextTable
 from foundation_lab.recording import overview
+from foundation_lab.recording.failures.cautions import cautions_on_failures
 from foundation_lab.reporting.agent_sections.findings import key_figures
 from foundation_lab.reporting.imported_tables import has_outcomes, with_known_outcomes
 from foundation_lab.reporting.key_findings import answer_below_verdicts
@@ -138,9 +139,8 @@ def _findings(recording: Recording) -> list[str]:
     )
     found = answer_below_verdicts(evidence, summary)
     # Without a rerun, a fault that looks harmless may have had effects that only the report finds.
-    colour = (
-        RED if found.is_trouble else GREY if evidence.faults.obstacle or not are_known else GREEN
-    )
+    is_unsure = evidence.faults.obstacle or not are_known or cautions_on_failures(recording)
+    colour = RED if found.is_trouble else GREY if is_unsure else GREEN
     parts = [_verdicts(recording, evidence.faults), _answer(found.card, colour)]
     if evidence.is_searched:
         parts += [_figures(summary, has_outcomes=are_known), *_main_tables(recording, summary)]
@@ -183,6 +183,8 @@ def _quick_findings(recording: Recording) -> list[str]:
     parts += [_answer(Card(found.text), RED) for found in recording.facts.defects]
     parts += [Card("", cautions=[each.note]).html() for each in recording.facts.cautions]
     if recording.counts.get("foundation.request.finished", 0) <= MOST_REQUESTS:
+        if not parts[0]:  # the verdicts have this caution
+            parts += [Card("", cautions=[each]).html() for each in cautions_on_failures(recording)]
         are_known = not recording.facts.unknown_outcomes
         parts.append(_figures(lazy_summary(recording), has_outcomes=are_known))
     call = "lab.investigate(recording)" if recording.facts.files else "lab.report(run, path)"

@@ -27,7 +27,8 @@ from foundation_lab.analytics.changes.single_runs import TwoRuns
 from foundation_lab.analytics.runs import Sweep
 from foundation_lab.analytics.subjects import other_work
 from foundation_lab.formatting import share_text
-from foundation_lab.presentation.prose import Note
+from foundation_lab.presentation.prose import Note, prefixed
+from foundation_lab.recording.failures.cautions import cautions_on_failures
 from foundation_lab.recording.inputs import opened_result
 from foundation_lab.recording.recording import Recording
 
@@ -155,7 +156,13 @@ def what_changed(
         for name, side in zip(NAMES, (before, after), strict=True)
         if isinstance(side, Recording) and side.facts.unknown_outcomes
     )
-    notes = (*found.notes, *_on_other_work(before, after))
+    on_failures = (
+        prefixed(f"{name}: ", caution)
+        for name, side in zip(NAMES, (before, after), strict=True)
+        if isinstance(side, Recording)
+        for caution in cautions_on_failures(side)
+    )
+    notes = (*found.notes, *on_failures, *_on_other_work(before, after))
     return replace(found, notes=notes, _without_outcomes=without_outcomes)
 
 

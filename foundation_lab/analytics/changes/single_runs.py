@@ -59,6 +59,7 @@ from foundation_lab.analytics.stats.autocorrelation import BATCHES
 from foundation_lab.presentation.prose import Note, plain, prefixed
 from foundation_lab.presentation.values import Formatter
 from foundation_lab.recording.dataframes import backdrop_of
+from foundation_lab.recording.failures.cautions import cautions_on_failures
 from foundation_lab.recording.overview import cautions_on_run
 from foundation_lab.recording.recording import Recording
 from foundation_lab.telemetry.events import cache, fallback, request
@@ -269,7 +270,9 @@ class TwoRuns:
 
     def _run_cautions(self) -> tuple[str, ...]:
         """Return the cautions of both runs, naming the side if only one has a caution."""
-        before, after = sides = [cautions_on_run(run.facts) for run in self._runs]
+        before, after = sides = [
+            (*cautions_on_run(run.facts), *cautions_on_failures(run)) for run in self._runs
+        ]
         named = (
             text if text in before and text in after else prefixed(f"{name}: ", text)
             for name, texts in zip(NAMES, sides, strict=True)

@@ -9,6 +9,7 @@ from foundation_lab.analytics.metrics.ledger import ROUNDING
 from foundation_lab.formatting import count_text, first_few
 from foundation_lab.presentation.prose import Note, code
 from foundation_lab.recording.excerpt import whole_run
+from foundation_lab.recording.failures.cautions import cautions_on_failures
 from foundation_lab.recording.work import kinds
 from foundation_lab.recording.work.declared.doubts import doubts_of
 from foundation_lab.recording.work.declared.span_outcomes import doubtful_successes
@@ -48,7 +49,13 @@ def cautions_on_journeys(run: Recording, streams: Sequence[Stream]) -> Iterator[
 
 
 def doubts_about(run: Recording, streams: Sequence[Stream]) -> dict[str, str]:
-    """Return the caveat for each SimPy entity among the streams that may be misread."""
+    """Return the caveats on the streams whose failures or SimPy entities may be misread."""
+    on_failures = cautions_on_failures(run, (stream.kind.name for stream in streams))
+    on_entities = _on_entities(run, streams)
+    return {"uncounted failures": on_failures[0], **on_entities} if on_failures else on_entities
+
+
+def _on_entities(run: Recording, streams: Sequence[Stream]) -> dict[str, str]:
     if not kinds.has_entities(run) or kinds.obstacle_to_derived_work(run):
         return {}
     whole, custom = whole_run(run), {one.kind.name for one in streams if one.kind.is_own}
@@ -63,15 +70,8 @@ def doubts_about(run: Recording, streams: Sequence[Stream]) -> dict[str, str]:
 
 
 def _on_declared_values(stream: Stream) -> Iterator[str]:
-    """Yield a caveat for a miscapitalised ``ok``, and for negative durations."""
+    """Yield a caveat for negative durations."""
     rows, noun = stream.work.ended, f"{code(stream.kind.name)} event"
-    errors = rows["error"].drop_nulls()  # an unknown outcome has become the name of its error
-    if len(errors) and len(misspelt := errors.filter(errors.str.to_lowercase() == "ok")):
-        yield Note(
-            f"the outcome {code(misspelt[0])} counts as an error in "
-            f"{count_text(len(misspelt), noun)}",
-            'write `outcome="ok"`, in lower case',
-        )
     if negative := int((rows["duration"].to_numpy() < -ROUNDING).sum()):
         yield Note(
             f"the duration is negative in {count_text(negative, noun)}",

@@ -2,11 +2,11 @@
 
 from __future__ import annotations
 
-import json
 import sys
 from collections.abc import Mapping
 from typing import Any, NamedTuple
 
+from foundation_lab._interface.literals import literal as literal  # noqa: PLC0414  (writes the arguments of a call)
 from foundation_lab.recording import dataframes
 
 
@@ -64,8 +64,3 @@ class UserCall(NamedTuple):
         """Return the call with keyword arguments, whose values are source code."""
         keywords = (f"{name}={value}" for name, value in arguments.items())
         return f"lab.{self.analysis}({', '.join([self.variable, *keywords])})"
-
-
-def literal(value: object) -> str:
-    """Return the source code for a string, a number or a list of them."""
-    return json.dumps(value, ensure_ascii=False, default=str).replace("`", r"\x60")

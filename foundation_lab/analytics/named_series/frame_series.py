@@ -25,6 +25,7 @@ from foundation_lab.analytics.named_series.stream_series import FAILURES, LATENC
 from foundation_lab.analytics.named_series.windows import every_window, numbered, round_window
 from foundation_lab.analytics.stats.floats import tolerance, usual_step
 from foundation_lab.presentation.values import NUMBER, PER_SECOND
+from foundation_lab.tables.roles.columns import identifies_requests
 
 if TYPE_CHECKING:
     from collections.abc import Mapping, Sequence
@@ -88,6 +89,7 @@ def values_of_columns(
 def keys_of(rows: pl.DataFrame, columns: Sequence[str]) -> list[str]:
     """Return the columns of text that tell the series of a frame apart."""
     texts = [name for name, dtype in rows.schema.items() if dtype in _TEXT and name[:2] != "__"]
+    texts = [name for name in texts if not identifies_requests(name)]
     keys = [name for name in texts if 1 < rows[name].n_unique() <= len(rows) / FEWEST_VALUES]
     if list(columns) == ["value"]:
         return keys

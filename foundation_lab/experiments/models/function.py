@@ -31,6 +31,7 @@ from foundation_lab.experiments.settings import printable
 from foundation_lab.instants import after, passed, reached
 from foundation_lab.output.reservation import whole_or_interrupted
 from foundation_lab.recording.aggregates.aggregates import Aggregates
+from foundation_lab.recording.failures.declaring import redeclared
 from foundation_lab.recording.objectives.declaring import Objective
 from foundation_lab.recording.objectives.stored import as_declared, with_applied
 from foundation_lab.recording.origin import made_by
@@ -47,6 +48,8 @@ from foundation_lab.simulation.simpy_models.block import Recordings, recorded
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator
+
+    import polars as pl
 
     from foundation_lab.experiments.forecasts.basis import Basis
     from foundation_lab.experiments.settings import Overrides, Setting
@@ -78,6 +81,7 @@ class FunctionSource:
         notify: Whether its watches may send their alerts.
         objectives: Those that were applied to the recording that it stands for.
         named: What the names of its functions referred to when the user passed them.
+        failures: The conditions of `Recording.with_failures` that were applied to that recording.
     """
 
     function: Callable[..., Any]
@@ -92,6 +96,7 @@ class FunctionSource:
     notify: bool = True
     objectives: tuple[Objective, ...] = ()
     named: redefinitions.Definitions | None = None
+    failures: tuple[pl.Expr, ...] = ()
 
     sweep = None
 
@@ -150,6 +155,10 @@ class FunctionSource:
             named=(self.named or {}) | named,
         )
 
+    def with_failures(self, condition: pl.Expr) -> FunctionSource:
+        """Return the model whose runs have a further declaration; see `Redeclaring`."""
+        return replace(self, failures=(*self.failures, condition))
+
     def variants(self) -> NoReturn:
         """Raise `ValueError`, because a function has no variants."""
         raise ValueError(
@@ -204,7 +213,11 @@ class FunctionSource:
             )
         self._require_run(result, keep)
         if keep == "aggregates":
-            counted = copy(result) if isinstance(result, Aggregates) else Aggregates.of(result)
+            counted = (
+                copy(result)
+                if isinstance(result, Aggregates)
+                else Aggregates.of(redeclared(result, self.failures))
+            )
             counted.facts = source._with_call(counted.facts)
             return counted
         return source._with_origin(result, obstacle)
@@ -276,7 +289,9 @@ class FunctionSource:
             result, obstacle = error.recording, self.obstacle
         self._require_run(result, "events")
         recording: Recording = result
-        return source._with_origin(recording, obstacle) if prepare is None else recording
+        if prepare is not None:
+            return redeclared(recording, self.failures)
+        return source._with_origin(recording, obstacle)
 
     # -- Calling the function ------------------------------------------------------------------
 
@@ -507,10 +522,14 @@ class FunctionSource:
 
     def _with_call(self, facts: Facts) -> Facts:
         facts = with_applied(as_declared(facts), self.objectives)
+        if facts.failures is not None:
+            failures = msgspec.structs.replace(facts.failures, is_applied=bool(self.failures))
+            facts = msgspec.structs.replace(facts, failures=failures)
         return msgspec.structs.replace(self.redacted(facts), function=self.call)
 
     def _with_origin(self, recording: Recording, obstacle: str | None) -> Recording:
         """Return a copy of a recording that names this call as its origin, and can be run again."""
+        recording = redeclared(recording, self.failures)
         annotated = copy(recording)  # the function may keep the original
         annotated.facts = facts = self._with_call(recording.facts)
         is_cut_short = facts.status != "complete" and self.until is not None
@@ -542,7 +561,11 @@ class FunctionModel:
     def values(self) -> object:
         """All that decides a run, beside the seed and the code."""
         source = self.source
-        return dict(source.arguments), source.until, source.passing, *map(repr, source.objectives)
+        declared = (
+            *map(repr, source.objectives),
+            *(each.meta.serialize() for each in source.failures),
+        )
+        return dict(source.arguments), source.until, source.passing, *declared
 
     @property
     def users_values(self) -> object:
@@ -559,7 +582,7 @@ class FunctionModel:
             return result
         # A function that only runs a scenario gives a recording that stands for that scenario.
         is_of_scenario = obstacle is not None and result.facts.scenario is not None
-        if is_of_scenario and not source.objectives:
+        if is_of_scenario and not (source.objectives or source.failures):
             return result
         return source._with_origin(result, obstacle)
 

@@ -15,7 +15,7 @@ from typing import TYPE_CHECKING, Any, Protocol, TypeAlias, cast
 
 import simpy
 
-from foundation_lab.errors import SimulationFailed, warn
+from foundation_lab.errors import InvalidRecording, SimulationFailed, warn
 from foundation_lab.experiments.models import stored
 from foundation_lab.experiments.models.dates import may_depend_on_the_date
 from foundation_lab.experiments.models.files import function_at, reference_in
@@ -27,7 +27,7 @@ from foundation_lab.quantities import seconds
 from foundation_lab.recording.inputs import opened
 from foundation_lab.recording.objectives.declaring import Objective
 from foundation_lab.recording.objectives.stored import applied_to
-from foundation_lab.recording.origin import model_of
+from foundation_lab.recording.origin import model_of, obstacle_to_redeclaring
 from foundation_lab.recording.recording import Recording
 from foundation_lab.scenario.inline import is_inline
 from foundation_lab.simulation.engine import Simulation
@@ -131,6 +131,8 @@ def source_of(
     if callable(given):
         return FunctionSource(given).changed(overrides, end, seed, keep)
     recorded = _recorded_model(given) if isinstance(given, Recording) else None
+    if isinstance(given, Recording) and (obstacle := obstacle_to_redeclaring(given)):
+        raise InvalidRecording(f"The recording {obstacle}.")
     objectives = applied_to(given.facts) if isinstance(given, Recording) else ()
     if isinstance(recorded, FunctionSource):
         warn_of_edits(recorded)

@@ -10,7 +10,7 @@ from foundation_lab.analytics.metrics.ledger import ledger_of
 from foundation_lab.analytics.replays.reactions import reactions_of
 from foundation_lab.errors import InvalidRecording, ignoring_warnings
 from foundation_lab.experiments.models.source import repeatable
-from foundation_lab.recording.origin import Repeatable
+from foundation_lab.recording.origin import Repeatable, obstacle_to_redeclaring
 from foundation_lab.recording.recording import Recording
 from foundation_lab.simulation.engine import Simulation
 from foundation_lab.summary.faults import Counterfactual
@@ -45,6 +45,8 @@ def model_for_counterfactuals(run: Recording) -> Repeatable:
         InvalidRecording: The run cannot be repeated without a fault; the message has a remedy.
     """
     model = repeatable(run)
+    if obstacle := obstacle_to_redeclaring(run):
+        raise InvalidRecording(f"The recording {obstacle}.")
     if model.obstacle is not None:
         raise InvalidRecording(
             f"Cannot rerun {run.facts.name!r} without its faults, because {model.obstacle}. Return "

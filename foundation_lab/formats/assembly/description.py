@@ -10,6 +10,7 @@ import polars as pl
 from foundation_lab.formats.agents.description import agent_totals
 from foundation_lab.formats.schema import CALL, LOG, MODEL_CALL, REQUEST, SAMPLE
 from foundation_lab.formatting import count_text, duration_text, first_few, share_text
+from foundation_lab.recording.schema import FAILED_CALLS
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -52,9 +53,9 @@ def totals(recording: Recording) -> Iterator[str]:
         failures = _counts(calls, pl.col("outcome"))
         failures.pop("ok", None)
         failed = sum(failures.values())
-        share = f"failed: {failed:,} of {called:,} ({share_text(failed / called)})"
+        share = f"{FAILED_CALLS} {failed:,} of {called:,} ({share_text(failed / called)})"
         if recording.facts.unknown_outcomes:
-            share = f"failed: at least {failed:,}" if failed else "failed: unknown"
+            share = f"{FAILED_CALLS} at least {failed:,}" if failed else f"{FAILED_CALLS} unknown"
         yield f"{share}: {_listed(failures)}" if failed else share
         durations = pl.concat(calls).select("duration").collect(engine="streaming")
         duration = pl.col("duration")

@@ -27,18 +27,19 @@ from foundation_lab.formats.tabular.row_outcomes import (
 )
 from foundation_lab.formats.tabular.span_tables import OBJECTS, other_columns, read_details
 from foundation_lab.recording.exports.otlp import SPAN_KINDS
-from foundation_lab.recording.schema import NO_STATUSES
+from foundation_lab.recording.schema import CLIENT_ERRORS, NO_STATUSES
 from foundation_lab.tables.agreement import agreed, in_most_rows
 from foundation_lab.tables.headings import named_unit
 from foundation_lab.tables.numbers import in_unit
 from foundation_lab.tables.roles import jmeter_samples
 from foundation_lab.tables.roles.columns import HEADINGS, NO_COLUMN, TIMES, choose, find, letters
 from foundation_lab.tables.roles.dialects import JMETER, TABLE
+from foundation_lab.tables.roles.failure_marks import marks_in
 from foundation_lab.tables.roles.statuses import STATUS_HEADING
 from foundation_lab.tables.times.seconds import Times
 
 if TYPE_CHECKING:
-    from collections.abc import Mapping
+    from collections.abc import Mapping, Sequence
 
     from foundation_lab.formats.contents import Contents
     from foundation_lab.formats.options import Options
@@ -91,7 +92,8 @@ def read_call_table(table: Table, dialect: Dialect, options: Options, contents: 
     needed = [role for role in TIMES if role in found and (timed or role != "duration")]
     calls = _calls_only(table, dialect)
     other_rows = len(table.frame) - len(calls.frame)
-    table = without_gaps(calls, {role: found[role] for role in needed}, contents)
+    untimed = _untimed_calls(calls, found, needed, dialect, options)
+    table = without_gaps(calls, {role: found[role] for role in needed}, contents, untimed)
     if table.frame.is_empty():
         _describe(table, dialect, found, unit, other_rows=other_rows, contents=contents)
         return
@@ -146,10 +148,13 @@ def texts_of(table: Table, heading: str, role: str) -> pl.Series:
     return column.set(empty, None) if empty.any() else column
 
 
-def without_gaps(table: Table, needed: Mapping[str, str], contents: Contents) -> Table:
-    """Return the rows that have all of some times, given as headings by role."""
+def without_gaps(
+    table: Table, needed: Mapping[str, str], contents: Contents, kept: pl.Series | None = None
+) -> Table:
+    """Return the rows that have all of some times, given as headings by role, and those `kept`."""
     columns = [table.column(heading, role) for role, heading in needed.items()]
     whole = pl.select(pl.all_horizontal(*map(has_number, columns))).to_series()
+    whole = whole if kept is None else whole | kept
     contents.skip_rows(
         table, ~whole, lambda row: f"no time or duration in {[each[row] for each in columns]}"
     )
@@ -181,6 +186,41 @@ def instants_of(table: Table, heading: str, role: str) -> tuple[pl.Series, bool]
 
 
 # -- Private ---------------------------------------------------------------------------------------
+
+
+def _untimed_calls(
+    table: Table,
+    found: Mapping[str, str],
+    needed: Sequence[str],
+    dialect: Dialect,
+    options: Options,
+) -> pl.Series | None:
+    """Return the rows that count although they lack the second of two `needed` times.
+
+    A request that timed out often has no duration or end. If any such row failed, all that have an
+    outcome are kept, so that the error rate is right. Otherwise they are reported as unread.
+    """
+    if len(needed) < 2:
+        return None
+    has_first, has_second = (has_number(table.column(found[role], role)) for role in needed)
+    is_untimed = has_first & ~has_second
+    if not is_untimed.any():
+        return None
+    rows = table.where(is_untimed)
+    roles = [role for role in ROLES if role in found and role not in OBJECTS]
+    outcomes = pl.repeat("ok", len(rows.frame), eager=True)
+    if roles:
+        texts = pl.DataFrame({role: texts_of(rows, found[role], role) for role in roles})
+        rules = Rules(found.get("outcome", ""), dialect, "id" in found, options.client_errors)
+        outcomes = outcomes_of(texts, pl.DataFrame(), rules)["outcome"]
+        if "outcome" in texts:  # an unknown status is left to `unknown_outcome`
+            outcomes = outcomes.set(outcomes.is_null() & texts["outcome"].is_not_null(), "error")
+    further = further_columns(rows, found, dialect)
+    for mark in marks_in(further):
+        outcomes = outcomes.set(mark.of(further), "error")
+    if not agreed("untimed failures", (outcomes != "ok").any(), any):
+        return None
+    return is_untimed.clone().scatter(is_untimed.arg_true(), outcomes.is_not_null())
 
 
 def _without_private_clients(
@@ -349,15 +389,19 @@ def _times(
     table: Table, found: Mapping[str, str], unit: str | None, *, edited: bool
 ) -> tuple[pl.DataFrame, bool]:
     """Return `start` and `end` in nanoseconds, and whether they count from 1970."""
-    read = [instants_of(table, found[role], role) for role in ("start", "time") if role in found]
-    first, dated = read[0]
-    if len(read) == 2:
-        if dated != read[1][1]:
-            message = f"{found['start']!r} and {found['time']!r} are a date and a number"
-            table.refuse(0, f"{message}; omit one of them, and pass duration=")
-        end = read[1][0]
+    role = "start" if "start" in found else "time"
+    first, dated = instants_of(table, found[role], role)
+    if found.keys() >= {"start", "time"}:
+        has_end, end = has_number(table.column(found["time"], "time")), first
+        if has_end.any():
+            ends, are_dated = instants_of(table.where(has_end), found["time"], "time")
+            if dated != are_dated:
+                message = f"{found['start']!r} and {found['time']!r} are a date and a number"
+                table.refuse(0, f"{message}; omit one of them, and pass duration=")
+            end = ends if has_end.all() else first.clone().scatter(has_end.arg_true(), ends)
         table.refuse_first(end < first, "the call ends before it starts; correct start or time")
-        return pl.DataFrame({"start": first, "end": end}), dated
+        start = first if has_end.all() else first.set(~has_end, None)
+        return pl.DataFrame({"start": start, "end": end}), dated
     duration = first.clear(len(first))
     if "duration" in found:
         column = table.column(found["duration"], "duration")
@@ -607,5 +651,5 @@ def _count_client_errors(outcomes: pl.Series, table: Table, contents: Contents) 
     harmless = int((outcomes == "ok").sum())
     failed = len(outcomes) - harmless
     for number, result, other in ((harmless, "ok", "error"), (failed, "failed", "ok")):
-        what = f"client errors such as 404, counted as {result} (or set client_errors={other})"
+        what = f"{CLIENT_ERRORS}, counted as {result} (or set client_errors={other})"
         contents.count(table.path, what, number)

@@ -129,6 +129,15 @@ def attribute_values(recording: Recording, keys: Collection[str]) -> pl.DataFram
     return own.select("sequence").hstack(_decoded(own["attributes"], keys))
 
 
+def keys_matching(recording: Recording, pattern: str) -> list[str]:
+    """Return the attribute keys that match a pattern, without decoding any. Some may be nested."""
+    texts, key = pl.col("attributes"), f'"(?:{pattern})":'
+    having = _lazy_texts(recording).filter(texts.str.contains(key))
+    found = having.select(texts.str.extract_all(key).list.join("")).unique()
+    joined = "".join(found.collect(engine="streaming").to_series())
+    return sorted({each.removeprefix('"') for each in joined.split('":') if each})
+
+
 def attribute_texts(recording: Recording) -> pl.DataFrame:
     """Return `sequence` and `attributes`, as JSON text, of the calls that have attributes."""
     return _lazy_texts(recording).collect()

@@ -11,15 +11,17 @@ from typing import TYPE_CHECKING, Final, NamedTuple
 import polars as pl
 
 from foundation_lab.recording.calls import IMPORTED
+from foundation_lab.recording.declared_failures import verdicts_on, with_outcomes
 from foundation_lab.recording.entities.tables import once_per_recording
 from foundation_lab.recording.work.rows import CORE, TIME_UNIT
+from foundation_lab.tables.roles.statuses import describe_endings, means_failure, of_word
 from foundation_lab.telemetry.call_parts import OUTCOMES
 from foundation_lab.telemetry.context import OUTCOME_OF_EXCEPTION
 from foundation_lab.telemetry.event import NAMESPACE, SUBJECT_FIELDS
 from foundation_lab.telemetry.pattern import StoredName
 
 if TYPE_CHECKING:
-    from collections.abc import Collection, Mapping
+    from collections.abc import Collection, Iterable, Mapping
 
     from foundation_lab.recording.recording import Recording
 
@@ -109,7 +111,9 @@ def states_outcomes(recording: Recording, work: OwnWork) -> bool:
     if work.failure is not None:
         return True
     events = recording.frame(StoredName(work.end))
-    return _has_outcomes(events) or events.schema.get("error") == pl.String
+    is_declared = verdicts_on(recording.facts.failures, events["sequence"]).count() > 0
+    is_stated = bool(outcomes_by_word(_words(events, "outcome")))
+    return is_declared or is_stated or events.schema.get("error") == pl.String
 
 
 def are_outcomes(values: Collection[str]) -> bool:
@@ -121,14 +125,46 @@ def are_outcomes(values: Collection[str]) -> bool:
     return not set(values).isdisjoint(OUTCOMES)
 
 
-def own_rows(recording: Recording, work: OwnWork) -> pl.DataFrame:
-    """Return the finished work with the fields of its events, and the spans still in flight."""
-    counts = recording.counts
-    frames = [_ended(recording, work.end)] if work.end in counts else []
+def outcomes_by_word(words: Collection[str]) -> dict[str, str]:
+    """Return the outcome for each value of an `outcome` field that has a meaning.
+
+    >>> outcomes_by_word(["ok", "Success", "sold out"])
+    {'ok': 'ok', 'Success': 'ok', 'sold out': 'error'}
+    >>> outcomes_by_word(["done", "failed"]), outcomes_by_word(["completed", "skipped"])
+    ({'failed': 'error'}, {})
+    """
+    known = words if are_outcomes(words) else list(filter(of_word, words))
+    # Successes beside unknown words alone would claim an error rate of 0.
+    if len(known) < len(words) and not (describe_endings(words) and any(map(means_failure, words))):
+        return {}
+    return {
+        word: word if word in OUTCOMES else "ok" if of_word(word) == "ok" else "error"
+        for word in known
+    }
+
+
+def successes_among_errors(errors: Iterable[str]) -> list[str]:
+    """Return the errors of spans that are in fact successes.
+
+    A span records any nonstandard outcome, such as ``success``, as an error of that name.
+    """
+    return [error for error in errors if of_word(error) == "ok"]
+
+
+def own_ends(recording: Recording, work: OwnWork) -> pl.DataFrame:
+    """Return a row with an `outcome` for every event that ends the work, timed or not."""
+    counts, is_span = recording.counts, work.start is not None
+    frames = [_ended(recording, work.end, is_span=is_span)] if work.end in counts else []
     if work.failure is not None and work.failure in counts:
         frames.append(_failed_spans(recording, work.failure))
-    none_ended = pl.DataFrame(schema={"span_id": pl.String})
-    rows = pl.concat(frames or [none_ended], how="diagonal_relaxed")
+    if not frames:
+        return pl.DataFrame(schema={"span_id": pl.String})
+    return with_outcomes(pl.concat(frames, how="diagonal_relaxed"), recording.facts.failures)
+
+
+def own_rows(recording: Recording, work: OwnWork) -> pl.DataFrame:
+    """Return the finished work with the fields of its events, and the spans still in flight."""
+    rows = _without_untimed(recording, work, own_ends(recording, work))
     if work.start is None or "span_id" not in rows.columns:
         return rows
     started = _renamed(recording.frame(StoredName(work.start))).drop(
@@ -143,27 +179,56 @@ def own_rows(recording: Recording, work: OwnWork) -> pl.DataFrame:
 # -- Private ---------------------------------------------------------------------------------------
 
 
-def _ended(recording: Recording, event: str) -> pl.DataFrame:
-    events = recording.frame(StoredName(event)).drop_nulls("duration")
+def _ended(recording: Recording, event: str, *, is_span: bool = False) -> pl.DataFrame:
+    events = recording.frame(StoredName(event))
     unit = recording.tables[event].units.get("duration", "s")
     duration = pl.col("duration").cast(pl.Float64) * SECONDS_IN.get(unit, 1.0)
     has_errors = events.schema.get("error") == pl.String
     error = pl.col("event.error").replace("", None) if has_errors else pl.lit(None, pl.String)
     outcome = pl.when(error.is_null()).then(pl.lit("ok")).otherwise(pl.lit("error"))
     used = ["event.error"] if has_errors else []
-    if _has_outcomes(events):
+    if meanings := outcomes_by_word(_words(events, "outcome")):
         stated = pl.col("event.outcome")
-        is_other = ~stated.is_in(OUTCOMES)
-        outcome = pl.when(is_other).then(pl.lit("error")).otherwise(stated.fill_null(outcome))
-        error = pl.coalesce(error, pl.when(is_other).then(stated))
-        used.append("event.outcome")
-    return (
-        _renamed(events)
-        .with_columns(
-            duration=duration, start=pl.col("time") - duration, outcome=outcome, error=error
+        is_standard = stated.is_in(OUTCOMES)
+        others = [word for word in meanings if meanings[word] != "ok" and word not in OUTCOMES]
+        is_other = stated.is_in(others)
+        outcome = (
+            pl.when(is_standard)
+            .then(stated)
+            .when(is_other)
+            .then(pl.lit("error"))
+            .otherwise(outcome)
         )
-        .drop(used)
+        error = pl.coalesce(error, pl.when(is_other).then(stated))
+        used += ["event.outcome"] if are_outcomes(meanings) else []
+    if is_span and (successes := successes_among_errors(_words(events, "error"))):
+        is_success = error.is_in(successes) & (outcome == "error")
+        outcome = pl.when(is_success).then(pl.lit("ok")).otherwise(outcome)
+        error = pl.when(is_success).then(None).otherwise(error)
+    start = pl.col("time") - duration.fill_null(0)
+    rows = _renamed(events).with_columns(
+        duration=duration, start=start, outcome=outcome, error=error
     )
+    return rows.drop(used)
+
+
+def _without_untimed(recording: Recording, work: OwnWork, ends: pl.DataFrame) -> pl.DataFrame:
+    """Drop the events without a duration, unless the error rate needs them.
+
+    Work that timed out often has no duration. If any such event is a failure, those that are
+    explicit successes count as well.
+    """
+    if ends.is_empty() or not ends["duration"].has_nulls():
+        return ends
+    is_timed, has_failed = ends["duration"].is_not_null(), ends["outcome"] != "ok"
+    if not (has_failed & ~is_timed).any():
+        return ends.filter(is_timed)
+    is_explicit = verdicts_on(recording.facts.failures, ends["sequence"]).is_not_null()
+    events = recording.frame(StoredName(work.end))
+    if words := list(outcomes_by_word(_words(events, "outcome"))):
+        stated = events.filter(pl.col("outcome").is_in(words))["sequence"]
+        is_explicit |= ends["sequence"].is_in(stated.implode())
+    return ends.filter(is_timed | has_failed | is_explicit)
 
 
 def _failed_spans(recording: Recording, event: str) -> pl.DataFrame:
@@ -186,5 +251,6 @@ def _renamed(events: pl.DataFrame) -> pl.DataFrame:
     )
 
 
-def _has_outcomes(events: pl.DataFrame) -> bool:
-    return events.schema.get("outcome") == pl.String and are_outcomes(events["outcome"].unique())
+def _words(events: pl.DataFrame, field: str) -> list[str]:
+    is_text = events.schema.get(field) == pl.String
+    return events[field].drop_nulls().unique().to_list() if is_text else []

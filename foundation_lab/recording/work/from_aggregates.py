@@ -312,10 +312,16 @@ def _own_work(run: Aggregates, name: str, work: custom_events.OwnWork) -> Counte
     ends = run.groups(work.end)
     count = sum(each.moments.count for each in _times(ends))
     outcomes, errors = _labels(ends, "outcome"), _labels(ends, "error")
-    if custom_events.are_outcomes(outcomes):
-        failed, has_outcomes = outcomes.total() - outcomes["ok"], True
-    else:
-        failed, has_outcomes = errors.total() - errors[""], bool(errors or work.failure)
+    meanings = custom_events.outcomes_by_word(outcomes)
+    failed = sum(outcomes[word] for word, meaning in meanings.items() if meaning != "ok")
+    if not custom_events.are_outcomes(outcomes):
+        failed = max(failed, errors.total() - errors[""])
+    if work.start is not None:
+        successes = sum(errors[word] for word in custom_events.successes_among_errors(errors))
+        failed -= min(successes, outcomes["error"])
+    if failed:  # totals do not show whether the failures are the events that have no duration
+        count = max(count, failed, sum(outcomes[word] for word in meanings))
+    has_outcomes = bool(meanings or errors or work.failure)
     finished = count + run.counts.get(work.failure or "", 0)
     started = run.counts.get(work.start or "", finished)
     # Aggregates cannot separate the durations of failures, nor convert them from another unit.

@@ -16,6 +16,7 @@ from foundation_lab.analytics.replays.degradation import TOLERANCE
 from foundation_lab.presentation.card import Card
 from foundation_lab.presentation.table import TextTable
 from foundation_lab.presentation.values import MISSING
+from foundation_lab.recording.failures.cautions import cautions_on_failures
 from foundation_lab.reporting.documents.patterns import patterns
 from foundation_lab.reporting.key_findings import reasons
 from foundation_lab.reporting.key_findings.wording import LISTED
@@ -58,8 +59,11 @@ class Incident(NamedTuple):
 def findings_of(evidence: Evidence, summary: Summary, opening: Card) -> tuple[Findings, Findings]:
     """Return the findings that add to the `opening`, and those for the appendix."""
     lines, minor_lines = _lines(evidence, summary)
+    on_failures = Card("", cautions=cautions_on_failures(evidence.recording))  # shown at the top
     cards = {
-        heading: card.without_advice().without_cautions_of(opening)
+        heading: card.without_advice()
+        .without_cautions_of(opening)
+        .without_cautions_of(on_failures.without_advice())
         for heading, card in patterns(evidence)
     }
     notable, restated = _changes_over_time(evidence, cards, opening)

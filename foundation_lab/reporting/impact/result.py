@@ -13,6 +13,7 @@ from foundation_lab.analytics.replays.fault_table import FaultRow, fault_rows
 from foundation_lab.analytics.tabular import Tabular
 from foundation_lab.presentation.card import Card
 from foundation_lab.presentation.prose import sentence
+from foundation_lab.recording.failures.cautions import cautions_on_failures
 from foundation_lab.recording.overview import cautions_on_run
 from foundation_lab.recording.recording import Recording
 from foundation_lab.reporting.impact import wording
@@ -145,7 +146,7 @@ class Impact(Tabular):
     def _card(self) -> Card:
         card = fault_card(self.recording, self.episodes, self._rows)
         reactions = reaction_lines(self.episodes, formatter_of(self.recording))
-        of_run = cautions_on_run(self.recording.facts)
+        of_run = [*cautions_on_run(self.recording.facts), *cautions_on_failures(self.recording)]
         cautions = [*filter(None, [self.caution]), *of_run, *card.cautions]
         return replace(card, findings=[*card.findings, *reactions], cautions=cautions)
 

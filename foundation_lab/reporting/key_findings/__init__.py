@@ -9,11 +9,16 @@ metrics that follow the findings.
 # ruff: noqa: PLC0415  (`imported_requests` loads the root cause analysis)
 from __future__ import annotations
 
+from dataclasses import replace
 from typing import TYPE_CHECKING, Final
 
+from foundation_lab.presentation.prose import statement_of, statements_of
+from foundation_lab.recording.failures.cautions import cautions_on_failures
+from foundation_lab.recording.objectives.stored import objectives_in
 from foundation_lab.reporting.agent_sections import findings as of_agents
 from foundation_lab.reporting.key_findings import simulated_runs
 from foundation_lab.reporting.key_findings.wording import LISTED, Answer, Line, listed
+from foundation_lab.summary.indicators.doubts import doubt_on
 from foundation_lab.summary.summary import without_objectives
 
 if TYPE_CHECKING:
@@ -31,16 +36,15 @@ _NOTABLE_SECONDS: Final = 10
 
 def answer(evidence: Evidence, summary: Summary) -> Answer:
     """Return what happened, and whether something went wrong."""
-    if evidence.is_searched:
-        from foundation_lab.reporting.key_findings import imported_requests
-
-        return imported_requests.answer(evidence, summary)
-    return simulated_runs.answer(evidence, summary)
+    return _with_caution_on_failures(evidence, summary, shown=[])
 
 
 def answer_below_verdicts(evidence: Evidence, summary: Summary) -> Answer:
     """Return the `answer` without the missed objectives, which the table above it has."""
-    return answer(evidence, without_objectives(summary))
+    run = evidence.recording
+    objectives = objectives_in(run.facts) if cautions_on_failures(run) else []
+    shown: list[str | None] = [doubt_on(run, objective) for objective in objectives]
+    return _with_caution_on_failures(evidence, without_objectives(summary), shown)
 
 
 def reasons(evidence: Evidence, summary: Summary) -> list[Line]:
@@ -60,3 +64,21 @@ def reasons(evidence: Evidence, summary: Summary) -> list[Line]:
     if alerts := [f"{each.rule} at {recording.clock.text(each.start)}" for each in summary.alerts]:
         lines.append(("Alerts", f"{listed(alerts)}."))
     return lines
+
+
+def _with_caution_on_failures(
+    evidence: Evidence, summary: Summary, shown: list[str | None]
+) -> Answer:
+    """Return the answer with that caution once and in full, unless it is `shown` above it."""
+    found, own = _answer(evidence, summary), cautions_on_failures(evidence.recording)
+    others = [each for each in found.card.cautions if statement_of(each) not in statements_of(own)]
+    cautions = [*(each for each in own if each not in shown), *others]
+    return found._replace(card=replace(found.card, cautions=cautions))
+
+
+def _answer(evidence: Evidence, summary: Summary) -> Answer:
+    if evidence.is_searched:
+        from foundation_lab.reporting.key_findings import imported_requests
+
+        return imported_requests.answer(evidence, summary)
+    return simulated_runs.answer(evidence, summary)

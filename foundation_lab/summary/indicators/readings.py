@@ -10,6 +10,7 @@ import polars as pl
 
 from foundation_lab.analytics.metrics.definitions import percentiles_of
 from foundation_lab.errors import UnknownName
+from foundation_lab.recording.failures.cautions import cautions_on_failures
 from foundation_lab.recording.objectives import names
 from foundation_lab.recording.objectives.declaring import OF_JOURNEYS, Objective
 from foundation_lab.recording.work.kinds import JOURNEYS, MESSAGES, Work, has_clients
@@ -81,7 +82,9 @@ class Meter:
         # An event that has only a duration cannot fail. A log without statuses hides its failures.
         needs_outcomes = key in _NEED_OUTCOMES or (names.deadline_of(key) and run.facts.files)
         if needs_outcomes and not work.has_outcomes:
-            raise Unmeasurable(f"the recording does not say which {work.kind.plural} failed")
+            reason = f"the recording does not say which {work.kind.plural} failed"
+            remedies = (each.advice for each in cautions_on_failures(run, [work.kind.name]))
+            raise Unmeasurable("; ".join([reason, *remedies]))
         account = self._account(work, objective)
         included = [each for each in account.groups if group in {None, each.name}]
         totals = account.total if group is None else next(iter(included), _IDLE)

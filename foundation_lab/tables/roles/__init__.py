@@ -5,5 +5,6 @@ Start with `columns`.
 - `dialects`: the column names of known tools.
 - `time_columns`: finds the time column.
 - `statuses`: the meaning of status codes and words.
+- `failure_marks`: finds the rows that a column marks as failed, and writes that condition as code.
 - `jmeter_samples`: finds the JMeter rows that repeat other rows.
 """

@@ -95,6 +95,16 @@ def find(headings: Sequence[str], names: Iterable[str]) -> str | None:
     return None
 
 
+def identifies_requests(heading: str) -> bool:
+    """Return whether a column has the ids of requests, traces or spans.
+
+    >>> identifies_requests("RequestId"), identifies_requests("sensor_id")
+    (True, False)
+    """
+    names = (*HEADINGS["correlation_id"], "span_id", "req_id")
+    return letters(heading).endswith(tuple(map(letters, names)))
+
+
 def choose(headings: Sequence[str], dialect: Dialect, given: Mapping[str, str]) -> dict[str, str]:
     """Return the headings to read by role, with at most two of `TIMES`.
 

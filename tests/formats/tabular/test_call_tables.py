@@ -106,8 +106,10 @@ def test_duration_without_a_unit_is_refused(tmp_path):
         formats.read_calls(path, duration="took")
 
 
-def test_rows_without_a_duration_are_reported(tmp_path):
-    path = write(tmp_path / "log.csv", LOG.replace("80.5", "-").replace("\n2026", "\n\n2026"))
+def test_successes_without_a_duration_are_reported(tmp_path):
+    path = write(
+        tmp_path / "log.csv", LOG.replace("80.5,504", "-,200").replace("\n2026", "\n\n2026")
+    )
     with pytest.warns(formats.NotAllRead, match="not read: 1;"):
         recording = read_log(path)
     assert len(recording.calls) == 2

@@ -132,7 +132,7 @@ def test_open_spans_are_listed_live_and_in_a_saved_recording(tmp_path):
 
 
 @pytest.mark.parametrize(
-    ("outcome", "duration", "cautions"), [("ok", 0.0, 0), ("OK", 1.0, 1), ("ok", -1.0, 1)]
+    ("outcome", "duration", "cautions"), [("ok", 0.0, 0), ("OK", 1.0, 0), ("ok", -1.0, 1)]
 )
 def test_doubtful_value_is_kept_with_a_caution(outcome, duration, cautions):
     async def main():
@@ -144,5 +144,4 @@ def test_doubtful_value_is_kept_with_a_caution(outcome, duration, cautions):
 
     run = recorded(main)
     assert sum("`job` event" in each for each in lab.percentiles(run).cautions) == cautions
-    expected = duration, "ok" if outcome == "ok" else "error"
-    assert run.work("job")["duration", "outcome"].row(-1) == expected
+    assert run.work("job")["duration", "outcome"].row(-1) == (duration, "ok")

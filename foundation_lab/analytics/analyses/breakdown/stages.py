@@ -177,7 +177,7 @@ def _stages(stream: Stream, source: Source) -> Stages:
     if tree is None:
         return own
     name = stream.kind.name
-    doubts = on_lost_parents(whole_run(stream.recording), name, chosen.filter(band="slowest"))
+    doubts |= on_lost_parents(whole_run(stream.recording), name, chosen.filter(band="slowest"))
     return own._replace(doubts=doubts, are_spans=True, background=frozenset(tree.background[name]))
 
 

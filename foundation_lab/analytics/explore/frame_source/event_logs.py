@@ -10,6 +10,7 @@ import polars as pl
 from foundation_lab.analytics.explore.user_call import UserCall, literal
 from foundation_lab.analytics.named_series.frame_series import FEWEST_VALUES
 from foundation_lab.formatting import joined
+from foundation_lab.presentation.prose import Note, code
 from foundation_lab.tables.headings import words
 from foundation_lab.tables.roles.columns import find
 
@@ -34,6 +35,15 @@ def require_long_series(rows: pl.DataFrame, keys: Sequence[str]) -> None:
             f"{groups:,} series, which are too short to analyse. Specify the grouping explicitly, "
             f"such as by={literal(coarsest)}"
         )
+
+
+def cautions_on_keys(rows: pl.DataFrame, keys: Sequence[str]) -> list[str]:
+    """Name the inferred keys if they give so many series that they may be identifiers."""
+    groups = rows.select(keys).n_unique() if keys else 1
+    if groups <= _MOST_SHORT_SERIES:
+        return []
+    statement = f"the rows were split into {groups:,} series by {joined([*map(code, keys)])}"
+    return [Note(statement, "choose the grouping with `by=`, or drop the columns that are ids")]
 
 
 def duration_recipe(rows: pl.DataFrame, time: str, call: UserCall) -> str | None:

@@ -11,7 +11,7 @@ from foundation_lab.analytics.arguments import group_columns, require_columns
 from foundation_lab.analytics.display import about_of
 from foundation_lab.analytics.explore import subjects
 from foundation_lab.analytics.explore.frame_source import event_logs, layout, request_logs
-from foundation_lab.analytics.explore.frame_source.suggestions import suggested_call
+from foundation_lab.analytics.explore.frame_source.suggestions import marks_of_log, suggested_call
 from foundation_lab.analytics.explore.frame_source.text_numbers import with_numbers
 from foundation_lab.analytics.explore.frame_source.time_choice import (
     TimeChoice,
@@ -35,13 +35,14 @@ from foundation_lab.analytics.subjects import (
 )
 from foundation_lab.analytics.unparsed_columns import cautions_on_columns
 from foundation_lab.clock import Clock
-from foundation_lab.formatting import count_text
+from foundation_lab.formatting import count_text, joined
 from foundation_lab.presentation.prose import Note, code, sentence
 from foundation_lab.presentation.values import NUMBER, SECONDS, Formatter
 from foundation_lab.recording import dataframes
 from foundation_lab.recording.recording import Recording
 from foundation_lab.recording.schema import SAMPLE
 from foundation_lab.recording.work.kinds import REQUESTS, kind_of_rows
+from foundation_lab.tables.roles.failure_marks import needed_for
 
 _FAILED: Final = "__failed"
 _SAVED_INDEX: Final = ("Unnamed: 0", "")
@@ -257,7 +258,7 @@ class _Reader:
             if not (self.needs_times or time.is_stated or query.is_request_log):
                 self._ignore_time(name, f"drop the {rows}")
                 return
-            self.cautions.append(f"excluded {rows}")
+            times = self._with_undated_requests(times, rows, are_empty=not lost.count())
         if about_of(self.frame) is None and dataframes.backdrop_of(self.frame) is None:
             self.cautions += cautions
         columns = [times]
@@ -268,6 +269,22 @@ class _Reader:
         are_same = all(each.equals(self.rows[each.name], check_dtypes=True) for each in columns)
         if times.null_count() or not are_same:
             self.rows = self.rows.with_columns(columns).drop_nulls(name)
+
+    def _with_undated_requests(self, times: pl.Series, lost: str, *, are_empty: bool) -> pl.Series:
+        """Keep the rows without a time in a latency distribution, or else report them as `lost`.
+
+        An empty ``closed_at`` often marks the slowest requests, and percentiles need no times.
+        """
+        names = ["duration"] if self.latency else request_logs.latency_columns(self.rows)
+        names = [name for name in names if self.latency or self.query.column in {None, name}]
+        if names and are_empty and self.query.call.ignores_order and not self.needs_times:
+            is_kept = times.is_null() & self.rows[names[0]].is_not_null()
+            if is_kept.any():
+                self.cautions.append(f"found {lost}, and counted those that have a latency")
+                nearby = times.fill_null(strategy="forward").fill_null(strategy="backward")
+                return nearby.zip_with(is_kept, times)
+        self.cautions.append(f"excluded {lost}")
+        return times
 
     def _ignore_time(self, name: str, remedy: str) -> None:
         """Continue without times, for an analysis that is still right without them."""
@@ -313,6 +330,11 @@ class _Reader:
             column, is_seconds = "duration", self.latency.is_seconds
             rows = self._as_requests(timed.rows, self.latency)
         rows = rows.drop({timed.name} - {"time", "start", column, *self.query.groups})
+        rows = request_logs.with_standard_successes(rows)
+        if self.latency or column in request_logs.latency_columns(rows):
+            self._note_missing_latencies(
+                rows, column, self.latency.columns[0] if self.latency else column
+            )
         kind = kind_of_rows(rows) or REQUESTS
         label = Label(
             key=(),
@@ -353,6 +375,8 @@ class _Reader:
                     f"counted {count_text(unknown, 'row')} with a null `failed` as successful"
                 )
                 self.cautions.append(Note(statement, "fill the nulls to choose their outcome"))
+            else:
+                self._note_missing_statuses(rows)
             outcome = pl.when(_FAILED).then(pl.lit("error")).otherwise(pl.lit("ok"))
             rows = rows.with_columns(outcome=outcome)
         return rows.drop(used - {"time", "duration", "outcome", *self.query.groups}, strict=False)
@@ -373,6 +397,9 @@ class _Reader:
         ]
         if is_table:
             return found, ()
+        for name in request_logs.latency_columns(timed.rows):
+            if column in {None, name}:
+                self._note_missing_latencies(timed.rows.select(name), name, name)
         # Only the groups of one column share a unit. In a long frame, `by` says that they do.
         if not (self.query.groups and values["subject"].is_null().all()):
             measures = values["measure"].unique(maintain_order=True).to_list()
@@ -389,6 +416,7 @@ class _Reader:
             return []
         keys = keys_of(timed.rows, measures)
         event_logs.require_long_series(timed.rows, keys)
+        self.cautions += event_logs.cautions_on_keys(timed.rows, keys)
         return keys
 
     # -- Cautions ----------------------------------------------------------------------------------
@@ -397,8 +425,10 @@ class _Reader:
         """Return cautions if the rows may be something other than they were read as."""
         query = self.query
         if self.is_work:
-            if query.failed is not None or "outcome" in self.rows.columns:
+            if query.failed is not None:
                 return []
+            if "outcome" in self.rows.columns:
+                return self._on_uncounted_failures()
             advice = "pass `failed=`, or add an `outcome` column with 'ok' or 'error'"
             call = self._suggested_call()
             return [Note("failures are unknown", f"use {code(call)}" if call else advice)]
@@ -409,6 +439,52 @@ class _Reader:
             statement = "this looks like a request log, but was analysed as time series"
             cautions.insert(0, Note(statement, f"use {code(call)}"))
         return cautions
+
+    def _on_uncounted_failures(self) -> list[str]:
+        """Return a caution if other columns contradict the successes in `outcome`."""
+        if self.is_recorded:  # the recording has this caution, and knows what the user declared
+            return []
+        rows = request_logs.with_standard_successes(self.rows)
+        successes = rows.filter(pl.col("outcome").cast(pl.String) == "ok")
+        marks, count = needed_for(marks_of_log(rows, self.query.call), successes)
+        if not count:
+            return []
+        names, call = joined([code(mark.name) for mark in marks]), self._suggested_call()
+        statement = f"counted {count_text(count, 'row')} as successful despite a failure in {names}"
+        return [Note(statement, f"use {code(call)}" if call else "pass `failed=`")]
+
+    def _note_missing_statuses(self, rows: pl.DataFrame) -> None:
+        """Flag the successes without a status; in pandas, ``NaN >= 500`` is false, and not null."""
+        failed = self.query.failed
+        if isinstance(failed, str | pl.Expr):
+            return
+        source = getattr(failed, "name", None)  # a mask keeps the name of its only column
+        columns = rows.select(source) if source in rows.columns else rows
+        for mark in marks_of_log(columns, self.query.call, guesses=True)[:1]:
+            gaps = mark._replace(bad=mark.bad & {None}).of(rows) & ~rows[_FAILED]
+            if mark.is_status and gaps.any():
+                count, call = count_text(int(gaps.sum()), "row"), self._suggested_call()
+                statement = f"counted {count} with no {code(mark.name)} as successful"
+                remedy = f"use {code(call)}" if call else "include them in `failed=`"
+                self.cautions.append(Note(statement, f"if they got no response, {remedy}"))
+
+    def _note_missing_latencies(self, rows: pl.DataFrame, column: str, name: str) -> None:
+        """Flag the rows that have no latency although they did not fail. They may be timeouts."""
+        given = self.given.get_column(name, default=None)
+        if given is None or self.is_recorded or about_of(self.frame) is not None:
+            return
+        if not (given.dtype.is_numeric() or given.dtype == pl.Duration):
+            return  # text that is no number, and a missing end time, have cautions of their own
+        if "outcome" in rows.columns:
+            rows = rows.filter(pl.col("outcome").cast(pl.String) == "ok")
+        # `rows` also has nulls in place of negative values, which were reported already.
+        gaps = (
+            each.to_physical().cast(pl.Float64).fill_nan(None) for each in (given, rows[column])
+        )
+        if count := min(each.null_count() for each in gaps):
+            statement = f"latency excludes {count_text(count, 'row')} with no value in {code(name)}"
+            remedy = 'if they timed out, count them with `kind="requests"` and `failed=`'
+            self.cautions.append(Note(statement, remedy))
 
     def _suggested_call(self) -> str | None:
         if self.is_recorded or not all(map(dataframes.is_frame, self.query.call.frames)):

@@ -25,6 +25,7 @@ from foundation_lab.tables.numbers import in_unit
 from foundation_lab.tables.roles import jmeter_samples
 from foundation_lab.tables.roles.columns import HEADINGS, choose, find
 from foundation_lab.tables.roles.dialects import JMETER, Dialect, dialect_of
+from foundation_lab.tables.roles.statuses import of_word
 from foundation_lab.tables.table import FEW_VALUES
 from foundation_lab.tables.times.durations import read_durations
 
@@ -228,6 +229,22 @@ def _on_unknown_unit(name: str) -> str:
 
 
 # -- Failures --------------------------------------------------------------------------------------
+
+
+def with_standard_successes(rows: pl.DataFrame) -> pl.DataFrame:
+    """Return rows whose `outcome` is ``ok`` in place of a word such as ``success``.
+
+    Any other word counts as a failure. So beside an unknown word such as ``pending``, the rows stay
+    as they are, to be refused, unless an ``ok`` shows that they follow our convention.
+    """
+    if rows.schema.get("outcome") not in (pl.String, pl.Categorical, pl.Enum):
+        return rows
+    outcomes = rows["outcome"].cast(pl.String)
+    meanings = {word: of_word(word) for word in outcomes.drop_nulls().unique()}
+    if "ok" not in meanings and None in meanings.values():
+        return rows
+    synonyms = {word: "ok" for word, meaning in meanings.items() if meaning == "ok" != word}
+    return rows.with_columns(outcomes.replace(synonyms)) if synonyms else rows
 
 
 def failures_in(rows: pl.DataFrame, frame: Any, failed: Any) -> pl.Series:

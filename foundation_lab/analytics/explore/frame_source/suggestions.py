@@ -6,7 +6,6 @@ the user can read and edit.
 
 from __future__ import annotations
 
-import re
 from collections.abc import Sequence
 from typing import Any, Final
 
@@ -25,21 +24,22 @@ from foundation_lab.analytics.explore.user_call import UserCall, literal
 from foundation_lab.analytics.subjects import measures_of
 from foundation_lab.recording import dataframes
 from foundation_lab.tables.headings import names_time, words
-from foundation_lab.tables.roles.columns import find, letters
+from foundation_lab.tables.roles.columns import find
+from foundation_lab.tables.roles.failure_marks import (
+    CLIENT_ERROR,
+    SERVER_ERROR,
+    Mark,
+    condition_of,
+    marks_in,
+    needed_for,
+    role_of,
+)
 from foundation_lab.tables.roles.statuses import (
-    BOOLEANS,
-    HTTP,
-    HTTP_STATUS,
-    NO_ERROR,
-    STATUS_HEADING,
-    SUCCESS,
-    TEXTS,
+    FIELDS,
 )
 
 _MOST_GROUPS: Final = 20
 """Grouping is suggested only if the table can display all groups."""
-
-_CLIENT_ERROR, _SERVER_ERROR = 400, 500
 
 
 def suggested_call(rows: pl.DataFrame, query: Query, time: str | None) -> str | None:
@@ -106,32 +106,37 @@ def _moment(moment: Any) -> Any:
     return moment.total_seconds() if hasattr(moment, "total_seconds") else moment
 
 
-def _failure_condition(rows: pl.DataFrame, call: UserCall) -> str | None:
-    """Return the code for `failed=`, from the most reliable column that shows failures."""
+def marks_of_log(rows: pl.DataFrame, call: UserCall, *, guesses: bool = False) -> list[Mark]:
+    """Return the columns of a log that show failures; see `failure_marks.marks_in`."""
     dialect, roles = roles_in(rows)
-    limit = _CLIENT_ERROR if dialect.side == "client" else _SERVER_ERROR
-    statuses = [name for name in rows.columns if re.fullmatch(STATUS_HEADING, letters(name))]
-    candidates = [
-        *((roles.get(role), "success") for role in ("success", "ok")),
-        (find(rows.columns, ["is_success", "passed"]), "success"),
-        (find(rows.columns, ["failed", "failure", "is_error"]), "error"),
-        *((name, "status") for name in (roles.get("outcome"), *statuses)),
-        (find(rows.columns, ["result"]), "status"),
-        *((roles.get(role), "error") for role in ("failure", "error")),
+    limit = CLIENT_ERROR if dialect.side == "client" else SERVER_ERROR
+    of_tool = {roles.get(role) for role in FIELDS}
+    columns = (
+        _distinct(column, call)
+        for column in rows
+        if (column.name in of_tool or role_of(column.name)) and not column.dtype.is_nested()
+        if column.dtype not in (pl.Object, pl.Binary)
+    )
+    return marks_in(columns, roles, limit=limit, guesses=guesses)
+
+
+def _failure_condition(rows: pl.DataFrame, call: UserCall) -> str | None:
+    """Return the code for `failed=`: the most reliable column, and any that add failures to it."""
+    guessed = marks_of_log(rows, call, guesses=True)
+    if not guessed:
+        return None
+    first = guessed[0]
+    others = [mark for mark in marks_of_log(rows, call) if mark.bad and mark.name != first.name]
+    # The dataframes of a dict share the condition, and any of them may need a column.
+    marks = [
+        first,
+        *(others if call.is_dict else needed_for(others, rows.filter(~first.of(rows)))[0]),
     ]
-    for name, role in candidates:
-        if name is None or rows[name].dtype.is_nested():
-            continue
-        values = _distinct(rows[name], call)
-        if (good := _successes(values, role, limit)) is None:
-            continue
-        is_pandas = call.is_pandas and all(name in frame for frame in call.frames)
-        column = (
-            f"{call.frame_variable}[{literal(name)}]" if is_pandas else f"pl.col({literal(name)})"
-        )
-        condition = _all_except(good, values, column, role, limit, is_pandas=is_pandas)
-        return "lambda df: " * (is_pandas and call.is_dict) + condition
-    return None
+    is_pandas = call.is_pandas and all(
+        mark.name in frame for mark in marks for frame in call.frames
+    )
+    condition = condition_of(marks, call.frame_variable if is_pandas else None)
+    return "lambda df: " * (is_pandas and call.is_dict) + condition
 
 
 def _distinct(column: pl.Series, call: UserCall) -> pl.Series:
@@ -145,55 +150,3 @@ def _distinct(column: pl.Series, call: UserCall) -> pl.Series:
         columns = [each.cast(pl.String) for each in columns]
     joined = pl.concat([each.unique().to_frame() for each in columns], how="vertical_relaxed")
     return joined.to_series().unique().sort()
-
-
-def _successes(values: pl.Series, role: str, limit: int) -> list[Any] | None:
-    """Return the values that mean success, or ``None`` if the column cannot have this role."""
-    texts = {each: str(each).strip().lower().removesuffix(".0") for each in values.drop_nulls()}
-    if role != "status" and values.dtype.is_numeric() and not BOOLEANS.keys() >= {*texts.values()}:
-        return None  # it counts requests
-    if role == "error":
-        return [value for value, text in texts.items() if text in NO_ERROR]
-    verdicts = {
-        value: SUCCESS.get(text) if role == "success" else _is_success(text, limit)
-        for value, text in texts.items()
-    }
-    # Beside a known success, an unknown text is an error. Without one, it may be the success.
-    is_understood = any(verdicts.values()) or set(verdicts.values()) == {False}
-    return [value for value, verdict in verdicts.items() if verdict] if is_understood else None
-
-
-def _is_success(status: str, limit: int) -> bool | None:
-    if http := HTTP_STATUS.fullmatch(status):
-        return int(http[1]) < limit and int(http[1]) not in HTTP
-    if status in TEXTS:
-        return TEXTS[status] == "ok"
-    return None if status.isdecimal() else SUCCESS.get(status)  # 0 may mean success or no response
-
-
-def _all_except(
-    good: list[Any], values: pl.Series, column: str, role: str, limit: int, *, is_pandas: bool
-) -> str:
-    """Return the simplest condition that is true for all `values` except the `good` ones.
-
-    A missing error means success, but a missing status means that no response arrived.
-    """
-    is_complete = not values.null_count()
-    if values.dtype == pl.Boolean:
-        if is_complete and not is_pandas:
-            return column if role == "error" else f"~{column}"
-        method = ("eq" if role == "error" else "ne") + "_missing" * (not is_pandas)
-        return f"{column}.{method}(True)"
-    is_numeric = values.dtype.is_numeric()
-    if role == "status" and is_numeric and is_complete and good == [*values.filter(values < limit)]:
-        return f"{column} >= {limit}"
-    # pandas may mix numbers and strings in one column, and each dataframe has its own types.
-    if is_pandas:
-        other = f"~{column}{'.astype(str)' * (not is_numeric)}.isin({literal(good)})"
-    else:
-        cast = ".cast(float)" * values.dtype.is_float() if is_numeric else ".cast(str)"
-        other = f"~{column}{cast}.is_in({literal(good)}{', nulls_equal=True' * (not is_complete)})"
-    if role != "error":
-        return other
-    present = f"{column}.notna()" if is_pandas else f"{column}.is_not_null()"
-    return f"{present} & {other}" if good else present

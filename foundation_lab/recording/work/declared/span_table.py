@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING, Final
 import polars as pl
 
 from foundation_lab.recording.entities.tables import once_per_recording
-from foundation_lab.recording.work.custom_events import own_work_of
+from foundation_lab.recording.work.custom_events import own_ends, own_work_of
 from foundation_lab.telemetry.pattern import StoredName
 
 if TYPE_CHECKING:
@@ -40,7 +40,6 @@ def span_table(run: Recording) -> pl.DataFrame:
     """
     no_ends = pl.DataFrame(schema=_OF_END).with_columns(is_ok=False).drop("outcome")
     starts, ends = [pl.DataFrame(schema=_OF_START)], [no_ends]
-    counts = run.counts
     for name, work in own_work_of(run).items():
         if work.start is None or run.schema(work.start).get("span_id") != pl.String:
             continue
@@ -48,11 +47,9 @@ def span_table(run: Recording) -> pl.DataFrame:
             name=pl.lit(name), opened="sequence", start="time", thread="process"
         )
         starts.append(_with_schema(events, _OF_START))
-        for event in (work.end, work.failure):
-            if event is not None and event in counts:
-                rows = _with_schema(run.frame(StoredName(event)), _OF_END)
-                is_ok = (pl.col("outcome").fill_null("ok") == "ok") & (event == work.end)
-                ends.append(rows.with_columns(is_ok=is_ok).drop("outcome"))
+        if len(ended := own_ends(run, work)):
+            rows = _with_schema(ended, _OF_END)
+            ends.append(rows.with_columns(is_ok=pl.col("outcome") == "ok").drop("outcome"))
 
     # Events that only imitate a span may repeat an id, or name a parent that starts later.
     spans = (

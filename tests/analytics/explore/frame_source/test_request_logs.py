@@ -122,8 +122,8 @@ def test_gatling_users_are_not_requests(library):
     assert summary(followed(log)) == EXPECTED
 
 
-def test_no_condition_is_suggested_for_an_unknown_word_for_success():
-    log = pd.DataFrame({"duration": MS, "status": np.where(FAILED, "failed", "done")})
+def test_no_condition_is_suggested_for_unknown_words():
+    log = pd.DataFrame({"duration": MS, "status": np.where(FAILED, "lost", "done")})
     assert "lab.percentiles" not in lab.percentiles(log).cautions[0]
 
 
