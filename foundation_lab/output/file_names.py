@@ -40,6 +40,11 @@ def table_files(names: Collection[str]) -> dict[str, str]:
     return files
 
 
+def table_stems(names: Collection[str]) -> dict[str, str]:
+    """Return `table_files` without the suffix, for other formats."""
+    return {name: file.removesuffix(_SUFFIX) for name, file in table_files(names).items()}
+
+
 def has_escaped_files(names: Collection[str]) -> bool:
     """Return whether `table_files` escapes any of these names."""
     return any(file != plain_file(name) for name, file in table_files(names).items())

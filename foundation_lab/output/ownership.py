@@ -13,7 +13,7 @@ from typing import Any, Final, NamedTuple
 
 import msgspec
 
-from foundation_lab.output.file_names import escaped_file, plain_file
+from foundation_lab.output.file_names import escaped_file, plain_file, table_stems
 from foundation_lab.telemetry import catalogue
 
 RUNS: Final = "runs.jsonl"
@@ -187,7 +187,7 @@ def _no_gate_summary(file: Path) -> str | None:
 def _no_export(folder: Path, names: Collection[str]) -> str | None:
     if not folder.is_dir():
         return "is not an export, so it will not be replaced"
-    own = {"events", "summary", "trace", "traces", *names, *catalogue}
+    own = {"events", "summary", "trace", "traces", *names, *table_stems(names).values(), *catalogue}
     foreign = (
         entry.name
         for entry in folder.iterdir()

@@ -26,6 +26,7 @@ import msgspec
 import polars as pl
 
 from foundation_lab._interface.suggestions import explains_keywords
+from foundation_lab.output.file_names import table_stems
 from foundation_lab.output.ownership import export_of, mark_unchanged
 from foundation_lab.output.reservation import reserved
 from foundation_lab.recording.exports.files import write_chrome, write_otlp
@@ -158,8 +159,8 @@ def _as_released(table: Table) -> Table:
 
 def _tables(recording: Recording) -> Iterator[tuple[str, Iterator[pl.DataFrame]]]:
     yield "events", recording.batches()
-    for name in recording.counts:
-        yield name, recording.batches(StoredName(name))
+    for name, stem in table_stems(recording.counts).items():
+        yield stem, recording.batches(StoredName(name))
 
 
 def _safe_in_csv(rows: pl.DataFrame) -> pl.DataFrame:

@@ -69,7 +69,10 @@ class ProcessNesting:
     def context_of(self, emitter: Emitter) -> Context:
         """Return the emitter's context, without the ids that a suspended generator has set."""
         context, blocks = emitter.context, self.blocks.get(id(emitter), ())
-        if not any(each.context is context and each.is_suspended for each in blocks):
+        for block in blocks:
+            if block.context is context and block.is_suspended:
+                break
+        else:
             return context
         active = [each.context for each in blocks if not each.is_suspended]
         attached = [each.before for each in blocks if not each.is_detached]
@@ -88,7 +91,6 @@ class ProcessNesting:
     ) -> Block:
         """Give the emitter a span's context."""
         block = _ProcessBlock(self, emitter, context, generator)
-        self.blocks.setdefault(id(emitter), []).append(block)
         emitter.context = context
         return block
 
@@ -104,6 +106,8 @@ class _ProcessBlock:
         self.context, self.before = context, emitter.context
         self.is_detached = False  # whether an outer span has ended, and restored its context
         self._nesting, self._emitter, self._generator = nesting, emitter, generator
+        self._open = nesting.blocks.setdefault(id(emitter), [])
+        self._open.append(self)
 
     @property
     def is_suspended(self) -> bool:
@@ -114,10 +118,12 @@ class _ProcessBlock:
         return self._emitter if is_in_order else StandIn(self._emitter, self.context)
 
     def leave(self, *, is_abandoned: bool) -> None:
-        later, blocks = self._later(), self._nesting.blocks[id(self._emitter)]
-        blocks.remove(self)
-        if not blocks:
-            del self._nesting.blocks[id(self._emitter)]
+        if self not in self._open:
+            return
+        later = self._later()
+        self._open.remove(self)
+        if not self._open:
+            self._nesting.blocks.pop(id(self._emitter), None)
         was_in_a_generator, self._generator = self._generator is not None, None
         if self.is_detached:
             return
@@ -134,5 +140,7 @@ class _ProcessBlock:
         return self._generator is None or self._generator.f_back is not None
 
     def _later(self) -> list[_ProcessBlock]:
-        blocks = self._nesting.blocks[id(self._emitter)]
+        blocks = self._open
+        if self not in blocks or blocks[-1] is self:
+            return []
         return [each for each in blocks[blocks.index(self) + 1 :] if not each.is_detached]

@@ -34,12 +34,11 @@ class ModelSnapshots:
     """Snapshots a model on request and whenever its `run` method ends, until `close`.
 
     Attributes:
-        latest: The newest snapshot, if any.
         is_requested: Any thread may set this to get a snapshot after the next step.
     """
 
     def __init__(self, run: Run) -> None:
-        self.latest: Recording | None = None
+        self._latest: Recording | None = None
         self.is_requested = False
         self._run = run
         self._thread = running_thread()
@@ -50,6 +49,11 @@ class ModelSnapshots:
         self._step = getattr(run.env, self._method)
         self._was_overridden = self._method in vars(run.env)
         setattr(run.env, self._method, self._step_and_snapshot)
+
+    @property
+    def latest(self) -> Recording | None:
+        """The newest snapshot, if any. A model that `lab.run` has finished takes no more steps."""
+        return self._latest if self._run._final is None else self._run._final
 
     @property
     def is_in_this_thread(self) -> bool:
@@ -72,12 +76,12 @@ class ModelSnapshots:
             facts = run.sim._facts()
             if run.sim is not run.env:
                 facts = replace(facts, since=run._start, until=float(run._now()), has_run=True)
-            self.latest = Recording.of(recorder, facts)
+            self._latest = Recording.of(recorder, facts)
         self._not_before = began + SPACING * (CLOCKS["perf_counter"]() - began)
 
     def close(self) -> None:
         """Restore the environment's method, unless the model has wrapped it in turn."""
-        self._is_closed, self.latest, env = True, None, self._run.env
+        self._is_closed, self._latest, env = True, None, self._run.env
         if getattr(env, self._method) == self._step_and_snapshot:
             delattr(env, self._method)
             if self._was_overridden:

@@ -186,9 +186,15 @@ class Table:
             if self.cls is None
             else enumerate(self.pending[-self.width :])
         )
-        known = len(self._seen_types)
-        self._seen_types.update([(field, _storage_type(value)) for field, value in fields])
-        return len(self._seen_types) > known
+        seen, is_new = self._seen_types, False
+        for field, value in fields:
+            cls = type(value)
+            if issubclass(cls, str) and not value.isascii():
+                cls = _storage_type(value)
+            if (field, cls) not in seen:
+                seen.add((field, cls))
+                is_new = True
+        return is_new
 
     def flush(self) -> list[TypeMismatch]:
         """Pack the pending events; return the values that do not fit, which are stored as nulls."""
@@ -305,7 +311,7 @@ def _as_untyped(event: Event | AdHoc) -> AdHoc:
 
 def _storage_type(value: Any) -> type:
     """Return a value's type, or `bytes` for a string that UTF-8 cannot encode."""
-    is_broken = isinstance(value, str) and not value.isascii() and _SURROGATE.search(value)
+    is_broken = issubclass(type(value), str) and _SURROGATE.search(value)
     return bytes if is_broken else type(value)
 
 

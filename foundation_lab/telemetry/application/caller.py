@@ -53,7 +53,10 @@ class Caller(StandIn):
     @property
     def context(self) -> Context:
         """The context of the calling code."""
-        return self._current()[0]
+        blocks = CONTEXTS.get().get(self._bus)
+        if self._bus._in_generators or (blocks and not blocks[-1].is_open):
+            return self._current()[0]
+        return blocks[-1].context if blocks else self._emitter.context  # the usual case
 
     @context.setter
     def context(self, context: Context) -> None:
@@ -132,7 +135,7 @@ class _Block:
     ) -> None:
         self.context, self.fields = context, fields
         self.is_open = True
-        self.within: frozenset[str | None] = caller._current()[1]
+        self.within = caller._current()[1] if caller._bus._in_generators else frozenset()
         if generator is not None:
             self.within |= {context.span_id}
         self._caller, self._generator = caller, generator

@@ -8,6 +8,7 @@ import pytest
 import simpy
 
 from foundation_lab import Simulation, lab, telemetry
+from foundation_lab.lab.application import termination
 from foundation_lab.telemetry.application import emitting
 from foundation_lab.testing import virtual_time
 
@@ -47,6 +48,15 @@ def test_each_event_goes_to_either_the_model_or_the_application(kind, tmp_path, 
         assert lab.load(tmp_path).digest == runs[0].digest
     with pytest.warns(UserWarning, match="application"):
         lab.percentiles(tmp_path)
+
+
+@pytest.mark.filterwarnings("ignore:.*(incomplete|several recordings)")
+def test_checkpoint_has_a_finished_model_and_the_later_events(tmp_path):
+    with lab.record(out=tmp_path) as runs:
+        serve(lambda: lab.run(lambda: simulate(Simulation())))
+        termination._SAVERS[-1].checkpoint()
+        assert lab.load(tmp_path).counts == runs[0].counts
+        assert lab.load(tmp_path / "application").counts == PAGES
 
 
 def test_block_with_both_stands_for_neither():

@@ -8,7 +8,7 @@ from functools import reduce
 import pytest
 import simpy
 
-from foundation_lab import Counter, Simulation, lab, telemetry
+from foundation_lab import Counter, Simulation, lab, reporting, telemetry
 from foundation_lab.lab.application import autosave, termination
 from foundation_lab.recording.storage import table_names
 from foundation_lab.recording.storage.columns import ColumnTypeError
@@ -75,6 +75,14 @@ def test_names_get_portable_files(names, formats, checkpoint, tmp_path):
     assert len(files) == len(names)
     assert all(re.fullmatch(r"(?!aux\.)[\w.~]+", file) for file in files)
     runs[0].save(tmp_path, force=True)
+
+
+def test_export_never_takes_a_name_for_a_path(tmp_path):
+    with lab.record() as runs:
+        telemetry.emit(str(tmp_path / "outside"))
+    for force in (False, True):
+        reporting.export(runs[0], tmp_path / "tables", "csv", force=force)
+    assert [file.parent.name for file in tmp_path.rglob("*.csv")] == ["tables", "tables"]
 
 
 def test_routes_are_streams_like_any_other(wall):

@@ -118,9 +118,10 @@ class SpanTree:
         self._outermost: dict[str, int] = {}  # rows by id, without recursive calls
         self.callers: dict[str, set[str]] = {name: set() for name in self._names}
         self.background: dict[str, set[str]] = {name: set() for name in self.callers}
-        self._link(spans, _parents_in_time(spans, enclosing or {}))
+        parents = _parents_in_time(spans, enclosing or {})
+        self._link(spans, parents)
         self.with_children = {name for names in self.callers.values() for name in names}
-        self.roots = self._root_names(spans)
+        self.roots = self._root_names(parents)
 
     def without_recursion(self, work: pl.DataFrame) -> pl.DataFrame:
         """Return the finished spans that are not part of another span with the same name."""
@@ -179,8 +180,7 @@ class SpanTree:
             return self._ends[span] == inf or sequences[span] > sequences[parent]
         return self._starts[span] >= self._ends[parent]
 
-    def _root_names(self, spans: pl.DataFrame) -> list[str]:
-        parents = spans["parent"].to_list()
+    def _root_names(self, parents: list[int | None]) -> list[str]:
         totals = Counter(self._names[span] for span in self._outermost.values())
         # A span that never ends, such as one around a server's main loop, is no request.
         at_top = Counter(
