@@ -186,7 +186,7 @@ class SpanTree:
         at_top = Counter(
             self._names[span]
             for span in self._outermost.values()
-            if parents[span] is None or self._names[parents[span]] not in totals
+            if (parent := parents[span]) is None or self._names[parent] not in totals
         )
         return [name for name in at_top if 2 * at_top[name] >= totals[name]] or list(at_top)
 
