@@ -44,6 +44,7 @@ bug cannot pass for a simulated fault.
 from __future__ import annotations
 
 import difflib
+import re
 import sys
 import warnings
 from _thread import get_ident
@@ -385,13 +386,18 @@ class SchedulingError(FoundationLabError, ValueError):
     """A model scheduled something impossible, such as an event in the past."""
 
 
+def is_strict() -> bool:
+    """Return whether a warning filter names `DoubtfulResult`, as that of ``--lab-strict`` does."""
+    return any(each[2] is DoubtfulResult for each in warnings.filters)
+
+
 def doubtful(category: type[Warning]) -> type[Warning]:
     """Return the class for a doubt that was released as a `UserWarning` or a `RuntimeWarning`.
 
     Programs may test ``warning.category is UserWarning``. So the class derives from
-    `DoubtfulResult` only if a filter asks for that, as the one of ``--lab-strict`` does.
+    `DoubtfulResult` only if `is_strict`.
     """
-    if not any(each[2] is DoubtfulResult for each in warnings.filters):
+    if not is_strict():
         return category
     return DoubtfulRuntimeWarning if category is RuntimeWarning else DoubtfulUserWarning
 
@@ -408,9 +414,18 @@ def warn(message: str, category: type[Warning] | None = None) -> None:
     warnings.warn(message, category or doubtful(UserWarning), stacklevel=level)
 
 
+TEST_FILTERS: Final[list[Any]] = []
+"""While pytest runs a test, that test's list of warning filters."""
+
+
 def warn_without_failing(message: str, category: type[Warning] | None = None) -> None:
     """Show a warning even if warnings are errors, because the program has done nothing wrong."""
     category = category or doubtful(UserWarning)
+    for filters in TEST_FILTERS:
+        # `pytest.warns` issues a warning that it did not expect again, under the test's filters.
+        if filters is not warnings.filters and any(each[0] == "error" for each in filters):
+            first = [each[0] for each in filters].index("error")
+            filters.insert(first, ("always", re.compile(re.escape(message)), category, None, 0))
     try:
         warn(message, category)
     except category:

@@ -59,7 +59,9 @@ from foundation_lab.telemetry.pattern import (
     name_matcher,
     resolve,
     stored_names,
+    without_span_ending,
 )
+from foundation_lab.telemetry.shared_names import warn_of_shared_names
 
 if TYPE_CHECKING:
     from collections.abc import Iterator, Mapping, Sequence
@@ -223,7 +225,9 @@ class Recording:
             return self._matching(dotted(event), columns).lazy()
         if not self._is_split(event):
             return self._lazy_frame_of_event(self._name_of(event), columns)
-        frame = merged([self._lazy_frame_of_event(name) for name in self._tables_of(event)])
+        tables = self._tables_of(event)
+        warn_of_shared_names(self, "The frame", tables, in_model=not self.facts.is_of_application)
+        frame = merged([self._lazy_frame_of_event(name) for name in tables])
         known = frame.collect_schema().names()
         for column in columns or ():
             if column not in known:
@@ -1077,6 +1081,9 @@ class Recording:
         text = str(dotted(event))
         if names := self._tables_of(event):
             return text if text in names else names[0]
+        span = without_span_ending(text)
+        if span != text and not is_dotted(text) and f"{span}.start" in self._counts:
+            return text  # such as the exceptions of a route that never raised
         if not is_dotted(text):
             raise UnknownName.among("event", text, [*self.counts, *catalogue, *_table_names()])
         return full_name(text) if self.facts.is_of_application else resolve(text)

@@ -15,7 +15,7 @@ if TYPE_CHECKING:
 
 
 def warn_of_objectives(sim: Simulation) -> None:
-    """Warn once about the objectives that were missed, or have no verdict."""
+    """Warn once about the objectives that were missed, or have no reliable verdict."""
     try:
         problems = list(_problems(sim))
     except Exception as error:  # noqa: BLE001  (the test has passed, and did not ask for this)
@@ -31,6 +31,8 @@ def warn_of_objectives(sim: Simulation) -> None:
 
 def _problems(sim: Simulation) -> Iterator[str]:
     from foundation_lab.presentation.prose import plain
+    from foundation_lab.recording.objectives.stored import objectives_in
+    from foundation_lab.summary.indicators.doubts import doubt_on
     from foundation_lab.summary.objectives import objectives
     from foundation_lab.summary.slos.table import label_of
     from foundation_lab.testing.vacuity.subject import Subject
@@ -38,6 +40,9 @@ def _problems(sim: Simulation) -> Iterator[str]:
     # A fixture may declare objectives for tests that only inspect the model.
     if not (sim._runs or sim.now or Subject(sim).custom_events):
         return
-    for verdict in objectives(sim.recording):
+    run = sim.recording
+    for objective, verdict in zip(objectives_in(run.facts), objectives(run), strict=True):
         if not verdict.met:
             yield f"{plain(label_of(verdict))}: {verdict.verdict}, {verdict.observed_text}"
+        elif doubt := doubt_on(run, objective):
+            yield f"{plain(label_of(verdict))}: in doubt, {doubt}"

@@ -5,8 +5,9 @@ from __future__ import annotations
 import sys
 import threading
 from contextlib import contextmanager
+from traceback import walk_stack
 from typing import TYPE_CHECKING, Final
-from weakref import WeakKeyDictionary
+from weakref import WeakKeyDictionary, WeakSet
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Iterator
@@ -27,6 +28,9 @@ _FIXTURES: Final[WeakKeyDictionary[threading.Thread, str]] = WeakKeyDictionary()
 _REQUESTED: Final[set[str]] = set()
 """The fixtures that the running test asks for, as opposed to those that every test gets."""
 
+_IDLE: Final[WeakSet[threading.Thread]] = WeakSet()
+"""The threads of earlier tests that were waiting for a job when the running test began."""
+
 SUITES: Final[list[VirtualSession]] = []
 """The runs of pytest whose tests share a clock, the innermost last."""
 
@@ -38,6 +42,23 @@ def begin_test(requested: Iterable[str] = ()) -> None:
     _REQUESTED.update(requested)
     for leftover in leftovers():
         leftover.forget_jobs()
+    _IDLE.clear()
+    _IDLE.update(each for each in _OLDER[0] if _TESTS.get(each) and _waits_for_a_job(each))
+
+
+def was_idle(thread: threading.Thread) -> bool:
+    """Return whether a thread had finished the work of earlier tests when this one began."""
+    return thread in _IDLE
+
+
+def _waits_for_a_job(thread: threading.Thread) -> bool:
+    innermost = sys._current_frames().get(thread.ident or 0)
+    if innermost is None:  # a virtual thread, which outlives its test only if it is idle
+        return True
+    return any(
+        (frame.f_globals.get("__name__"), frame.f_code.co_name) == ("queue", "get")
+        for frame, _ in walk_stack(innermost)
+    )
 
 
 def leftovers() -> list[Leftover]:

@@ -100,3 +100,12 @@ def test_only_a_reader_of_both_kinds_warns(*, read, own_name, event, where, warn
 def test_promql_rule_warns():
     with pytest.warns(UserWarning, match=r"'cache\.miss'"):
         lab.backtest(finished(shop()), [AlertRule("Cold", "sum(cache_miss_total) > 1")], every=1)
+
+
+def test_frame_warns_once_and_a_report_never(recwarn, tmp_path):
+    run = finished(shop())
+    lab.report(run, tmp_path / "report.html")
+    built_in = run.frame(Miss).height
+    assert len(recwarn) == 0
+    assert [run.frame("cache.miss").height for _ in "ab"] == [2 * built_in] * 2
+    assert len(recwarn) == 1

@@ -2,11 +2,14 @@
 
 from __future__ import annotations
 
+import sys
 from collections import Counter, defaultdict
 from collections.abc import Callable, Collection, Iterable, Sequence
 from dataclasses import dataclass, field, replace
 from datetime import timedelta
+from dis import get_instructions
 from functools import cached_property, partial
+from traceback import walk_stack
 from typing import TYPE_CHECKING, Any, Final, Literal, NamedTuple
 
 import polars as pl
@@ -14,7 +17,7 @@ import polars as pl
 from foundation_lab._interface.suggestions import explains_options
 from foundation_lab.analytics.display import Redirecting
 from foundation_lab.analytics.result import Result
-from foundation_lab.errors import DoubtfulResult, ignoring_warnings, warn_without_failing
+from foundation_lab.errors import DoubtfulResult, ignoring_warnings, is_strict, warn_without_failing
 from foundation_lab.experiments.cautions import run_length
 from foundation_lab.experiments.cautions.coverage import (
     on_uncovered_work,
@@ -59,6 +62,7 @@ from foundation_lab.recording.work.kinds import JOURNEYS
 from foundation_lab.summary.judge import TOO_LONG, Reading, objection
 from foundation_lab.summary.requests import ONLY_SUCCESSFUL
 from foundation_lab.summary.slos.table import label_of
+from foundation_lab.telemetry.real_threads import module_of
 
 if TYPE_CHECKING:
     from foundation_lab.reporting.drawing.chart import Chart
@@ -192,6 +196,8 @@ def gate(
         weak = on_weak_limits(*as_written, results.runs[0].finished)
         verdicts._weak_limits = tuple(map(sentence, weak))
         _warn_of_gaps(verdicts)
+    else:
+        _warn_if_discarded(verdicts)
     return verdicts
 
 
@@ -247,6 +253,19 @@ def _if_it_has_objectives(run: Callable[..., Results], seeds: int | Iterable[int
     if not (outcome.verdicts or outcome.error):
         raise ValueError(_NOTHING_TO_CHECK)
     return run(seeds=seeds)
+
+
+def _warn_if_discarded(failed: Verdicts) -> None:
+    """Warn in strict mode if a test calls the gate as a statement, without ``assert``."""
+    if not is_strict():  # a script may only want the files that it saves
+        return
+    frames = (frame for frame, _ in walk_stack(sys._getframe()))
+    caller = next(each for each in frames if not module_of(each).startswith("foundation_lab."))
+    rest = (each for each in get_instructions(caller.f_code) if each.offset > caller.f_lasti)
+    if next(rest).opname == "POP_TOP":
+        warn_without_failing(
+            f"The gate's result was never checked. Write `assert lab.gate(...)`. {failed.headline}"
+        )
 
 
 def _warn_of_gaps(verdicts: Verdicts) -> None:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import warnings
 from datetime import datetime
 from typing import TYPE_CHECKING
 
@@ -109,6 +110,10 @@ class ApplicationRun:
     def warn_of_problems(self, *, may_fail: bool) -> None:
         """Warn about the total of dropped events, idle metrics and failed handlers."""
         losses = self.recorder.losses
+        if may_fail and (cautions := cautions_on(losses)):
+            # The losses have been shown already, but only now may an `error` filter raise.
+            with warnings.catch_warnings(record=True):
+                warn("\n".join([*(each.text for each in cautions), *losses.reasons]), NotRecorded)
         if losses.dropped > len(losses.reasons):  # each reason has already warned once
             reasons = "\n".join(losses.reasons)
             warn_without_failing(

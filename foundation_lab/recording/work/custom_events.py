@@ -16,7 +16,7 @@ from foundation_lab.recording.entities.tables import once_per_recording
 from foundation_lab.recording.work.rows import CORE, TIME_UNIT
 from foundation_lab.tables.roles.statuses import describe_endings, means_failure, of_word
 from foundation_lab.telemetry.call_parts import OUTCOMES
-from foundation_lab.telemetry.context import OUTCOME_OF_EXCEPTION
+from foundation_lab.telemetry.context import ENCLOSING_SPAN, OUTCOME_OF_EXCEPTION
 from foundation_lab.telemetry.event import NAMESPACE, SUBJECT_FIELDS
 from foundation_lab.telemetry.pattern import StoredName
 
@@ -168,7 +168,7 @@ def own_rows(recording: Recording, work: OwnWork) -> pl.DataFrame:
     if work.start is None or "span_id" not in rows.columns:
         return rows
     started = _renamed(recording.frame(StoredName(work.start))).drop(
-        "sequence", "duration", strict=False
+        "sequence", "duration", ENCLOSING_SPAN, strict=False
     )
     if "span_id" not in started.columns:
         return rows

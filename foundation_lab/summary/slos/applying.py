@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import linecache
+import re
 from typing import TYPE_CHECKING
 
 from foundation_lab.errors import DoubtfulUserWarning, warn_without_failing
@@ -47,7 +48,9 @@ def with_objectives(
 def warn_if_asserted(run: Recording, caller: FrameType) -> None:
     """Warn if the caller asserts a recording that misses an objective; ``if run:`` is harmless."""
     line = linecache.getline(caller.f_code.co_filename, caller.f_lineno)
-    if line.split()[:1] == ["assert"] and not all(verdict.met for verdict in verdicts_of(run)):
+    if re.search(r"(^|[:;])\s*assert\b", line) and not all(
+        verdict.met for verdict in verdicts_of(run)
+    ):
         warn_without_failing(
             "An objective was not met, but a recording with events is always truthy. Use "
             "`assert lab.gate(run)` instead.",

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from typing import Any, Self
 
+from foundation_lab.errors import warn_without_failing
 from foundation_lab.quantities import as_whole_number, plain
 from foundation_lab.simulation.engine import Simulation
 from foundation_lab.telemetry.application import EMITTING
@@ -30,7 +31,7 @@ from foundation_lab.testing.past_events import now_in_test
 from foundation_lab.testing.vacuity.repairs.repair import Call
 from foundation_lab.testing.vacuity.repairs.search import why_mistaken
 from foundation_lab.testing.vacuity.subject import Subject
-from foundation_lab.testing.vacuity.vacuous import warn_of
+from foundation_lab.testing.vacuity.vacuous import VacuousWait, warn_of
 
 
 class CountExpectation(Expectation):
@@ -252,6 +253,13 @@ class Capture(Listener):
 
     def __len__(self) -> int:
         return len(self.records)
+
+    def __bool__(self) -> bool:
+        """Return true, with a warning if there are no records."""
+        if super().__bool__() and not self.records:
+            message = f"{self} is empty, but a capture is always truthy. Check its len() instead."
+            warn_without_failing(message, VacuousWait)
+        return True
 
     def __iter__(self) -> Iterator[Record]:
         """Return an iterator over the captured records; it does not remove them."""

@@ -3,13 +3,15 @@
 from __future__ import annotations
 
 import sys
+import threading
 import warnings
 from contextlib import ExitStack
 from itertools import count
 from typing import TYPE_CHECKING, Any, Self
 
-from foundation_lab.errors import doubtful
+from foundation_lab.errors import doubtful, is_strict
 from foundation_lab.telemetry.application import receiver, receiving
+from foundation_lab.testing import thread_origins
 from foundation_lab.testing.expecting.history import sequence_at
 from foundation_lab.testing.expecting.pending import attempt
 from foundation_lab.testing.following import crashes
@@ -77,6 +79,7 @@ class Listener:
         self._blocks_its_loop = False
         self._following = ExitStack()
         self._stray: str | None = None
+        self._may_be_stale = False
 
     @property
     def events(self) -> list[Any]:
@@ -187,7 +190,8 @@ class Listener:
         return AssertionError("\n".join([headline, *causes, *reasons, *details]))
 
     def _warn_of_a_stray_event(self) -> None:
-        if self._stray is not None:
+        # A worker that was idle has served this test. Its leak must not fail it in strict mode.
+        if self._stray is not None and (self._may_be_stale or not is_strict()):
             warn_of(Doubt(self._stray), f"{self} matched an event from another test")
 
     # -- private -------------------------------------------------------------------------------
@@ -242,6 +246,7 @@ class Listener:
             matches = len(self.records)
             self._see(record)
             if len(self.records) > matches and (thread := stray_thread()):
+                self._may_be_stale |= not thread_origins.was_idle(threading.current_thread())
                 self._stray = (
                     f"{record.name} came from {thread}. Join or stop the thread in that test."
                 )

@@ -2,12 +2,14 @@
 
 from __future__ import annotations
 
+import warnings
 from functools import partial
 from itertools import chain
 from typing import TYPE_CHECKING, Any
 
 import pytest
 
+from foundation_lab.errors import TEST_FILTERS
 from foundation_lab.testing import thread_origins
 from foundation_lab.testing.expecting.pending import Attempt, begin_attempt
 from foundation_lab.testing.plugin.internals import why_no_rounds
@@ -128,6 +130,7 @@ def pytest_runtest_setup(item: pytest.Item) -> None:
     """Fail a test with invalid markers, or one that cannot be repeated as it asks."""
     if _REFUSAL in item.stash:
         pytest.fail(item.stash[_REFUSAL], pytrace=False)
+    TEST_FILTERS[:] = [warnings.filters]
     item.stash[_ATTEMPT] = begin_attempt()
     thread_origins.begin_test(requested_fixtures(item))
     try:
@@ -145,6 +148,8 @@ def pytest_runtest_makereport(
 ) -> Generator[None, pytest.TestReport, pytest.TestReport]:
     """Store whether the test passed, and add sections to the report of a failure."""
     thread_origins.end_phase(item.nodeid, call.when)
+    if call.when == "teardown":
+        TEST_FILTERS.clear()
     report = yield
     if not report.passed and _ATTEMPT in item.stash:
         item.stash[_ATTEMPT].cut_short = True

@@ -245,9 +245,9 @@ class _Expected:
             return None
         if not self._fields and not any(_has_the_type(value, each) for each in seen):
             return self._wrong_type(type(seen[0]).__name__)
-        if isinstance(value, str) and f'"{value}"' in seen:  # objects are stored as JSON
-            is_live = self._subject.is_live  # whereas `judge` does see the text
-            return f"{self._name} was an object, not the text {value!r}." if is_live else None
+        if isinstance(value, str) and (f'"{value}"' in seen or f'["{value}"]' in seen):  # as JSON
+            is_seen_as_text = not self._subject.is_live and f'"{value}"' in seen
+            return None if is_seen_as_text else f"{self._name} was an object, not a text."
         for each in seen:
             if isinstance(value, str) and isinstance(each, str) and is_misspelt_value(value, each):
                 return f"{self._name} was never {value!r}; did you mean {describe_got(each)}?"

@@ -5,7 +5,7 @@ from __future__ import annotations
 import sys
 import warnings
 
-from foundation_lab.errors import DoubtfulResult, ModelDefect
+from foundation_lab.errors import DoubtfulResult, ModelDefect, warn_without_failing
 from foundation_lab.testing.following.missed_events import Doubt, Evidence
 
 _OURS = "foundation_lab.testing"
@@ -39,11 +39,14 @@ class UnstartedCall(VacuousWait, ModelDefect):
 def warn_of(doubt: Doubt, headline: str) -> None:
     """Issue a `VacuousWait` that is never silent, but fails no test that may be sound."""
     message = f"{headline}: {doubt.reason}"
+    if doubt.evidence is Evidence.OTHER_WORK:
+        warn_without_failing(message, VacuousWait)
+        return
     try:
         warn(message)
     except VacuousWait:
         is_named = any(each[0] == "error" and each[2] is VacuousWait for each in warnings.filters)
-        if doubt.evidence is Evidence.CERTAIN or (doubt.evidence is Evidence.OWN_WORK and is_named):
+        if doubt.evidence is Evidence.CERTAIN or is_named:
             raise
         with warnings.catch_warnings(action="always"):
             warn(message)

@@ -91,6 +91,8 @@ class PausedLoop:
         work = _DirectReferences([*timers, *asyncio.all_tasks(self._loop)])
         self._conditions = [each for each in work.objects if type(each) is threading.Condition]
         self._inboxes = [each for each in work.objects if type(each) in (list, deque) and not each]
+        frames = (frame for task in asyncio.all_tasks(self._loop) for frame in task.get_stack())
+        self._owners = [getattr(each.f_locals.get("self"), "__dict__", {}) for each in frames]
         self._override("is_running", self._is_running)
         self._override("is_closed", lambda: not self._is_running(depth=2))
         self._resume_before("call_soon_threadsafe")
@@ -102,7 +104,16 @@ class PausedLoop:
     def is_needed(self) -> bool:
         """Return whether code waits for the loop or has left it a job, and has not replaced it."""
         has_waiters = any(vars(each)["_waiters"] for each in self._conditions)
-        return (has_waiters or any(self._inboxes)) and not self._leftover.is_restarted
+        return (has_waiters or any(self._inboxes)) and not self._is_replaced()
+
+    def _is_replaced(self) -> bool:
+        """Return whether a later thread does its job, as opposed to that of another instance."""
+        if not self._leftover.is_restarted:
+            return False
+        own = {id(self._loop), id(self.thread)}
+        inboxes = {id(each) for each in self._inboxes if each}
+        held = ({*map(id, attributes.values())} for attributes in self._owners)
+        return not any(own & ids and inboxes & ids for ids in held)
 
     def resume(self) -> None:
         """Let the loop continue."""

@@ -339,3 +339,9 @@ Tier = Enum("Tier", ["GOLD"])
 def test_rule_compares_values_as_labels(reader, value, wanted, matches):
     rule = PatternRule(name="R", event="paid", where={"x": wanted}, quiet_period=9)
     assert fires(reader, rule, "paid", metadata={"x": value}) is matches
+
+
+def test_route_that_never_raised_has_an_empty_frame_of_exceptions():
+    with lab.record() as runs, telemetry.span("GET /health"):
+        pass
+    assert runs[0].frame("GET /health.exception").height == 0

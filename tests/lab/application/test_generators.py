@@ -193,3 +193,15 @@ def test_generator_that_is_a_context_manager_passes_its_id_on(in_a_fixture):
         emit("other")
     emit("test.inside")
     assert ids(in_a_fixture[0]) == {name: {name} for name in ("test", "request", "other")}
+
+
+def test_work_of_a_consumer_has_the_usual_columns():
+    def pages():
+        with span("read"):
+            yield 1
+
+    with lab.record() as runs:
+        for _ in pages():
+            with span("print"):
+                pass
+    assert runs[0].work("print").columns == runs[0].work("read").columns

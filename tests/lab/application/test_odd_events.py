@@ -2,6 +2,7 @@
 
 import json
 import re
+import warnings
 from contextlib import suppress
 from functools import reduce
 
@@ -125,6 +126,7 @@ def test_check_waits_for_a_route(assert_event):
     ],
     ids=range(11),
 )
+@pytest.mark.filterwarnings("default")
 def test_dropped_event_warns_at_once_and_is_in_every_checkpoint(name, fields, checkpoint, tmp_path):
     with lab.record(out=tmp_path):
         with pytest.warns(NotRecorded):
@@ -147,6 +149,7 @@ def test_dropped_event_warns_at_once_and_is_in_every_checkpoint(name, fields, ch
         ([], lambda: reduce(lambda inner, _: [inner], range(200_000), [])),
     ],
 )
+@pytest.mark.filterwarnings("default")
 def test_null_warns_at_once_and_is_in_every_checkpoint(usual, odd, checkpoint, tmp_path):
     with lab.record(out=tmp_path):
         telemetry.emit("job", value=usual)
@@ -197,3 +200,10 @@ def test_simulation_still_raises_for_an_odd_value():
     sim.telemetry.emit("shop.paid", cart=Unprintable())
     with pytest.raises(ColumnTypeError, match="Unprintable"):
         sim.recorder.flush()
+
+
+def test_error_filter_raises_only_when_the_block_ends(recwarn):
+    warnings.simplefilter("error")
+    with pytest.raises(NotRecorded), lab.record() as runs:
+        _ = [telemetry.emit(name) for name in ("till..opened", "till.closed")]
+    assert (runs[0].counts, len(recwarn)) == ({"till.closed": 1}, 1)

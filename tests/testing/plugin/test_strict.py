@@ -11,7 +11,7 @@ from tests.testing.inner import run_pytest
 pytest_plugins = ["pytester"]
 
 SUITE = """
-import contextlib, threading
+import contextlib, threading, warnings
 import pytest
 from foundation_lab import Backend, Workload, lab, poisson, telemetry
 from foundation_lab.errors import DoubtfulResult, warn_without_failing
@@ -45,6 +45,12 @@ def test_doubtful_stream(sim):
 def test_doubtful_second_seed(sim):
     serve(sim, 0.5 if sim.seed == 1 else 0)
 
+def test_doubtful_status(sim):
+    sim.add_objectives(at_most={"pay.error_rate": "1%"})
+    for status in (200, 500):
+        with telemetry.span("pay", status=status):
+            sim.run(until=sim.now + 1)
+
 def test_doubtful_setup(doubtful_fixture):
     pass
 
@@ -52,6 +58,27 @@ def test_doubtful_thread():
     thread = threading.Thread(target=warn_without_failing, args=["in a thread"])
     thread.start()
     thread.join()
+
+def test_doubtful_beside_another_warning(refute_event):
+    with pytest.deprecated_call():
+        warnings.warn("old", DeprecationWarning)
+        slip(refute_event)
+
+def test_doubtful_capture(capture_events):
+    with capture_events("cart.paid") as captured:
+        pass
+    assert captured
+
+def failed_run():
+    with lab.record() as runs, telemetry.span("pay", outcome="error"):
+        pass
+    return runs[0].with_objectives(at_most={"error_rate": "1%"})
+
+def test_doubtful_gate():
+    lab.gate(failed_run())
+
+def test_gate():
+    assert not lab.gate(failed_run())
 
 def test_objective(sim):
     serve(sim, 0)
@@ -74,7 +101,8 @@ def test_ignored_by_message(sim):
 def test_ignored_by_class(refute_event):
     slip(refute_event)
 """
-DOUBTFUL = {"check", "objective", "stream", "second_seed", "setup", "thread"}
+DOUBTFUL = {"check", "objective", "stream", "second_seed", "setup", "status", "thread"}
+DOUBTFUL |= {"beside_another_warning", "capture", "gate"}
 
 
 @pytest.mark.parametrize(
@@ -93,6 +121,53 @@ def test_only_strict_mode_fails_doubtful_tests(pytester, options, failing):
     failed = [each.head_line.removeprefix("test_doubtful_") for each in reports if each.failed]
     assert sorted(failed) == sorted(failing)
     assert len({each.nodeid for each in reports}) == SUITE.count("def test_")
+
+
+STARTED_ON_FIRST_USE = """
+import asyncio, functools, queue, threading
+import pytest
+from foundation_lab import telemetry
+
+@functools.cache
+def printer():
+    pages = queue.Queue()
+    def work():
+        while page := pages.get():
+            telemetry.emit("page.printed", page=page)
+    threading.Thread(target=work, daemon=True).start()
+    return pages
+
+@pytest.mark.parametrize("page", [1, 2])
+def test_worker(assert_event, wait_for, page):
+    with assert_event("page.printed", page=page):
+        printer().put(page)
+    wait_for(lambda: printer().not_empty._waiters)
+    if page == 2:
+        printer().put(None)
+
+@functools.cache
+class Tray:
+    def __init__(self, size):
+        self.sheets, self.loop = [], asyncio.new_event_loop()
+        threading.Thread(target=self.loop.run_forever, daemon=True).start()
+        asyncio.run_coroutine_threadsafe(self.feed(), self.loop)
+
+    async def feed(self):
+        while await asyncio.sleep(1, True):
+            if self.sheets:
+                telemetry.emit("sheet.fed", size=self.sheets.pop())
+
+@pytest.mark.parametrize("size", ["a3", "a4", "a4", "a3"])
+def test_loop(assert_event, size):
+    with assert_event("sheet.fed", size=size):
+        Tray(size).sheets.append(size)
+"""
+
+
+@pytest.mark.parametrize(("option", "passed"), [("--lab-virtual", 6), ("-ktest_worker", 2)])
+def test_background_work_that_starts_on_first_use_serves_later_tests(pytester, option, passed):
+    pytester.makepyfile(STARTED_ON_FIRST_USE)
+    run_pytest(pytester, "--lab-strict", option, inside=False).assert_outcomes(passed=passed)
 
 
 def test_an_invalid_setting_is_a_usage_error(pytester):

@@ -26,7 +26,8 @@ class Parcel(Enum):
 
 def post_office():
     telemetry.emit("parcel.sorted", bay=4, state="missing", ticket=str(TICKET), error_code=0)
-    telemetry.emit("parcel.scanned", state=Parcel.MISSING, ticket=TICKET, label=b"fragile")
+    telemetry.emit("parcel.scanned", state=Parcel.MISSING, ticket=TICKET, tags=["big"])
+    telemetry.emit("label.failed", reason="out of ink")
     telemetry.emit("parcel.weighed", size={"kg": 2, "cm": 30}, message="scale is off", timeout=9)
     telemetry.emit("parcel.rejected", bay=4, why="wet", error=KeyError("zip"), **{"from": "Oslo"})
     with suppress(OSError), telemetry.span("van.load", bay=4):
@@ -122,6 +123,10 @@ each_check = pytest.mark.parametrize("check", [refuted, counted, monitored, judg
         ("van.load.stop", {"error": ...}),
         ("van.*.stop", {"kind": TimeoutError}),
         ("van.load.start", {"outcome": "timeout"}),
+        ("label.error", {}),
+        ("label.failed", {"error": ...}),
+        ("label.failed", {"reason": re.compile("ink")}),
+        ("parcel.sorted", {"state": "miss*"}),
         ("van.load.failed", {}),
         ("van.load.timeout", {}),
         ("van.park.failed", {}),
@@ -143,6 +148,10 @@ def test_a_slip_warns_and_the_corrected_line_fails(check, name, fields):
         (judged, "parcel.scanned", {"ticket": TICKET}),
         (refuted, "parcel.scanned", {"state": "Parcel.MISSING"}),
         (refuted, "parcel.rejected", {"error": "KeyError"}),
+        (judged, "parcel.rejected", {"error": KeyError}),
+        (refuted, "parcel.rejected", {"error": KeyError("zip")}),
+        (refuted, "parcel.scanned", {"tags": "big"}),
+        (refuted, "parcel.sorted", {"bay": [3, 4]}),
         (monitored, "parcel.sorted", {"within": 3}),
     ],
 )
@@ -169,6 +178,8 @@ def test_the_repair_suits_the_kind_of_check(check, name, fields):
         ("parcel.weighed", {"message": "ale"}),
         ("parcel.rejected", {"bay": 5}),
         ("parcel.returned", {"wait": 3}),
+        ("label.failed", {"address": ANY}),
+        ("label.timeout", {}),
         ("van.load.stop", {}),
         ("van.load.stop", {"outcome": "ok"}),
         ("van.load.stop", {"where": lambda event: event["bay"] == 4}),

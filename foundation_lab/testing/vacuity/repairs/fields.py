@@ -10,7 +10,7 @@ import re
 from functools import partial
 from typing import TYPE_CHECKING, Final
 
-from foundation_lab.tables.roles.statuses import TEXTS
+from foundation_lab.tables.roles.statuses import means_failure
 from foundation_lab.telemetry.event import catalogue
 from foundation_lab.telemetry.spelling import is_inflected
 from foundation_lab.testing.vacuity.repairs.repair import Repair, with_fields
@@ -42,17 +42,19 @@ def of_absent_field(wanted: Wanted, field: str, subject: Subject) -> Iterator[Re
     """Yield the filter with other fields in the place of an absent one, and then without it."""
     value, reason = wanted.fields[field], f"these events have no field {field!r}"
     events = list(filter(wanted.matches_name, subject.event_names))
-    is_excluded = all(map(_is_a_failure, events)) or all(
-        event in catalogue and event not in subject.custom_events for event in events
-    )
+    are_failures = all(map(_is_a_failure, events))
+    are_declared = all(each in catalogue and each not in subject.custom_events for each in events)
     others = [other for other in subject.own_fields(wanted) if other not in wanted.fields]
     is_specific = not isinstance(value, bool) and isinstance(value, str | int | float | type)
     is_wildcard = not callable(value) and (field not in wanted.conditions or _fits_anything(value))
+    # `password=ANY` asks whether the field exists, which is sound for a failure too.
+    is_excluded = are_declared or (are_failures and not is_wildcard)
     for other in others:
         is_similar = _are_alike(field, other, wanted.pattern)
-        # An expected `error=ANY` is no slip for a `reason` or `message` that every event has.
-        is_synonym = not is_wildcard and any({field, other} <= group for group in _SYNONYMS)
-        if is_similar or is_synonym or (is_excluded and is_specific):
+        # An expected `error=ANY` is no slip for a `reason` or `message` of a healthy event.
+        is_synonym = any({field, other} <= group for group in _SYNONYMS)
+        is_similar |= is_synonym and (are_failures or not is_wildcard)
+        if is_similar or (is_excluded and is_specific):
             moved = with_fields(wanted, field, {other: value})
             yield Repair(reason, moved, requires=partial(_is_set, other) if is_wildcard else None)
             yield from (each._replace(reason=reason) for each in of_value(moved, other, subject))
@@ -80,8 +82,8 @@ def _words(name: str) -> set[str]:
 
 
 def _is_a_failure(event: str) -> bool:
-    ending = event.rpartition(".")[2].casefold()
-    return any(TEXTS.get(word, "ok") != "ok" for word in (ending, ending.rpartition("_")[2]))
+    ending = event.rpartition(".")[2]
+    return means_failure(ending) or means_failure(ending.rpartition("_")[2])
 
 
 def _fits_anything(value: object) -> bool:

@@ -62,6 +62,11 @@ def with_fields(wanted: Wanted, removed: str, added: Mapping[str, Any]) -> Wante
     return replace(wanted, fields={**kept, **added})
 
 
+def with_name(wanted: Wanted, name: str) -> Wanted:
+    """Return a filter for another event name."""
+    return replace(wanted, pattern=name, matches_name=name.__eq__)
+
+
 def may_match(wanted: Wanted, record: Record) -> bool:
     """Return whether a record matches, ignoring predicates that may have side effects."""
     skipped = {name for name, value in wanted.conditions.items() if not _is_repeatable(value)}

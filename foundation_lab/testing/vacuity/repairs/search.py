@@ -6,10 +6,11 @@ from typing import TYPE_CHECKING
 
 from msgspec.structs import replace
 
+from foundation_lab.tables.roles.statuses import means_failure, of_word
 from foundation_lab.testing.time_limits import is_surely_a_limit, limit_in
 from foundation_lab.testing.vacuity.predicates import compared_texts
 from foundation_lab.testing.vacuity.repairs.fields import of_absent_field
-from foundation_lab.testing.vacuity.repairs.repair import source_of, with_fields
+from foundation_lab.testing.vacuity.repairs.repair import Repair, source_of, with_fields, with_name
 from foundation_lab.testing.vacuity.repairs.spans import of_span
 from foundation_lab.testing.vacuity.repairs.values import of_value
 
@@ -17,7 +18,7 @@ if TYPE_CHECKING:
     from collections.abc import Iterator
 
     from foundation_lab.testing.expecting.expected_event import Wanted
-    from foundation_lab.testing.vacuity.repairs.repair import Call, Repair
+    from foundation_lab.testing.vacuity.repairs.repair import Call
     from foundation_lab.testing.vacuity.subject import Subject
 
 
@@ -57,6 +58,7 @@ def _why_no_time_limit(wanted: Wanted, subject: Subject, call: Call) -> str | No
 
 
 def _repairs(wanted: Wanted, subject: Subject) -> Iterator[Repair]:
+    yield from _of_synonyms(wanted, subject)
     for each in (wanted, *_comparisons_in(wanted)):
         yield from of_span(each, subject)
         for field, value in each.fields.items():
@@ -64,6 +66,16 @@ def _repairs(wanted: Wanted, subject: Subject) -> Iterator[Repair]:
                 yield from of_value(each, field, subject)
             elif value is not None and limit_in(field, value) is None:
                 yield from of_absent_field(each, field, subject)
+
+
+def _of_synonyms(wanted: Wanted, subject: Subject) -> Iterator[Repair]:
+    """Yield the filter with a recorded name for the same failure: `.failed` for `.error`."""
+    stem, _, word = wanted.pattern.rpartition(".")
+    if means_failure(word) and not subject.knows(wanted) and stem not in subject.spans:
+        for name in subject.custom_events:
+            other_stem, _, other = name.rpartition(".")
+            if other_stem == stem and of_word(other) == of_word(word):
+                yield Repair(f"no event {wanted.pattern!r} was emitted", with_name(wanted, name))
 
 
 def _comparisons_in(wanted: Wanted) -> Iterator[Wanted]:

@@ -12,10 +12,10 @@ from typing import TYPE_CHECKING, Final
 
 from msgspec.structs import replace
 
-from foundation_lab.tables.roles.statuses import TEXTS
+from foundation_lab.tables.roles.statuses import of_word
 from foundation_lab.telemetry.call_parts import OUTCOMES
 from foundation_lab.telemetry.record import AdHoc
-from foundation_lab.testing.vacuity.repairs.repair import Repair, may_match, with_fields
+from foundation_lab.testing.vacuity.repairs.repair import Repair, may_match, with_fields, with_name
 from foundation_lab.testing.vacuity.repairs.values import of_value
 
 if TYPE_CHECKING:
@@ -42,7 +42,7 @@ def of_span(wanted: Wanted, subject: Subject) -> Iterator[Repair]:
     for span in subject.spans:
         if ending in {"start", *_ENDINGS} and wanted.matches_name(f"{span}.{ending}"):
             for other in (each for each in _ENDINGS if each != ending):
-                yield from _of_ending(wanted, _named(wanted, f"{span}.{other}"), subject)
+                yield from _of_ending(wanted, with_name(wanted, f"{span}.{other}"), subject)
     if stem in subject.spans and ending not in _ENDINGS and not subject.knows(wanted):
         yield from _of_invented_ending(wanted, stem, ending)
 
@@ -50,7 +50,7 @@ def of_span(wanted: Wanted, subject: Subject) -> Iterator[Repair]:
 def why_exceptions_escape(rule: Wanted, subject: Subject) -> str | None:
     """Return a reason if a rule requires every ``.stop`` to succeed, but a span has raised."""
     for span in subject.spans:
-        raised = _named(rule, f"{span}.exception")
+        raised = with_name(rule, f"{span}.exception")
         if not rule.matches_name(f"{span}.stop") or rule.matches_name(raised.pattern):
             continue
         for record in subject.records(raised):
@@ -71,12 +71,12 @@ def _of_ending(wanted: Wanted, moved: Wanted, subject: Subject) -> Iterator[Repa
 
 def _of_invented_ending(wanted: Wanted, span: str, word: str) -> Iterator[Repair]:
     if word in _MEANT_ENDINGS:
-        yield Repair(_HOW_SPANS_END, _named(wanted, f"{span}.{_MEANT_ENDINGS[word]}"))
-    if TEXTS.get(word) == "error":
-        yield Repair(_HOW_SPANS_END, _named(wanted, f"{span}.exception"))
+        yield Repair(_HOW_SPANS_END, with_name(wanted, f"{span}.{_MEANT_ENDINGS[word]}"))
+    if of_word(word) == "error":
+        yield Repair(_HOW_SPANS_END, with_name(wanted, f"{span}.exception"))
     for outcome in _outcomes_meant_by(word):
         for ending in _ENDINGS:
-            moved = _named(wanted, f"{span}.{ending}")
+            moved = with_name(wanted, f"{span}.{ending}")
             yield Repair(_HOW_SPANS_END, with_fields(moved, "outcome", {"outcome": outcome}))
 
 
@@ -105,12 +105,8 @@ def _of_failure_fields(wanted: Wanted, subject: Subject) -> Iterator[Repair]:
 
 def _outcomes_meant_by(word: str) -> list[str]:
     """Return the outcomes for a word. A general one, such as "failed", means any failure."""
-    meant = TEXTS.get(word.casefold())
+    meant = of_word(word)
     return [each for each in OUTCOMES if each == meant or (meant == "error" and each != "ok")]
-
-
-def _named(wanted: Wanted, name: str) -> Wanted:
-    return replace(wanted, pattern=name, matches_name=name.__eq__)
 
 
 def _misses(wanted: Wanted, record: Record) -> bool:

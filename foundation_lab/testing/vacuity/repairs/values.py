@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import re
 from enum import Enum
+from fnmatch import fnmatchcase
 from numbers import Real
 from typing import TYPE_CHECKING, Any, Final
 
@@ -27,6 +28,7 @@ def of_value(wanted: Wanted, field: str, subject: Subject) -> Iterator[Repair]:
     forms = _forms(value)
     if not (forms or isinstance(value, re.Pattern | dict)):
         return
+    how = "emitted" if subject.is_live else "recorded"
     for event in filter(wanted.matches_name, subject.custom_events):
         holds_objects = field in subject.object_fields(event)
         seen = subject.decoded_values(event, field)
@@ -36,10 +38,9 @@ def of_value(wanted: Wanted, field: str, subject: Subject) -> Iterator[Repair]:
             if holds_objects and isinstance(each, str):
                 written = _as_object(value, forms, each, is_live=subject.is_live)
             else:
-                is_meant = _is_respelt(value, forms, each) or _is_part(field, value, each)
-                written = source_of(each) if is_meant else None
+                written = _as_plain(field, value, forms, each)
             if written is not None:
-                reason = f"{source_of(value)} does not match {field} as it was emitted"
+                reason = f"{source_of(value)} does not match {field} as it was {how}"
                 yield Repair(reason, with_fields(wanted, field, {field: each}), {field: written})
 
 
@@ -65,22 +66,30 @@ def _forms(value: Any) -> set[str]:
     return {(source_of(value) if isinstance(value, float) else str(value)).casefold()}
 
 
-def _is_respelt(value: Any, forms: set[str], seen: Any) -> bool:
-    return (
-        isinstance(seen, str | Real)
-        and type(seen) is not type(value)
-        and not forms.isdisjoint(_forms(seen))
-    )
+def _as_plain(field: str, value: Any, forms: set[str], seen: Any) -> str | None:
+    """Return what to write instead of `value`, if it means a recorded text, number or list."""
+    if isinstance(seen, list):
+        is_item = isinstance(value, str | Real) and value in seen
+        return f"lambda items: {value!r} in items" if is_item else None
+    if isinstance(value, list | tuple | set | frozenset) and any(each == seen for each in value):
+        return f"lambda value: value in {value!r}"
+    has_another_type = isinstance(seen, str | Real) and type(seen) is not type(value)
+    is_meant = (has_another_type and forms & _forms(seen)) or _is_part(field, value, seen)
+    return source_of(seen) if is_meant else None
 
 
 def _is_part(field: str, value: Any, seen: Any) -> bool:
     """Return whether a value is a part of a message or a dict, which match only as a whole."""
     if isinstance(value, dict) and isinstance(seen, dict):
         return 0 < len(value) < len(seen) and agrees(value, {key: seen.get(key) for key in value})
-    if field not in _MESSAGES or not isinstance(seen, str) or " " not in seen:
+    if isinstance(value, str) and isinstance(seen, str) and "*" in value and value.strip("*"):
+        return fnmatchcase(seen, value)  # wildcards apply only to event names
+    if not isinstance(seen, str) or " " not in seen:
         return False
     if isinstance(value, re.Pattern):
-        return value.search(seen) is not None
+        return field in {*_MESSAGES, "reason"} and value.search(seen) is not None
+    if field not in _MESSAGES:
+        return False
     text = value.__name__ if isinstance(value, type) else value  # as in repr(error)
     return isinstance(text, str) and bool(text and re.search(rf"\b{re.escape(text)}\b", seen))
 
@@ -95,17 +104,18 @@ def _as_object(value: Any, forms: set[str], text: str, *, is_live: bool) -> str 
         is_right = isinstance(value, Enum | type) or (not is_live and value == text)
         meant = (source_of(each) for each in members if not is_right and forms & _forms(each))
         return next(meant, None)
+    # An exception is recorded as its message, so its class is unknown. But `judge` can match no
+    # such class, and a check during the run can match no name of one.
     if not is_live:
-        return repr(text) if value != text and str(value) == text else None
+        is_class = isinstance(value, type) and issubclass(value, BaseException)
+        return repr(text) if is_class or (value != text and str(value) == text) else None
+    if isinstance(value, BaseException):  # exceptions are equal only to themselves
+        return type(value).__name__ if str(value) == text else None
     if not isinstance(value, str):
         return None
     if value == text:
         return f"lambda value: str(value) == {text!r}"
-    if text == repr(value.encode(errors="replace")):
-        return text
-    # An exception is recorded as its message, so its class is unknown. But no text can match it.
-    is_exception = any(each.__name__ == value for each in subclasses(BaseException))
-    return value if is_exception else None
+    return value if any(each.__name__ == value for each in subclasses(BaseException)) else None
 
 
 def _members_shown_as(text: str) -> list[Enum]:
