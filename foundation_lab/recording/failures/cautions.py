@@ -61,6 +61,7 @@ class _Dispute(NamedTuple):
     uncounted: int
     miscounted: int
     condition: str
+    has_gaps: bool
 
 
 def cautions_on_failures(run: Recording, kinds: Iterable[str] | None = None) -> list[Note]:
@@ -116,7 +117,9 @@ def _caution(run: Recording) -> tuple[frozenset[str], Note]:
     clauses = []
     if counts := {name: each.uncounted for name, each in disputes.items() if each.uncounted}:
         names = joined([code(field.removeprefix("event.")) for field in fields])
-        clauses.append(f"{_amount(counts)} as successful despite a sign of failure in {names}")
+        gaps = "a missing value or " if any(each.has_gaps for each in disputes.values()) else ""
+        sign = f"{gaps}a sign of failure in {names}"
+        clauses.append(f"{_amount(counts)} as successful despite {sign}")
     if counts := {name: each.miscounted for name, each in disputes.items() if each.miscounted}:
         clauses.append(
             f"{_amount(counts)} as failed despite a sign of success in `outcome` or `error`"
@@ -164,7 +167,8 @@ def _dispute(
         )
     elif run.facts.is_simulated or needed_for(marks, failures)[1] < len(failures):
         terms.append(_RECORDED)  # or it would excuse the other failures, also those of a rerun
-    return _Dispute([mark.name for mark in marks], uncounted, miscounted, any_of(terms))
+    has_gaps = any(None in mark.bad and successes[mark.name].has_nulls() for mark in marks)
+    return _Dispute([mark.name for mark in marks], uncounted, miscounted, any_of(terms), has_gaps)
 
 
 def _harmless_errors(rows: pl.DataFrame, *, is_span: bool) -> list[str]:

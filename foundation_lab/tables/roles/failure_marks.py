@@ -180,7 +180,10 @@ def _failures_among(values: pl.Series, role: str, limit: int, *, guesses: bool) 
     bad = {value for value, verdict in verdicts.items() if verdict is False}
     if not any(verdicts.values()):  # an unknown or missing value may then be the success
         return bad
-    if guesses or _own_name(values.name) == "outcome":
+    # Beside ``ok``, an unknown status such as ``crashed`` is a failure, as it is in an import.
+    # Beside ``completed``, it is more likely a stage such as ``pending``.
+    is_verdict = role == "outcome" and bool({"ok", "success"} & {*map(str.lower, texts.values())})
+    if guesses or is_verdict or _own_name(values.name) == "outcome":
         bad |= {value for value, verdict in verdicts.items() if verdict is None}
     return bad | {None} if values.has_nulls() else bad
 
@@ -222,8 +225,8 @@ def _is_success(status: str, role: str, limit: int) -> bool | None:
         return code == 0 or (limit == SERVER_ERROR and statuses.is_client_error(code))
     # A name such as ``db_error`` or ``ReadTimeout`` ends in the word for its outcome.
     parts = words(status) if status.isidentifier() else []
-    is_negated = not {"no", "not"}.isdisjoint(parts)
-    return False if parts and statuses.means_failure(parts[-1]) and not is_negated else None
+    is_negated = not {"no", "not"}.isdisjoint(parts[-2:])
+    return is_negated if parts and statuses.means_failure(parts[-1]) else None
 
 
 def _without_overruled(marks: Sequence[Mark], *, guesses: bool) -> Iterator[Mark]:
@@ -288,6 +291,8 @@ def _terms(mark: Mark, column: _Column) -> list[str]:
         return [column.is_in(bad)]
     elif mark.is_status and not all(_is_success(value, mark.role, mark.limit) for value in good):
         return [column.is_in(bad), *gaps]  # free text may hold a secret, so list the known words
+    elif mark.is_status and not good and all(map(statuses.means_failure, bad)):
+        return [column.is_in(bad), *gaps]  # a later run may have successes
     present = column.then(pandas="notna()", polars="is_not_null()")
     return [f"{present} & " * has_good_gaps + f"~{column.is_in(good)}" if good else present]
 

@@ -30,6 +30,8 @@ MARKINGS = [
     ({"code": 200}, {"code": 503}),
     ({"status": "OK"}, {"status": "UNAVAILABLE"}),
     ({"status": "ok"}, {"status": "db_error"}),
+    ({"status": "ok"}, {"status": "crashed"}),
+    ({"status": "ok"}, {"status": "not_found_error"}),
     ({"result": "done"}, {"result": "failed"}),
     ({"success": True}, {"success": False}),
     ({"ok": 1}, {"ok": 0}),
@@ -144,6 +146,11 @@ def test_untimed_successes_count_only_beside_an_untimed_failure(carrier, last, c
     rows = rows_of({"outcome": "ok"}, {"outcome": "ok", "duration": None})
     rows += [{"duration": None, "outcome": outcome} for outcome in (None, last)]
     assert len(carrier(rows).work()) == count
+
+
+def test_line_from_a_run_without_successes_suits_a_later_run():
+    cautions = lab.percentiles(spans([{"status": "failed"}] * 3)).cautions
+    assert rate(pasted(spans(rows_of({"status": "ok"}, {"status": "failed"})), cautions)) == 0.3
 
 
 def test_failure_without_an_end_is_imported():

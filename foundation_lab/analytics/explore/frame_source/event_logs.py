@@ -38,9 +38,12 @@ def require_long_series(rows: pl.DataFrame, keys: Sequence[str]) -> None:
 
 
 def cautions_on_keys(rows: pl.DataFrame, keys: Sequence[str]) -> list[str]:
-    """Name the inferred keys if they give so many series that they may be identifiers."""
+    """Name the inferred keys if they may be identifiers rather than the subjects of series."""
     groups = rows.select(keys).n_unique() if keys else 1
-    if groups <= _MOST_SHORT_SERIES:
+    # Each `sensor_id` has a row at most times, whereas a `user_id` appears only now and then.
+    has_ids = any(words(key)[-1:] in (["id"], ["uuid"]) for key in keys)
+    is_sparse = has_ids and "time" in rows and 2 * len(rows) < groups * rows["time"].n_unique()
+    if groups <= _MOST_SHORT_SERIES and not is_sparse:
         return []
     statement = f"the rows were split into {groups:,} series by {joined([*map(code, keys)])}"
     return [Note(statement, "choose the grouping with `by=`, or drop the columns that are ids")]

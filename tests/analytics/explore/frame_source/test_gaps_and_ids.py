@@ -51,7 +51,9 @@ def test_percentiles_keep_the_requests_without_a_time():
     [
         ("requestId", 9, 1, []),
         ("trace_id", 60, 1, []),
-        ("host_id", 50, 50, []),
+        ("host", 50, 50, []),
+        ("sensor_id", 3, 3, []),
+        ("userId", 7, 7, [7]),
         ("user", 51, 51, [51]),
     ],
 )
