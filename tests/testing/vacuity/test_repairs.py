@@ -259,3 +259,15 @@ def test_a_predicate_with_side_effects_is_not_called_again():
     with doubts():
         refuted("van.load.stop", outcome="timeout", where=lambda event: bool(seen.append(event)))
     assert seen == []
+
+
+def test_a_matcher_that_raises_for_other_values_fails_no_test():
+    class SameWeight:
+        __hash__ = None
+
+        def __eq__(self, other):
+            return other.kg == 2
+
+    with doubts() as caught:
+        refuted("parcel.sorted", load=SameWeight())
+    assert caught == []

@@ -2,7 +2,9 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING
+from contextlib import suppress
+from itertools import islice
+from typing import TYPE_CHECKING, Final
 
 from msgspec.structs import replace
 
@@ -21,6 +23,9 @@ if TYPE_CHECKING:
     from foundation_lab.testing.vacuity.repairs.repair import Call
     from foundation_lab.testing.vacuity.subject import Subject
 
+_MOST_REPAIRS: Final = 100
+"""Each repair reads the events, and a word may be a part of thousands of distinct messages."""
+
 
 def why_mistaken(wanted: Wanted, subject: Subject, call: Call) -> str | None:
     """Return the slip in a filter that matched nothing, with the corrected line, if it has one."""
@@ -32,9 +37,12 @@ def why_mistaken(wanted: Wanted, subject: Subject, call: Call) -> str | None:
 
 def repair_of(wanted: Wanted, subject: Subject) -> Repair | None:
     """Return the first repair with which an observed event would have matched."""
-    for repair in _repairs(wanted, subject) if subject.keeps_events else ():
-        if any(map(repair.is_shown_by, subject.records(repair.wanted))):
-            return repair
+    repairs = islice(_repairs(wanted, subject), _MOST_REPAIRS if subject.keeps_events else 0)
+    # The test's matchers may raise for values that they would never meet, and it has passed.
+    with suppress(Exception):
+        for repair in repairs:
+            if any(map(repair.is_shown_by, subject.records(repair.wanted))):
+                return repair
     return None
 
 

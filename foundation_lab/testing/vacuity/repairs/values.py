@@ -115,7 +115,8 @@ def _as_object(value: Any, forms: set[str], text: str, *, is_live: bool) -> str 
         return None
     if value == text:
         return f"lambda value: str(value) == {text!r}"
-    return value if any(each.__name__ == value for each in subclasses(BaseException)) else None
+    classes = subclasses(BaseException) if value[:1].isupper() else ()
+    return value if any(each.__name__ == value for each in classes) else None
 
 
 def _members_shown_as(text: str) -> list[Enum]:
