@@ -56,6 +56,8 @@ class StoredName(str):
 
 def as_own_name(name: EventName) -> EventName:
     """Return a name as an `OwnName`, unless only a class or a built-in event can be meant."""
+    if type(name) is str and not name.startswith(_PREFIX):  # the usual case
+        return _own_name(name) or name
     if isinstance(name, type):
         return name
     text = dotted(name)

@@ -170,10 +170,9 @@ def named_event(
 
 
 def _check_own_fields(name: str, numbers: dict[str, Any], labels: dict[str, Any]) -> None:
-    if not (_RESERVED.isdisjoint(numbers) and _RESERVED.isdisjoint(labels)):
-        for key in (*numbers, *labels):
-            check_field_name(name, key)
     if not _are_column_names((*numbers, *labels)):
+        for key in filter(_RESERVED.__contains__, (*numbers, *labels)):
+            check_field_name(name, key)
         raise ValueError(
             f"The fields {[*numbers, *labels]!a} of {name} include an invalid name. Use strings "
             "such as 'order_id'."
@@ -191,6 +190,8 @@ def _are_column_names(fields: tuple[str, ...]) -> bool:
     try:
         "".join(fields).encode()
     except (TypeError, UnicodeError):
+        return False
+    if not _RESERVED.isdisjoint(fields):
         return False
     # polars takes these for patterns that select other columns.
     return not any(each == "*" or (each[:1], each[-1:]) == ("^", "$") for each in fields)

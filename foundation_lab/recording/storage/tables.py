@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import re
+from collections import defaultdict
 from operator import attrgetter
 from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
@@ -110,7 +111,7 @@ class Table:
         self.converted: set[str] = set()
         self._was_flushed = False
         self._emitted: set[str] = set()
-        self._seen_types: set[tuple[object, type]] = set()
+        self._seen_types: dict[type, set[object]] = defaultdict(set)
         self._numeric: dict[str, NumericField] = {}
         self.begin(codebook)
         if cls is None:
@@ -191,8 +192,8 @@ class Table:
             cls = type(value)
             if issubclass(cls, str) and not value.isascii():
                 cls = _storage_type(value)
-            if (field, cls) not in seen:
-                seen.add((field, cls))
+            if field not in seen[cls]:
+                seen[cls].add(field)
                 is_new = True
         return is_new
 
