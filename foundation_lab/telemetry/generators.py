@@ -1,58 +1,52 @@
-"""Finds the generator that holds a span open, and tells whether it is at work.
+"""Finds the generator that holds a span open, and notices when its consumer abandons it.
 
-A generator has no context of its own (PEP 568 was deferred), so a span that it opens is still there
-when its consumer continues. Python has no hook for a ``yield``, so we inspect the generator's frame
-when an event is emitted.
+None of this affects a program whose spans close in stack order; see `telemetry.nesting`.
 """
 
 from __future__ import annotations
 
+import gc
 import sys
 from dis import opmap
+from functools import partial
 from inspect import CO_ASYNC_GENERATOR, CO_GENERATOR
-from typing import TYPE_CHECKING, Final
-
-from foundation_lab.telemetry.real_threads import module_of
+from types import AsyncGeneratorType
+from typing import TYPE_CHECKING, Any, Final
+from weakref import WeakSet, WeakValueDictionary, ref
 
 if TYPE_CHECKING:
-    from collections.abc import Collection
+    from collections.abc import Callable
     from types import FrameType
 
 _ENTERING: Final = frozenset({"__enter__", "__aenter__", "enter_context", "enter_async_context"})
 
-_FIXTURE_RUNNERS: Final = (
-    *("_pytest.", "pluggy.", "pytest_asyncio.", "pytest_trio.", "behave."),
-    *("aiohttp.web_app", "litestar._kwargs.", "dishka.", "dependency_injector."),
-)
-"""Modules that use a generator as a context manager, whose span is meant to outlast the yield."""
-
-_STARTING: Final = frozenset({"create_task", "ensure_future", "start_soon", "copy_context"})
-"""Functions that hand the context to work which goes on while their caller is suspended."""
-
 _RESUME: Final = opmap.get("RESUME")
+
+_BY_FRAME: Final[WeakValueDictionary[int, Any]] = WeakValueDictionary()
+"""Async generators by the id of their frame, so that each is searched for only once."""
 
 
 def holding_generator(frame: FrameType | None) -> FrameType | None:
-    """Return the generator that is entering a context manager, given that one's `__enter__`."""
+    """Return the generator that is entering a context manager, given that one's frame."""
     while frame is not None:
-        caller = frame.f_back
-        if frame.f_code.co_flags & (CO_GENERATOR | CO_ASYNC_GENERATOR):
+        code = frame.f_code
+        if code.co_flags & (CO_GENERATOR | CO_ASYNC_GENERATOR):
             # Under `@contextmanager`, the span belongs to the `with` statement further out.
-            if caller is None or caller.f_code.co_name not in _ENTERING:
-                return None if module_of(caller).startswith(_FIXTURE_RUNNERS) else frame
-        elif frame.f_code.co_name not in _ENTERING and not module_of(frame).startswith(
-            "foundation_lab.telemetry."
-        ):
+            if frame.f_back is None or frame.f_back.f_code.co_name not in _ENTERING:
+                return frame
+        elif code.co_name not in _ENTERING:
             return None
-        frame = caller
+        frame = frame.f_back
     return None
 
 
-def has_yielded(generator: FrameType) -> bool:
-    """Return whether a generator waits at a ``yield``, not an ``await`` or ``yield from``."""
+def is_suspended(generator: FrameType) -> bool:
+    """Return whether a generator is waiting for its consumer to ask for the next item."""
     if generator.f_back is not None:
         return False
-    # Each suspension ends in RESUME, whose lowest two bits are 1 after a yield; see `dis`.
+    if generator.f_code.co_flags & CO_GENERATOR:
+        return True
+    # Each suspension ends in RESUME, whose lowest two bits tell a yield from an await; see `dis`.
     # Depending on the Python version, the frame points at that instruction or at the one before.
     code, place = generator.f_code.co_code, generator.f_lasti
     return any(
@@ -60,28 +54,41 @@ def has_yielded(generator: FrameType) -> bool:
     )
 
 
-def is_idle(generator: FrameType) -> bool:
-    """Return whether a generator is waiting for its consumer to ask for the next item."""
-    return has_yielded(generator) if _is_async(generator) else generator.f_back is None
+def when_dropped(generator: FrameType, callback: Callable[[], None]) -> list[object]:
+    """Call back if a running async generator, or one that iterates over it, is dropped midway.
+
+    ``break`` closes a plain generator at once, but leaves an async one to a later task. Its weak
+    references do die at once, so the callback runs at the ``break``, in the consumer's context.
+    The caller must keep the result for as long as it wants the callback.
+    """
+
+    def notify(dropped: FrameType, _reference: object) -> None:
+        if is_suspended(dropped):
+            callback()
+
+    references: list[object] = []
+    frame = generator if sys.get_asyncgen_hooks().firstiter else None
+    while frame is not None:
+        if frame.f_code.co_flags & CO_ASYNC_GENERATOR and (found := _async_generator_of(frame)):
+            references.append(ref(found, partial(notify, frame)))
+        frame = frame.f_back
+    return references
 
 
-def is_calling(generator: FrameType, stack: Collection[FrameType]) -> bool:
-    """Return whether the code on a stack runs inside a generator."""
-    if generator in stack:
-        return True
-    if has_yielded(generator):
-        return False
-    # An exception that is thrown into a nested generator leaves the outer ones off the stack.
-    # Likewise, a greenlet, which SQLAlchemy uses under asyncio, has a stack of its own.
-    if _is_async(generator):
-        return generator.f_back is not None or any(map(_is_async, stack))
-    return isinstance(sys.exception(), GeneratorExit)
-
-
-def starts_tasks(generator: FrameType) -> bool:
-    """Return whether a generator's own code may start background work."""
-    return not _STARTING.isdisjoint(generator.f_code.co_names)
-
-
-def _is_async(frame: FrameType) -> bool:
-    return bool(frame.f_code.co_flags & CO_ASYNC_GENERATOR)
+def _async_generator_of(frame: FrameType) -> object:
+    """Return a frame's generator. Before Python 3.14, only the event loop may know it."""
+    if hasattr(frame, "f_generator"):
+        return frame.f_generator
+    known = _BY_FRAME.get(id(frame))
+    if known is not None and known.ag_frame is frame:
+        return known
+    loop = getattr(sys.get_asyncgen_hooks().firstiter, "__self__", None)
+    started = getattr(loop, "_asyncgens", None)
+    if started is None:  # uvloop has the same set, but not as an attribute
+        sets = [each for each in gc.get_referents(loop) if isinstance(each, WeakSet)]
+        started = [member for each in sets for member in each]
+    for each in started:
+        if isinstance(each, AsyncGeneratorType) and each.ag_frame is frame:
+            _BY_FRAME[id(frame)] = each
+            return each
+    return None

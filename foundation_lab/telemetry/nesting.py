@@ -1,146 +1,133 @@
-"""Keeps the context of a simulated process right when its spans close out of order.
+"""Keeps an emitter's context right when its spans close out of order.
 
-    def process():
-        with span("request"):
-            rows = read()       # a generator with a span of its own
-            next(rows)
-        with span("next"):
-            rows.close()        # must not bring back the context of `request`
+A generator has no context of its own, so its open span also applies to its consumer. Loop bodies,
+context managers and fixtures rely on that, and a bare ``next()`` cannot be told apart from them.
+The newest span therefore applies until something shows that the consumer has moved on:
 
-`application.caller` does the same for threads and tasks, whose context is a context variable.
+    with span("request"):
+        rows = read()       # a generator with a span of its own
+        next(rows)
+    with span("next"):      # `request` has ended, and has taken the generator's span with it
+        rows.close()        # so this restores nothing
 """
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, Any, Protocol
+from typing import TYPE_CHECKING, Any
 
 from msgspec.structs import replace
 
-from foundation_lab.telemetry.context import StandIn
-from foundation_lab.telemetry.generators import has_yielded
+from foundation_lab.telemetry.context import StandIn, with_fields
+from foundation_lab.telemetry.generators import is_suspended, when_dropped
 
 if TYPE_CHECKING:
     from collections.abc import Mapping
     from types import FrameType
 
+    from foundation_lab.telemetry.bus import Telemetry
     from foundation_lab.telemetry.context import Context, Emitter
 
 
-class Block(Protocol):
-    """The period in which an open span supplies the context."""
+class Block:
+    """The period in which a span, or `Telemetry.context`, supplies an emitter's context.
 
-    def ender(self) -> Emitter:
-        """Return the emitter for the span's end event, whoever is closing it."""
-
-    def leave(self, *, is_abandoned: bool) -> None:
-        """End the period. `is_abandoned` means that a generator is being closed early."""
-
-
-class Nesting(Protocol):
-    """Tracks the open spans of emitters."""
-
-    def context_of(self, emitter: Emitter, /) -> Context:
-        """Return the context of the calling code, without the spans of suspended generators."""
-
-    def enclosing_span(self) -> str | None:
-        """Return the id for `ENCLOSING_SPAN`, if it is tracked."""
-
-    def enter(
-        self,
-        emitter: Emitter,
-        context: Context,
-        fields: Mapping[str, Any],
-        generator: FrameType | None,
-        /,
-    ) -> Block:
-        """Apply the context of a span with these fields, which a generator may be holding open."""
-
-
-class ProcessNesting:
-    """The `Nesting` of emitters that store their own context.
+    Creating a block pushes it on the emitter's stack. To end it, call `unwind` and then `leave`.
+    `application.caller` extends this to stacks that tasks inherit through a context variable.
 
     Attributes:
-        blocks: The open blocks by the id of their emitter, the newest last.
+        parent_id: The enclosing span. It changes if that is a generator's, and ends first.
+        abandoned_at: When the consumer's other spans went on without this one, if known.
     """
 
-    def __init__(self) -> None:
-        self.blocks: dict[int, list[_ProcessBlock]] = {}
+    abandoned_at: float | None = None
 
-    def context_of(self, emitter: Emitter) -> Context:
-        """Return the emitter's context, without the ids that a suspended generator has set."""
-        context, blocks = emitter.context, self.blocks.get(id(emitter), ())
-        for block in blocks:
-            if block.context is context and block.is_suspended:
-                break
-        else:
-            return context
-        active = [each.context for each in blocks if not each.is_suspended]
-        attached = [each.before for each in blocks if not each.is_detached]
-        source = active[-1] if active else next(iter(attached), context)
-        return replace(context, node=source.node, correlation_id=source.correlation_id)
-
-    def enclosing_span(self) -> None:
-        """Return ``None``, since a process's parent span is always the newest one."""
-
-    def enter(
-        self,
-        emitter: Emitter,
-        context: Context,
-        _fields: Mapping[str, Any],
-        generator: FrameType | None,
-    ) -> Block:
-        """Give the emitter a span's context."""
-        block = _ProcessBlock(self, emitter, context, generator)
-        emitter.context = context
-        return block
-
-
-class _ProcessBlock:
     def __init__(
         self,
-        nesting: ProcessNesting,
+        bus: Telemetry,
         emitter: Emitter,
+        before: Context,
         context: Context,
+        fields: Mapping[str, Any],
+        *,
         generator: FrameType | None,
     ) -> None:
-        self.context, self.before = context, emitter.context
-        self.is_detached = False  # whether an outer span has ended, and restored its context
-        self._nesting, self._emitter, self._generator = nesting, emitter, generator
-        self._open = nesting.blocks.setdefault(id(emitter), [])
-        self._open.append(self)
+        self._bus, self._emitter, self._fields = bus, emitter, fields
+        self._before, self._context = before, context
+        self.parent_id = before.span_id
+        self._generator = generator
+        self._watches = generator and when_dropped(generator, self._drop)
+        self._push()
+
+    def unwind(self, *, is_abandoned: bool) -> Emitter:
+        """Remove the blocks left open inside this one, and return the emitter of its end event.
+
+        `is_abandoned` means that a generator is being closed early.
+        """
+        stack = self._stack()
+        if stack and stack[-1] is self:
+            return self._emitter
+        if self in stack and not is_abandoned and self._is_at_home():
+            place = stack.index(self) + 1
+            # A generator that ends inside its consumer's newer blocks must leave those alone.
+            if self._generator is None or all(each._is_suspended for each in stack[place:]):
+                self._store(stack[place]._before, stack[:place])
+                self._leave_behind(stack[place:])
+        return StandIn(self._emitter, self._context)
+
+    def leave(self) -> None:
+        """End the period."""
+        self._generator = self._watches = None
+        self._remove()
 
     @property
-    def is_suspended(self) -> bool:
-        return self._generator is not None and has_yielded(self._generator)
+    def _is_suspended(self) -> bool:
+        return self._generator is not None and is_suspended(self._generator)
 
-    def ender(self) -> Emitter:
-        is_in_order = not (self.is_detached or self._later())
-        return self._emitter if is_in_order else StandIn(self._emitter, self.context)
+    def _remove(self) -> None:
+        """Take the block off the stack, and its ids out of the newer blocks."""
+        stack = self._stack()
+        if stack and stack[-1] is self:
+            self._store(self._before, stack[:-1])
+        elif self in stack:
+            place, context = stack.index(self), self._before
+            for newer in stack[place + 1 :]:
+                context = newer._move_into(context)
+            self._store(context, stack[:place] + stack[place + 1 :])
 
-    def leave(self, *, is_abandoned: bool) -> None:
-        if self not in self._open:
-            return
-        later = self._later()
-        self._open.remove(self)
-        if not self._open:
-            self._nesting.blocks.pop(id(self._emitter), None)
-        was_in_a_generator, self._generator = self._generator is not None, None
-        if self.is_detached:
-            return
-        is_consumed = was_in_a_generator and any(each._is_running for each in later)
-        if later and (is_abandoned or is_consumed):  # the later spans are the consumer's
-            later[0].before = self.before
-            return
-        self._emitter.context = self.before
-        for each in later:
-            each.is_detached = True
+    def _move_into(self, outer: Context) -> Context:
+        """Replace the context around the block, and return the one inside it."""
+        has_a_span = self._context.span_id != self._before.span_id
+        span_id = self._context.span_id if has_a_span else outer.span_id
+        self._before, self.parent_id = outer, outer.span_id
+        self._context = replace(with_fields(outer, self._fields), span_id=span_id)
+        return self._context
 
-    @property
-    def _is_running(self) -> bool:
-        return self._generator is None or self._generator.f_back is not None
+    def _catch_up(self, current: Context) -> None:
+        """Allow for a generator that was collected while the span's start was being recorded."""
+        if current.span_id != self.parent_id:
+            self._move_into(current)
 
-    def _later(self) -> list[_ProcessBlock]:
-        blocks = self._open
-        if self not in blocks or blocks[-1] is self:
-            return []
-        return [each for each in blocks[blocks.index(self) + 1 :] if not each.is_detached]
+    def _push(self) -> None:
+        self._catch_up(self._emitter.context)
+        self._store(self._context, (*self._stack(), self))
+
+    def _drop(self) -> None:
+        """Handle an async generator that was abandoned, but has not been closed yet."""
+        self._remove()
+
+    def _leave_behind(self, blocks: tuple[Any, ...]) -> None:
+        """Note that the emitter goes on without these open blocks."""
+
+    def _is_at_home(self) -> bool:
+        """Return whether the calling process, thread or task is the one that opened the block."""
+        return self._emitter is self._bus.running
+
+    def _stack(self) -> tuple[Block, ...]:
+        return self._bus._blocks.get(id(self._emitter), ())
+
+    def _store(self, context: Context, stack: tuple[Any, ...]) -> None:
+        self._emitter.context = context
+        if stack:
+            self._bus._blocks[id(self._emitter)] = stack
+        else:
+            self._bus._blocks.pop(id(self._emitter), None)

@@ -16,7 +16,7 @@ from foundation_lab.recording.entities.tables import once_per_recording
 from foundation_lab.recording.work.rows import CORE, TIME_UNIT
 from foundation_lab.tables.roles.statuses import describe_endings, means_failure, of_word
 from foundation_lab.telemetry.call_parts import OUTCOMES
-from foundation_lab.telemetry.context import ENCLOSING_SPAN, OUTCOME_OF_EXCEPTION
+from foundation_lab.telemetry.context import ABANDONED_FOR, OUTCOME_OF_EXCEPTION
 from foundation_lab.telemetry.event import NAMESPACE, SUBJECT_FIELDS
 from foundation_lab.telemetry.pattern import StoredName
 
@@ -167,8 +167,9 @@ def own_rows(recording: Recording, work: OwnWork) -> pl.DataFrame:
     rows = _without_untimed(recording, work, own_ends(recording, work))
     if work.start is None or "span_id" not in rows.columns:
         return rows
+    rows = rows.drop(ABANDONED_FOR, strict=False)
     started = _renamed(recording.frame(StoredName(work.start))).drop(
-        "sequence", "duration", ENCLOSING_SPAN, strict=False
+        "sequence", "duration", strict=False
     )
     if "span_id" not in started.columns:
         return rows

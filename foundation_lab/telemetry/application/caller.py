@@ -3,48 +3,143 @@
 The context is stored in a context variable, so it follows a request into new tasks and into the
 threads of `asyncio.to_thread` and anyio. This works the same way in real and in virtual time.
 
-The variable lists the open spans, because the newest one need not apply to the calling code::
-
-    async with span("chat"):
-        async for token in tokens():    # opens span("stream"), and yields inside it
-            break
-        async with span("save"):        # a child of `chat`, although `stream` is still open
-            ...
-
-Conversely, a generator's span applies to its body even if another task resumes or closes it.
+A task can change only its own copy of the variable. A span that ends is therefore also marked as
+stale, and its opener removes it when it next reads its context. This covers a generator that is
+closed by another task, or by the garbage collector in the middle of an update.
 """
 
 from __future__ import annotations
 
-import sys
-from contextvars import ContextVar
+from contextvars import ContextVar, Token
 from types import GeneratorType, MappingProxyType
-from typing import TYPE_CHECKING, Any, Final, Self
-from weakref import ref
+from typing import TYPE_CHECKING, Final
 
-from msgspec.structs import replace
+import msgspec
 
-from foundation_lab.telemetry.context import StandIn, with_fields
-from foundation_lab.telemetry.generators import is_calling, is_idle, starts_tasks
+from foundation_lab.telemetry.context import Context, StandIn
+from foundation_lab.telemetry.nesting import Block
 from foundation_lab.telemetry.real_threads import stack_of, this_thread
 
 if TYPE_CHECKING:
-    from collections.abc import Collection, Iterable, Mapping
-    from types import FrameType
+    from collections.abc import Mapping
 
     from foundation_lab.telemetry.bus import Telemetry
-    from foundation_lab.telemetry.context import Context, Emitter
+    from foundation_lab.telemetry.context import Emitter
 
-CONTEXTS: Final[ContextVar[Mapping[Telemetry, tuple[_Block, ...]]]] = ContextVar(
+
+class _State(msgspec.Struct, frozen=True):
+    """The spans of one thread or task on one bus.
+
+    Attributes:
+        context: The context that a span has set, if any.
+        stack: The blocks that were opened or inherited, the newest last.
+        dropped: The blocks of abandoned async generators, which the event loop has yet to close.
+    """
+
+    context: Context | None = None
+    stack: tuple[_CallerBlock, ...] = ()
+    dropped: tuple[_CallerBlock, ...] = ()
+
+
+_NO_SPANS: Final = _State()
+
+CONTEXTS: Final[ContextVar[Mapping[Telemetry, _State]]] = ContextVar(
     "foundation_lab.contexts", default=MappingProxyType({})
 )
-"""For each bus, the spans that the calling code has opened or inherited, the newest last."""
+"""For each bus, the spans of the calling code."""
+
+_HOME: Final[ContextVar[None]] = ContextVar("foundation_lab.home")
+"""Identifies a thread or task, because a token is valid only where it was created."""
+
+
+class _CallerBlock(Block):
+    """A block in `CONTEXTS`. After it has closed, it still applies to the tasks started in it."""
+
+    _emitter: Caller
+    _home: Token[None]
+    _is_open = True
+    _is_stale_for_all = False
+    is_stale = False
+
+    def unwind(self, *, is_abandoned: bool) -> Emitter:
+        if dropped := self._emitter._refreshed().dropped:
+            self._leave_behind(dropped)
+        return super().unwind(is_abandoned=is_abandoned)
+
+    def leave(self) -> None:
+        self._is_open = False
+        self._release()
+        super().leave()
+
+    def remove_stale(self) -> None:
+        """Remove a stale block, unless the calling task was started in it."""
+        if self._is_at_home() or (self._is_stale_for_all and self._stack()[-1:] == (self,)):
+            self._remove()
+
+    def resume_dropped(self) -> None:
+        """Apply a dropped block to its generator's cleanup code, and forget it once it ends."""
+        if self._is_open and self._generator not in set(stack_of(this_thread())):
+            return
+        state = self._emitter._state()
+        others = tuple(each for each in state.dropped if each is not self)
+        self._emitter._store(state.context, state.stack, others)
+        if self._is_open:
+            self._before, self._home = state.context or self._before, _HOME.set(None)
+            self.is_stale = False
+            self._store(self._context, (*state.stack, self))
+
+    def _push(self) -> None:
+        self._home, state = _HOME.set(None), self._emitter._refreshed()
+        self._catch_up(state.context or self._emitter._emitter.context)
+        if state.dropped:
+            self._leave_behind(state.dropped)
+        # Without the blocks that have ended, a long chain of tasks inherits only a few.
+        needed = [each for each in state.stack if each._is_open or each._is_at_home()]
+        self._emitter._store(self._context, (*needed, self), state.dropped)
+
+    def _drop(self) -> None:
+        self._release()
+        if self in self._stack():
+            self._remove()
+            state = self._emitter._state()
+            self._emitter._store(state.context, state.stack, (self, *state.dropped))
+
+    def _release(self) -> None:
+        if not self.is_stale:
+            # An opener that has yet to notice passes the block on to every task that it starts.
+            self._is_stale_for_all = self._generator is not None and not self._is_at_home()
+            self.is_stale = True
+
+    def _move_into(self, outer: Context) -> Context:
+        return super()._move_into(outer) if self._is_at_home() else self._context
+
+    def _leave_behind(self, blocks: tuple[_CallerBlock, ...]) -> None:
+        for each in blocks:
+            each._release()
+            if each._generator is not None and each.abandoned_at is None:
+                each.abandoned_at = self._bus.now
+
+    def _is_at_home(self) -> bool:
+        try:
+            _HOME.reset(self._home)
+        except (ValueError, RuntimeError):  # the latter if its own thread has just used it
+            return False
+        self._home = _HOME.set(None)
+        return True
+
+    def _stack(self) -> tuple[Block, ...]:
+        return CONTEXTS.get().get(self._bus, _NO_SPANS).stack
+
+    def _store(self, context: Context, stack: tuple[_CallerBlock, ...]) -> None:
+        self._emitter._store(context, stack, self._emitter._state().dropped)
 
 
 class Caller(StandIn):
-    """A proxy for an emitter, and its `Nesting`. The emitter's context applies outside any span."""
+    """A proxy for an emitter. The emitter's own context applies outside any span."""
 
     __slots__ = ("_bus",)
+
+    _block_type = _CallerBlock
 
     def __init__(self, bus: Telemetry, emitter: Emitter) -> None:
         super().__init__(emitter)
@@ -52,147 +147,42 @@ class Caller(StandIn):
 
     @property
     def context(self) -> Context:
-        """The context of the calling code."""
-        blocks = CONTEXTS.get().get(self._bus)
-        if self._bus._in_generators or (blocks and not blocks[-1].is_open):
-            return self._current()[0]
-        return blocks[-1].context if blocks else self._emitter.context  # the usual case
+        """The context of the calling thread or task."""
+        return self._refreshed().context or self._emitter.context
 
     @context.setter
     def context(self, context: Context) -> None:
-        self.enter(self, context, {}, None)
+        state = self._state()
+        self._store(context, state.stack, state.dropped)
 
-    def context_of(self, _emitter: Emitter) -> Context:
-        """Return `context`."""
-        return self.context
+    def _state(self) -> _State:
+        return CONTEXTS.get().get(self._bus, _NO_SPANS)
 
-    def enclosing_span(self) -> str | None:
-        """Return the id of the newest open span, if a generator may keep it from applying."""
-        blocks = reversed(self._blocks()) if self._bus._in_generators else ()
-        return next((each.context.span_id for each in blocks if each.is_open), None)
+    def _refreshed(self) -> _State:
+        """Return the state, after catching up with what other tasks have done to its blocks."""
+        state = CONTEXTS.get().get(self._bus, _NO_SPANS)
+        if state is _NO_SPANS:
+            return state
+        for block in state.stack[::-1]:
+            if block.is_stale:
+                block.remove_stale()
+                state = self._state()
+        for block in state.dropped:
+            block.resume_dropped()
+            state = self._state()
+        return state
 
-    def enter(
+    def _store(
         self,
-        _emitter: Emitter,
-        context: Context,
-        fields: Mapping[str, Any],
-        generator: FrameType | None,
-    ) -> _Block:
-        """Apply a span's context to the calling code, and to the tasks that it starts."""
-        block = _Block(self, context, fields, generator)
-        if generator is not None:
-            self._bus._in_generators.setdefault(generator, []).append(block)
-        self._store((*self._blocks(), block))
-        return block
-
-    @property
-    def _nesting(self) -> Self:
-        return self
-
-    def _current(self) -> tuple[Context, frozenset[str | None]]:
-        """Return the context, and the ids of the generators' spans that are part of it."""
-        held = self._bus._in_generators
-        stack = list(stack_of(this_thread())) if held else []
-        newest = None
-        for block in reversed(self._blocks()):
-            if block.applies(stack):
-                newest = block
-                break
-        context, within = (newest.context, newest.within) if newest else (None, frozenset())
-        for frame in reversed(stack):
-            for resumed in held.get(frame, ()):
-                if (span_id := resumed.context.span_id) not in within:
-                    outer = with_fields(context or resumed.context, resumed.fields)
-                    context, within = replace(outer, span_id=span_id), within | {span_id}
-        return context or self._emitter.context, within
-
-    def _blocks(self) -> tuple[_Block, ...]:
-        return CONTEXTS.get().get(self._bus, ())
-
-    def _store(self, blocks: Iterable[_Block]) -> None:
-        """Keep only the blocks that may yet apply, so that a long chain of tasks has only a few."""
-        needed: list[_Block] = []
-        for block in blocks:
-            if block.is_open:
-                needed.append(block)
-            elif block.applies(()):  # inherited, so it hides the earlier ones for good
-                needed = [block]
-        contexts = {**CONTEXTS.get(), self._bus: tuple(needed)}
-        if not needed:
+        context: Context | None,
+        stack: tuple[_CallerBlock, ...],
+        dropped: tuple[_CallerBlock, ...],
+    ) -> None:
+        own = None if context is self._emitter.context else context
+        contexts = {**CONTEXTS.get(), self._bus: _State(own, stack, dropped)}
+        if not (own or stack or dropped):
             del contexts[self._bus]
         CONTEXTS.set(contexts)
-
-
-class _Block:
-    """A span in `CONTEXTS`. After it has closed, it still applies to the tasks that it started."""
-
-    def __init__(
-        self,
-        caller: Caller,
-        context: Context,
-        fields: Mapping[str, Any],
-        generator: FrameType | None,
-    ) -> None:
-        self.context, self.fields = context, fields
-        self.is_open = True
-        self.within = caller._current()[1] if caller._bus._in_generators else frozenset()
-        if generator is not None:
-            self.within |= {context.span_id}
-        self._caller, self._generator = caller, generator
-        self._opener = _thread_and_task()
-        self._starts_tasks = generator is not None and starts_tasks(generator)
-        self._is_abandoned = self._was_closed_elsewhere = False
-
-    def applies(self, stack: Collection[FrameType]) -> bool:
-        """Return whether the calling code, which has this block in its context, is inside it."""
-        generator = self._generator
-        if generator is None and not (self._is_abandoned or self._was_closed_elsewhere):
-            return True
-        if self._opener == _thread_and_task():
-            return generator is not None and is_calling(generator, stack)
-        # The caller has inherited the block, either from the generator or from its consumer.
-        # Nothing records which, so we assume the one that is at work and may be waiting for it.
-        has_stopped = self._is_abandoned if generator is None else is_idle(generator)
-        return self._starts_tasks or not has_stopped
-
-    def ender(self) -> Emitter:
-        """Return the emitter for the span's end event."""
-        return StandIn(self._caller, self.context)
-
-    def leave(self, *, is_abandoned: bool) -> None:
-        """Remove the block from the calling context, which need not be the one that opened it."""
-        generator, blocks = self._generator, self._caller._blocks()
-        self._is_abandoned = is_abandoned and generator is not None
-        self._was_closed_elsewhere = self not in blocks or self._opener != _thread_and_task()
-        self.is_open, self._generator = False, None
-        if generator is not None:
-            held = self._caller._bus._in_generators
-            held[generator].remove(self)
-            if not held[generator]:
-                del held[generator]
-        if self in blocks:
-            # Spans that were left open inside it must not reach the next request. Those of a
-            # generator's consumer are also newer, but stay.
-            place = blocks.index(self)
-            newer = () if generator is None else blocks[place + 1 :]
-            of_consumer = [each for each in newer if self.context.span_id not in each.within]
-            self._caller._store((*blocks[:place], *of_consumer))
-
-
-def _thread_and_task() -> object:
-    try:
-        task = sys.modules["asyncio"].current_task()
-    except (KeyError, AttributeError, RuntimeError):  # not imported yet, or no loop is running
-        task = None
-    return this_thread(), task and ref(task)
-
-
-def outside_generators(bus: Telemetry, emitter: Emitter) -> Emitter:
-    """Return an emitter without the context that a suspended generator has left in its process."""
-    if isinstance(emitter, Caller):
-        return emitter
-    context = bus._nesting.context_of(emitter)
-    return emitter if context is emitter.context else StandIn(emitter, context)
 
 
 def caller_in(simulation: Telemetry) -> Emitter:

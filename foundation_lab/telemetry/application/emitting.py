@@ -6,7 +6,7 @@ from functools import partial
 from types import FunctionType
 from typing import TYPE_CHECKING, Any, Final, Self, TypeVar, cast
 
-from foundation_lab.telemetry.application.caller import CONTEXTS, caller_in, outside_generators
+from foundation_lab.telemetry.application.caller import CONTEXTS, caller_in
 from foundation_lab.telemetry.application.decorating import in_spans
 from foundation_lab.telemetry.application.listeners import (
     EMITTING,
@@ -95,10 +95,9 @@ def emit(
     numbers, labels = split_fields(measurements, metadata, fields)
     sequence = publish(event, numbers, labels, cause, REAL_TIME_BUSES)
     if MODEL_FINDERS and (model := model_bus(event)) is not None:
-        emitter = outside_generators(model, model.running)
         if sequence == NO_SIMULATION:
-            return model.emit_as(emitter, event, numbers, labels, cause)
-        model.emit_as(emitter, event, numbers, labels)  # `cause` is a number of another bus
+            return model.emit_as(model.running, event, numbers, labels, cause)
+        model.emit_as(model.running, event, numbers, labels)  # `cause` is a number of another bus
     return sequence
 
 
@@ -118,9 +117,8 @@ def publish(
         named = event if isinstance(event, Event) else as_own_name(event)
         with EMITTING:
             _prepare(simulation)
-            if CONTEXTS.get() or (simulation.open_spans and simulation.enabled):
-                emitter = outside_generators(simulation, caller_in(simulation))
-                sequence = simulation.emit_as(emitter, named, numbers, labels, cause)
+            if CONTEXTS.get():
+                sequence = simulation.emit_as(caller_in(simulation), named, numbers, labels, cause)
             else:
                 sequence = simulation.emit(named, numbers or None, labels or None, cause)
         if simulation._guard.is_shared:
@@ -229,8 +227,9 @@ class ApplicationSpan:
                 _prepare(simulation)
                 opened = Span(simulation, OwnName(name), self._fields, caller_in(simulation))
                 self._simulated = opened.__enter__()
-        buses = [bus for bus in tuple(REAL_TIME_BUSES) if bus.accepts(simulation)]
-        self._on_other_buses = [Span(bus, name, self._fields).__enter__() for bus in buses]
+        for bus in tuple(REAL_TIME_BUSES):  # a comprehension's frame would hide a generator
+            if bus.accepts(simulation):
+                self._on_other_buses.append(Span(bus, name, self._fields).__enter__())
         if MODEL_FINDERS and (model := model_bus(name)) is not None:
             self._on_other_buses.append(Span(model, OwnName(name), self._fields).__enter__())
         return self

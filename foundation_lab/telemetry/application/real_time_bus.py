@@ -7,7 +7,6 @@ import os
 import sys
 import threading
 from collections import deque
-from functools import partial
 from typing import TYPE_CHECKING, Any, Final, Self
 
 from foundation_lab.telemetry.application.caller import Caller
@@ -147,9 +146,6 @@ class RealTimeBus(Telemetry):
                 raise
             self._losses.drop(event, error)
             return DISABLED
-
-    def _apply(self, emitter: Emitter, context: Context) -> Callable[[], None]:
-        return partial(self._caller.enter(emitter, context, {}, None).leave, is_abandoned=False)
 
     def _fast_emitter(self, cls: Callable[..., Event]) -> FastEmitter:
         return self._known.setdefault(cls, slow_emitter(self, cls))

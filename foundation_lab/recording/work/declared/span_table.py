@@ -8,6 +8,7 @@ import polars as pl
 
 from foundation_lab.recording.entities.tables import once_per_recording
 from foundation_lab.recording.work.custom_events import own_ends, own_work_of
+from foundation_lab.telemetry.context import ABANDONED_FOR
 from foundation_lab.telemetry.pattern import StoredName
 
 if TYPE_CHECKING:
@@ -23,8 +24,8 @@ _OF_START: Final = pl.Schema(
 )
 _OF_END: Final = pl.Schema(
     {
-        **dict.fromkeys(("span_id", "outcome"), pl.String()),
-        **dict.fromkeys(("time", "duration"), pl.Float64()),
+        **dict.fromkeys(("span_id", "parent_span_id", "outcome"), pl.String()),
+        **dict.fromkeys(("time", "duration", ABANDONED_FOR), pl.Float64()),
         "sequence": pl.Int64(),
     }
 )
@@ -36,7 +37,8 @@ def span_table(run: Recording) -> pl.DataFrame:
 
     `opened`, `start` and `thread` are the sequence number, time and process of the start event.
     `sequence`, `time`, `duration` and `is_ok` describe the end, and are null in an open span.
-    `parent` is the row of the enclosing span, if that was recorded.
+    `parent` is the row of the enclosing span, if that was recorded. If the start and end events
+    disagree on it, the span began inside a generator's span that ended first, and the end is right.
     """
     no_ends = pl.DataFrame(schema=_OF_END).with_columns(is_ok=False).drop("outcome")
     starts, ends = [pl.DataFrame(schema=_OF_START)], [no_ends]
@@ -56,6 +58,8 @@ def span_table(run: Recording) -> pl.DataFrame:
         pl.concat(starts)
         .unique("span_id", keep="first")
         .join(pl.concat(ends).unique("span_id", keep="first"), on="span_id", how="left")
+        .with_columns(parent_span_id=pl.coalesce("parent_span_id_right", "parent_span_id"))
+        .drop("parent_span_id_right")
         .sort("opened")
     )
     row = pl.int_range(pl.len())

@@ -24,15 +24,15 @@ from typing import TYPE_CHECKING
 
 import polars as pl
 
+from foundation_lab.instants import reached
 from foundation_lab.recording.entities.steps import STEP_SCHEMA
 from foundation_lab.recording.entities.tables import once_per_recording
 from foundation_lab.recording.excerpt import whole_run
 from foundation_lab.recording.work.declared.span_table import span_table
-from foundation_lab.telemetry.context import ENCLOSING_SPAN
-from foundation_lab.telemetry.pattern import StoredName
+from foundation_lab.telemetry.context import ABANDONED_FOR
 
 if TYPE_CHECKING:
-    from collections.abc import Iterator, Mapping
+    from collections.abc import Iterator
 
     from foundation_lab.recording.recording import Recording
 
@@ -50,51 +50,7 @@ def span_tree(recording: Recording) -> SpanTree | None:
     if run is not recording:
         return span_tree(run)
     is_complete = run.facts.is_of_application and run.facts.whole_run is None
-    return SpanTree(span_table(run), _enclosing_spans(run)) if is_complete else None
-
-
-def _enclosing_spans(run: Recording) -> dict[str, str]:
-    """Return the `ENCLOSING_SPAN` of each span that has one."""
-    columns = ["span_id", ENCLOSING_SPAN]
-    found: dict[str, str] = {}
-    for name in run.counts:
-        if name.endswith(".start") and run.schema(name).keys() >= set(columns):
-            found |= dict(run.frame(StoredName(name), columns).drop_nulls().iter_rows())
-    return found
-
-
-def _parents_in_time(spans: pl.DataFrame, enclosing: Mapping[str, str]) -> list[int | None]:
-    """Return the row of the span from whose time each span takes its own: usually its parent.
-
-    A generator's span stays open while its consumer works, so as a sibling it would hide that work:
-
-        chat     |--------------------|
-        stream     |----------|              a generator
-        send          |-|  |-|               children of `chat`, but their time is within `stream`
-        save                  |------|       starts just before the abandoned `stream` is closed
-    """
-    parents: list[int | None] = spans["parent"].to_list()
-    if not enclosing:
-        return parents
-    rows = {span_id: row for row, span_id in enumerate(spans["span_id"])}
-    around = {rows[a]: rows[b] for a, b in enclosing.items() if rows.get(b, inf) < rows.get(a, 0)}
-    ends, is_ok = spans["sequence"].cast(pl.Float64).fill_null(inf).to_list(), spans["is_ok"]
-    generators = set(around.values())
-    found: list[int | None] = []
-    for span, parent in enumerate(parents):
-        outer = around.get(span)
-        while outer is not None and outer != parent:
-            is_awaited = is_ok[outer] if parent is None else ends[outer] < ends[parent]
-            if is_awaited and ends[span] < ends[outer]:
-                break
-            outer = found[outer]
-        if outer is None and parent is not None and parent in generators:
-            # A generator that is closed after its request has ended still did this work for it.
-            request = found[parent]
-            if request is not None and ends[span] < ends[request] < ends[parent]:
-                outer = request
-        found.append(parent if outer is None else outer)
-    return found
+    return SpanTree(span_table(run)) if is_complete else None
 
 
 class SpanTree:
@@ -107,21 +63,23 @@ class SpanTree:
         background: For each name, the names of the spans within it that outlived their parents.
     """
 
-    def __init__(self, spans: pl.DataFrame, enclosing: Mapping[str, str] | None = None) -> None:
+    def __init__(self, spans: pl.DataFrame) -> None:
         self._names: list[str] = spans["name"].to_list()
         # As in `Recording.work`, so that the steps of a span add up to exactly its duration.
         starts = (spans["time"] - spans["duration"]).fill_null(spans["start"])
         self._starts: list[float] = starts.to_list()
         self._ends: list[float] = spans["time"].fill_null(inf).to_list()
+        # An abandoned generator holds nobody up, however late it is closed.
+        left = enumerate(spans["time"] - spans[ABANDONED_FOR])
+        self._abandoned: dict[int, float] = {row: time for row, time in left if time is not None}
         self._is_ok: list[bool] = spans["is_ok"].fill_null(value=False).to_list()
         self._children: dict[int, list[int]] = defaultdict(list)
         self._outermost: dict[str, int] = {}  # rows by id, without recursive calls
         self.callers: dict[str, set[str]] = {name: set() for name in self._names}
         self.background: dict[str, set[str]] = {name: set() for name in self.callers}
-        parents = _parents_in_time(spans, enclosing or {})
-        self._link(spans, parents)
+        self._link(spans)
         self.with_children = {name for names in self.callers.values() for name in names}
-        self.roots = self._root_names(parents)
+        self.roots = self._root_names(spans)
 
     def without_recursion(self, work: pl.DataFrame) -> pl.DataFrame:
         """Return the finished spans that are not part of another span with the same name."""
@@ -147,7 +105,7 @@ class SpanTree:
                 span, limit = pending.pop()
                 limit = min(limit, self._ends[span])
                 children = self._children.get(span, ())
-                pending += [(child, limit) for child in children]
+                pending += [(child, min(limit, self._awaited_until(child))) for child in children]
                 shares = self._shares(span) if children else [(span, self._starts[span], limit)]
                 found += [
                     (journey, self._names[span], False, start, min(end, limit))
@@ -156,12 +114,12 @@ class SpanTree:
                 ]
         return pl.DataFrame(found, STEP_SCHEMA, orient="row")
 
-    def _link(self, spans: pl.DataFrame, parents: list[int | None]) -> None:
+    def _link(self, spans: pl.DataFrame) -> None:
         """Attach each span to its parent, which always has an earlier row."""
         ids, sequences = spans["span_id"].to_list(), spans["sequence"].to_list()
         extended = cache(lambda names, name: names | {name})  # most spans share their ancestry
         lineages: list[frozenset[str]] = []
-        for span, (name, parent) in enumerate(zip(self._names, parents, strict=True)):
+        for span, (name, parent) in enumerate(zip(self._names, spans["parent"], strict=True)):
             above: frozenset[str] = frozenset()
             if parent is not None and self._outlives(span, parent, sequences):
                 for caller in lineages[parent]:
@@ -176,17 +134,23 @@ class SpanTree:
 
     def _outlives(self, span: int, parent: int, sequences: list[int]) -> bool:
         """Return whether a parent went on without a span. One that failed may have timed out."""
+        if span in self._abandoned and reached(self._abandoned[span], now=self._ends[parent]):
+            return False
         if self._is_ok[parent]:
             return self._ends[span] == inf or sequences[span] > sequences[parent]
         return self._starts[span] >= self._ends[parent]
 
-    def _root_names(self, parents: list[int | None]) -> list[str]:
+    def _awaited_until(self, span: int) -> float:
+        return self._abandoned.get(span, self._ends[span])
+
+    def _root_names(self, spans: pl.DataFrame) -> list[str]:
+        parents = spans["parent"].to_list()
         totals = Counter(self._names[span] for span in self._outermost.values())
         # A span that never ends, such as one around a server's main loop, is no request.
         at_top = Counter(
             self._names[span]
             for span in self._outermost.values()
-            if (parent := parents[span]) is None or self._names[parent] not in totals
+            if parents[span] is None or self._names[parents[span]] not in totals
         )
         return [name for name in at_top if 2 * at_top[name] >= totals[name]] or list(at_top)
 
@@ -221,7 +185,7 @@ class SpanTree:
         starts, first, last = self._starts, self._starts[span], self._ends[span]
         # Of children that end together, as in a hedged call, the successful one was waited for.
         by_end = sorted(
-            (min(self._ends[child], last), self._is_ok[child], -starts[child], child)
+            (min(self._awaited_until(child), last), self._is_ok[child], -starts[child], child)
             for child in self._children[span]
         )
         now, overlapping, overlap_start = last, span, inf
