@@ -12,7 +12,7 @@ from foundation_lab import (
     lab,
     telemetry,
 )
-from foundation_lab.alerting import AlertRule, ThresholdRule, watch
+from foundation_lab.alerting import AlertRule, PatternRule, ThresholdRule, watch
 from foundation_lab.telemetry.events.cache import Miss
 
 
@@ -109,3 +109,9 @@ def test_frame_warns_once_and_a_report_never(recwarn, tmp_path):
     assert len(recwarn) == 0
     assert [run.frame("cache.miss").height for _ in "ab"] == [2 * built_in] * 2
     assert len(recwarn) == 1
+
+
+def test_resolving_event_of_a_rule_warns():
+    rule = PatternRule(name="Warm", event="cache.hit", resolve_on="cache.miss")
+    with pytest.warns(UserWarning, match=r"'cache\.miss'"):
+        lab.backtest(finished(shop()), [rule])

@@ -41,7 +41,8 @@ def test_a_log(tmp_path):
 def test_the_recording_of_a_simulation_keeps_its_seed():
     sim = depot(seed=7)
     sim.run(until=5)
-    verdicts = lab.gate(sim.recording, at_most={"error_rate": "1%"}, each=True)
+    with pytest.warns(DoubtfulResult):  # its outage has not begun
+        verdicts = lab.gate(sim.recording, at_most={"error_rate": "1%"}, each=True)
     assert set(verdicts.frame.select("seed", "met").rows()) == {(7, True)}
 
 

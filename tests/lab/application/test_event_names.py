@@ -20,7 +20,10 @@ from foundation_lab.telemetry.application import receiving
 from foundation_lab.telemetry.metrics.defaults import base_name
 from foundation_lab.testing import assert_event, judge, monitor, never
 
-pytestmark = pytest.mark.usefixtures("no_warnings")
+pytestmark = [
+    pytest.mark.usefixtures("no_warnings"),
+    pytest.mark.filterwarnings("ignore:.*combines built-in and custom"),
+]
 
 FULL = [name for name in catalogue if name.startswith("foundation.")]
 SHORT = [name.removeprefix("foundation.") for name in FULL]

@@ -66,6 +66,7 @@ def test_pasted_line_counts_the_marked_rows(carrier, usual, other):
     assert re.findall(r"\d+", caution.split(";")[0]) == ["3"]
     assert any(f"`{name}`" in caution for name in other)
     assert "hunter2" not in caution
+    assert carrier is imported or f"`{result.frame['stream'].item()}`" in caution
     corrected = lab.percentiles(pasted(run))
     assert corrected.frame["error_rate"].item() == 0.3
     assert not lines_in(corrected.cautions)

@@ -12,6 +12,7 @@ from foundation_lab import Simulation, lab, telemetry
 from foundation_lab.errors import InvalidRecording, UnknownName
 from foundation_lab.recording.origin import model_of
 from foundation_lab.recording.work.declared.span_table import span_table
+from tests.lab.inputs import depot
 from tests.recording.failures.jobs import imported, lines_in, rate, rows_of, spans
 
 STATUS = pl.col("status")
@@ -141,3 +142,13 @@ def test_unusable_condition_is_refused(failed, error):
 def test_built_in_work_is_refused():
     with pytest.raises(ValueError, match="built-in"):
         lab.run("first_run", until=0.2).with_failures(pl.col("duration") > 1)
+
+
+def test_condition_on_shared_columns_is_refused_beside_built_in_work():
+    sim = depot()
+    sim.run(until=2)
+    sim.telemetry.emit("stock.counted", duration=1, status=500)
+    with pytest.raises(ValueError, match="built-in"):
+        sim.recording.with_failures(pl.col("duration") > 0.5)
+    declared = sim.recording.with_failures(pl.col("status") >= 500)
+    assert declared.work("stock.counted")["outcome"].to_list() == ["error"]

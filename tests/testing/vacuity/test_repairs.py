@@ -27,7 +27,7 @@ class Parcel(Enum):
 def post_office():
     telemetry.emit("parcel.sorted", bay=4, state="missing", ticket=str(TICKET), error_code=0)
     telemetry.emit("parcel.scanned", state=Parcel.MISSING, ticket=TICKET, tags=["big"])
-    telemetry.emit("label.failed", reason="out of ink")
+    telemetry.emit("label.failed", reason="out of ink", spare="none")
     telemetry.emit("parcel.weighed", size={"kg": 2, "cm": 30}, message="scale is off", timeout=9)
     telemetry.emit("parcel.rejected", bay=4, why="wet", error=KeyError("zip"), **{"from": "Oslo"})
     with suppress(OSError), telemetry.span("van.load", bay=4):
@@ -180,6 +180,7 @@ def test_the_repair_suits_the_kind_of_check(check, name, fields):
         ("parcel.returned", {"wait": 3}),
         ("label.failed", {"address": ANY}),
         ("label.timeout", {}),
+        ("label.failed", {"spare": None}),
         ("van.load.stop", {}),
         ("van.load.stop", {"outcome": "ok"}),
         ("van.load.stop", {"where": lambda event: event["bay"] == 4}),
@@ -234,6 +235,7 @@ def test_a_built_in_event_suggests_the_time_limit():
     [
         ("van.load.stop", {"outcome": "ok"}, 1),
         ("van.wash.end", {"outcome": "ok"}, 1),
+        ("van.park.end", {"outcome": "ok"}, 1),
         ("van.load.stop", {"bay": 4}, 0),
         ("van.load.stop", {"parcels": 12}, 0),
         ("van.wash.stop", {"outcome": "ok"}, 0),

@@ -249,8 +249,8 @@ def test_mistakes_are_rejected(run):
         lab.percentiles(run, start=20)
     with pytest.raises(ValueError, match="colour"):
         lab.percentiles(run, by="colour")
-    with pytest.raises(ValueError, match="'success'"):
-        lab.percentiles(pl.DataFrame({"duration": [1, 2], "outcome": ["success", "error"]}))
+    with pytest.raises(ValueError, match="'shipped'"):
+        lab.percentiles(pl.DataFrame({"duration": [1, 2], "outcome": ["shipped", "error"]}))
     with pytest.raises(ValueError, match="time"):
         lab.percentiles(pl.DataFrame({"duration": [1, 2]}), start=1)
     with pytest.raises(ValueError, match="differ"):
