@@ -12,11 +12,12 @@ from foundation_lab import errors
 from foundation_lab.instants import passed
 from foundation_lab.telemetry.record import Invariant, Record
 from foundation_lab.testing.expecting.expected_event import Wanted
+from foundation_lab.testing.formatting import describe_record
 from foundation_lab.testing.monitoring.open_cases import OpenCases, as_key
 from foundation_lab.testing.vacuity.guard import warn_if_exceptions_escape, warn_if_vacuous
 from foundation_lab.testing.vacuity.repairs.repair import Call
 from foundation_lab.testing.vacuity.subject import Subject
-from foundation_lab.testing.vacuity.vacuous import warn
+from foundation_lab.testing.vacuity.vacuous import VacuousWait, warn
 
 #
 # When a run ends, a missing event violates the property if it has no time limit or the limit has
@@ -320,6 +321,18 @@ class LeadsTo(Machine):
             return False
         age = end - self._waiting.oldest.time
         return age <= max(_PATIENCE * self._longest_wait, (end - self._start) / _PATIENCE)
+
+    def guard(self, subject: Subject, idle: str | None, short: str | None = None) -> bool:
+        """Also warn in strict mode of open cases, unless a model was cut off under load."""
+        if super().guard(subject, idle, short):
+            return True
+        if self._waiting and not self.why and errors.is_strict() and not subject.may_go_on:
+            errors.warn_without_failing(
+                f"'{self}' is undecided: nothing followed {describe_record(self._waiting.oldest)}, "
+                "but its time limit had not passed at the end. Monitor or record for longer.",
+                VacuousWait,
+            )
+        return False
 
     @property
     def _is_all_open(self) -> bool:

@@ -13,7 +13,7 @@ from foundation_lab.services import Service
 from foundation_lab.simulation.ending.unstarted_calls import is_unstarted
 from foundation_lab.simulation.engine import Simulation
 from foundation_lab.simulation.kernel.process import STARTING
-from foundation_lab.testing.following import stopped_threads
+from foundation_lab.testing.following import queued_jobs, stopped_threads
 from foundation_lab.testing.following.application import Application
 from foundation_lab.testing.following.missed_events import Doubt, Evidence
 from foundation_lab.testing.following.real_time import real_time_of
@@ -98,10 +98,11 @@ class Period:
         """Return a doubt if virtual time has passed, but not for the code that emits the events."""
         is_real_time = real_time_of(self._sim).is_in_charge
         if not absent or self._sim.now == self._began[1] or is_real_time:
-            return self._application.doubt_about_stopped_threads(absent)
+            stopped = self._application.doubt_about_stopped_threads(absent)
+            return stopped or queued_jobs.doubt(absent)
         self._application.wanted = absent
         self._application.end_block()
-        return self._application.doubt()
+        return self._application.doubt() or queued_jobs.doubt(absent)
 
     @property
     def _has_events(self) -> bool:

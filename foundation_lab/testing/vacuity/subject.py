@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+import math
 from functools import cache, cached_property
 from typing import TYPE_CHECKING, Any, Final, NamedTuple, TypeVar
 
@@ -88,6 +89,13 @@ class Subject:
     def is_live(self) -> bool:
         """Whether the check sees values as they are emitted, and not as they are recorded."""
         return isinstance(self._run, Simulation)
+
+    @property
+    def may_go_on(self) -> bool:
+        """Whether this is a model or a log, whose end normally leaves some work in flight."""
+        if isinstance(self._run, Simulation):
+            return self._run.peek() < math.inf
+        return not self._run.facts.is_of_application
 
     @property
     def keeps_events(self) -> bool:

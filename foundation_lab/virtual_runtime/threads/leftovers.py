@@ -12,7 +12,7 @@ import sys
 import threading
 from array import array
 from collections import deque
-from collections.abc import Iterable
+from collections.abc import Iterable, Sequence
 from concurrent.futures import Future
 from contextlib import suppress
 from functools import partial
@@ -61,12 +61,7 @@ class Leftover:
         self.origin = body.origin
         self._file = _file_of(thread)
         tasks = [] if body.loop is None else list(asyncio.all_tasks(body.loop))
-        running = [frame.f_code for frame in frames if _is_of_the_user(frame.f_code)]
-        running += [frame.f_code for task in tasks for frame in task.get_stack(limit=1)]
-        if (key := frozenset(running)) not in _NAMES_IN_CODE:
-            called = References([thread, *tasks]).called_from(running)
-            _NAMES_IN_CODE[key] = set().union(*map(_event_names_in, called))
-        self.events = _emitted_by(body) | _NAMES_IN_CODE[key]
+        self.events = _emitted_by(body) | events_in_code(thread, frames, tasks)
         self._queue = _awaited_queue(frames)
         self._owner = _owner_with_state(frames)
         self._backlog = 0
@@ -112,6 +107,22 @@ def remember(body: ThreadBody, thread: threading.Thread | None) -> Leftover:
     if leftover.events:
         LEFTOVERS.append(leftover)
     return leftover
+
+
+def events_in_code(thread: object, frames: list[FrameType], tasks: Sequence[Any] = ()) -> set[str]:
+    """Return the event names in the user's code that a thread and its tasks run or call."""
+    running = [frame.f_code for frame in frames if _is_of_the_user(frame.f_code)]
+    running += [frame.f_code for task in tasks for frame in task.get_stack(limit=1)]
+    if (key := frozenset(running)) not in _NAMES_IN_CODE:
+        called = References([thread, *tasks]).called_from(running)
+        _NAMES_IN_CODE[key] = set().union(*map(_event_names_in, called))
+    return _NAMES_IN_CODE[key]
+
+
+def has_queued_job(frames: list[FrameType]) -> bool:
+    """Return whether a thread is about to get an item from a queue."""
+    queue = _awaited_queue(frames)
+    return queue is not None and _length(queue()) > 0
 
 
 def note_start(body: ThreadBody, thread: object, paused: Iterable[ThreadBody]) -> None:

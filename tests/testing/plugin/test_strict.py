@@ -11,10 +11,11 @@ from tests.testing.inner import run_pytest
 pytest_plugins = ["pytester"]
 
 SUITE = """
-import contextlib, threading, warnings
+import contextlib, queue, threading, warnings
 import pytest
 from foundation_lab import Backend, Workload, lab, poisson, telemetry
 from foundation_lab.errors import DoubtfulResult, warn_without_failing
+from foundation_lab.testing import leads_to
 
 def serve(sim, error_rate, metric="web.error_rate", until=5):
     db = Backend(sim, "db", service_time=0.01, error_rate=error_rate)
@@ -77,6 +78,38 @@ def failed_run():
 def test_doubtful_gate():
     lab.gate(failed_run())
 
+def test_doubtful_open_case(sim, monitor, is_busy=False):
+    if is_busy:
+        sim.call_in(1, list)
+    with monitor(leads_to("cart.filled", "cart.paid", within=60)):
+        for name in ("filled", "paid", "filled"):
+            telemetry.emit(f"cart.{name}")
+
+def test_open_case_under_load(sim, monitor):
+    test_doubtful_open_case(sim, monitor, is_busy=True)
+
+def test_doubtful_method(wait_for):
+    wait_for(lambda: threading.Event().is_set)
+
+def test_callback(wait_for):
+    callbacks = [threading.Event().set]
+    wait_for(lambda: callbacks[0])
+
+def submit_without_waiting(capture):
+    jobs = queue.Queue()
+    worker = threading.Thread(target=lambda: telemetry.emit("cart.lost", cart=jobs.get()))
+    worker.start()
+    worker.join(1)
+    with capture:
+        jobs.put(1)
+    worker.join()
+
+def test_doubtful_queued_job(virtual_time, capture_events):
+    submit_without_waiting(capture_events("cart.lost"))
+
+def test_unrelated_queued_job(virtual_time, capture_events):
+    submit_without_waiting(capture_events("mail.sent"))
+
 def test_gate():
     assert not lab.gate(failed_run())
 
@@ -102,7 +135,7 @@ def test_ignored_by_class(refute_event):
     slip(refute_event)
 """
 DOUBTFUL = {"check", "objective", "stream", "second_seed", "setup", "status", "thread"}
-DOUBTFUL |= {"beside_another_warning", "capture", "gate"}
+DOUBTFUL |= {"beside_another_warning", "capture", "gate", "open_case", "method", "queued_job"}
 
 
 @pytest.mark.parametrize(
