@@ -358,8 +358,7 @@ def test_cycle_through_a_reused_entry_of_the_event_queue_is_collected():
     assert gone() is None
 
 
-def test_failed_allocation_raises_memory_error_and_leaves_whole_rows():
-    capi = pytest.importorskip("_testcapi")
+def test_failed_allocation_raises_memory_error_and_leaves_whole_rows(capi):
     failures = 0
     for allocation in range(60):
         sim = Simulation()
@@ -385,8 +384,7 @@ def test_failed_allocation_raises_memory_error_and_leaves_whole_rows():
     assert failures > 30
 
 
-def test_failed_allocation_registers_an_emitter_wholly_or_not_at_all():
-    capi = pytest.importorskip("_testcapi")
+def test_failed_allocation_registers_an_emitter_wholly_or_not_at_all(capi):
     main, failures = Simulation().telemetry.main, 0
     for allocation in range(12):
         emitters = EmitterTable(1 << 31, Codebook())  # Python 3.14 reuses smaller integers

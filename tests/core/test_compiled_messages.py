@@ -97,8 +97,7 @@ def test_wrong_value_of_any_attribute_raises_an_exception_or_is_harmless(value):
     assert raised > 15
 
 
-def test_failed_allocation_raises_memory_error():
-    capi = pytest.importorskip("_testcapi")
+def test_failed_allocation_raises_memory_error(capi):
     failures = 0
     for allocation in range(60):
         sim = Simulation()
