@@ -50,9 +50,11 @@ print(json.dumps(changes))
 """
 
 WITHOUT_PRIVATE_NAMES = """
-import _thread, concurrent.futures.thread as pools, logging, queue, random, threading
+import _thread, concurrent.futures.thread as pools, logging, queue, random, sys, threading
 del pools._WorkItem, pools._worker, queue.Queue._put, _thread._local
-active, lock = vars(threading).pop("_active"), vars(_thread).pop("RLock")
+active, lock = vars(threading).pop("_active"), _thread.RLock
+if sys.version_info < (3, 12):  # later versions need it for every import
+    del _thread.RLock
 try:
     from foundation_lab import telemetry
     with telemetry.span("shop.checkout"):
