@@ -520,6 +520,9 @@ def _add_recording(outcome: Outcome, recording: Recording) -> None:
     )
     outcome.clients = account.groups if account else ()
     total = account.total if account else requests.total(recording)
+    if recording.facts.unknown_outcomes:
+        outcome.clients = tuple(map(_without_success, outcome.clients))
+        total = _without_success(total)
     _add_requests(outcome, recording, total, objectives.objectives(recording))
     if (warm_up := recording.facts.warm_up) is not None:
         later = recording.lazy().filter(pl.col("time") >= warm_up).group_by("event").len()

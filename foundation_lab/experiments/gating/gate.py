@@ -84,6 +84,9 @@ _NOTHING_TO_CHECK: Final = (
 )
 
 _SINGLE_RUN: Final = "Single run; the recording has no model to rerun with other seeds."
+_UNKNOWN_FAILURES: Final = (
+    "The recording does not say which work failed; declare that with `run.with_failures(...)`."
+)
 
 
 class IncompleteGate(DoubtfulResult, UserWarning):
@@ -446,7 +449,10 @@ class Verdicts(Result, Redirecting):
 
     def _footer(self) -> list[str]:
         notes = [_SINGLE_RUN] if self._is_recorded else [self._reach()] if self else []
-        if any(each.clients for each in self._complete.values()):
+        totals = (each.total for each in self._complete.values() if each.total)
+        if self._is_recorded and any(each.finished and each.success is None for each in totals):
+            notes.append(_UNKNOWN_FAILURES)
+        elif any(each.clients for each in self._complete.values()):
             notes.append(ONLY_SUCCESSFUL)
         if note := note_on_limits(self.results.limits, list(self._complete.values())):
             notes.append(f"{note[0].upper()}{note[1:]}.")

@@ -38,6 +38,14 @@ def test_a_log(tmp_path):
     assert (verdicts.name, verdicts.frame["value"].to_list()) == ("access", [0.5])
 
 
+@pytest.mark.parametrize("limits", [{"error_rate": "1%"}, {"pay.error_rate": "1%"}, {"failed": 0}])
+def test_a_log_without_statuses_does_not_pass_a_limit_on_failures(tmp_path, limits):
+    request_log().drop(columns="status").to_csv(tmp_path / "access.csv", index=False)
+    verdicts = lab.gate(tmp_path / "access.csv", at_most=limits)
+    assert (bool(verdicts), verdicts.frame["value"].to_list()) == (False, [None])
+    assert "with_failures" in repr(verdicts)
+
+
 def test_the_recording_of_a_simulation_keeps_its_seed():
     sim = depot(seed=7)
     sim.run(until=5)
