@@ -58,14 +58,13 @@ def opened(given: _Other | DataPath) -> _Other | Recording:
 def load_first(folder: str | Path) -> Recording:
     """Load a saved run, and warn if `lab.record` saved others in its subfolders."""
     recording = Recording.load(folder)
-    others = {APPLICATION_FOLDER: "the application's", RUN_FOLDER.format(2): "the next model's"}
-    for name, whose in others.items():
-        if is_saved(other := expanded(folder) / name):
-            warn_without_failing(
-                f"{folder} contains several recordings, but only the first model's was loaded. "
-                f"Load {whose} from its subfolders, as in lab.load({str(other)!r}).",
-                UserWarning,
-            )
+    others = (expanded(folder) / name for name in (APPLICATION_FOLDER, RUN_FOLDER.format(2)))
+    if calls := [f"lab.load({str(other)!r})" for other in others if is_saved(other)]:
+        warn_without_failing(
+            f"{folder} contains several recordings, but only the first model's was loaded. "
+            f"Load the others from its subfolders, as in {' or '.join(calls)}.",
+            UserWarning,
+        )
     return recording
 
 

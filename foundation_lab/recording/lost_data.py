@@ -26,8 +26,8 @@ def cautions_on(losses: Losses | None) -> tuple[Caution, ...]:
     if losses.dropped:
         text = f"{_were(losses.dropped, 'invalid event')} not recorded{_examples(losses.names)}"
         advice = (
-            "use fixed, one-line event names, and rename any field called `time`, `event`, "
-            "`process`, `sequence` or `cause`"
+            "use fixed, one-line event names without a query string, and rename any field called "
+            "`time`, `event`, `process`, `sequence` or `cause`"
         )
         found.append(Caution("dropped_events", text, advice))
     if nulls := losses.nulls.copy():

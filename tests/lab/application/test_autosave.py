@@ -186,7 +186,7 @@ def test_each_model_and_the_application_get_a_folder(tmp_path):
         checkpoint()
         with pytest.warns(UserWarning, match="subfolders|incomplete") as caught:
             assert lab.load(tmp_path).digest == runs[0].digest
-        assert len(caught) == 3
+        assert len(caught) == 2
         assert lab.load(tmp_path / "run-2").digest == runs[1].digest
     assert saved(tmp_path / "application") == (99, "complete")
     assert saved(tmp_path / "run-2") == (len(runs[1]), "complete")
