@@ -114,10 +114,10 @@ def _caution(run: Recording) -> tuple[frozenset[str], Note]:
     if not disputes:
         return frozenset(), Note("")
     fields = list(dict.fromkeys(field for each in disputes.values() for field in each.fields))
-    clauses = []
+    clauses, has_gaps = [], any(each.has_gaps for each in disputes.values())
     if counts := {name: each.uncounted for name, each in disputes.items() if each.uncounted}:
         names = joined([code(field.removeprefix("event.")) for field in fields])
-        gaps = "a missing value or " if any(each.has_gaps for each in disputes.values()) else ""
+        gaps = "a missing value or " if has_gaps else ""
         sign = f"{gaps}a sign of failure in {names}"
         clauses.append(f"{_amount(counts)} as successful despite {sign}")
     if counts := {name: each.miscounted for name, each in disputes.items() if each.miscounted}:
@@ -134,8 +134,9 @@ def _caution(run: Recording) -> tuple[frozenset[str], Note]:
     line = "run" + "".join(
         f".with_failures({each})" for each in _conditions(disputes, is_shared=is_shared)
     )
+    when = "if they failed" if has_gaps else "to correct this"  # a cache hit may have no status
     return frozenset(disputes), Note(
-        f"counted {', and '.join(clauses)}", f"to correct this, analyse {code(line)}"
+        f"counted {', and '.join(clauses)}", f"{when}, analyse {code(line)}"
     )
 
 

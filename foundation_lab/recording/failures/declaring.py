@@ -94,7 +94,7 @@ def _declared(run: Recording, tables: list[pl.DataFrame], condition: pl.Expr) ->
         try:
             verdicts = imported.for_any_status(rows.with_columns(**absent), condition, _verdicts)
         except pl.exceptions.PolarsError as error:  # another span's `status` may be text
-            errors.append(str(error).partition("\n")[0])
+            errors.append(str(error).partition("\n")[0].rstrip("."))
         else:
             failures = with_verdicts(failures, rows["sequence"], verdicts)
     if errors and len(errors) == len(concerned):
@@ -111,7 +111,7 @@ def _declared(run: Recording, tables: list[pl.DataFrame], condition: pl.Expr) ->
 
 
 def _verdicts(rows: pl.DataFrame, condition: pl.Expr) -> pl.Series:
-    """Evaluate a condition. If it does not fit text, as in a CSV file, that is parsed first."""
+    """Evaluate a condition. If it does not fit the stored types, the fields are parsed first."""
     with suppress(pl.exceptions.PolarsError, TypeError):
         return _evaluated(rows, condition)
     parsed = (_parsed(rows[name]) for name in set(condition.meta.root_names()))
@@ -129,10 +129,14 @@ def _evaluated(rows: pl.DataFrame, condition: pl.Expr) -> pl.Series:
 
 
 def _parsed(column: pl.Series) -> pl.Series:
+    """Return a field as the user wrote it: a file has text, and a span stores 500 as 500.0."""
+    if column.dtype.is_float():
+        whole = column.cast(pl.Int64, strict=False)
+        return whole if whole.eq_missing(column).all() else column
     if column.dtype != pl.String:
         return column
     truths = column.str.to_lowercase().replace_strict(
         BOOLEANS, default=None, return_dtype=pl.Boolean
     )
-    readings = (column.cast(pl.Float64, strict=False), truths, column)
+    readings = (_parsed(column.cast(pl.Float64, strict=False)), truths, column)
     return next(each for each in readings if each.count() == column.count())

@@ -42,6 +42,7 @@ ROLE_OF_NAME: Final = {
 }
 """The role of a field by the `letters` of its name."""
 
+_VAGUE_NAMES: Final = statuses.SUGGESTIVE_FIELDS["outcome"]
 _VERDICTS: Final = ("success", "ok")
 _STATUSES: Final = ("outcome", "grpc", OTHER_STATUS)
 _ERRORS: Final = ("failure", "error")
@@ -175,14 +176,24 @@ def _failures_among(values: pl.Series, role: str, limit: int, *, guesses: bool) 
         if role not in _VERDICTS:
             return {value for value, text in texts.items() if text not in statuses.NO_ERROR}
         verdicts = {value: statuses.SUCCESS.get(text) for value, text in texts.items()}
+    return _failures_by(verdicts, values, role, guesses=guesses)
+
+
+def _failures_by(
+    verdicts: Mapping[Any, bool | None], values: pl.Series, role: str, *, guesses: bool
+) -> set[Any] | None:
+    """Return the known failures, and the unknown or missing values that count as such."""
     if all(verdict is None for verdict in verdicts.values()):
         return None
     bad = {value for value, verdict in verdicts.items() if verdict is False}
+    if _own_name(values.name) in _VAGUE_NAMES:  # only a known word counts: ``OK`` is also a state
+        return bad if bad or None not in verdicts.values() else None
     if not any(verdicts.values()):  # an unknown or missing value may then be the success
         return bad
     # Beside ``ok``, an unknown status such as ``crashed`` is a failure, as it is in an import.
     # Beside ``completed``, it is more likely a stage such as ``pending``.
-    is_verdict = role == "outcome" and bool({"ok", "success"} & {*map(str.lower, texts.values())})
+    texts = {str(value).strip().lower() for value in verdicts}
+    is_verdict = role == "outcome" and bool({"ok", "success"} & texts)
     if guesses or is_verdict or _own_name(values.name) == "outcome":
         bad |= {value for value, verdict in verdicts.items() if verdict is None}
     return bad | {None} if values.has_nulls() else bad
@@ -197,9 +208,9 @@ def _of_statuses(
     ]
     if codes:
         # Area codes and computed results have three digits too, but few of them are in use in HTTP.
-        is_vague = role == OTHER_STATUS or name == "result"
+        is_vague = role == OTHER_STATUS or name in _VAGUE_NAMES
         is_http = HTTPStatus.OK in codes and {*codes} <= {*HTTPStatus, *statuses.HTTP}
-        is_result = name == "result" and len(codes) < len(texts)
+        is_result = name in _VAGUE_NAMES and len(codes) < len(texts)
         if is_vague and not guesses and (is_result or not is_http):
             return {}
         # Beside HTTP statuses, a value such as 0 or ``ECONNRESET`` means that no response arrived.

@@ -29,7 +29,10 @@ FIELDS: Final = {
 }  # fmt: skip
 """The fields from which an import takes its outcomes, by role."""
 
-SUGGESTIVE_FIELDS: Final = {"outcome": ("result",), "ok": ("is_success", "passed")}
+SUGGESTIVE_FIELDS: Final = {
+    "outcome": ("result", "state", "conclusion"),
+    "ok": ("is_success", "passed"),
+}
 """Further fields, which are enough for a caution or a suggestion but never change a count."""
 
 HTTP: Final = {

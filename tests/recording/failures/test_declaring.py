@@ -152,3 +152,9 @@ def test_condition_on_shared_columns_is_refused_beside_built_in_work():
         sim.recording.with_failures(pl.col("duration") > 0.5)
     declared = sim.recording.with_failures(pl.col("status") >= 500)
     assert declared.work("stock.counted")["outcome"].to_list() == ["error"]
+
+
+@pytest.mark.parametrize("carrier", [spans, imported])
+def test_whole_numbers_can_be_listed(carrier):
+    run = carrier(rows_of({"exit_code": 0}, {"exit_code": 137}))
+    assert rate(run.with_failures(pl.col("exit_code").is_in([1, 137]))) == 0.3
