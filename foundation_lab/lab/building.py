@@ -27,7 +27,8 @@ def build(
 
     Use it to step through a scenario, or with the assertions in `testing`. Alert rules are
     evaluated, but as with ``notify=False``, no notifications are sent. You decide how long the
-    simulation runs; it does not stop at the scenario's horizon.
+    simulation runs; it does not stop at the scenario's horizon. Since you may change it, its
+    recording has no model to rerun, and `gate` judges it as a single run.
 
     The global `random` and `numpy.random` generators are seeded only while a function builds its
     model. To get the same events as with `run`, its processes must draw from `sim.stream`.

@@ -17,6 +17,7 @@ from pydantic import ValidationError
 from foundation_lab.errors import InvalidRecording, SimulationFailed
 from foundation_lab.instants import after
 from foundation_lab.output.reservation import whole_or_interrupted
+from foundation_lab.recording.objectives.stored import objectives_in
 from foundation_lab.recording.origin import made_by
 from foundation_lab.scenario.build import build
 from foundation_lab.scenario.model import Scenario
@@ -88,6 +89,9 @@ def run_scenario(
 def watched_simulation(scenario: Scenario, notifiers: Sequence[Notifier]) -> Simulation:
     """Return the simulation that `run_scenario` would run, whose alerts stay in memory."""
     sim = build(scenario)
+    # The caller may inject faults or add load, which a rerun of the scenario would silently lack.
+    # So its recordings keep the objectives, but do not name the scenario as their model.
+    sim._objectives, sim.scenario = tuple(objectives_in(sim._facts())), None
     sim.notifiers = tuple(notifier.name for notifier in notifiers)
     if scenario.alerts:
         sim._ending.unsent.append(_watch(sim, scenario, notifiers, notify=False).finish)

@@ -5,8 +5,9 @@ import random
 import pytest
 import simpy
 
-from foundation_lab import Backend, Simulation, Workload, lab, poisson
+from foundation_lab import Backend, Outage, Simulation, Window, Workload, inject, lab, poisson
 from foundation_lab.alerting import AlertRule, InMemoryNotifier, watch
+from foundation_lab.testing import wait_for_service_ready
 from tests.scenario.bakery import TEXT
 
 WATCHED = TEXT + "alerts: [{alert: Busy, expr: 'sum(request_finished_total) > 1'}]"
@@ -34,6 +35,24 @@ def test_built_simulation_produces_the_events_of_a_run(model, options):
     for sim in (lab.build(model, seed=7, **options), lab.build(run)):
         assert sim.now == 0
         assert lab.run(sim, until=15).digest == run.digest
+
+
+def test_gate_judges_what_was_done_to_a_built_scenario():
+    scenario = {
+        "name": "shop",
+        "description": "Does it survive an outage?",
+        "seed": 1,
+        "horizon": 10,
+        "services": {"db": {"kind": "backend", "service_time": 0.01}},
+        "workloads": {"web": {"arrivals": {"kind": "poisson", "rate": 5}, "call": ["db"]}},
+        "objectives": [{"client": "web", "metric": "success", "at_least": 0.99}],
+    }
+    healthy, broken = lab.build(scenario), lab.build(scenario)
+    inject(broken, wait_for_service_ready(broken, "db"), Outage(), when=Window(start=2, duration=5))
+    for sim in (healthy, broken):
+        sim.run(until=10)
+    assert (bool(lab.gate(healthy.recording)), bool(lab.gate(broken.recording))) == (True, False)
+    assert healthy.recording.frame("objectives").equals(lab.run(scenario).frame("objectives"))
 
 
 def test_built_simulation_sends_no_notifications():
