@@ -6,9 +6,10 @@ import dis
 from collections.abc import Iterator
 from itertools import pairwise, takewhile
 from types import FunctionType
-from typing import Final
+from typing import Any, Final
 
-_READS: Final = frozenset({"LOAD_ATTR", "LOAD_METHOD", "LOAD_CONST"})
+_CONSTANTS: Final = frozenset({"LOAD_CONST", "LOAD_SMALL_INT"})
+_READS: Final = frozenset({"LOAD_ATTR", "LOAD_METHOD"}) | _CONSTANTS
 _BETWEEN: Final = frozenset({"BINARY_SUBSCR", "BINARY_OP", "PRECALL", "CALL"})
 """The instructions of ``[...]`` and of a call, in the supported versions of Python."""
 
@@ -39,11 +40,11 @@ def returns_nothing(function: object) -> bool:
 
 def compared_texts(
     function: object, field: str | None = None, *, is_sole: bool = False
-) -> Iterator[tuple[str, str]]:
+) -> Iterator[tuple[str, Any]]:
     """Yield each field that a predicate compares with a fixed text, and that text.
 
     The predicate takes a record, or else the value of `field`. With `is_sole`, it must consist of
-    one test for equality.
+    one test for equality, and the text may also be a number.
 
     >>> list(compared_texts(lambda record: record["to"] == "open" or record.event.to != "shut"))
     [('to', 'open'), ('to', 'shut')]
@@ -65,5 +66,6 @@ def compared_texts(
             continue
         *path, text = [each.argval for each in chain if each.opname in _READS] or [None]
         names = [field, *path] if field else [each for each in path if each not in _WAYS_TO_A_FIELD]
-        if len(names) == 1 and chain[-1].opname == "LOAD_CONST" and isinstance(text, str):
+        is_fixed = isinstance(text, str) or (is_sole and isinstance(text, int | float))
+        if len(names) == 1 and chain[-1].opname in _CONSTANTS and is_fixed:
             yield names[0], text

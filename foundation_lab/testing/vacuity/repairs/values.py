@@ -75,7 +75,15 @@ def _as_plain(field: str, value: Any, forms: set[str], seen: Any) -> str | None:
         return f"lambda value: value in {value!r}"
     has_another_type = isinstance(seen, str | Real) and type(seen) is not type(value)
     is_meant = (has_another_type and forms & _forms(seen)) or _is_part(field, value, seen)
-    return source_of(seen) if is_meant else None
+    return source_of(seen) if is_meant or _names_a_base_class(field, value, seen) else None
+
+
+def _names_a_base_class(field: str, value: Any, seen: Any) -> bool:
+    """Return whether a value names an exception, and a subclass of it was recorded."""
+    if field not in {"kind", "error"} or not isinstance(value, str) or not value[:1].isupper():
+        return False
+    named = (each for each in subclasses(BaseException) if each.__name__ == value)
+    return seen != value and any(seen == sub.__name__ for each in named for sub in subclasses(each))
 
 
 def _is_part(field: str, value: Any, seen: Any) -> bool:
