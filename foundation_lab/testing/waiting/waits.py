@@ -97,13 +97,14 @@ def assert_condition(
     predicate: Callable[[], object],
     /,
     *,
-    within: Seconds = 5.0,
+    within: Seconds = DEFAULT_WITHIN,
+    timeout: Seconds | None = None,
     what: str | None = None,
     block: Callable[[], object] | None = None,
 ) -> ConditionExpectation:
     """Expect a predicate to become true: `wait_for` with all the forms of an expectation.
 
-    Arguments are those of `wait_for`, except for `timeout` and `since`.
+    Arguments are those of `wait_for`, except for `since`.
 
     Returns:
         The expectation; its `value` is the first true value of the predicate.
@@ -121,7 +122,7 @@ def assert_condition(
         >>> answered.value
         ['ready']
     """
-    wait = _wait_for(sim, predicate, within, what)
+    wait = _wait_for(sim, predicate, time_limit(within, timeout), what)
     return ConditionExpectation(sim, "assert_condition", wait, block=block).called()
 
 

@@ -28,6 +28,13 @@ def test_every_wait_ends_at_its_timeout(sim, name):
         wait(sim, *arguments, 5.0, timeout=2)
 
 
+def test_an_asserted_condition_ends_at_its_timeout(sim):
+    sim.call_in(60, lambda: None)
+    with pytest.raises(AssertionError), testing.assert_condition(sim, bool, timeout="500ms"):
+        pass
+    assert sim.now == 0.5
+
+
 def test_an_awaited_wait_ends_at_its_timeout(sim):
     async def waiter():
         with pytest.raises(AssertionError):
