@@ -24,6 +24,7 @@ if TYPE_CHECKING:
     import polars as pl
     import simpy
 
+    from foundation_lab.recording.recording import Recording
     from foundation_lab.simulation.engine import Simulation
     from foundation_lab.telemetry.pattern import EventName
 
@@ -159,3 +160,7 @@ class Events:
 
     def __repr__(self) -> str:
         return f"<{len(self):,} events of {self._sim.name!r}>"
+
+    def _only_recording(self) -> Recording:
+        """Return the recording that these events stand for; see `recording.inputs`."""
+        return self._sim.recording

@@ -10,9 +10,11 @@ from foundation_lab.experiments.models.function import FunctionSource
 from foundation_lab.experiments.models.source import Runnable, resolved
 from foundation_lab.experiments.settings import SEEDS
 from foundation_lab.recording.inputs import opened
+from foundation_lab.recording.objectives.judged import note_judged
 from foundation_lab.recording.origin import model_of
 from foundation_lab.recording.recording import Recording
 from foundation_lab.scenario.inline import is_inline
+from foundation_lab.simulation.engine import Simulation
 
 if TYPE_CHECKING:
     from foundation_lab.experiments.models.source import Source
@@ -22,8 +24,10 @@ _OF_LOGS: Final = (".csv", ".tsv", ".jsonl", ".ndjson", ".log", ".parquet", ".xl
 
 
 def model_or_recording(given: Runnable) -> Runnable:
-    """Like `resolved`, but also read a log."""
+    """Like `resolved`, but also read a log, and take the recording of a simulation that has run."""
     given = resolved(given)
+    if isinstance(given, Simulation) and (given._runs or given.now) and given.keep == "events":
+        return given.recording
     is_path = isinstance(given, str | PathLike) and not is_inline(given)
     return opened(given) if is_path and str(given).removesuffix(".gz").endswith(_OF_LOGS) else given
 
@@ -42,6 +46,7 @@ def as_only_run(run: Recording, *, each: bool) -> Source:
             "each=True follows the journeys of a simulation, which this recording does not have. "
             "Name each stream instead, as in at_most={'checkout.p99': '200ms'}."
         )
+    note_judged(run)
     return FunctionSource(_Recorded(run), seed=run.facts.seed)
 
 

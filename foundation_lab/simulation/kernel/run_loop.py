@@ -37,6 +37,8 @@ LOOK_EVERY = 65536
 """Number of steps between two checks that time advances."""
 
 _LAST_USED: Final[list[Callable[[], Environment | None]]] = [lambda: None]
+USES: Final = [0]
+"""How often any environment was created or run."""
 """A weak reference to the environment that was created or run last."""
 
 
@@ -115,6 +117,8 @@ def process_until_stopped(
 
 def note_use(env: Environment) -> None:
     """Note that an environment is created or run, and so that the one before it was left."""
+    USES[0] += 1
+    env._uses += 1
     before = _LAST_USED[0]()
     if before is not None and before is not env:
         before._was_left = True

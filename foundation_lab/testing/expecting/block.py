@@ -382,7 +382,10 @@ class Expectation(Listener):
             if self._warn_if_vacuous(self._idle, period.why_too_short() if period else None):
                 return
         forbids_more = self._guards and self._decisive is None
-        if forbids_more and (doubt := self._doubt(has_waited=self.within > 0)):
+        if not forbids_more:
+            return
+        elsewhere = self._period and self._period.doubt_about_others()
+        if doubt := elsewhere or self._doubt(has_waited=self.within > 0):
             warn_of(doubt, f"{self} may have missed events")
 
     def _warn_of_unstarted_calls(self) -> bool:

@@ -13,6 +13,7 @@ from foundation_lab.services import Service
 from foundation_lab.simulation.ending.unstarted_calls import is_unstarted
 from foundation_lab.simulation.engine import Simulation
 from foundation_lab.simulation.kernel.process import STARTING
+from foundation_lab.simulation.kernel.run_loop import USES
 from foundation_lab.testing.following import queued_jobs, stopped_threads
 from foundation_lab.testing.following.application import Application
 from foundation_lab.testing.following.missed_events import Doubt, Evidence
@@ -32,6 +33,12 @@ frame, function, closure, cell and bound method."""
 
 _CONTAINERS: Final[tuple[Any, ...]] = (list, tuple, dict, set, frozenset, deque, type({}.values()))
 
+_ELSEWHERE: Final = (
+    "it watched the simulation {!r}, which had nothing to run, while the test used a different "
+    "one. Build the model on the watched simulation (the 'sim' fixture in pytest), or import the "
+    "check from foundation_lab.testing and pass it your simulation."
+)
+
 
 class Period:
     """The time during which a check listens to a simulation; it begins at the construction."""
@@ -42,6 +49,7 @@ class Period:
         self._sequence = sim.telemetry.sequence
         self._application = application or Application(sim)
         self._had_work = sim.peek() < math.inf
+        self._uses_of_others = USES[0] - sim._uses
         self._unstarted = set(map(id, unstarted(sim)))
         self._under_way = {id(each) for each in sim._living if each._target is not STARTING}
 
@@ -51,12 +59,15 @@ class Period:
         is_unused = not sim._runs or not (sim.telemetry.sequence or self._had_work)
         if not (is_unused and sim._was_left) or self._has_events or sim.peek() < math.inf:
             return None
-        return (
-            f"it watched the simulation {sim.name!r}, which had nothing to run, while the test "
-            "used a different one. Build the model on the watched simulation (the 'sim' fixture "
-            "in pytest), or import the check from foundation_lab.testing and pass it your "
-            "simulation."
-        )
+        return _ELSEWHERE.format(sim.name)
+
+    def doubt_about_others(self) -> Doubt | None:
+        """Like `why_elsewhere`, for the simulation of a suite, which earlier tests have used."""
+        poller = self._sim._coroutines.poller
+        is_shared = poller is not None and poller.is_of_a_suite
+        if is_shared and not self._has_events and USES[0] - self._sim._uses > self._uses_of_others:
+            return Doubt(_ELSEWHERE.format(self._sim.name), Evidence.OTHER_WORK)
+        return None
 
     def why_idle(self, *, only_new_work: bool = False) -> str | None:
         """Return a reason if the simulation did not run during a check that does not run it.
@@ -96,6 +107,8 @@ class Period:
 
     def doubt(self, absent: Sequence[Wanted]) -> Doubt | None:
         """Return a doubt if virtual time has passed, but not for the code that emits the events."""
+        if absent and (elsewhere := self.doubt_about_others()):
+            return elsewhere
         is_real_time = real_time_of(self._sim).is_in_charge
         if not absent or self._sim.now == self._began[1] or is_real_time:
             stopped = self._application.doubt_about_stopped_threads(absent)

@@ -116,6 +116,15 @@ def test_gate():
 def test_objective(sim):
     serve(sim, 0)
 
+def test_expected_miss(sim, events):
+    serve(sim, 0.5)
+    assert not any(map(lab.gate, [sim, sim.recording, events]))
+
+def test_doubtful_miss_after_a_gate(sim):
+    serve(sim, 0.5, until=1)
+    assert not lab.gate(sim)
+    sim.run(until=2)
+
 def test_model_that_never_runs(sim):
     sim.add_objectives(at_most={"web.error_rate": "1%"})
 
@@ -136,6 +145,7 @@ def test_ignored_by_class(refute_event):
 """
 DOUBTFUL = {"check", "objective", "stream", "second_seed", "setup", "status", "thread"}
 DOUBTFUL |= {"beside_another_warning", "capture", "gate", "open_case", "method", "queued_job"}
+DOUBTFUL |= {"miss_after_a_gate"}
 
 
 @pytest.mark.parametrize(
@@ -225,3 +235,34 @@ def test_warnings_from_workers_stay_doubts_and_keep_their_severity():
     warnings.simplefilter("error", DoubtfulResult)
     with pytest.raises(DoubtfulResult):
         fact.give()
+
+
+OTHER_SIMULATION = """
+import threading
+from foundation_lab import lab, telemetry
+
+def test_that_uses_the_shared_clock():
+    thread = threading.Thread(target=telemetry.emit, args=["shop.opened"])
+    thread.start()
+    thread.join()
+
+def test_refutation(refute_event):
+    with refute_event("request.finished"):
+        lab.build("first_run").run(until=1)
+
+def test_capture(capture_events):
+    with capture_events("request.finished"):
+        lab.build("first_run").run(until=1)
+
+def test_model_that_ran_before(refute_event):
+    lab.build("first_run").run(until=1)
+    with refute_event("request.finished"):
+        pass
+"""
+
+
+@pytest.mark.parametrize(("option", "failed"), [("--lab-strict", 2), ("-ra", 0)])
+def test_check_of_the_wrong_simulation_is_noticed_after_other_tests(pytester, option, failed):
+    pytester.makepyfile(OTHER_SIMULATION)
+    outcomes = run_pytest(pytester, "--lab-virtual", option, inside=False).parseoutcomes()
+    assert (outcomes["passed"], outcomes.get("failed", 0)) == (4 - failed, failed)
