@@ -14,13 +14,14 @@ import polars as pl
 
 from foundation_lab._interface.suggestions import explains_keywords, refuse_unknown_keywords
 from foundation_lab.analytics.arguments import require_confidence
+from foundation_lab.analytics.objectives import frame as objective_frame
 from foundation_lab.analytics.result import Result
 from foundation_lab.analytics.result_frame import with_units
 from foundation_lab.errors import EventsNotKept, InvalidRecording, UnknownName
 from foundation_lab.experiments import saved
 from foundation_lab.experiments.cautions import cautions_of, sample_size
 from foundation_lab.experiments.cautions.failed_runs import bad_news
-from foundation_lab.experiments.comparison import tables
+from foundation_lab.experiments.comparison import objectives, tables
 from foundation_lab.experiments.comparison.conclusion import card_of
 from foundation_lab.experiments.comparison.grid import grid_of
 from foundation_lab.experiments.comparison.verdicts import findings
@@ -64,6 +65,7 @@ if TYPE_CHECKING:
 
     import plotly.graph_objects as go
 
+    from foundation_lab.analytics.objectives.table import ObjectiveTable
     from foundation_lab.experiments.forecasts.basis import Basis
     from foundation_lab.experiments.metrics import Limit, Limits
     from foundation_lab.experiments.outcome import Model, Outcome
@@ -364,6 +366,39 @@ class Results(Result):
             correction across all rows, but the intervals do not.
         """
         return self._summary(self._metrics_of_frames(*metrics), baseline, confidence)
+
+    def objective_table(self) -> pl.DataFrame:
+        """Return which settings meet which objectives and limits. Nothing is rerun.
+
+        Pass the frame to `lab.plot` for a panel per objective, or to `lab.report` in `sections`.
+
+        Returns:
+            One row per setting and objective, with durations in seconds and shares from 0 to 1. A
+            setting has no row for an objective that it lacks. After the varied parameters, the
+            columns are:
+
+            - The `objective`, its `metric`, its limits (`at_least`, `at_most`) and its period
+              (`start`, `until`).
+            - The `worst` value of any run, which decides the verdict, and the `lowest` and
+              `highest`.
+            - The number of `runs`, with `runs_met` and `runs_inconclusive`. A run that raised an
+              error is inconclusive.
+            - The `verdict`: ``missed`` if any run broke the limit, ``met`` if every run met it,
+              and otherwise ``no verdict``.
+            - `budget_used`, the share of the error budget that the worst run used. It is null
+              unless the objective limits a success or error rate.
+
+        Examples:
+            >>> from foundation_lab import lab
+            >>> def shop(seed, tills):
+            ...     return {"wait": 12 / tills + seed % 2}
+            >>> limit = {"wait": 5}
+            >>> results = lab.sweep(shop, {"tills": [2, 4]}, seeds=2, at_most=limit, workers=0)
+            >>> results.objective_table().select("tills", "worst", "verdict").rows()
+            [(2, 7.0, 'missed'), (4, 4.0, 'met')]
+        """
+        parameters = self._varied_columns(list(range(len(self.runs))), objective_frame.SCHEMA)
+        return objective_frame.frame_of(self._objectives, parameters)
 
     @explains_keywords
     def best(
@@ -668,6 +703,10 @@ class Results(Result):
     @cached_property
     def _card(self) -> Card:
         return card_of(self, findings(self))
+
+    @cached_property
+    def _objectives(self) -> ObjectiveTable:
+        return objectives.table_of(self)
 
     @property
     def _cautions_on_runs(self) -> list[str]:

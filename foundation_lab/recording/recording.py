@@ -69,6 +69,7 @@ if TYPE_CHECKING:
 
     import pandas as pd
 
+    from foundation_lab.analytics.objectives.table import Check
     from foundation_lab.clock import Moment
     from foundation_lab.recording.dates import Frame
     from foundation_lab.recording.metrics.recorded import RecordedSamples
@@ -642,6 +643,27 @@ class Recording:
         from foundation_lab.summary.slos.applying import with_objectives  # noqa: PLC0415  (a higher layer)
 
         return with_objectives(self, at_most, at_least, start, until)
+
+    def objective_table(self) -> pl.DataFrame:
+        """Return one row per objective, with its limits, observed value and verdict as numbers.
+
+        The columns are those of `Results.objective_table`. The observed value is `worst`.
+
+        Examples:
+            >>> from foundation_lab import lab
+            >>> run = lab.run("first_run", until=3).with_objectives(at_most={"shop.p99": "1ms"})
+            >>> run.objective_table().select("metric", "at_most", "verdict").rows()
+            [('shop.p99', 0.001, 'missed')]
+        """
+        from foundation_lab.summary.slos.checks import objective_table  # noqa: PLC0415  (a higher layer)
+
+        return objective_table(self)
+
+    def _checks(self) -> list[Check]:
+        """Return the verdicts on the objectives, for `analytics.objectives`."""
+        from foundation_lab.summary.slos.checks import checks_of  # noqa: PLC0415  (a higher layer)
+
+        return checks_of(self)
 
     def with_failures(self, failed: pl.Expr | str) -> Recording:
         """Return a copy of the recording in which a condition decides which work failed.

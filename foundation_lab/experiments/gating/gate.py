@@ -480,6 +480,10 @@ class Verdicts(Result, Redirecting):
         tables = [Table.of("Objectives", rows)] if self.objectives else []
         return Tables(tables, self.headline, [*self.errors, *self.notes])
 
+    def objective_table(self) -> pl.DataFrame:
+        """Return one row per objective and limit, as in `Results.objective_table`."""
+        return self.results.objective_table()
+
     def markdown(self) -> str:
         """Return a summary in GitHub Flavored Markdown."""
         return summaries.markdown(self)

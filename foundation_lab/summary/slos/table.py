@@ -97,7 +97,7 @@ def _headline(verdicts: Sequence[Verdict], clock: Clock) -> str:
     others = f", {unknown} without a verdict" if unknown else ""
     if missed:
         worst = max(missed, key=_overspending)
-        fact = f"{_subject(worst)} was {worst.observed_text}{_period(worst, clock)}"
+        fact = f"{subject_of(worst)} was {worst.observed_text}{period_of(worst, clock)}"
         return f"{len(missed)} of {total} missed{others}: {fact}."
     return f"{len(verdicts) - unknown} of {total} met{others}."
 
@@ -124,10 +124,11 @@ def _row(verdict: Verdict, clock: Clock, splits: Mapping[Verdict, Split | None])
 def label_of(verdict: Verdict, clock: Clock | None = None) -> str:
     """Return an objective as it reads in a table or a sentence."""
     clock = clock or Clock()
-    return f"{_subject(verdict)} {_limits(verdict)}{_period(verdict, clock)}"
+    return f"{subject_of(verdict)} {_limits(verdict)}{period_of(verdict, clock)}"
 
 
-def _subject(verdict: Verdict) -> str:
+def subject_of(verdict: Verdict) -> str:
+    """Return the metric of an objective as it reads in a sentence."""
     whose = f"{code(verdict.client)} " if verdict.client else ""
     extent = "end-to-end " if verdict.metric.startswith(OF_JOURNEYS) else ""
     return whose + extent + names.title(names.split(verdict.name)[1])
@@ -143,7 +144,8 @@ def _limits(verdict: Verdict) -> str:
     )
 
 
-def _period(verdict: Verdict, clock: Clock) -> str:
+def period_of(verdict: Verdict, clock: Clock) -> str:
+    """Return the words that follow the limits of an objective, with a leading space."""
     edges = ("from", verdict.start), ("until", verdict.until)
     text = number_text if verdict.in_model_time is True else clock.text
     return "".join(f" {word} {text(time)}" for word, time in edges if time is not None)

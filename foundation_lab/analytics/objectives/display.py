@@ -1,0 +1,217 @@
+"""The card that says which settings meet which objectives."""
+
+from __future__ import annotations
+
+from collections import defaultdict
+from typing import TYPE_CHECKING, Final
+
+from foundation_lab.analytics.objectives.layout import Matrix
+from foundation_lab.formatting import count_text, first_few, joined, number_text
+from foundation_lab.presentation.card import Card
+from foundation_lab.presentation.cells import MOST_ROWS
+from foundation_lab.presentation.prose import Note, code, plain
+from foundation_lab.presentation.table import Phrase, Strong
+
+if TYPE_CHECKING:
+    from collections.abc import Iterable, Iterator, Sequence
+
+    from foundation_lab.analytics.objectives.table import Cell, ObjectiveTable, Target
+
+MISSED: Final = "✗"
+INCONCLUSIVE: Final = "?"
+
+_MOST_NAMED: Final = 3
+"""The settings or objectives that a sentence lists, before the number of the others."""
+
+_MOST_REASONS: Final = 5
+"""The reasons for inconclusive cells that get a sentence each."""
+
+
+def card_of(table: ObjectiveTable) -> Card:
+    """Return the worst run of each setting for each objective, and which settings do best."""
+    places = shown_places(table)
+    targets = [each for each in table.targets if any(each in table.rows[at] for at in places)]
+    headings = ["setting", "met", *(Phrase(plain(target.label)) for target in targets)]
+    return Card(
+        headline_of(table),
+        Matrix(headings, [_row(table, place, targets) for place in places]),
+        footer=list(_legend(table, places)),
+        details=_on_common_misses(table),
+        findings=_reasons(table, places),
+    )
+
+
+def headline_of(table: ObjectiveTable) -> str:
+    """Return which settings meet all objectives, or else which meet the most."""
+    places = range(len(table.settings))
+    if len(places) == 1:
+        return _of_single_setting(table)
+    totals = {len(row) for row in table.rows if row}
+    every = _all_of(max(totals)) if len(totals) == 1 else "all applicable objectives"
+    passing = [place for place in places if table.meets_all(place)]
+    if len(passing) == len(places):
+        return f"Every setting meets {every}."
+    if len(passing) > _MOST_NAMED:
+        return f"{len(passing)} of {len(places)} settings meet {every}: {_names(table, passing)}."
+    if passing:
+        return f"{_names(table, passing)} {_meet(passing)} {every}."
+    return _of_leaders(table, every)
+
+
+def shown_places(table: ObjectiveTable, most: int = MOST_ROWS) -> list[int]:
+    """Return the baseline and the settings that meet the most objectives, in their own order."""
+
+    def rank(place: int) -> tuple[bool, bool, int, int]:
+        runs_met = sum(cell.runs_met for cell in table.rows[place].values())
+        return place > 0, not table.meets_all(place), -table.met(place), -runs_met
+
+    return sorted(sorted(range(len(table.settings)), key=rank)[:most])
+
+
+def worst_text(cell: Cell) -> str:
+    """Return the value that decides a verdict, in words that never hide a miss by rounding."""
+    target, worst = cell.target, cell.worst
+    if worst is None:
+        return number_text(None)
+    text = target.text(worst)
+    if cell.verdict == "missed":
+        is_under = target.at_least is not None and worst < target.at_least
+        limit = target.at_least if is_under else target.at_most
+        if limit is not None and text == target.text(limit):
+            return f"just {'under' if is_under else 'over'} {target.limit_text(limit)}"
+    return text
+
+
+def _of_leaders(table: ObjectiveTable, every: str) -> str:
+    """Return the headline if no setting meets `every` objective."""
+    places = range(len(table.settings))
+    most = max(map(table.met, places))
+    is_open = any(row and not _with_verdict(row.values(), "missed") for row in table.rows)
+    opening = f"No setting {'is known to meet' if is_open else 'meets'}"
+    if not most:
+        return f"{opening} {every if len(table.targets) == 1 else 'any objective'}."
+    leaders = [place for place in places if table.met(place) == most]
+    if len(leaders) == len(places):
+        return f"{opening} {every}; each meets {most}."
+    who = _names(table, leaders) if len(leaders) <= _MOST_NAMED else f"{len(leaders)} settings"
+    return f"{opening} {every}; {who} {_meet(leaders)} {most}."
+
+
+def _of_single_setting(table: ObjectiveTable) -> str:
+    cells = table.rows[0].values()
+    total = count_text(len(cells), "objective")
+    missed, unknown = _with_verdict(cells, "missed"), _with_verdict(cells, "no verdict")
+    others = f", {len(unknown)} without a verdict" if unknown else ""
+    if missed:
+        return f"{len(missed)} of {total} missed{others}: {_listed(_words(table, missed))}."
+    return f"{table.met(0)} of {total} met{others}."
+
+
+def _on_common_misses(table: ObjectiveTable) -> list[str]:
+    """Name the objectives that none of the varied values can meet."""
+    if len(table.rows) == 1 or not any(map(table.met, range(len(table.rows)))):
+        return []  # the headline says so
+    missed = [set(_with_verdict(row.values(), "missed")) for row in table.rows]
+    common = [target for target in table.targets if all(target in each for each in missed)]
+    return [f"every setting misses {_listed(_words(table, common))}"] if common else []
+
+
+def _row(table: ObjectiveTable, place: int, targets: Sequence[Target]) -> list[str]:
+    cells = table.rows[place]
+    met = f"{table.met(place)} of {len(cells)}" if cells else number_text(None)
+    return [
+        table.settings[place].label,
+        Strong(met) if table.meets_all(place) else Phrase(met),
+        *(_cell(cells[target]) if target in cells else number_text(None) for target in targets),
+    ]
+
+
+def _cell(cell: Cell) -> str:
+    if cell.verdict == "met":
+        return Phrase("no requests" if cell.worst is None else worst_text(cell))
+    if cell.verdict == "missed":
+        return Strong(f"{MISSED} {worst_text(cell)}{_share_of_runs(cell.runs_missed, cell)}")
+    return Phrase(f"{INCONCLUSIVE}{_share_of_runs(cell.runs_inconclusive, cell)}")
+
+
+def _share_of_runs(count: int, cell: Cell) -> str:
+    return f" ({count} of {cell.runs} runs)" if count < cell.runs else ""
+
+
+def _reasons(table: ObjectiveTable, places: Sequence[int]) -> list[str]:
+    """Explain the inconclusive cells, with one sentence for each reason."""
+    targets_of: dict[tuple[str, int], list[Target]] = defaultdict(list)
+    for place in places:
+        for cell in table.rows[place].values():
+            if cell.verdict == "no verdict":
+                targets_of[_reason(cell), place].append(cell.target)
+    places_of: dict[tuple[str, str], list[int]] = defaultdict(list)
+    for (reason, place), targets in targets_of.items():
+        is_general = len(targets) == len(table.rows[place])
+        what = "" if is_general else f" on {_listed(_words(table, targets))}"
+        places_of[what, reason].append(place)
+    lines = []
+    for (what, reason), own in places_of.items():
+        where = "" if len(own) == len(table.rows) else f" with {_names(table, own)}"
+        lines.append(f"no verdict{what}{where}: {reason}")
+    if others := lines[_MOST_REASONS:]:
+        lines[_MOST_REASONS:] = [f"not shown: {count_text(len(others), 'further reason')}"]
+    return lines
+
+
+def _reason(cell: Cell) -> str:
+    if cell.errors:
+        return "a run raised an error" if cell.errors == 1 else "runs raised errors"
+    reasons = (check.undecided for check in cell.checks if not check.met)
+    return next(filter(None, reasons), "no run finished")
+
+
+def _legend(table: ObjectiveTable, places: Sequence[int]) -> Iterator[str]:
+    cells = [cell for place in places for cell in table.rows[place].values()]
+    counts = {cell.runs for cell in cells}
+    has_several = max(counts, default=0) > 1
+    if has_several:
+        yield f"worst of {max(counts)} runs" if len(counts) == 1 else "worst run of each setting"
+    meanings = {
+        "missed": f"{MISSED} marks a miss",
+        "no verdict": f"{INCONCLUSIVE} means no verdict",
+    }
+    if marks := [text for verdict, text in meanings.items() if _with_verdict(cells, verdict)]:
+        yield joined(marks) + ", in every run unless a count is given" * has_several
+    if len({frozenset(table.rows[place]) for place in places}) > 1:
+        yield "a dash means that a setting lacks the objective"
+    if len(places) < len(table.rows):
+        yield Note(
+            f"showing {len(places)} of {len(table.rows):,} settings: the baseline and those that "
+            "meet the most objectives",
+            "`objective_table()` has them all",
+        )
+
+
+def _with_verdict(cells: Iterable[Cell], verdict: str) -> list[Target]:
+    return [cell.target for cell in cells if cell.verdict == verdict]
+
+
+def _words(table: ObjectiveTable, targets: Sequence[Target]) -> list[str]:
+    """Name objectives by their metrics, and by their limits too where that would be ambiguous."""
+    subjects = [target.subject for target in table.targets]
+    return [
+        each.subject + each.scope if subjects.count(each.subject) == 1 else each.label
+        for each in targets
+    ]
+
+
+def _names(table: ObjectiveTable, places: Sequence[int]) -> str:
+    return _listed([code(table.settings[place].label) for place in places])
+
+
+def _listed(names: Sequence[str]) -> str:
+    return joined(names) if len(names) <= _MOST_NAMED else first_few(names, _MOST_NAMED)
+
+
+def _meet(places: Sequence[int]) -> str:
+    return "meets" if len(places) == 1 else "meet"
+
+
+def _all_of(count: int) -> str:
+    return {1: "the objective", 2: "both objectives"}.get(count, f"all {count} objectives")

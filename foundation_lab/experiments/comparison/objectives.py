@@ -1,0 +1,60 @@
+"""The settings × objectives table of a sweep, with a column for each objective and each limit."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, Final
+
+import msgspec
+
+from foundation_lab.analytics.objectives.table import Check, ObjectiveTable, Setting, Target, Unit
+from foundation_lab.presentation.prose import code
+from foundation_lab.recording.objectives import names
+from foundation_lab.recording.objectives.declaring import Objective
+from foundation_lab.summary.judge import Judgement
+from foundation_lab.summary.objectives import Verdict
+from foundation_lab.summary.slos.checks import check_of
+from foundation_lab.telemetry.events.simpy import is_simpy_model
+
+if TYPE_CHECKING:
+    from foundation_lab.experiments.metrics import Limit, Metric
+    from foundation_lab.experiments.outcome import Outcome
+    from foundation_lab.experiments.results import Results
+
+_UNITS: Final[dict[str, Unit]] = {"s": "seconds", "%": "share", "": "number"}
+"""The unit of a target, by `Metric.unit`."""
+
+
+def table_of(results: Results) -> ObjectiveTable:
+    """Combine the verdicts that the runs already hold with those on the limits."""
+    in_model_time = any(is_simpy_model(run.events) for run in results._outcomes)
+
+    def checks(run: Outcome) -> list[Check]:
+        of_limits = (
+            _check(limit, metric, limit.judge(metric, run), in_model_time=in_model_time)
+            for limit, metric in results._limited
+        )
+        return [*map(check_of, run.verdicts), *of_limits]
+
+    settings = [
+        Setting(label, [None if run.error else checks(run) for run in runs.finished])
+        for label, runs in zip(results.labels, results.runs, strict=True)
+    ]
+    limits = [
+        _check(limit, metric, Judgement(met=False), in_model_time=in_model_time).target
+        for limit, metric in results._limited
+    ]
+    return ObjectiveTable(settings, limits)
+
+
+def _check(limit: Limit, metric: Metric, judgement: Judgement, *, in_model_time: bool) -> Check:
+    """Return the verdict on a limit. One that a model could declare reads as that objective."""
+    bounds = limit._bounds
+    is_built_in = not metric.is_measured and metric.kind not in {"events", "flag"}
+    if is_built_in and names.unit_of(names.split(limit.metric)[1]):
+        objective = Objective.named(limit.metric)
+        verdict = Verdict(objective.client, objective.metric, *bounds, **judgement._asdict())
+        return check_of(msgspec.structs.replace(verdict, in_model_time=in_model_time))
+    name, unit = limit.text(metric), _UNITS[metric.unit]
+    target = Target(name, limit.metric, *bounds, None, None, code(limit.metric), "", unit)
+    observed = None if judgement.observed is None else float(judgement.observed)
+    return Check(target, judgement.met, observed, judgement.undecided)
