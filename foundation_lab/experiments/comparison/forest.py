@@ -12,9 +12,10 @@ from foundation_lab.experiments.comparison.plot import Estimates, notes_on_runs,
 from foundation_lab.experiments.comparison.verdicts import NEEDS_SEEDS, needs_seeds, title_of
 from foundation_lab.reporting.drawing.canvas import Canvas
 from foundation_lab.reporting.drawing.chart import USUAL_MARGINS, Axis, Panel
+from foundation_lab.reporting.drawing.labels import row_labels
 from foundation_lab.reporting.drawing.marks import Intervals, Marker, Points, vertical_rule
 from foundation_lab.reporting.drawing.scales import Scale
-from foundation_lab.reporting.drawing.texts import LONGEST_NAME, shortened, text_height
+from foundation_lab.reporting.drawing.texts import text_height
 from foundation_lab.reporting.palette import BLACK, BLUE, GREEN, GREY, ORANGE, RED, translucent
 
 if TYPE_CHECKING:
@@ -144,7 +145,7 @@ def _rows_axis(results: Results, options: Options) -> Axis:
     return Axis(
         range=(len(names) - 0.4, -0.4),
         ticks=range(len(names)),
-        tick_labels=[shortened(name, LONGEST_NAME) for name in names],
+        tick_labels=row_labels(names),
         is_fixed=True,
     )
 

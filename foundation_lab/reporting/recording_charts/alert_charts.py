@@ -14,6 +14,7 @@ from foundation_lab.recording.dataframes import is_frame, to_polars
 from foundation_lab.reporting.drawing.canvas import Canvas, empty_chart
 from foundation_lab.reporting.drawing.chart import Axis, Chart
 from foundation_lab.reporting.drawing.incidents import FAULT_FILL
+from foundation_lab.reporting.drawing.labels import labels_of
 from foundation_lab.reporting.drawing.marks import (
     Arrow,
     Bars,
@@ -115,10 +116,10 @@ def assessment(found: Assessment) -> Chart:
 
 def _rows_of_sets(summary: pl.DataFrame) -> Axis:
     """Return an axis with a row for the incidents, and below it one for each set of rules."""
-    names = ["incidents"]
+    names, labels = ["incidents"], labels_of(summary["rules"], LONGEST_ROW_NAME)
     for name, recall, precision in summary.select("rules", "recall", "precision").iter_rows():
         quality = f"{share_text(recall)} found, {share_text(precision)} useful"
-        names.append(f"{shortened(name, LONGEST_ROW_NAME)}\n{quality}")
+        names.append(f"{labels[name]}\n{quality}")
     return Axis(
         range=(len(names) - 0.5, -0.5), ticks=range(len(names)), tick_labels=names, grid=None
     )
@@ -218,9 +219,10 @@ def error_budget(budgets: Any) -> Chart:
     unit = unit_of(max(budget["time"][-1] for budget in named.values()))
     time = Axis(f"time ({unit.symbol})")
     canvas = Canvas(title, time, Axis("budget left (%)"), most_points=None)
+    labels = labels_of(named)
     for (name, budget), colour in zip(named.items(), cycle(SERIES_COLOURS)):
         line = Line(
-            shortened(name),
+            labels[name],
             budget["time"].to_numpy() / unit.seconds,
             budget["left"].to_numpy() * 100,
             colour,

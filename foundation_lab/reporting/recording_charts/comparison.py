@@ -21,6 +21,7 @@ from foundation_lab.recording.recording import Recording
 from foundation_lab.reporting.drawing.canvas import Canvas, empty_chart
 from foundation_lab.reporting.drawing.chart import Axis, Chart
 from foundation_lab.reporting.drawing.incidents import faults_of
+from foundation_lab.reporting.drawing.labels import labels_of
 from foundation_lab.reporting.drawing.marks import Line, Marker
 from foundation_lab.reporting.drawing.texts import shortened
 from foundation_lab.reporting.drawing.timeline import Timeline
@@ -91,13 +92,14 @@ def comparison(
     headings = ["successful requests per second", "p99 latency of successful requests"]
     canvas = Canvas(title, timeline, Axis(from_zero=True), headings=headings, panel_height=190)
     canvas.set_axes(1, y=Axis(unit.symbol, from_zero=True))
+    labels = labels_of(runs)
     for (name, windows), colour in zip(runs.items(), SERIES_COLOURS, strict=False):
         times = timeline.at(windows["middle"])
         for panel, values in enumerate((windows["rate"], windows["p99"] / unit.seconds)):
             marker = Marker(marker_sizes(values))
             heights = values.to_numpy()
             canvas.add(
-                Line(shortened(name), times, heights, colour, width=2, marker=marker, panel=panel)
+                Line(labels[name], times, heights, colour, width=2, marker=marker, panel=panel)
             )
     samples = {name: sample_text(each.facts) for name, each in recordings.items()}
     if len(set(samples.values())) > 1:  # the canvas has stated the sample of the first run

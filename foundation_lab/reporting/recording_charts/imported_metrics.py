@@ -12,6 +12,7 @@ from foundation_lab.recording.schema import SAMPLE
 from foundation_lab.recording.texts.redaction import HIDDEN, is_shown_of_metric
 from foundation_lab.reporting.drawing.canvas import Canvas
 from foundation_lab.reporting.drawing.chart import Axis
+from foundation_lab.reporting.drawing.labels import row_labels
 from foundation_lab.reporting.drawing.marks import Line
 from foundation_lab.reporting.drawing.texts import shortened
 from foundation_lab.reporting.drawing.timeline import Timeline
@@ -68,11 +69,11 @@ def _chart(recording: Recording, name: str, samples: pl.DataFrame, notes: list[s
     shown = sizes["labels"].tail(len(SERIES_COLOURS)).sort()
     timeline = Timeline(recording, wall_clock=False)
     canvas = Canvas(shortened(name, _LONGEST_NAME), timeline, Axis(unit), most_points=_POINTS)
-    legends = _legends(shown, recording.facts)
+    legends = row_labels([each or name for each in _legends(shown, recording.facts)], _LONGEST_NAME)
     for text, legend, colour in zip(shown, legends, SERIES_COLOURS, strict=False):
         own = _with_gaps(samples.filter(labels=text).select("time", "value"))
         times, values = timeline.at(own["time"]), own["value"].to_numpy()
-        canvas.add(Line(shortened(legend or name, _LONGEST_NAME), times, values, colour))
+        canvas.add(Line(legend, times, values, colour))
     if len(shown) < len(sizes):
         canvas.notes.append(f"the {len(shown)} largest of {len(sizes):,} series")
     canvas.notes += notes

@@ -12,6 +12,7 @@ from foundation_lab.formatting import duration_text, share_text
 from foundation_lab.recording.dates import dates
 from foundation_lab.reporting.drawing.canvas import Canvas
 from foundation_lab.reporting.drawing.chart import Axis, Chart, Margins
+from foundation_lab.reporting.drawing.labels import row_labels
 from foundation_lab.reporting.drawing.marks import Bars, Line, Marker, Points, Symbol, period
 from foundation_lab.reporting.drawing.texts import LONGEST_ROW_NAME, shortened
 from foundation_lab.reporting.drawing.timeline import TimeColumn
@@ -159,7 +160,7 @@ def _mark_events(canvas: Canvas, events: pl.DataFrame, time: TimeColumn, height:
 
 def _add_services(canvas: Canvas, services: pl.DataFrame) -> None:
     """Add the services in the last panel, with axes of their own."""
-    names = [shortened(name, LONGEST_ROW_NAME) for name in services["service"]]
+    names = row_labels(services["service"].to_list(), LONGEST_ROW_NAME)
     for suffix, name, colour in (
         ("_before", "before", translucent(GREY, 0.6)),
         ("", "during the change", BLUE),

@@ -13,8 +13,8 @@ from foundation_lab.formatting import count_text, duration_text
 from foundation_lab.recording.recording import Recording
 from foundation_lab.reporting.drawing.canvas import Canvas, empty_chart
 from foundation_lab.reporting.drawing.chart import Axis, Chart
+from foundation_lab.reporting.drawing.labels import row_labels
 from foundation_lab.reporting.drawing.marks import Dash, Line, Marker, Steps
-from foundation_lab.reporting.drawing.texts import shortened
 from foundation_lab.reporting.drawing.timeline import Timeline
 from foundation_lab.reporting.palette import SERIES_COLOURS
 from foundation_lab.reporting.recording_charts.comparison import windows_of
@@ -116,8 +116,8 @@ def _services(rows: pl.DataFrame, canvas: Canvas) -> Iterator[tuple[str, pl.Data
     parts = sorted(rows.partition_by("service_id"), key=len, reverse=True)
     if len(parts) > MAX_SERVICES:
         canvas.notes.append(f"the {MAX_SERVICES} busiest of {len(parts)}")
-    for own, colour in zip(parts[:MAX_SERVICES], SERIES_COLOURS, strict=False):
-        yield shortened(own["service_id"][0]), own, colour
+    labels = row_labels([own["service_id"][0] for own in parts[:MAX_SERVICES]])
+    yield from zip(labels, parts, SERIES_COLOURS, strict=False)
 
 
 def _to_the_end(

@@ -21,6 +21,7 @@ from foundation_lab.recording.recording import Recording
 from foundation_lab.recording.schema import Facts
 from foundation_lab.reporting.drawing.canvas import Canvas, empty_chart
 from foundation_lab.reporting.drawing.chart import Axis, Chart
+from foundation_lab.reporting.drawing.labels import labels_of
 from foundation_lab.reporting.drawing.marks import Bars, Dash, Line, Marker, Steps
 from foundation_lab.reporting.drawing.texts import shortened
 from foundation_lab.reporting.drawing.timeline import Timeline
@@ -263,9 +264,10 @@ def event_rates(
     timeline = Timeline(recording, wall_clock=wall_clock)
     window = timeline.window(window)
     canvas = Canvas(title, timeline, Axis("events per second", from_zero=True))
+    labels = labels_of(name for name, _ in groups)
     for (name, own), colour in zip(groups, SERIES_COLOURS, strict=False):
         times = pl.concat(recording.frame(StoredName(event), ["time"]) for event in own)
-        canvas.add(_rates(shortened(name), times, timeline, window, colour))
+        canvas.add(_rates(labels[name], times, timeline, window, colour))
     canvas.notes.append(f"in windows of {duration_text(window)}")
     return canvas.finish(has_joint_tooltip=True)
 

@@ -12,6 +12,7 @@ from foundation_lab.analytics.frames import require_recording
 from foundation_lab.formatting import count_text, duration_text
 from foundation_lab.reporting.drawing.canvas import Canvas, empty_chart
 from foundation_lab.reporting.drawing.chart import Axis
+from foundation_lab.reporting.drawing.labels import labels_of, row_labels
 from foundation_lab.reporting.drawing.marks import Bars, Line
 from foundation_lab.reporting.drawing.texts import LONGEST_ROW_NAME, shortened, span_text
 from foundation_lab.reporting.drawing.timeline import Timeline
@@ -118,7 +119,7 @@ def _bar_canvas(
     rows = Axis(
         range=(-0.6, len(shown) - 0.4),
         ticks=range(len(shown)),
-        tick_labels=[shortened(name, LONGEST_ROW_NAME) for name in shown],
+        tick_labels=row_labels(shown, LONGEST_ROW_NAME),
         grid=None,
         is_fixed=True,
     )
@@ -214,9 +215,10 @@ def metric(
     names = sizes["series"].to_list()[-MOST_SERIES:]
     unit = "increase per second" if isinstance(metric, Counter) else "value"
     canvas = Canvas(title, timeline, Axis(unit, from_zero=True))
-    for name, colour in zip(sorted(names), SERIES_COLOURS, strict=False):
+    labels = labels_of(sorted(names))
+    for (name, label), colour in zip(labels.items(), SERIES_COLOURS, strict=False):
         own = named.filter(series=name)
-        canvas.add(Line(shortened(name), timeline.at(own["time"]), own["value"].to_numpy(), colour))
+        canvas.add(Line(label, timeline.at(own["time"]), own["value"].to_numpy(), colour))
     if len(sizes) > len(names):
         canvas.notes.append(f"the {len(names)} largest of {len(sizes)} series")
     canvas.notes.append(f"{unit}, every {duration_text(window)}")

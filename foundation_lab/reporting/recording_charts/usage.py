@@ -16,6 +16,7 @@ from foundation_lab.formatting import duration_text, number_text, unit_of
 from foundation_lab.recording.recording import Recording
 from foundation_lab.reporting.drawing.canvas import Canvas, empty_chart
 from foundation_lab.reporting.drawing.chart import Axis, Chart
+from foundation_lab.reporting.drawing.labels import labels_of
 from foundation_lab.reporting.drawing.marks import Line, Marker
 from foundation_lab.reporting.drawing.texts import shortened
 from foundation_lab.reporting.drawing.timeline import Timeline
@@ -126,6 +127,7 @@ def with_lines(
         "mean_queue": (Axis("in the queue", from_zero=True), 1),
         "mean_wait": (Axis(f"wait ({unit})", from_zero=True), 1 / seconds),
     }
+    labels = labels_of(lines)
     for panel, figure in enumerate(panels):
         axis, factor = axes[figure]
         canvas.set_axes(panel, y=axis)
@@ -133,7 +135,5 @@ def with_lines(
             values = factor * own[figure]
             has_gaps = len(values) == 1 or np.isnan(values).any()  # a lone value draws no line
             marker = Marker(size=3) if has_gaps else None
-            canvas.add(
-                Line(shortened(name), own["time"], values, colour, marker=marker, panel=panel)
-            )
+            canvas.add(Line(labels[name], own["time"], values, colour, marker=marker, panel=panel))
     return canvas.finish(has_joint_tooltip=True)

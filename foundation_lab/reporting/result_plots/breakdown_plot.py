@@ -10,6 +10,7 @@ from foundation_lab.analytics.analyses.breakdown.stages import BANDS
 from foundation_lab.formatting import unit_of
 from foundation_lab.reporting.drawing.canvas import Canvas
 from foundation_lab.reporting.drawing.chart import Axis
+from foundation_lab.reporting.drawing.labels import labels_of
 from foundation_lab.reporting.drawing.marks import Bars
 from foundation_lab.reporting.drawing.texts import shortened
 from foundation_lab.reporting.palette import GREY, SERIES_COLOURS, translucent
@@ -45,6 +46,7 @@ def breakdown_chart(frame: pl.DataFrame, data: PlotData) -> Chart:
     )
     if len(panels) > _MOST_PANELS:
         canvas.notes.append(f"the first {_MOST_PANELS} of {len(panels)} streams")
+    labels = labels_of(rows["stage"])
     for panel, own in enumerate(rows.partition_by("panel", maintain_order=True)):
         symbol, seconds = unit_of(float(own["slowest"].sum()))
         if data.scope.write.in_model_time:
@@ -54,7 +56,7 @@ def breakdown_chart(frame: pl.DataFrame, data: PlotData) -> Chart:
         for _, name, phase, *times in own.iter_rows():
             colour = colours.get(name, GREY)
             bars = Bars(
-                f"{shortened(name)} ({phase})",
+                f"{labels[name]} ({phase})",
                 list(BANDS),
                 [time / seconds for time in times],
                 translucent(colour, _WAITING_OPACITY) if phase == "waiting" else colour,

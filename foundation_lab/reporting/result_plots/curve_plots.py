@@ -13,6 +13,7 @@ from foundation_lab.formatting import unit_of
 from foundation_lab.presentation.prose import plain
 from foundation_lab.presentation.values import PER_SECOND, SECONDS, SHARE
 from foundation_lab.reporting.drawing.chart import Axis
+from foundation_lab.reporting.drawing.labels import labels_of
 from foundation_lab.reporting.drawing.marks import Line, Marker, period
 from foundation_lab.reporting.drawing.texts import shortened
 from foundation_lab.reporting.palette import BLACK, SERIES_COLOURS, UNUSUAL_COLOUR, translucent
@@ -43,11 +44,13 @@ def curve_chart(data: PlotData) -> Chart:
         canvas.notes.append(f"the first {len(shown)} of {len(panels)} metrics")
     if len(data.variants) > MOST_LINES:
         canvas.notes.append(f"the first {MOST_LINES} of {len(data.variants)} runs or settings")
+    labels = labels_of(colours)
     for panel, heading in enumerate(shown):
         curves = [curve for curve in data.curves if curve.panel == heading]
         unit, factor = set_value_axis(canvas, panel, curves, data)
         for curve in (curve for curve in curves if curve.variant in colours):
-            name, times = shortened(curve.variant or plain(heading)), axis_times(curve.times, data)
+            name = labels[curve.variant] or shortened(plain(heading))
+            times = axis_times(curve.times, data)
             line = Line(name, axis.at(times), curve.values * factor, colours[curve.variant])
             line = replace(line, panel=panel, unit=unit, in_legend=bool(curve.variant))
             draw(canvas, curve, line, factor)

@@ -33,6 +33,7 @@ from foundation_lab.reporting.result_plots.parts import (
     ValueAxis,
     add_line,
     floats,
+    group_labels,
     group_name,
     groups_of,
     in_rows,
@@ -430,8 +431,7 @@ def _canvas_of_rows(
 ) -> tuple[Canvas, list[str], pl.DataFrame]:
     """Return a canvas as high as the rows need, their names, and the rows that are shown."""
     shown = rows.head(MOST_ROWS)
-    keys = shown.select(groups).iter_rows() if groups else [("all",)] * len(shown)
-    names = [group_name(key) for key in keys]
+    names = group_labels(shown, groups)
     canvas = in_rows(title, x, names)
     if len(shown) < len(rows):
         canvas.notes.append(f"the first {len(shown)} of {len(rows)} rows")

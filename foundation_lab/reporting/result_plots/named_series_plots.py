@@ -11,7 +11,7 @@ from foundation_lab.analytics.runs import RUN
 from foundation_lab.formatting import unit_of
 from foundation_lab.presentation.values import SECONDS, SHARE
 from foundation_lab.reporting.drawing.chart import Axis
-from foundation_lab.reporting.drawing.texts import shortened
+from foundation_lab.reporting.drawing.labels import labels_of
 from foundation_lab.reporting.palette import SERIES_COLOURS
 from foundation_lab.reporting.result_plots.parts import (
     MOST_LINES,
@@ -96,6 +96,7 @@ def _in_panels(
     )
     canvas.notes += notes
     colours = dict(zip(names, SERIES_COLOURS, strict=False))
+    labels = labels_of(colours)
     for panel, rows in enumerate(panels.values()):
         symbol, size = _unit(rows)
         # A metric of unknown meaning, such as a temperature, may have no natural zero.
@@ -103,7 +104,7 @@ def _in_panels(
         for (name,), own in rows.group_by(_LINE, maintain_order=True):
             points = time.at(own["time"]), floats(own["value"]) / size
             line = line_of_windows(about)(
-                shortened(name),
+                labels[name],
                 *points,
                 colours[name],
                 panel=panel,

@@ -121,7 +121,8 @@ def _together(
             )
     clearest = found.sort("score", descending=True, maintain_order=True).head(_MOST_PERIODS)
     if are_runs:
-        _periods_in_rows(canvas, time, dict(parts_of(clearest, about.groups)), groups, panels[-1])
+        of_runs = dict(parts_of(clearest, about.groups, named_as_in=windows))
+        _periods_in_rows(canvas, time, of_runs, groups, panels[-1])
     else:
         _shade_periods(canvas, time, clearest, panels)
         _label_periods(canvas, time, clearest, about, room=_LABEL_WIDTH * np.ptp(time.at(times)))
@@ -143,7 +144,7 @@ def _of_streams(found: pl.DataFrame, windows: pl.DataFrame, about: About) -> Cha
     """
     by_stream = dict(parts_of(windows, [STREAM]))
     clearest = found.sort("score", descending=True, maintain_order=True).head(_MOST_PERIODS)
-    of_streams = dict(parts_of(clearest.sort("time"), [STREAM]))
+    of_streams = dict(parts_of(clearest.sort("time"), [STREAM], named_as_in=windows))
     marked, unmarked = [], []
     for name in dict.fromkeys([*filter(by_stream.__contains__, of_streams), *by_stream]):
         for finding in ("failing", "slow"):

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Mapping, Sequence
 from dataclasses import replace
 from typing import Any, Final, NamedTuple
 
@@ -23,6 +24,7 @@ from foundation_lab.formatting import (
 from foundation_lab.presentation.prose import plain, sentence
 from foundation_lab.reporting.drawing.canvas import MAX_POINTS, Canvas, empty_chart
 from foundation_lab.reporting.drawing.chart import Axis, Chart
+from foundation_lab.reporting.drawing.labels import labels_of, numbered, row_labels
 from foundation_lab.reporting.drawing.marks import (
     Bars,
     Heat,
@@ -101,7 +103,8 @@ def critical_path(given: pl.DataFrame, _about: About) -> Chart:
     steps = Timed.of(given, column="duration", also=["start"]).rows
     begin = steps["start"].min() or 0.0
     unit = unit_of(float(steps["duration"].sum()))
-    order = list(dict.fromkeys(_services(steps.sort("start"))))
+    labels = _service_labels(steps)
+    order = list(dict.fromkeys(_services(steps.sort("start"), labels)))
     time = Axis(f"time since the start ({unit.symbol})")
     canvas = in_rows("What the request waited for", time, order, row_height=30)
     for outcome, colour in OUTCOME_COLOURS.items():
@@ -110,7 +113,7 @@ def critical_path(given: pl.DataFrame, _about: About) -> Chart:
             continue
         bars = Bars(
             outcome,
-            _services(own),
+            _services(own, labels),
             floats(own["duration"] / unit.seconds),
             colour,
             is_horizontal=True,
@@ -124,7 +127,7 @@ def critical_path(given: pl.DataFrame, _about: About) -> Chart:
 def events(rows: pl.DataFrame, about: About) -> Chart:
     """Return events over time, in the rows of their services."""
     shown = rows.head(MAX_POINTS)
-    names = [shortened(name) for name in shown["service"].fill_null("-")]
+    names = row_labels(shown["service"].fill_null("-").to_list())
     time = TimeColumn(shown["time"], in_model_time=about.in_model_time)
     canvas = in_rows("Events", time.axis, list(dict.fromkeys(names)), row_height=30)
     if len(shown) < len(rows):
@@ -142,7 +145,7 @@ def self_times(calls: pl.DataFrame, _about: About) -> Chart:
         .sort("self_time", "kind", "service", descending=[True, False, False])
     )
     shown = totals.head(MOST_ROWS)
-    names = _services(shown)
+    names = _services(shown, _service_labels(shown))
     unit = unit_of(float(shown["self_time"].max() or 0.0))  # type: ignore[arg-type]
     x = Axis(f"sum of the self times ({unit.symbol})")
     canvas = in_rows("Self time of the services", x, names)
@@ -173,7 +176,7 @@ def _matrix(pairs: pl.DataFrame, about: About) -> Chart:
         mirrored = pair | {"first": second, "second": first, "lag": -(pair["lag"] or 0)}
         cells[places[first], places[second]] = _cell(pair, about)
         cells[places[second], places[first]] = _cell(mirrored, about)
-    shown = [shortened(name) for name in names]
+    shown = row_labels(names)
     return _grid(pairs, shown, shown, cells).finish()
 
 
@@ -189,7 +192,7 @@ def _strongest_by_chance(pairs: pl.DataFrame, about: About) -> Chart:
     shown = known.sort(pl.col("correlation").abs(), descending=True, maintain_order=True).head(
         _MOST_BY_CHANCE
     )
-    names = [" with ".join(map(shortened, pair)) for pair in shown.select("first", "second").rows()]
+    names = _pair_labels(shown.select("first", "second").rows())
     canvas = in_rows("Correlations", Axis("correlation", range=(-1.05, 1.05)), names)
     if not about.lead:  # otherwise the analysis has its own words
         canvas.finding = "No significant correlation"
@@ -216,11 +219,16 @@ def _correlations_by_run(pairs: pl.DataFrame, about: About) -> Chart:
         row = places.setdefault(tuple(sorted([pair["first"], pair["second"]])), len(places))
         if pair["correlation"] is not None:
             cells[row, runs.index(pair[RUN])] = _cell(pair, about)
-    names = [" with ".join(map(shortened, pair)) for pair in list(places)[:MOST_ROWS]]
-    canvas = _grid(pairs, names, [shortened(str(run)) for run in runs], cells)
+    names = _pair_labels(list(places)[:MOST_ROWS])
+    canvas = _grid(pairs, names, row_labels([str(run) for run in runs]), cells)
     if len(names) < len(places):
         canvas.notes.append(f"the first {len(names)} of {len(places):,} pairs")
     return canvas.finish()
+
+
+def _pair_labels(pairs: Sequence[Sequence[str]]) -> list[str]:
+    labels = labels_of(name for pair in pairs for name in pair)
+    return [" with ".join(labels[name] for name in pair) for pair in pairs]
 
 
 def _cell(pair: dict[str, Any], about: About) -> _Cell:
@@ -259,5 +267,16 @@ def _unit(about: About) -> str:
     return "model units" if about.in_model_time else "s"
 
 
-def _services(rows: pl.DataFrame) -> list[str]:
-    return [call_name(call) for call in rows.iter_rows(named=True)]
+def _services(rows: pl.DataFrame, labels: Mapping[tuple[Any, ...], str]) -> list[str]:
+    return [labels[_called(call)] for call in rows.iter_rows(named=True)]
+
+
+def _service_labels(rows: pl.DataFrame) -> dict[tuple[Any, ...], str]:
+    names = {_called(call): call_name(call) for call in rows.iter_rows(named=True)}
+    return dict(zip(names, numbered([*names.values()]), strict=True))
+
+
+def _called(call: dict[str, Any]) -> tuple[Any, ...]:
+    """Return what `call_name` tells apart, at its full length."""
+    has_operation = call.get("operation") not in {None, "", call["service"]}
+    return call["service"], call["operation" if has_operation else "kind"]

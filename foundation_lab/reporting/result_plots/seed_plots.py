@@ -12,6 +12,7 @@ from foundation_lab.analytics.display import About
 from foundation_lab.presentation.values import NUMBER, PER_SECOND, SECONDS, SHARE
 from foundation_lab.reporting.drawing.canvas import empty_chart
 from foundation_lab.reporting.drawing.chart import Axis
+from foundation_lab.reporting.drawing.labels import labels_of
 from foundation_lab.reporting.drawing.marks import (
     Band,
     Box,
@@ -22,7 +23,7 @@ from foundation_lab.reporting.drawing.marks import (
     period,
     vertical_rule,
 )
-from foundation_lab.reporting.drawing.texts import LONGEST_TITLE, shortened
+from foundation_lab.reporting.drawing.texts import LONGEST_TITLE
 from foundation_lab.reporting.palette import BLUE, GREY, SERIES_COLOURS, UNUSUAL_COLOUR, translucent
 from foundation_lab.reporting.result_plots import distribution_plots
 from foundation_lab.reporting.result_plots.parts import (
@@ -105,6 +106,7 @@ def _lines(lines: pl.DataFrame, about: About, findings: pl.DataFrame | None = No
         canvas.notes.append(f"the first {len(shown)} of {len(panels)} series")
     if len(settings) > MOST_LINES:
         canvas.notes.append(f"the first {MOST_LINES} of {len(settings)} settings")
+    labels = labels_of(colours)
     for panel, own in enumerate(shown):
         unit, factor = _scale(own)
         canvas.set_axes(panel, y=Axis(_axis_title(own["unit"][0], unit), from_zero=True))
@@ -112,7 +114,7 @@ def _lines(lines: pl.DataFrame, about: About, findings: pl.DataFrame | None = No
             rows = own.filter(setting=setting).sort("time")
             if len(rows):
                 values = floats(rows["value"]) * factor
-                name = shortened(setting or "mean across seeds")
+                name = labels[setting] or "mean across seeds"
                 line = Line(name, time.at(rows["time"]), values, colour, panel=panel, unit=unit)
                 add_with_band(
                     canvas, line, *(floats(rows[end]) * factor for end in ("low", "high"))
@@ -194,8 +196,9 @@ def _correlations(rows: pl.DataFrame, about: About) -> Chart:
         pl.col(SETTING).is_in(settings.implode()),
         pl.int_range(pl.len()).over(SETTING) < MOST_ROWS // 2 // max(len(settings), 1),
     )
+    labels = labels_of(shown["__pair"], LONGEST_TITLE)
     names = [
-        f"{shortened(pair, LONGEST_TITLE)}{f', {setting}' if setting else ''}"
+        f"{labels[pair]}{f', {setting}' if setting else ''}"
         for pair, setting in shown.select("__pair", SETTING).rows()
     ]
     canvas = in_rows(about.title, Axis("correlation", range=(-1.05, 1.05)), names)

@@ -22,6 +22,7 @@ from foundation_lab.presentation.prose import plain
 from foundation_lab.recording.work.kinds import kind_of_rows
 from foundation_lab.reporting.drawing.canvas import MAX_POINTS
 from foundation_lab.reporting.drawing.chart import Axis
+from foundation_lab.reporting.drawing.labels import labels_of
 from foundation_lab.reporting.drawing.marks import (
     Band,
     Label,
@@ -130,8 +131,8 @@ def lines(rows: pl.DataFrame, about: About, columns: Sequence[str]) -> Chart:
         return canvas.finish(has_joint_tooltip=True)
     y = axis_of(columns)
     canvas, time = over_time(title, times, Axis(y.title, from_zero=is_aligned), about=about)
-    for name, colour in zip(columns, SERIES_COLOURS, strict=False):
-        line = Line(shortened(name), time.at(times), y.at(rows[name]), colour, unit=y.unit)
+    for (name, label), colour in zip(labels_of(columns).items(), SERIES_COLOURS, strict=False):
+        line = Line(label, time.at(times), y.at(rows[name]), colour, unit=y.unit)
         add_line(canvas, replace(line, in_legend=len(columns) > 1 or is_aligned))
     if len(columns) > MOST_LINES:
         canvas.notes.append(f"the first {MOST_LINES} of {len(columns)} columns")
@@ -195,7 +196,7 @@ def anomalies(found: pl.DataFrame, about: About) -> Chart:
     """Return the flagged rows, on the series if it is known, with a panel for each group."""
     series, found = _for_panels(found if about.series is None else about.series, found, about)
     plot, groups = _in_panels(f"Anomalies of {about.column}", series, about)
-    flagged = dict(parts_of(found, about.groups))
+    flagged = dict(parts_of(found, about.groups, named_as_in=series))
     for panel, group in enumerate(groups if about.series is not None else ()):
         plot.add_values(group, panel)
     for panel, group in enumerate(groups):

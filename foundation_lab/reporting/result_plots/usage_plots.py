@@ -12,6 +12,7 @@ from foundation_lab.analytics.usage.history import OF_SIMPY
 from foundation_lab.formatting import unit_of, window_text
 from foundation_lab.reporting.drawing.canvas import Canvas
 from foundation_lab.reporting.drawing.chart import Axis
+from foundation_lab.reporting.drawing.labels import numbered
 from foundation_lab.reporting.drawing.marks import Bars
 from foundation_lab.reporting.palette import BLUE, GREEN, GREY, ORANGE, RED, SKY
 from foundation_lab.reporting.recording_charts.usage import (
@@ -26,7 +27,7 @@ from foundation_lab.reporting.result_plots.parts import (
     MOST_ROWS,
     ValueAxis,
     floats,
-    group_name,
+    group_labels,
     over_time,
 )
 from foundation_lab.telemetry.store_facts import QUEUE
@@ -199,8 +200,8 @@ def _bars(
 ) -> Chart:
     """Return panels above each other, each with a row of bars for each row of a frame."""
     shown = rows.head(MOST_ROWS)
-    names = [group_name(key) for key in shown.select(keys).iter_rows()] if keys else ["all"]
-    y = Axis(scale="category", categories=list(dict.fromkeys(names)), is_reversed=True)
+    names = numbered(group_labels(shown, keys))
+    y = Axis(scale="category", categories=names, is_reversed=True)
     height = _PANEL_PIXELS + _ROW_PIXELS * len(names)
     canvas = Canvas(title, y=y, headings=[""] * len(panels), panel_height=height, gap=80)
     if len(shown) < len(rows):

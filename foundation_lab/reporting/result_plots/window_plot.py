@@ -10,8 +10,8 @@ import numpy as np
 from foundation_lab.analytics.explore.wording.phrases import column_label
 from foundation_lab.errors import UnknownName
 from foundation_lab.recording.objectives.names import is_same_key
+from foundation_lab.reporting.drawing.labels import labels_of
 from foundation_lab.reporting.drawing.marks import Dash, Line, Marker
-from foundation_lab.reporting.drawing.texts import shortened
 from foundation_lab.reporting.palette import (
     BLUE,
     GREEN,
@@ -72,10 +72,11 @@ def window_chart(data: PlotData, names: Sequence[str] = ()) -> Chart:
         canvas.notes.append(BANDS)
     for panel, own in enumerate(panels.values()):
         unit, factor = curve_plots.set_value_axis(canvas, panel, own, data)
-        for curve in own:
-            name, colour, dash = _style(curve, own, variants)
+        styles = [_style(curve, own, variants) for curve in own]
+        labels = labels_of(name for name, _, _ in styles)
+        for curve, (name, colour, dash) in zip(own, styles, strict=True):
             times = axis.at(curve_plots.axis_times(curve.times, data))
-            line = Line(shortened(name), times, curve.values * factor, colour, dash=dash)
+            line = Line(labels[name], times, curve.values * factor, colour, dash=dash)
             marker = Marker(4) if len(times) <= _MOST_MARKERS else None
             line = replace(line, panel=panel, unit=unit, marker=marker)
             curve_plots.draw(canvas, curve, line, factor)
