@@ -52,11 +52,14 @@ class Standing(NamedTuple):
         difference: Its value minus the leader's, with the corrected interval.
         beaten_by: The position of a setting that is clearly better, if there is one.
         more_seeds: The further seeds that would probably separate it from the leader.
+        evidence: What shows that `beaten_by` is better: the interval of their paired difference,
+            or else the two settings' own intervals, which are disjoint.
     """
 
     difference: Interval = Interval()
     beaten_by: int | None = None
     more_seeds: int | None = None
+    evidence: tuple[Interval, ...] = ()
 
     @property
     def is_tied(self) -> bool:
@@ -82,31 +85,34 @@ def screen(
         pairs = map(metric.values, settings[place].paired_with(settings[rival]))
         return any(sign * pair[0] < sign * pair[-1] for pair in pairs if pair)
 
-    def is_beaten(place: int, rival: int) -> bool:
-        estimate, low, high, _ = difference(place, rival)
-        if low is None or high is None:
-            return estimate == sign * math.inf
+    def evidence_against(place: int, rival: int) -> tuple[Interval, ...]:
+        gap = difference(place, rival)
+        if gap.low is None or gap.high is None:
+            return (gap,) if gap.estimate == sign * math.inf else ()
         # If two similar bursts make up a whole tail, leaving out either one barely moves the
         # percentile, and the jackknife is overconfident. The seeds must then agree as well.
         if tail_clusters(metric, settings[place].finished) and wins_a_seed(place, rival):
-            return False
-        if min(sign * low, sign * high) > 0:
-            return True
+            return ()
+        if min(sign * gap.low, sign * gap.high) > 0:
+            return (gap,)
         # One extreme run of a busy queue widens the paired interval on both sides, so a p99 that
         # is ten times the leader's could survive. A percentile's own interval is asymmetric, and
         # requiring two of them to be disjoint is so strict that it adds almost no errors.
-        return metric.kind == "percentile" and _are_disjoint(intervals[place], intervals[rival])
+        own = intervals[place], intervals[rival]
+        return own if metric.kind == "percentile" and _are_disjoint(*own) else ()
 
     standings = dict.fromkeys(order[:1], Standing())
     for rank, place in enumerate(order[1:], start=1):
         rivals = order[: min(rank, _MOST_RIVALS)]
-        beaten_by = next((rival for rival in rivals if is_beaten(place, rival)), None)
-        gap, more_seeds = difference(place, order[0]), None
+        beaten_by = next((rival for rival in rivals if evidence_against(place, rival)), None)
+        gap = difference(place, order[0])
         if beaten_by is None:
             seeds = min(len(metric.values(settings[at].finished)) for at in (place, order[0]))
             resolution = _HALF_BUCKET * abs(estimates[place]) * (metric.kind == "percentile")
             more_seeds = seeds_to_separate(gap, seeds, level, resolution)
-        standings[place] = Standing(gap, beaten_by, more_seeds)
+            standings[place] = Standing(gap, None, more_seeds)
+        else:
+            standings[place] = Standing(gap, beaten_by, None, evidence_against(place, beaten_by))
     return standings
 
 

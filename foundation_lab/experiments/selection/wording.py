@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from itertools import islice
 from typing import TYPE_CHECKING, Final
 
 from foundation_lab.experiments.cautions import sample_size
@@ -22,7 +23,7 @@ if TYPE_CHECKING:
     from foundation_lab.recording.aggregates.intervals import Interval
 
 _MOST_EXPLAINED: Final = 5
-"""The excluded settings that get a caveat each. The frame has the reasons for all of them."""
+"""The excluded or beaten settings that get a sentence each. The frame has all exclusions."""
 
 
 def card_of(ranking: Ranking) -> Card:
@@ -32,7 +33,7 @@ def card_of(ranking: Ranking) -> Card:
         _table(ranking),
         footer=list(_footer(ranking)),
         cautions=list(map(printable_note, filter(None, _cautions(ranking)))),
-        findings=list(_next_steps(ranking)),
+        findings=[*islice(_evidence(ranking), _MOST_EXPLAINED), *_next_steps(ranking)],
     )
 
 
@@ -67,6 +68,21 @@ def _qualification(ranking: Ranking) -> str:
         which = f"{len(excluded):,} settings are" if len(excluded) > 1 else ""
         text += f"; {which or f'{_names(ranking, excluded)} is'} excluded"
     return text
+
+
+def _evidence(ranking: Ranking) -> Iterator[str]:
+    """Yield why a setting is worse, unless its difference from the first row shows that."""
+    metric = ranking.metric
+    for place, standing in ranking.standings.items():
+        if standing.beaten_by is None or standing.evidence in {(), (standing.difference,)}:
+            continue
+        loser, winner = (_names(ranking, [each]) for each in (place, standing.beaten_by))
+        if len(standing.evidence) == 1:
+            reason = f"their paired difference is {_difference(metric, *standing.evidence)}"
+        else:
+            own, other = (metric.range_text(each.low, each.high) for each in standing.evidence)
+            reason = f"their own confidence intervals do not overlap ({own}, against {other})"
+        yield f"{loser} is worse than {winner} because {reason}"
 
 
 def _next_steps(ranking: Ranking) -> Iterator[str]:

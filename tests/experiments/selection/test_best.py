@@ -74,6 +74,16 @@ def test_one_extreme_run_does_not_keep_a_far_worse_percentile():
     best = results.best("p99", direction="min")
     assert best.frame["difference_low"][1] < 0
     assert kept(best) == [1]
+    metric = results._metric("p99")
+    for low, high in best.frame.select("low", "high").rows():  # the intervals that decided
+        assert metric.range_text(low, high) in repr(best).replace("\n", " ")
+
+
+def test_difference_from_the_rival_that_decided_is_shown():
+    best = cheapest(costs([0, 40, 0, 40, 0], [18, 18, 18, 18, 18], [24, 25, 26, 25, 25]))
+    assert kept(best) == [1, 2]
+    assert best.frame["difference"][2] == 9
+    assert "+7 [" in repr(best).replace("\n", " ")
 
 
 @pytest.mark.parametrize(
