@@ -473,7 +473,7 @@ def _aggregate(make_run: Callable[..., Any], name: str, saving: _Saving) -> None
     elif not quiet:
         from foundation_lab.cli.printing.terminal import render_aggregates
 
-        notes = [each.note for each in aggregates.facts.cautions if each.is_about_a_fault]
+        notes = [each.note for each in aggregates.facts.cautions if each._is_about_coverage]
         print_table(render_aggregates(summary, notes))
         if saved.path is not None:
             show(f"aggregates  {saved.path}")

@@ -133,7 +133,7 @@ class Caution(msgspec.Struct, frozen=True):
 
     Attributes:
         kind: ``late_fault``, ``ineffective_fault``, ``real_sleep``, ``unused_timeout``,
-            ``dropped_events`` or ``null_values``.
+            ``keyless_cache``, ``dropped_events`` or ``null_values``.
         text: What was found.
         advice: What to do about it.
     """
@@ -146,6 +146,11 @@ class Caution(msgspec.Struct, frozen=True):
     def is_about_a_fault(self) -> bool:
         """Whether a fault went untested."""
         return self.kind.endswith("_fault")
+
+    @property
+    def _is_about_coverage(self) -> bool:
+        """Whether a part of the model went untested, though the metrics are correct."""
+        return self.is_about_a_fault or self.kind == "keyless_cache"
 
     @property
     def _is_about_a_wait(self) -> bool:

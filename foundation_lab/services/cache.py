@@ -34,6 +34,15 @@ _NOT_OF_THE_LOAD: Final = (simpy.Interrupt, DeadlinePassed)
 """Exceptions that cancel the loading caller, and are not failures of the load itself."""
 
 
+class _NoKey(str):
+    """The empty key of a call that passed none. An explicit ``key=""`` is the same entry."""
+
+    __slots__ = ()
+
+
+_NO_KEY: Final = _NoKey()
+
+
 @dataclass(eq=False, slots=True)
 class Entry:
     """A cached value or error, with the times of its storage and expiry in seconds."""
@@ -127,6 +136,7 @@ class Cache(Service):
         self._has_loaded = sim.telemetry.emitting(events.cache.Loaded)
         self._puts = sim.telemetry.emitting(events.cache.Put)
         self._evicts = sim.telemetry.emitting(events.cache.Evicted)
+        self._use = sim._ending.plausibility.use_of_cache(name)
         super().__init__(sim, name)
 
     @property
@@ -138,14 +148,15 @@ class Cache(Service):
     def clock(self, clock: NodeClock) -> None:
         self._clock = clock
 
-    def call(  # noqa: C901, PLR0912  (not split: another generator would slow down each miss)
-        self, fn: Callable[[], Any], *, key: Hashable = ""
+    def call(  # noqa: C901, PLR0912, PLR0915  (another generator would slow down each miss)
+        self, fn: Callable[[], Any], *, key: Hashable = _NO_KEY
     ) -> Generator[Any, Any, Any]:
         """Return the cached value of `key`, or load it with `fn` (``yield from``).
 
         Args:
             fn: Loads the value: returns a generator, a SimPy event, or a plain value.
-            key: Key of the value.
+            key: Key of the value. If a cache has hits but is never given a key, the run gets a
+                caution. Pass any constant if the cache is meant to hold one value.
 
         Returns:
             The value.
@@ -159,10 +170,13 @@ class Cache(Service):
         if not self.up:
             self._emit(events.cache.Refused(self.name))
             self.require_up()
+        if key is not _NO_KEY:
+            self._use.has_keys = True
         entry = self._entries.get(key)
         if entry is not None:
             now = self._clock.now
             if not reached(entry.expires, now):
+                self._use.has_hits = True
                 self._entries.move_to_end(key)
                 age = max(0.0, now - entry.since)  # a clock can be set back
                 if entry.error is None:
@@ -221,6 +235,7 @@ class Cache(Service):
             ServiceDown: The cache is down.
         """
         self.require_up()
+        self._use.has_keys = True
         self._loads.pop(key, None)
         self._keep(key, value, None, self.ttl)
 

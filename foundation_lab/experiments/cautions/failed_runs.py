@@ -44,13 +44,13 @@ def bad_news(settings: Settings) -> list[str]:
     return [*sentences, *on_implausible_runs(settings)]
 
 
-def on_implausible_runs(settings: Settings, *, only_faults: bool = False) -> Iterator[str]:
+def on_implausible_runs(settings: Settings, *, only_gaps: bool = False) -> Iterator[str]:
     """Yield the first plausibility caution of each kind, with its runs unless all have one."""
     first: dict[str, Caution] = {}
     counts: dict[str, Counter[str]] = defaultdict(Counter)
     for label, runs in settings.items():
         for caution in (each for run in runs for each in run.cautions):
-            if caution.is_about_a_fault or not only_faults:
+            if caution._is_about_coverage or not only_gaps:
                 first.setdefault(caution.kind, caution)
                 counts[caution.kind][label] += 1
     for kind, caution in first.items():

@@ -276,7 +276,7 @@ def _warn_of_gaps(verdicts: Verdicts) -> None:
     runs, limits = verdicts.results.runs[0].finished, verdicts.results.limits
     gaps = [
         *verdicts._weak_limits,
-        *on_implausible_runs({"": runs}, only_faults=True),  # the sweep has warned of the others
+        *on_implausible_runs({"": runs}, only_gaps=True),  # the sweep has warned of the others
         *uncovered_losses(runs, limits),
         *unserved_at_resources(runs, limits),
     ]

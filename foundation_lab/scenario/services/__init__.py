@@ -13,6 +13,7 @@ from foundation_lab.scenario.services.backend import (
     EventLoopSpec,
     ProcessorSharingSpec,
 )
+from foundation_lab.scenario.services.cache import CacheSpec
 from foundation_lab.scenario.services.health import HealthMonitorSpec
 from foundation_lab.scenario.services.limits import (
     AdaptiveLimiterSpec,
@@ -61,6 +62,7 @@ _WRITTEN: tuple[type[ServiceSection], ...] = (
     BrokerSpec,
     SupervisorSpec,
     HealthMonitorSpec,
+    CacheSpec,
 )
 
 

@@ -6,6 +6,7 @@ deserves a Python warning depends on its kind:
 - A wait that takes no virtual time makes latencies too low, so it always warns.
 - A fault that never acts leaves the metrics correct, and is the normal result of shortening a run
   with ``until=``. Only a passing gate warns of it, because that seems to vouch for the fault.
+- A cache without keys may be meant to hold one value, so likewise only a passing gate warns of it.
 """
 
 # ruff: noqa: PLC0415  (recordings and clock patches are slow to load)
@@ -15,6 +16,7 @@ from __future__ import annotations
 import math
 import threading
 from contextlib import contextmanager
+from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any, Final, NamedTuple
 from weakref import WeakSet
 
@@ -47,6 +49,10 @@ _WORDING: Final = {
         "A capacity loss had no effect on {}, whose workers are unlimited",
         "set `workers` to a number.",
     ),
+    "keyless_cache": (
+        "No call to cache {} has a key, so all requests share one entry",
+        "pass `key=` to `call`, or a constant key if one entry is intended.",
+    ),
 }
 
 
@@ -61,6 +67,14 @@ class _PlannedFault(NamedTuple):
     is_from_setup: bool
 
 
+@dataclass(slots=True)
+class CacheUse:
+    """What a cache has seen. Without keys, every call after the first is a hit."""
+
+    has_keys: bool = False
+    has_hits: bool = False
+
+
 class Plausibility:
     """The evidence for the plausibility checks of one simulation."""
 
@@ -69,6 +83,7 @@ class Plausibility:
         self._env: Any = sim
         self._planned: list[_PlannedFault] = []
         self._has_had_faults = False
+        self._caches: dict[str, CacheUse] = {}
         self._subjects: dict[str, dict[str, None]] = {kind: {} for kind in _WORDING}
 
     def watch(self, env: object) -> None:
@@ -88,12 +103,20 @@ class Plausibility:
         if not has_effect:
             self._subjects["ineffective_fault"][_code(target)] = None
 
+    def use_of_cache(self, name: str) -> CacheUse:
+        """Return the record that a cache keeps up to date."""
+        return self._caches.setdefault(name, CacheUse())
+
     def cautions(self) -> tuple[Caution, ...]:
         """Return the findings for a run that ends now."""
         from foundation_lab.formatting import first_few
         from foundation_lab.recording.schema import Caution
 
-        subjects = self._subjects | {"late_fault": dict.fromkeys(self._late_faults())}
+        keyless = [name for name, use in self._caches.items() if use.has_hits and not use.has_keys]
+        subjects = self._subjects | {
+            "late_fault": dict.fromkeys(self._late_faults()),
+            "keyless_cache": dict.fromkeys(map(_code, keyless)),
+        }
         end = float(self._sim.now)
         return tuple(
             Caution(kind, text.format(first_few(subjects[kind], _MOST_NAMED), end=end), advice)

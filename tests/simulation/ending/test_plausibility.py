@@ -11,6 +11,7 @@ import simpy
 
 from foundation_lab import (
     Backend,
+    Cache,
     CapacityLoss,
     Once,
     OnEvent,
@@ -210,3 +211,41 @@ def test_function_that_returns_a_number_names_the_affected_setting():
     results, seen = warned(lab.sweep, events, {"slow": [0, 1]}, seeds=1, workers=0)
     assert len(seen) == 1
     assert "slow=1" in results.cautions[0]
+
+
+def cached(seed=1, keys=({},), ttl=60):
+    sim = Simulation(seed)
+    cache, db = Cache(sim, "prices", ttl=ttl), Backend(sim, "db", service_time=MOMENT)
+    for number, key in enumerate(keys):
+        Workload(sim, f"web{number}", poisson(5), lambda key=key: cache.call(db.request, **key))
+    return sim
+
+
+@pytest.mark.parametrize(
+    ("values", "expected"),
+    [
+        ({}, ["keyless_cache"]),
+        ({"keys": [{"key": ""}]}, []),
+        ({"keys": [{}, {"key": "tea"}]}, []),
+        ({"ttl": MOMENT}, []),
+    ],
+    ids=["no key", "explicit key", "some keys", "no hits"],
+)
+def test_cache_that_is_never_given_a_key_gets_a_caution(values, expected):
+    run, seen = warned(lab.run, cached, until=5, overrides=values)
+    assert (kinds(run), seen) == (expected, [])
+
+
+def test_passing_gate_warns_of_a_cache_without_keys():
+    verdicts, seen = warned(lab.gate, cached, at_least={"success": 0.99}, **ONE_RUN)
+    assert verdicts
+    assert ["prices" in str(each.message) for each in seen] == [True]
+
+
+def test_explicit_empty_key_gives_the_same_events():
+    explicit = lab.run(cached, until=5, overrides={"keys": [{"key": ""}]})
+    assert explicit.digest == lab.run(cached, until=5).digest
+
+
+def test_scenario_that_declares_one_key_gets_no_caution():
+    assert kinds(lab.run("cache_stampede", until=5)) == []
