@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import math
-from collections.abc import Callable, Iterable, Sequence
+from collections.abc import Callable, Collection, Iterable, Sequence
 from typing import Any, Final, Literal, NamedTuple
 
 from foundation_lab.errors import UnknownName, nearest
@@ -408,6 +408,17 @@ def note_on_limits(limits: Sequence[Limit], outcomes: Sequence[Outcome]) -> str 
     of_jobs |= names_of_kinds(outcomes) - {REQUESTS.name}
     is_concerned = any(each.whose is not None and each.whose not in of_jobs for each in metrics)
     return note_on_work(outcomes) if is_concerned else None
+
+
+def on_throughput(metrics: Iterable[str], outcomes: Collection[Outcome]) -> list[str]:
+    """Return a note if one of the metrics is a throughput that includes some failures."""
+    for metric in metrics:
+        whose, key = vocabulary.split(metric.removeprefix(BUILT_IN))
+        runs = (run for run in outcomes if key == "throughput" and metric not in run.measured)
+        streams = (run.streams[whose][0] for run in runs if whose in run.streams)
+        if any(work.ok < work.finished for work in streams):
+            return ["`throughput` includes failures, unlike `goodput`"]
+    return []
 
 
 def note_on_work(outcomes: Sequence[Outcome]) -> str | None:

@@ -21,6 +21,7 @@ from foundation_lab.errors import EventsNotKept, InvalidRecording, UnknownName
 from foundation_lab.experiments import saved
 from foundation_lab.experiments.cautions import cautions_of, sample_size
 from foundation_lab.experiments.cautions.failed_runs import bad_news
+from foundation_lab.experiments.cautions.objective_terms import on_objective_terms
 from foundation_lab.experiments.comparison import objectives, tables
 from foundation_lab.experiments.comparison.conclusion import card_of
 from foundation_lab.experiments.comparison.grid import grid_of
@@ -40,6 +41,7 @@ from foundation_lab.experiments.metrics import (
     names_of_journeys,
     names_of_kinds,
     note_on_work,
+    on_throughput,
     require_values,
     usual_metrics,
 )
@@ -711,10 +713,11 @@ class Results(Result):
     @property
     def _cautions_on_runs(self) -> list[str]:
         """The `cautions` that apply whichever metrics and intervals are shown."""
+        on_terms = list(map(printable_note, on_objective_terms(self._by_label, self.limits)))
         if self.trusts:
             broken = map(printable_note, bad_news(self._by_label))
-            return [*broken, *caution_lines(self.trusts, self.labels)]
-        return list(map(printable_note, cautions_of(self._by_label)))
+            return [*broken, *caution_lines(self.trusts, self.labels), *on_terms]
+        return [*map(printable_note, cautions_of(self._by_label)), *on_terms]
 
     @property
     def _scope(self) -> str:
@@ -733,6 +736,7 @@ class Results(Result):
             if heading != name
         ]
         parts += filter(None, [note_on_work(self._outcomes)])
+        parts += on_throughput(self.chosen, self._outcomes)
         return f"{code(self.name)}: {'; '.join(parts)}"
 
     def _analysed(self, analysis: Callable[..., object], *arguments: Any, **keywords: Any) -> Any:

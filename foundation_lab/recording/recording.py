@@ -73,7 +73,7 @@ if TYPE_CHECKING:
     from foundation_lab.clock import Moment
     from foundation_lab.recording.dates import Frame
     from foundation_lab.recording.metrics.recorded import RecordedSamples
-    from foundation_lab.recording.objectives.declaring import Limits
+    from foundation_lab.recording.objectives.declaring import Dating, Limits
     from foundation_lab.recording.recorder import Recorder
     from foundation_lab.recording.storage.frames import Rows
     from foundation_lab.recording.storage.parts import Part
@@ -616,6 +616,7 @@ class Recording:
         at_least: Limits | None = None,
         start: Moment | None = None,
         until: Moment | None = None,
+        dated_by: Dating | None = None,
     ) -> Recording:
         """Return a copy of the recording with further service-level objectives (SLOs).
 
@@ -629,6 +630,9 @@ class Recording:
             at_least: Lower limits, such as ``{"agents.started_within_20": "80%"}``.
             start: Count only work that finishes at or after this time; see `between` for formats.
             until: Count only work that finishes before this time.
+            dated_by: Pass ``"start"`` to count the work that started between `start` and `until`
+                instead, as analyses do. By default, a caution appears if that would change a
+                verdict; pass ``"end"`` to keep the default dating without the caution.
 
         Raises:
             ValueError: If a metric, stream or resource is unknown, a limit does not suit its
@@ -642,7 +646,7 @@ class Recording:
         """
         from foundation_lab.summary.slos.applying import with_objectives  # noqa: PLC0415  (a higher layer)
 
-        return with_objectives(self, at_most, at_least, start, until)
+        return with_objectives(self, at_most, at_least, start, until, dated_by=dated_by)
 
     def objective_table(self) -> pl.DataFrame:
         """Return one row per objective, with its limits, observed value and verdict as numbers.

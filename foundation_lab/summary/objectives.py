@@ -7,12 +7,13 @@ from functools import partial
 from typing import ClassVar, Final
 
 import msgspec
+from msgspec.structs import replace
 
 from foundation_lab.errors import UnknownName
 from foundation_lab.formatting import duration_text, moment_text, number_text, share_text
 from foundation_lab.instants import passed, reached
 from foundation_lab.recording.objectives import names
-from foundation_lab.recording.objectives.declaring import Objective
+from foundation_lab.recording.objectives.declaring import Dating, Objective
 from foundation_lab.recording.objectives.stored import objectives_in
 from foundation_lab.recording.recording import Recording
 from foundation_lab.recording.schema import Facts
@@ -42,6 +43,9 @@ class Verdict(msgspec.Struct, frozen=True):
         until: The end of the period, or ``None``.
         undecided: The reason why there is no verdict, or ``None``.
         in_model_time: True if times are in the unit of a SimPy model. JSON omits it otherwise.
+        dated_by: ``start`` if the objective dates work by its start. JSON omits it otherwise.
+        by_start: The verdict with ``dated_by="start"``, if the objective chose no dating and that
+            verdict differs. JSON omits it otherwise.
     """
 
     about: ClassVar = Description(
@@ -58,6 +62,8 @@ class Verdict(msgspec.Struct, frozen=True):
     until: float | None = None
     undecided: str | None = None
     in_model_time: bool | msgspec.UnsetType = msgspec.UNSET
+    dated_by: Dating | msgspec.UnsetType = msgspec.UNSET
+    by_start: Verdict | msgspec.UnsetType = msgspec.UNSET
 
     @property
     def name(self) -> str:
@@ -78,7 +84,8 @@ class Verdict(msgspec.Struct, frozen=True):
             if time is not None
         )
         whose = f" of {self.client}" if self.client else ""
-        return f"{self.metric}{whose} {limits}{period}"
+        dating = ", dated by start" if self.dated_by == "start" else ""
+        return f"{self.metric}{whose} {limits}{period}{dating}"
 
     @property
     def verdict(self) -> str:
@@ -123,10 +130,18 @@ def objectives(recording: Recording) -> tuple[Verdict, ...]:
             )
         return meter.read(objective)
 
-    verdicts = (_verdict(objective, read) for objective in objectives_in(recording.facts))
-    if is_simpy_model(recording.counts):
-        return tuple(msgspec.structs.replace(verdict, in_model_time=True) for verdict in verdicts)
-    return tuple(verdicts)
+    def verdict_on(objective: Objective) -> Verdict:
+        verdict = _verdict(objective, read)
+        if is_simpy_model(recording.counts):
+            verdict = replace(verdict, in_model_time=True)
+        if not _leaves_dating_open(objective, recording.facts):
+            return verdict
+        other = verdict_on(replace(objective, dated_by="start"))
+        # A miss stands, even if the other dating has too little evidence for a verdict.
+        differs = other.verdict != verdict.verdict and (verdict.met or not other.undecided)
+        return replace(verdict, by_start=other) if differs else verdict
+
+    return tuple(map(verdict_on, objectives_in(recording.facts)))
 
 
 def objectives_of_totals(
@@ -135,6 +150,12 @@ def objectives_of_totals(
     """Return the verdicts of a run that kept only aggregates, given its requests."""
     read = partial(reading_of_aggregates, facts=facts, clients=clients, total=total)
     return tuple(_verdict(objective, read) for objective in objectives_in(facts))
+
+
+def _leaves_dating_open(objective: Objective, facts: Facts) -> bool:
+    """Return whether work can cross the edges of an objective that chose no dating."""
+    has_edges = objective.has_period or facts.warm_up is not None
+    return has_edges and objective.dated_by is None and not names.is_of_resources(objective.key)
 
 
 def _verdict(objective: Objective, read: Callable[[Objective], Reading]) -> Verdict:
@@ -149,5 +170,6 @@ def _verdict(objective: Objective, read: Callable[[Objective], Reading]) -> Verd
         objective.at_most,
         start=objective.start,
         until=objective.until,
+        dated_by="start" if objective.dated_by == "start" else msgspec.UNSET,
         **judgement._asdict(),
     )

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import math
-from bisect import bisect_left
 from collections import Counter, defaultdict
 from collections.abc import Sequence
 from functools import cached_property
@@ -12,6 +11,7 @@ from typing import ClassVar
 import msgspec
 import polars as pl
 
+from foundation_lab.analytics.metrics.definitions import OF_OBJECTIVES, Interval, Rules
 from foundation_lab.instants import reached
 from foundation_lab.recording.recording import Recording
 from foundation_lab.recording.texts.redaction import shown_errors
@@ -96,21 +96,28 @@ class Client(msgspec.Struct, frozen=True):
 class Account:
     """The figures of one kind of work, in a whole run or in a period.
 
-    A period has the work that ended in it, and the work that began in it and never ended. It
-    reaches from `start` to before `end`, but includes the end of the recording. A warm-up leaves
-    out only work that ended in it.
+    It splits the work by group and outcome. `analytics.metrics.definitions` decides which work
+    belongs to the period, by the given rules, and how its rates and percentiles are computed.
 
     Attributes:
         ended: The `Work.timings` of the period.
     """
 
-    def __init__(self, work: Work, start: float | None = None, end: float | None = None) -> None:
-        first, last = work.recording.horizon
+    def __init__(
+        self,
+        work: Work,
+        start: float | None = None,
+        end: float | None = None,
+        rules: Rules = OF_OBJECTIVES,
+    ) -> None:
+        horizon, warm_up = work.recording.horizon, work.recording.facts.warm_up
         self.work = work
-        self._start = start
-        self._end = None if end is None or reached(last, now=end) else end
-        self._seconds = (last if end is None else end) - (first if start is None else start)
-        self.ended = self._within(work.timings, "time")
+        self._rules = rules
+        first, last = Interval(horizon, start, end).edges
+        self._seconds = last - first
+        end = None if end is None or reached(horizon[1], now=end) else end
+        self._period = Interval(horizon, start, end, end is None and start == warm_up)
+        self.ended = self._ended_within(work.timings)
 
     @cached_property
     def groups(self) -> tuple[Client, ...]:
@@ -138,6 +145,7 @@ class Account:
                 ended[name],
                 latency[name],
                 self._seconds,
+                rules=self._rules,
                 open_work=still_open.get(name),
                 slow_work=SlowWork(late[name], too_long[name]),
             )
@@ -150,7 +158,8 @@ class Account:
         if len(self.groups) == 1:
             return msgspec.structs.replace(self.groups[0], name="all")
         last_end = self.ended["time"][-1] if len(self.ended) else -math.inf
-        return total_of(self.groups, Latency.of(self.successful()), self._seconds, last_end)
+        latency = Latency.of(self.successful())
+        return total_of(self.groups, latency, self._seconds, last_end, self._rules)
 
     def successful(self, group: str | None = None) -> pl.Series:
         """Return the durations of the successful work of a group or of all, with the late work."""
@@ -169,38 +178,43 @@ class Account:
         """The `group`, `start` and `duration` of the late work of the period."""
         return self._begun_within(self.work.late)
 
-    def _within(self, rows: pl.DataFrame, column: str) -> pl.DataFrame:
-        """Return the rows of the period, given the column of times by which they are sorted."""
-        first, last = (
-            None if edge is None else _rows_before(rows[column], edge)
-            for edge in (self._start, self._end)
+    def _ended_within(self, ended: pl.DataFrame) -> pl.DataFrame:
+        if self._period.is_whole_run:
+            return ended
+        ends, durations = ended["time"].to_numpy(), ended["duration"].fill_null(0).to_numpy()
+        are_exact = self._rules.dated_by == "end"
+        return ended.filter(
+            self._period.holds(self._rules, ends - durations, ends, are_exact=are_exact)
         )
-        return rows[first:last]
 
     def _begun_within(self, unfinished: pl.DataFrame) -> pl.DataFrame:
-        is_after_warm_up = self._end is None and self._start == self.work.recording.facts.warm_up
-        return unfinished if is_after_warm_up else self._within(unfinished, "start")
+        if self._period.is_whole_run or unfinished.is_empty():
+            return unfinished
+        starts = unfinished["start"].to_numpy()
+        return unfinished.filter(
+            self._period.holds(self._rules, starts, starts, is_open=True, are_exact=True)
+        )
 
     def _counted(self, unfinished: pl.DataFrame) -> Counter[str]:
         return Counter(self.work.groups_of(self._begun_within(unfinished)))
 
     def _started(self, finished: dict[str, int]) -> Counter[str]:
-        recording, is_whole = self.work.recording, self._start is None and self._end is None
-        if is_whole and self.work.kind == REQUESTS and has_clients(recording):
+        recording = self.work.recording
+        if self._period.is_whole_run and self.work.kind == REQUESTS and has_clients(recording):
             sent = recording.frame(events.request.Started, ["client"]).partition_by("client")
             return Counter({part["client"][0]: part.height for part in sent})
         return Counter(finished) + self._counted(self.work.unfinished)
 
     def _open_work(self, latency: dict[str, Latency]) -> dict[str, OpenWork]:
-        if self._start is None and self._end is None:
+        if self._period.is_whole_run:
             return self.work.open_work
         overdue, found = self._counted(self.work.overdue), {}
         for name, verdict in self.work.open_work.items():
             since = verdict.standstill
-            if self._end is None:
+            if self._period.end is None:
                 found[name] = verdict._replace(overdue=overdue[name])
             # A period is not to blame for a standstill that began with its very last work.
-            elif since is not None and since + (latency[name].max or 0) < self._end:
+            elif since is not None and since + (latency[name].max or 0) < self._period.end:
                 found[name] = OpenWork(overdue[name], since)
             else:
                 found[name] = OpenWork(overdue[name])
@@ -223,14 +237,20 @@ def total(recording: Recording) -> Client:
 
 
 def total_of(
-    groups: Sequence[Client], latency: Latency, seconds: float, last_end: float = -math.inf
+    groups: Sequence[Client],
+    latency: Latency,
+    seconds: float,
+    last_end: float = -math.inf,
+    rules: Rules = OF_OBJECTIVES,
 ) -> Client:
     """Return several groups as one named ``all``, given their common latency and last end."""
     ended = {name: sum(getattr(each, name) for each in groups) for name in ("finished", *OUTCOMES)}
     started = sum(each.started for each in groups)
     still_open = together((each.open_work for each in groups), last_end)
     slow = SlowWork(sum(group.late for group in groups), sum(group.too_long for group in groups))
-    return client_of("all", started, ended, latency, seconds, open_work=still_open, slow_work=slow)
+    return client_of(
+        "all", started, ended, latency, seconds, rules=rules, open_work=still_open, slow_work=slow
+    )
 
 
 def client_of(
@@ -240,25 +260,29 @@ def client_of(
     latency: Latency,
     seconds: float,
     *,
+    rules: Rules = OF_OBJECTIVES,
     open_work: OpenWork | None = None,
     slow_work: SlowWork | None = None,
 ) -> Client:
     """Return the summary of a client.
 
     `ended` has the number of requests that ended in total, as ``finished``, and by outcome.
-    `seconds` is the duration of the recording; the other arguments are fields of `Client`.
+    `seconds` is the duration of the recording; the others, but `rules`, are fields of `Client`.
     """
     finished, still_open = ended.get("finished", 0), open_work or OpenWork()
     counts = {outcome: ended.get(outcome, 0) for outcome in OUTCOMES}
-    due, in_flight = finished + still_open.overdue, max(0, started - finished)
+    in_flight = max(0, started - finished)
+    rates = rules.rates(
+        succeeded=counts["ok"], finished=finished, stuck=still_open.overdue, seconds=seconds
+    )
     return Client(
         name=name,
         started=started,
         finished=finished,
         in_flight=in_flight,
         **counts,
-        success=counts["ok"] / due if due else None,
-        throughput=finished / seconds if seconds > 0 else None,
+        success=rates.success,
+        throughput=rates.throughput,
         latency=latency,
         overdue=still_open.overdue,
         doubtful=still_open.doubtful,
@@ -266,10 +290,6 @@ def client_of(
         mean_age=round(still_open.total_age / in_flight, 6) if in_flight else 0.0,
         **(slow_work or SlowWork())._asdict(),
     )
-
-
-def _rows_before(times: pl.Series, edge: float) -> int:
-    return bisect_left(times, 1, key=lambda time: int(reached(edge, now=time)))
 
 
 # -- Errors ----------------------------------------------------------------------------------------

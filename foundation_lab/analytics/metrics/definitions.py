@@ -1,9 +1,11 @@
 """Defines the metrics of a stream over an interval: a window, a fault period or the whole run.
 
-Work is attributed to the interval in which it started, regardless of when it ended, so adjacent
-intervals add up. Stuck work counts as failed. Work that was merely cut off by the end of the run
-has no outcome. However, if it was unusually slow and succeeded in the drain phase, its latency is
-included, as it is for objectives.
+Stuck work counts as failed. Work that was merely cut off by the end of the run has no outcome.
+However, if it was unusually slow and succeeded in the drain phase, its latency is included.
+
+Analyses and objectives share these definitions, and differ only in the two switches of `Rules`.
+Take a request that starts at 59 s and fails at 61 s. `OF_ANALYSES` puts it in the first minute and
+leaves it out of the throughput. `OF_OBJECTIVES` puts it in the second minute and includes it.
 """
 
 from __future__ import annotations
@@ -17,6 +19,7 @@ import polars as pl
 
 from foundation_lab.analytics.metrics.ledger import ROUNDING
 from foundation_lab.analytics.metrics.table import METRICS, QUANTILES
+from foundation_lab.instants import latest
 from foundation_lab.presentation.values import COUNT
 
 if TYPE_CHECKING:
@@ -24,6 +27,102 @@ if TYPE_CHECKING:
 
     from foundation_lab.analytics.metrics.ledger import Pieces
     from foundation_lab.analytics.stats.floats import Numbers
+    from foundation_lab.recording.objectives.declaring import Dating
+
+
+class Rates(NamedTuple):
+    """The metrics that follow from counts alone; see `Metrics`. Undefined ones are ``None``."""
+
+    total: int
+    failed: int
+    success: float | None
+    error_rate: float | None
+    throughput: float | None
+
+
+class Rules(NamedTuple):
+    """The two choices that the definitions leave open.
+
+    Attributes:
+        dated_by: Whether finished work belongs to the interval of its start or of its end.
+        includes_failures: Whether throughput counts all finished work, or only the successes.
+    """
+
+    dated_by: Dating
+    includes_failures: bool
+
+    def dates(self, start: Numbers, end: Numbers, *, is_open: np.ndarray | bool) -> Numbers:
+        """Return the time that assigns each item to an interval. Open work has only a start."""
+        return start if self.dated_by == "start" else np.where(is_open, start, end)
+
+    def rates(self, *, succeeded: int, finished: int, stuck: int, seconds: float) -> Rates:
+        """Return the rates of the work in an interval.
+
+        >>> OF_ANALYSES.rates(succeeded=6, finished=7, stuck=1, seconds=2)
+        Rates(total=8, failed=2, success=0.75, error_rate=0.25, throughput=3.0)
+        >>> OF_OBJECTIVES.rates(succeeded=6, finished=7, stuck=1, seconds=2).throughput
+        3.5
+        """
+        total = finished + stuck
+        failed, completed = total - succeeded, finished if self.includes_failures else succeeded
+        shares = (succeeded / total, failed / total) if total else (None, None)
+        return Rates(total, failed, *shares, completed / seconds if seconds > 0 else None)
+
+
+OF_ANALYSES: Final = Rules(dated_by="start", includes_failures=False)
+
+OF_OBJECTIVES: Final = Rules(dated_by="end", includes_failures=True)
+"""The rules of objectives, sweep metrics and summaries. An objective may choose its dating."""
+
+
+class Interval(NamedTuple):
+    """A part of a run. It excludes its end, unless the run ends there too.
+
+    Attributes:
+        horizon: The start and end of the run.
+        start: Its start, or ``None`` for that of the run.
+        end: Its end, or ``None`` for that of the run.
+        follows_warm_up: Whether `start` only ends a warm-up.
+    """
+
+    horizon: tuple[float, float]
+    start: float | None = None
+    end: float | None = None
+    follows_warm_up: bool = False
+
+    @property
+    def is_whole_run(self) -> bool:
+        """Whether neither edge is set."""
+        return self.start is None and self.end is None
+
+    @property
+    def edges(self) -> tuple[float, float]:
+        """Its start and end."""
+        first, last = self.horizon
+        return first if self.start is None else self.start, last if self.end is None else self.end
+
+    def holds(
+        self,
+        rules: Rules,
+        start: Numbers,
+        end: Numbers,
+        *,
+        is_open: np.ndarray | bool = False,
+        are_exact: bool = False,
+    ) -> np.ndarray:
+        """Return which items belong to the interval.
+
+        `are_exact` means that the dates were recorded, and not computed from a duration. They then
+        match an edge only if the simulation would treat both as one instant.
+        """
+        edges = np.array(self.edges)
+        slack = [latest(edge) - edge if math.isfinite(edge) else 0 for edge in self.edges]
+        first, last = _cuts(edges, self.horizon, np.array(slack) if are_exact else ROUNDING)
+        dates = rules.dates(start, end, is_open=is_open)
+        is_inside = (dates >= first) & (dates < last)
+        if self.follows_warm_up and rules.dated_by == "end":  # open work outlasted the warm-up
+            is_inside |= is_open
+        return np.asarray(is_inside)
 
 
 def _with_all_metrics(declared: Any) -> Any:
@@ -127,7 +226,7 @@ def measure_intervals(
     is_stuck = within.is_open & within.is_overdue
     *totals, timed = (
         np.flatnonzero(mask).searchsorted(bounds)
-        for mask in (~within.is_open | is_stuck, within.is_ok, is_stuck, within.has_latency)
+        for mask in (~within.is_open, within.is_ok, is_stuck, within.has_latency)
     )
     counts = np.array([after - before for before, after in totals]).clip(0).T.tolist()
     latencies = within.latencies
@@ -136,22 +235,25 @@ def measure_intervals(
         yield _metrics(values, own, float(length), int(left)), values
 
 
-def _cuts(edges: Numbers, horizon: tuple[float, float]) -> Numbers:
-    """Return the cut points for `edges`, allowing for starts rounded to just before an edge."""
+def _cuts(
+    edges: Numbers, horizon: tuple[float, float], tolerance: Numbers | float = ROUNDING
+) -> Numbers:
+    """Return the cut points for `edges`, allowing for times rounded to just before an edge."""
     first, last = horizon
-    inner = np.where(edges >= last - ROUNDING, np.inf, edges - ROUNDING)
+    inner = np.where(edges >= last - tolerance, np.inf, edges - tolerance)
     return np.where(edges <= first, -np.inf, inner)
 
 
 def _metrics(latencies: Numbers, counts: list[int], seconds: float, in_flight: int) -> Metrics:
-    total, succeeded, stuck = counts
+    finished, succeeded, stuck = counts
+    rates = OF_ANALYSES.rates(succeeded=succeeded, finished=finished, stuck=stuck, seconds=seconds)
     percentiles = percentiles_of(latencies, list(QUANTILES.values()))
     return Metrics(
-        total=total,
-        failed=total - succeeded,
+        total=rates.total,
+        failed=rates.failed,
         stuck=stuck,
-        error_rate=(total - succeeded) / total if total else math.nan,
-        throughput=succeeded / seconds if seconds > 0 else math.nan,
+        error_rate=math.nan if rates.error_rate is None else rates.error_rate,
+        throughput=math.nan if rates.throughput is None else rates.throughput,
         mean=float(latencies.sum() / len(latencies)) if len(latencies) else math.nan,
         in_flight=in_flight,
         **dict(zip(QUANTILES, percentiles, strict=True)),

@@ -25,6 +25,7 @@ from foundation_lab.experiments.cautions.coverage import (
     unserved_at_resources,
 )
 from foundation_lab.experiments.cautions.failed_runs import on_doubtful_metrics, on_implausible_runs
+from foundation_lab.experiments.cautions.objective_terms import on_objective_terms
 from foundation_lab.experiments.forecasts.ranges import SLOWER, meaning
 from foundation_lab.experiments.gating import summaries
 from foundation_lab.experiments.gating.each_client import is_general, limits_for_each
@@ -45,6 +46,7 @@ from foundation_lab.experiments.metrics import (
     names_a_share,
     needs_events,
     note_on_limits,
+    on_throughput,
 )
 from foundation_lab.experiments.models.source import Prepared, Runnable, source_of
 from foundation_lab.experiments.outcome import Outcome
@@ -276,6 +278,7 @@ def _warn_of_gaps(verdicts: Verdicts) -> None:
     runs, limits = verdicts.results.runs[0].finished, verdicts.results.limits
     gaps = [
         *verdicts._weak_limits,
+        *on_objective_terms({"": runs}, limits),
         *on_implausible_runs({"": runs}, only_gaps=True),  # the sweep has warned of the others
         *uncovered_losses(runs, limits),
         *unserved_at_resources(runs, limits),
@@ -454,6 +457,8 @@ class Verdicts(Result, Redirecting):
             notes.append(_UNKNOWN_FAILURES)
         elif any(each.clients for each in self._complete.values()):
             notes.append(ONLY_SUCCESSFUL)
+        limited = (limit.metric for limit in self.results.limits)
+        notes += map(sentence, on_throughput(limited, self._complete.values()))
         if note := note_on_limits(self.results.limits, list(self._complete.values())):
             notes.append(f"{note[0].upper()}{note[1:]}.")
         if self and (missed := self._misses_with_slower_work()):

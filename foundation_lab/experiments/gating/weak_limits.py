@@ -7,6 +7,7 @@ from typing import TYPE_CHECKING
 from foundation_lab.presentation.prose import code
 from foundation_lab.recording.objectives import names
 from foundation_lab.recording.objectives.declaring import limit_value
+from foundation_lab.recording.objectives.directions import on_reversed_limits
 from foundation_lab.summary.indicators.doubts import on_limit_in_seconds
 from foundation_lab.telemetry.events.simpy import is_simpy_model
 
@@ -20,29 +21,23 @@ if TYPE_CHECKING:
 def on_weak_limits(at_most: Limits, at_least: Limits, runs: Sequence[Outcome]) -> Iterator[str]:
     """Yield a caution on each such limit, as the user wrote it. Custom metrics are not judged."""
     custom = {name for run in runs for name in run.measured}
-    upper, lower = set(map(_quantity, at_most)), set(map(_quantity, at_least))
+    reversed_limits = on_reversed_limits(at_most, at_least)
     for metric in {**at_most, **at_least}:
-        whose, key = quantity = _quantity(metric)
+        whose, key = names.split(metric)
         if custom & {metric, whose}:
             continue
-        if key == "success" and quantity not in lower:
-            yield f"the upper limit on {code(metric)} cannot catch a drop; use at_least for that"
-        elif key in {"latency", "error_rate"} and quantity not in upper:
-            yield f"the lower limit on {code(metric)} cannot catch a rise; use at_most for that"
+        if metric in reversed_limits:
+            yield reversed_limits[metric]
         elif (limit := limit_value(at_most.get(metric), "number")) is not None:  # it has no unit
             if (names.is_share(key) and limit > 1) or (key == "error_rate" and limit == 1):
                 yield (
                     f"a limit of {limit:g} on {code(metric)} means {100 * limit:,g} %; "
                     f'write `"{limit:g}%"` for a percentage'
                 )
-            elif key == "latency" and all(_is_shorter(run, limit) for run in runs):
+            elif names.quantile_of(key) is not None and all(
+                _is_shorter(run, limit) for run in runs
+            ):
                 yield on_limit_in_seconds(limit)
-
-
-def _quantity(metric: str) -> tuple[str, str]:
-    """Return a metric's stream and key. All latencies count as one, since p99 also bounds p50."""
-    whose, key = names.split(metric)
-    return whose, key if names.quantile_of(key) is None else "latency"
 
 
 def _is_shorter(run: Outcome, seconds: float) -> bool:

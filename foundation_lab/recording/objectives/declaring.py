@@ -5,7 +5,7 @@ from __future__ import annotations
 import math
 from collections.abc import Iterator, Mapping
 from datetime import timedelta
-from typing import Any, Final, TypeAlias
+from typing import Any, Final, Literal, TypeAlias, get_args
 
 import msgspec
 
@@ -14,6 +14,9 @@ from foundation_lab.recording.objectives import names
 
 Limits: TypeAlias = "Mapping[str, float | str | timedelta]"
 """Limits by metric, with or without a unit, as in ``{"p99": "200ms", "error_rate": "1%"}``."""
+
+Dating: TypeAlias = Literal["start", "end"]
+"""Whether finished work belongs to the period in which it started, or in which it ended."""
 
 OF_JOURNEYS: Final = "journeys."
 
@@ -38,6 +41,7 @@ class Objective(msgspec.Struct, frozen=True, omit_defaults=True):
         until: The end of that period.
         has_units: Whether the limit was written with a unit of time, which a SimPy model lacks.
         is_applied: Whether it was added to a finished recording, so the model does not declare it.
+        dated_by: The dating, if the user chose one. Otherwise work is dated by its end.
     """
 
     client: str
@@ -48,12 +52,21 @@ class Objective(msgspec.Struct, frozen=True, omit_defaults=True):
     until: float | None = None
     has_units: bool = False
     is_applied: bool = False
+    dated_by: Dating | None = None
+
+    def __repr__(self) -> str:
+        """Leave out the default dating, since sweep folders identify their runs by this text."""
+        fields = msgspec.structs.asdict(self)
+        if self.dated_by is None:
+            del fields["dated_by"]
+        return f"Objective({', '.join(f'{name}={value!r}' for name, value in fields.items())})"
 
     @classmethod
     def of_scenario(cls, entry: Mapping[str, Any]) -> Objective:
         """Return an entry of a scenario's `objectives` section."""
-        limits_and_period = map(entry.get, ("at_least", "at_most", "from", "until"))
-        return cls(entry["client"], entry["metric"], *limits_and_period)  # type: ignore[arg-type]
+        at_least, at_most, start, until = map(entry.get, ("at_least", "at_most", "from", "until"))
+        client, metric, dated_by = entry["client"], entry["metric"], entry.get("dated_by")
+        return cls(client, metric, at_least, at_most, start, until, dated_by=dated_by)
 
     @classmethod
     def named(cls, name: str, **fields: Any) -> Objective:
@@ -80,13 +93,18 @@ class Objective(msgspec.Struct, frozen=True, omit_defaults=True):
 
 
 def declare(
-    at_most: Limits | None, at_least: Limits | None, start: float | None, until: float | None
+    at_most: Limits | None,
+    at_least: Limits | None,
+    start: float | None,
+    until: float | None,
+    dated_by: Dating | None = None,
 ) -> tuple[Objective, ...]:
     """Return an objective for each limit.
 
     Raises:
         UnknownName: A metric is not in the vocabulary.
-        ValueError: A limit does not suit its metric, there is none, or the period is empty.
+        ValueError: A limit does not suit its metric, there is none, the period is empty, or the
+            dating is invalid.
     """
     given = list(entries_of(at_most, at_least))
     if not given:
@@ -99,15 +117,26 @@ def declare(
     objectives = []
     for side, name, limit in given:
         names.require_known(name)
+        require_valid_dating(name, dated_by)
         unit = names.unit_of(names.split(name)[1])
         value = limit_value(limit, unit)
         if value is None or value < 0 or (unit == "share" and value > 1):
             raise invalid_limit(name, limit, unit)
         has_units = unit in {"time", "rate"} and names.has_unit(limit)
-        objectives.append(
-            Objective.named(name, **{side: value}, start=start, until=until, has_units=has_units)
-        )
+        period = {"start": start, "until": until, "dated_by": dated_by}
+        objectives.append(Objective.named(name, **{side: value}, **period, has_units=has_units))
     return tuple(objectives)
+
+
+def require_valid_dating(name: str, dated_by: object) -> None:
+    """Raise `ValueError` unless a metric can be dated in this way."""
+    if dated_by not in (None, *get_args(Dating)):
+        raise ValueError(f"dated_by must be 'start' or 'end', got {dated_by!r}.")
+    if dated_by == "end" and names.is_of_resources(names.split(name)[1]):
+        raise ValueError(
+            f"{name} counts requests when they arrive, so it cannot be dated by their end. "
+            "Declare it without dated_by."
+        )
 
 
 def entries_of(at_most: Limits | None, at_least: Limits | None) -> Iterator[tuple[str, str, Any]]:

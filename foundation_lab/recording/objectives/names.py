@@ -53,6 +53,7 @@ _MENTION: Final = re.compile(
 _TITLES: Final = {
     "success": "success rate",
     "error_rate": "error rate",
+    "throughput": "throughput including failures",
     "failed": "failures",
     "stuck": "stuck work",
 }

@@ -9,6 +9,7 @@ from typing import NamedTuple
 
 import polars as pl
 
+from foundation_lab.analytics.metrics.definitions import percentiles_of
 from foundation_lab.analytics.metrics.ledger import Pieces
 from foundation_lab.analytics.replays import episodes
 from foundation_lab.recording.work.kinds import Kind
@@ -129,7 +130,8 @@ class Figures(NamedTuple):
     @classmethod
     def of(cls, rows: pl.DataFrame) -> Figures:
         """Return the figures of some rows of a `Comparison`."""
-        p95 = rows.filter(outcome="ok")["wait"].quantile(0.95, "linear")
+        latencies = rows.filter(outcome="ok")["wait"].to_numpy()
+        p95 = percentiles_of(latencies, [0.95])[0] if len(latencies) else None
         return cls(len(rows), int(rows["failed"].sum()), rows["outcome"].null_count(), p95)
 
 

@@ -9,15 +9,22 @@ from typing import Annotated, Any, Literal
 from pydantic import (
     ConfigDict,
     Field,
+    SerializerFunctionWrapHandler,
     ValidationInfo,
     ValidatorFunctionWrapHandler,
     field_validator,
+    model_serializer,
     model_validator,
 )
 
 from foundation_lab.quantities import from_percentage, per_second
 from foundation_lab.recording.objectives import names
-from foundation_lab.recording.objectives.declaring import OF_JOURNEYS, invalid_limit
+from foundation_lab.recording.objectives.declaring import (
+    OF_JOURNEYS,
+    Dating,
+    invalid_limit,
+    require_valid_dating,
+)
 from foundation_lab.scenario.schema.section import (
     STREAM,
     Limit,
@@ -93,6 +100,10 @@ class ObjectiveSpec(Section):
     """Count only requests that finish at or after this time. Defaults to the start of the run."""
     until: PositiveSeconds | None = None
     """Count only requests that finish before this time. Defaults to the end of the run."""
+    dated_by: Dating | None = None
+    """Set it to `start` to count the requests that started between `from` and `until` instead, as
+    analyses do. By default, a caution appears if that would change the verdict; `end` keeps the
+    default dating without the caution."""
 
     @property
     def needs_events(self) -> bool:
@@ -144,4 +155,13 @@ class ObjectiveSpec(Section):
                 f"'until' ({self.until:g} s) must be later than 'from' ({self.from_:g} s). Both "
                 "are measured from the start of the run."
             )
+        require_valid_dating(self.metric, self.dated_by)
         return self
+
+    @model_serializer(mode="wrap")
+    def _without_default_dating(self, serialize: SerializerFunctionWrapHandler) -> Any:
+        """Omit an unused `dated_by`, since saved runs and sweeps are identified by this dump."""
+        fields = serialize(self)
+        if self.dated_by is None:
+            fields.pop("dated_by", None)
+        return fields

@@ -12,9 +12,9 @@ from typing import TYPE_CHECKING, NamedTuple
 
 import numpy as np
 
+from foundation_lab.analytics.metrics.definitions import OF_OBJECTIVES, Interval, Rules
 from foundation_lab.analytics.metrics.ledger import ROUNDING, Pieces, pieces_of
 from foundation_lab.analytics.usage.statistics import waits_while_holding
-from foundation_lab.instants import reached
 from foundation_lab.recording.objectives import names
 from foundation_lab.summary.indicators.subjects import Unmeasurable, resource_of, stream_of
 from foundation_lab.telemetry.resource_facts import GRANTED, HOLDING, WITHDRAWN
@@ -41,6 +41,19 @@ class Items(NamedTuple):
         return Items(self.start[mask], self.end[mask], self.is_bad[mask])
 
 
+def rules_of(objective: Objective) -> Rules:
+    """Return how an objective counts work. A resource counts its requests when they arrive."""
+    dated_by = "start" if names.is_of_resources(objective.key) else objective.dated_by
+    return OF_OBJECTIVES if dated_by is None else OF_OBJECTIVES._replace(dated_by=dated_by)
+
+
+def period_of(run: Recording, objective: Objective) -> Interval:
+    """Return the part of a run that an objective covers."""
+    if objective.has_period:
+        return Interval(run.horizon, objective.start, objective.until)
+    return Interval(run.horizon, run.facts.warm_up, follows_warm_up=True)
+
+
 def items_of(run: Recording, objective: Objective) -> Items:
     """Return the work behind a success rate, an error rate or a share within a deadline."""
     if names.is_of_resources(objective.key):
@@ -56,23 +69,9 @@ def items_among(pieces: Pieces, group: str | None, run: Recording, objective: Ob
     untimed = 0 if pieces.is_timed is None else int(np.sum(pieces.is_ok & ~pieces.is_timed))
     if untimed and names.deadline_of(objective.key):
         raise Unmeasurable(f"the duration is missing for {untimed:,} of the successes")
-    is_counted = (pieces.is_ok | is_bad) & _in_period(pieces, run, objective)
-    return Items(pieces.start, pieces.end, is_bad).where(is_counted)
-
-
-def _in_period(pieces: Pieces, run: Recording, objective: Objective) -> np.ndarray:
-    """Return which work belongs to an objective's period, by the rule of `requests.Account`."""
-    if not objective.has_period:
-        warm_up = -math.inf if run.facts.warm_up is None else run.facts.warm_up
-        return np.asarray(pieces.is_open | (pieces.end >= warm_up - ROUNDING))
-    return _is_between(np.where(pieces.is_open, pieces.start, pieces.end), run, objective)
-
-
-def _is_between(times: np.ndarray, run: Recording, objective: Objective) -> np.ndarray:
-    start, until = objective.start, objective.until
-    first = -math.inf if start is None else start
-    last = math.inf if until is None or reached(run.horizon[1], now=until) else until
-    return (times >= first - ROUNDING) & (times < last - ROUNDING)
+    period, rules = period_of(run, objective), rules_of(objective)
+    is_inside = period.holds(rules, pieces.start, pieces.end, is_open=pieces.is_open)
+    return Items(pieces.start, pieces.end, is_bad).where((pieces.is_ok | is_bad) & is_inside)
 
 
 def _waits(run: Recording, objective: Objective) -> Items:
@@ -97,7 +96,8 @@ def _arrivals(run: Recording, objective: Objective) -> tuple[np.ndarray, np.ndar
         raise Unmeasurable(f"the individual waits at {resource.name!r} were not recorded")
     is_wait = (spans.resource == place) & (spans.phase < HOLDING) & ~spans.is_put
     has_arrived = (spans.asked >= usage.first - ROUNDING) & (spans.asked <= usage.last + ROUNDING)
-    waits = spans.take(is_wait & has_arrived & _is_between(spans.asked, run, objective))
+    is_inside = period_of(run, objective).holds(rules_of(objective), spans.asked, spans.end)
+    waits = spans.take(is_wait & has_arrived & is_inside)
     whole_run = run if usage.recording is None else usage.recording
     return waits.start, np.minimum(waits.end, whole_run.horizon[1]), waits.phase
 

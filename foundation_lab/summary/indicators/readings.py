@@ -8,14 +8,14 @@ from typing import TYPE_CHECKING, Final
 import numpy as np
 import polars as pl
 
-from foundation_lab.analytics.metrics.definitions import percentiles_of
+from foundation_lab.analytics.metrics.definitions import OF_OBJECTIVES, Rules, percentiles_of
 from foundation_lab.errors import UnknownName
 from foundation_lab.recording.failures.cautions import cautions_on_failures
 from foundation_lab.recording.objectives import names
 from foundation_lab.recording.objectives.declaring import OF_JOURNEYS, Objective
 from foundation_lab.recording.work.kinds import JOURNEYS, MESSAGES, Work, has_clients
 from foundation_lab.summary import requests
-from foundation_lab.summary.indicators.items import items_of, waits_so_far
+from foundation_lab.summary.indicators.items import items_of, rules_of, waits_so_far
 from foundation_lab.summary.indicators.subjects import (
     Unmeasurable,
     is_workload,
@@ -50,7 +50,7 @@ class Meter:
 
     def __init__(self, run: Recording) -> None:
         self._run = run
-        self._accounts: dict[tuple[Work, float | None, float | None], Account] = {}
+        self._accounts: dict[tuple[Work, float | None, float | None, Rules], Account] = {}
 
     def read(self, objective: Objective) -> Reading:
         """Return the value of an objective's metric in its period.
@@ -135,7 +135,7 @@ class Meter:
 
     def _account(self, work: Work, objective: Objective) -> Account:
         start = objective.start if objective.has_period else self._run.facts.warm_up
-        key = work, start, objective.until
+        key = work, start, objective.until, rules_of(objective)
         if key not in self._accounts:
             self._accounts[key] = Account(*key)
         return self._accounts[key]
@@ -165,13 +165,15 @@ def reading_of_aggregates(
 def reading_of_totals(key: str, totals: Client) -> Reading:
     """Return a metric of a stream. It has no value unless it `names.is_in_totals`."""
     quantile = names.quantile_of(key)
-    count = totals.finished + totals.overdue
-    failed = None if totals.success is None else count - totals.ok
+    rates = OF_OBJECTIVES.rates(
+        succeeded=totals.ok, finished=totals.finished, stuck=totals.overdue, seconds=0
+    )
+    has_outcomes = totals.success is not None
     derived = {
-        "count": count,
-        "failed": failed,
+        "count": rates.total,
+        "failed": rates.failed if has_outcomes else None,
         "stuck": totals.overdue,
-        "error_rate": None if failed is None else failed / count,
+        "error_rate": rates.error_rate if has_outcomes else None,
     }
     return Reading(
         derived.get(key, getattr(totals if quantile is None else totals.latency, key, None)),

@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING
 from foundation_lab.errors import DoubtfulUserWarning, warn_without_failing
 from foundation_lab.recording.excerpt import copy_of
 from foundation_lab.recording.objectives import names
-from foundation_lab.recording.objectives.declaring import Limits, declare
+from foundation_lab.recording.objectives.declaring import Dating, Limits, declare
 from foundation_lab.recording.objectives.stored import with_applied
 from foundation_lab.recording.origin import made_by, model_of
 from foundation_lab.summary.indicators.readings import Meter
@@ -30,9 +30,12 @@ def with_objectives(
     at_least: Limits | None,
     start: Moment | None,
     until: Moment | None,
+    *,
+    dated_by: Dating | None,
 ) -> Recording:
     """Implement `Recording.with_objectives`."""
-    objectives = declare(at_most, at_least, _time(run, start, "start"), _time(run, until, "until"))
+    period = _time(run, start, "start"), _time(run, until, "until")
+    objectives = declare(at_most, at_least, *period, dated_by)
     judged = copy_of(run)
     judged.facts = with_applied(run.facts, objectives)
     meter = Meter(judged)

@@ -8,10 +8,11 @@ from typing import TYPE_CHECKING, Final, NamedTuple, Protocol
 from foundation_lab.clock import Clock
 from foundation_lab.formatting import count_text, number_text, share_text
 from foundation_lab.presentation.card import Card
-from foundation_lab.presentation.prose import code, plain
+from foundation_lab.presentation.prose import Note, code, plain
 from foundation_lab.presentation.table import Phrase, Strong, TextTable
 from foundation_lab.recording.objectives import names
 from foundation_lab.recording.objectives.declaring import OF_JOURNEYS
+from foundation_lab.recording.objectives.directions import on_reversed_limits
 from foundation_lab.recording.objectives.stored import objectives_in
 from foundation_lab.summary.indicators.doubts import (
     doubt_on,
@@ -86,8 +87,40 @@ def table_of(
     undecided = (verdict for verdict in verdicts if verdict.undecided)
     reasons = [f"no verdict on {label_of(each, clock)}: {each.undecided}" for each in undecided]
     footer = list(_footer(verdicts, splits))
-    card = Card(_headline(verdicts, clock), table, footer, [*dict.fromkeys(reasons), *cautions])
+    on_terms = [*on_directions(verdicts), *on_dating(verdicts, clock)]
+    cautions = [*dict.fromkeys([*reasons, *on_terms]), *cautions]
+    card = Card(_headline(verdicts, clock), table, footer, cautions)
     return VerdictTable(card, all(verdict.met for verdict in verdicts))
+
+
+def on_directions(
+    verdicts: Sequence[Verdict], at_most: Sequence[str] = (), at_least: Sequence[str] = ()
+) -> list[str]:
+    """Return a caution on each reversed objective, unless further limits make it a range."""
+    upper = [each.name for each in verdicts if each.at_most is not None]
+    lower = [each.name for each in verdicts if each.at_least is not None]
+    found = on_reversed_limits([*upper, *at_most], [*lower, *at_least])
+    return [caution for metric, caution in found.items() if metric in {*upper, *lower}]
+
+
+def on_dating(
+    verdicts: Sequence[Verdict], clock: Clock | None = None, where: str = ""
+) -> Iterator[Note]:
+    """Yield a caution on each verdict that changes if work is dated by its start.
+
+    `where` names the runs of an experiment in which it does, instead of the value of one run.
+    """
+    for verdict in verdicts:
+        if not (other := verdict.by_start):
+            continue
+        has_period = verdict.start is not None or verdict.until is not None
+        period = "in that period" if has_period else "after the warm-up"
+        outcome = "have no verdict" if other.undecided else f"be {other.verdict}"
+        yield Note(
+            f"{label_of(verdict, clock)} counts the work that finished {period}, but would "
+            f"{outcome} for the work that started then ({where or other.observed_text})",
+            'choose with `dated_by="start"` or `dated_by="end"`',
+        )
 
 
 def _headline(verdicts: Sequence[Verdict], clock: Clock) -> str:
@@ -148,7 +181,8 @@ def period_of(verdict: Verdict, clock: Clock) -> str:
     """Return the words that follow the limits of an objective, with a leading space."""
     edges = ("from", verdict.start), ("until", verdict.until)
     text = number_text if verdict.in_model_time is True else clock.text
-    return "".join(f" {word} {text(time)}" for word, time in edges if time is not None)
+    period = "".join(f" {word} {text(time)}" for word, time in edges if time is not None)
+    return period + (" (dated by start)" if verdict.dated_by == "start" else "")
 
 
 def _charges(split: Split, budget: Budget, clock: Clock) -> Iterator[str]:
@@ -175,6 +209,8 @@ def _used(bad: float, budget: Budget) -> str:
 def _footer(verdicts: Sequence[Verdict], splits: Mapping[Verdict, Split | None]) -> Iterator[str]:
     if any(names.quantile_of(names.split(each.name)[1]) is not None for each in verdicts):
         yield "latency excludes failures"
+    if any(names.split(each.name)[1] == "throughput" for each in verdicts):
+        yield "use `goodput` to limit only the successes per second"
     baselines = dict.fromkeys(
         "a rerun without faults" if split.is_from_rerun else "the rest of the run"
         for split in splits.values()
