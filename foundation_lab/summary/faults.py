@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from typing import NamedTuple
+from typing import TYPE_CHECKING, NamedTuple
 
 import polars as pl
 
@@ -23,12 +23,19 @@ from foundation_lab.recording.recording import Recording
 from foundation_lab.summary.spans import fault_spans
 from foundation_lab.telemetry.events import agent, fault
 
+if TYPE_CHECKING:
+    from collections.abc import Mapping
+
+    from foundation_lab.recording.objectives.declaring import Objective
+    from foundation_lab.summary.indicators.items import Items
+
 
 class Counterfactual(NamedTuple):
     """What is kept of a repeat: its work, its reactions, and the plans that it left out.
 
     `edits` names what had changed in the model between the run and this repeat. `derived` has its
-    end-to-end streams, unless only one kind of work was asked for.
+    end-to-end streams, unless only one kind of work was asked for. `budgeted` has the good and
+    bad work of each objective for which the run used some of its error budget.
     """
 
     ledger: Ledger
@@ -36,6 +43,7 @@ class Counterfactual(NamedTuple):
     left_out: tuple[str, ...]
     edits: tuple[str, ...] = ()
     derived: DerivedWork | None = None
+    budgeted: Mapping[Objective, Items] = {}
 
 
 class _FindingPlaces(NamedTuple):

@@ -35,7 +35,7 @@ def untruths_of_cell(cell: str, scene: Scene) -> list[str]:
             [html.unescape(text) for text in re.findall(r"<t[hd] [^>]*>(.*?)</t[hd]>", row)]
             for row in re.findall("<tr>(.*?)</tr>", table)
         )
-        if headings[0] != "fault":
+        if headings[0] not in {"fault", "during fault"}:
             tables.append((headings, rows))
     scene.error_rows = [
         (row[0], row[2]) for head, rows in tables if "error" in head for row in rows
@@ -68,7 +68,8 @@ def _check_budget(row, least, most):
     used = float(str(row.pop("error budget used")).replace(",", "").removesuffix(" %"))
     lowest, highest = (100 * (1 - success) / (1 - LIMIT) for success in (most, least))
     require(lowest - 0.51 <= used <= highest + 0.51, "wrong error budget")
-    if parts := re.findall(r": ([\d.]+) %", row.get("by fault", "").replace(",", "")):
+    shares = row.get("by fault", row.get("during fault", ""))
+    if parts := re.findall(r": ([\d.]+) %", shares.replace(",", "")):
         require(abs(sum(map(float, parts)) - used) <= len(parts), "the shares do not add up")
 
 

@@ -27,7 +27,7 @@ from foundation_lab.analytics.replays.episodes import (
     lateness,
     recovery_from_lost_traffic,
 )
-from foundation_lab.analytics.replays.periods import grossly_worse, observed_spans
+from foundation_lab.analytics.replays.periods import FEWEST, grossly_worse, observed_spans
 from foundation_lab.analytics.replays.recovery import Period, Recovery
 from foundation_lab.recording.sessions.labels import noun_for
 from foundation_lab.recording.work.kinds import SESSIONS, Kind
@@ -80,6 +80,17 @@ class FaultRow:
             self.worsening(metric) > math.log(MUCH_SLOWER) for metric in KEY_PERCENTILES
         )
         return self.effect.is_trouble or (self.is_harmed and is_slower)
+
+    @property
+    def may_be_chance(self) -> bool:
+        """Whether its only harm is a stray failure or two, which no rerun has tied to the faults.
+
+        One failed vote in eight reads as an error rate of 12.5 %, although a lossy network fails
+        one now and then at any time.
+        """
+        failed = self.metrics.failed
+        are_stray = failed < min(FEWEST, self.metrics.total / 2) and not self.metrics.stuck
+        return self.compared_with == "before" and self.degraded == ["error_rate"] and are_stray
 
     @property
     def outcome(self) -> Outcome:

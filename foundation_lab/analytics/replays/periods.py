@@ -35,7 +35,7 @@ from foundation_lab.analytics.replays.recovery import Period, Recovery
 
 _LOSSES: tuple[Measure, ...] = ("errors", "unfinished")
 
-_FEWEST: Final = 3
+FEWEST: Final = 3
 """Fewer failures or successes may be luck."""
 
 _SIGNIFICANCE: Final = 0.01
@@ -92,7 +92,7 @@ def overlaps_any(
 
 def grossly_worse(whole: Pair, usual: Pieces, later: Pieces) -> tuple[Measure, ...]:
     """Return the measures by which some work is worse than usual, ignoring stray failures."""
-    are_stray = later.is_failed.sum() < max(_FEWEST, NO_BAD_LUCK * len(later))
+    are_stray = later.is_failed.sum() < max(FEWEST, NO_BAD_LUCK * len(later))
     found = _worse_measures(whole, usual, later)
     return tuple(measure for measure in found if not (measure == "errors" and are_stray))
 
@@ -139,7 +139,7 @@ def _recovery(effect: Effect, period: Period, first_fault: float) -> Recovery:
     later = later if period.until == end else later.between(period.last_change, period.until)
     lingering = _aftermath(effect, later, first_fault, period.until)
     rest = later[lingering:]
-    if rest.is_ok.sum() < max(_FEWEST, TOLERANCE * lingering) or grossly_worse(whole, usual, rest):
+    if rest.is_ok.sum() < max(FEWEST, TOLERANCE * lingering) or grossly_worse(whole, usual, rest):
         return Recovery(None)
     time = float(rest.start[0]) if lingering or "rate" in effect.harmed else period.last_change
     # Users who still wait, or who come back one by one, send less work.
@@ -174,7 +174,7 @@ def _change_point(effect: Effect, later: Pieces) -> int:
     # The harm is over where the count of bad work is furthest above a nearly usual rate (CUSUM).
     level = before.mean() + TOLERANCE * (peak - before.mean())
     excess = np.append(0, np.cumsum(after - level))
-    has_calmed = np.logical_or.accumulate(np.maximum.accumulate(excess) - excess > _FEWEST)
+    has_calmed = np.logical_or.accumulate(np.maximum.accumulate(excess) - excess > FEWEST)
     # A later peak must be higher by more than one item, which could be slow by chance.
     is_peak = ~np.append(after, False) & ~has_calmed
     return int(np.argmax(is_peak & (excess >= excess[is_peak].max() - 1)))

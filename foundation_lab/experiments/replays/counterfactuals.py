@@ -14,6 +14,7 @@ from foundation_lab.recording.origin import Repeatable, obstacle_to_redeclaring
 from foundation_lab.recording.recording import Recording
 from foundation_lab.simulation.engine import Simulation
 from foundation_lab.summary.faults import Counterfactual
+from foundation_lab.summary.slos.error_budget import budgeted_work
 from foundation_lab.summary.spans import fault_spans
 
 _COUNTERFACTUALS: Final[
@@ -78,7 +79,10 @@ def counterfactual_without(
     if repeat.horizon[1] > run.horizon[1]:  # the run was cut short
         ledger = ledger.cut_to(run.horizon)
         derived = derived and derived._replace(ledger=derived.ledger.cut_to(run.horizon))
-    counterfactual = Counterfactual(ledger, reactions_of(repeat), left_out, edits, derived)
+    budgeted = budgeted_work(run, repeat)
+    counterfactual = Counterfactual(
+        ledger, reactions_of(repeat), left_out, edits, derived, budgeted
+    )
     if not edits:
         known[plan, work] = counterfactual
         if len(left_out) == len(plans):

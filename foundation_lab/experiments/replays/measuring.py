@@ -28,6 +28,7 @@ from foundation_lab.reporting.impact.result import Impact
 from foundation_lab.scenario.inline import is_inline
 from foundation_lab.scenario.shipped import is_scenario_file
 from foundation_lab.summary.faults import Counterfactual, FaultEffects, Finding
+from foundation_lab.summary.slos.error_budget import splits_of
 
 
 @explains_keywords
@@ -120,7 +121,8 @@ def impact(
             "Draw random numbers from sim.stream(name), and create all state inside the function.",
             doubtful(UserWarning),
         )
-    return Impact(run, effects, episodes, caution)
+    splits = splits_of(run, episodes, without_any, counterfactuals)
+    return Impact(run, effects, episodes, caution, _splits=splits)
 
 
 def _recording_of(given: Any) -> Recording:

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from dataclasses import dataclass, replace
+from dataclasses import dataclass, field, replace
 from functools import cached_property
 from typing import Any, Final
 
@@ -25,6 +25,10 @@ from foundation_lab.reporting.impact.table import (
     reaction_lines,
 )
 from foundation_lab.summary.faults import Finding
+from foundation_lab.summary.objectives import Verdict
+from foundation_lab.summary.slos.budget_table import table_of_splits
+from foundation_lab.summary.slos.error_budget import Split
+from foundation_lab.summary.tables.frames import frame_of_table
 
 _COLUMNS: Final = {
     "fault": pl.String,
@@ -47,7 +51,8 @@ class Impact(Tabular):
     """The result of `lab.impact`, with the measured effect of each fault.
 
     It displays as a headline and a table of faults, and `plot` draws it. Use `table` for the
-    metrics of each affected stream, and `frame` for one row per fault.
+    metrics of each affected stream, `frame` for one row per fault, and `error_budget` for each
+    fault's share of the objectives' error budgets.
 
     Attributes:
         recording: The run that was measured.
@@ -62,6 +67,7 @@ class Impact(Tabular):
     effects: tuple[Effect, ...]
     episodes: tuple[Finding, ...] = ()
     caution: str = ""
+    _splits: dict[Verdict, Split | None] | None = field(default=None, kw_only=True)
 
     @property
     def headline(self) -> str:
@@ -111,6 +117,24 @@ class Impact(Tabular):
         """
         rows = [_row(each) for each in self.effects]
         return pl.DataFrame(rows, schema=_COLUMNS, orient="row")
+
+    @property
+    def error_budget(self) -> pl.DataFrame:
+        """The error budget that each fault used, with the columns of ``run.frame("error_budget")``.
+
+        That frame shows what happened during a fault. Here, a fault is charged only with the bad
+        work that disappears in a rerun without it.
+
+        - `objective`: an objective on `success`, `error_rate` or a ``within`` metric.
+        - `cause`, `start`: ``total``, then each fault with its first start, then ``unattributed``
+          for background failures and noise. The parts add up to the total. Bad work that each of
+          several overlapping faults would have caused alone has a row that names them together.
+        - `allowed_share`, `bad_share`: the fraction of the work that may be bad, and that was.
+        - `budget_used`: their ratio, which is above 1 if the objective was missed.
+        """
+        table = table_of_splits(self.recording, self._splits or {})
+        table = table._replace(note=" ".join(filter(None, [self.caution, table.note])))
+        return frame_of_table(self.recording, "error_budget", table)
 
     @property
     def sentences(self) -> list[str]:

@@ -103,7 +103,8 @@ def text_table(rows: Sequence[FaultRow], write: Formatter) -> TextTable:
         changes = [_change(row, metric, write) for metric in metrics]
         cells.append([name, row.stream, *changes, wording.recovery(row, write)])
         previous = group
-    return TextTable(["fault", "stream", *numeric], cells, numeric, is_grouped=True)
+    heading = "during fault" if any(row.compared_with == "before" for row in rows) else "fault"
+    return TextTable([heading, "stream", *numeric], cells, numeric, is_grouped=True)
 
 
 def fault_frame(rows: Sequence[FaultRow]) -> pl.DataFrame:
@@ -163,7 +164,7 @@ def _without_repetitions(rows: Sequence[FaultRow]) -> list[FaultRow]:
 
 def _change(row: FaultRow, metric: str, write: Formatter) -> str:
     text = write.change(getattr(row.baseline, metric), getattr(row.metrics, metric), UNITS[metric])
-    return Strong(text) if metric in row.degraded else text
+    return Strong(text) if metric in row.degraded and not row.may_be_chance else text
 
 
 def _values(row: FaultRow) -> list[Any]:

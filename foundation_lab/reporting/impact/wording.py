@@ -33,7 +33,8 @@ if TYPE_CHECKING:
 _SCOPES: Final = {
     "no faults": "without → with the faults, for work started between a fault and recovery",
     "other faults": "rows “on top of the others” compare with a rerun that lacks only that fault",
-    "before": "before → with the faults (no rerun), for work started between a fault and recovery",
+    "before": "before → during each fault, whatever the cause (no rerun), "
+    "for work started between the fault and recovery",
 }
 
 _ACT_ON_CALLS: Final = {
@@ -95,6 +96,8 @@ def recovery(row: FaultRow, write: Formatter) -> str:
     """Return the cell that shows how the degradation ended."""
     if row.outcome == "no harm" and row.compared_with == "before":
         return "no clear harm"
+    if row.may_be_chance:
+        return "may be chance"
     if row.recovered_at is None:
         return Strong(row.outcome) if row.outcome == "not recovered" else row.outcome
     return write.time(row.recovered_at) + (", partly" if row.outcome == "left stuck work" else "")

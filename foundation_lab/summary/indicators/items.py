@@ -13,7 +13,7 @@ from typing import TYPE_CHECKING, NamedTuple
 import numpy as np
 
 from foundation_lab.analytics.metrics.definitions import OF_OBJECTIVES, Interval, Rules
-from foundation_lab.analytics.metrics.ledger import ROUNDING, Pieces, pieces_of
+from foundation_lab.analytics.metrics.ledger import ROUNDING, pieces_of
 from foundation_lab.analytics.usage.statistics import waits_while_holding
 from foundation_lab.recording.objectives import names
 from foundation_lab.summary.indicators.subjects import Unmeasurable, resource_of, stream_of
@@ -47,38 +47,39 @@ def rules_of(objective: Objective) -> Rules:
     return OF_OBJECTIVES if dated_by is None else OF_OBJECTIVES._replace(dated_by=dated_by)
 
 
-def period_of(run: Recording, objective: Objective) -> Interval:
+def interval_of(run: Recording, objective: Objective) -> Interval:
     """Return the part of a run that an objective covers."""
     if objective.has_period:
         return Interval(run.horizon, objective.start, objective.until)
     return Interval(run.horizon, run.facts.warm_up, follows_warm_up=True)
 
 
-def items_of(run: Recording, objective: Objective) -> Items:
-    """Return the work behind a success rate, an error rate or a share within a deadline."""
+def items_of(run: Recording, objective: Objective, until: float = math.inf) -> Items:
+    """Return the work behind a success rate, an error rate or a share within a deadline.
+
+    With `until`, the work is judged as it stood at that earlier end of the run.
+    """
     if names.is_of_resources(objective.key):
-        return _waits(run, objective)
+        return _waits(run, objective, until)
     work, group = stream_of(run, objective)
-    return items_among(pieces_of(work), group, run, objective)
-
-
-def items_among(pieces: Pieces, group: str | None, run: Recording, objective: Objective) -> Items:
-    """Return the same for the work of one kind, which may be that of a rerun without faults."""
+    pieces = pieces_of(work)
+    pieces = pieces.between(run.horizon[0], until) if until < run.horizon[1] else pieces
     pieces = pieces if group is None else pieces.of_group(group)
     is_bad = pieces.is_failed | pieces.is_overdue | (pieces.wait > _deadline(objective))
     untimed = 0 if pieces.is_timed is None else int(np.sum(pieces.is_ok & ~pieces.is_timed))
     if untimed and names.deadline_of(objective.key):
         raise Unmeasurable(f"the duration is missing for {untimed:,} of the successes")
-    period, rules = period_of(run, objective), rules_of(objective)
+    period, rules = interval_of(run, objective), rules_of(objective)
     is_inside = period.holds(rules, pieces.start, pieces.end, is_open=pieces.is_open)
     return Items(pieces.start, pieces.end, is_bad).where((pieces.is_ok | is_bad) & is_inside)
 
 
-def _waits(run: Recording, objective: Objective) -> Items:
+def _waits(run: Recording, objective: Objective, until: float) -> Items:
     """Return the requests that arrived at a resource. One that gave up or was rejected is bad."""
     start, end, phase = _arrivals(run, objective)
-    is_bad = (phase == WITHDRAWN) | (end - start > _deadline(objective))
-    return Items(start, end, is_bad).where(is_bad | (phase == GRANTED))
+    is_over, end = end <= until, np.minimum(end, until)
+    is_bad = (is_over & (phase == WITHDRAWN)) | (end - start > _deadline(objective))
+    return Items(start, end, is_bad).where(is_bad | (is_over & (phase == GRANTED)))
 
 
 def waits_so_far(run: Recording, objective: Objective) -> np.ndarray:
@@ -96,7 +97,7 @@ def _arrivals(run: Recording, objective: Objective) -> tuple[np.ndarray, np.ndar
         raise Unmeasurable(f"the individual waits at {resource.name!r} were not recorded")
     is_wait = (spans.resource == place) & (spans.phase < HOLDING) & ~spans.is_put
     has_arrived = (spans.asked >= usage.first - ROUNDING) & (spans.asked <= usage.last + ROUNDING)
-    is_inside = period_of(run, objective).holds(rules_of(objective), spans.asked, spans.end)
+    is_inside = interval_of(run, objective).holds(rules_of(objective), spans.asked, spans.end)
     waits = spans.take(is_wait & has_arrived & is_inside)
     whole_run = run if usage.recording is None else usage.recording
     return waits.start, np.minimum(waits.end, whole_run.horizon[1]), waits.phase

@@ -1,17 +1,22 @@
-"""The error budgets of a run as numbers, for ``run.frame("error_budget")`` and workbooks."""
+"""The error budgets of a run as numbers, for frames and workbooks."""
 
 from __future__ import annotations
 
 from typing import TYPE_CHECKING, Final
 
-from foundation_lab.presentation.prose import plain
+from foundation_lab.presentation.prose import plain, sentences
 from foundation_lab.summary.description import Column, Table
 from foundation_lab.summary.faults import FaultEffects
 from foundation_lab.summary.slos.error_budget import UNATTRIBUTED, budget_of, splits_of
+from foundation_lab.summary.slos.table import notes_on_splits
 from foundation_lab.summary.summary import lazy_summary
 
 if TYPE_CHECKING:
+    from collections.abc import Mapping
+
     from foundation_lab.recording.recording import Recording
+    from foundation_lab.summary.objectives import Verdict
+    from foundation_lab.summary.slos.error_budget import Split
     from foundation_lab.summary.slos.table import MeasuredFaults
 
 _COLUMNS: Final = (
@@ -26,12 +31,18 @@ _COLUMNS: Final = (
 
 def budget_table(run: Recording, faults: MeasuredFaults | None = None) -> Table:
     """Return the total of each error budget, and its parts. This never reruns the model."""
-    summary, splits, rows = lazy_summary(run), {}, []
+    summary, splits = lazy_summary(run), {}
     if faults is not None:
         splits = splits_of(run, faults.findings, faults.counterfactual)
     elif summary.objectives and summary.faults and (effects := FaultEffects(run)).ledger.kinds:
         splits = splits_of(run, effects.without_counterfactual(), None)
-    for verdict in summary.objectives:
+    return table_of_splits(run, splits)
+
+
+def table_of_splits(run: Recording, splits: Mapping[Verdict, Split | None]) -> Table:
+    """Return a row for the total of each error budget, followed by the rows of its split."""
+    rows = []
+    for verdict in lazy_summary(run).objectives:
         if (budget := budget_of(verdict)) is None:
             continue
         causes: list[tuple[str, float | None, float]] = [("total", None, budget.bad)]
@@ -41,4 +52,7 @@ def budget_table(run: Recording, faults: MeasuredFaults | None = None) -> Table:
         for cause, start, bad in causes:
             used = bad / budget.allowed if budget.allowed > 0 else None
             rows.append((verdict.objective, cause, start, budget.allowed, bad, used))
-    return Table("error budget", "Error budget", _COLUMNS, tuple(rows))
+    title = "Error budget"
+    if known := [split for split in splits.values() if split]:
+        title += " used by each fault" if known[0].is_from_rerun else " used during each fault"
+    return Table("error budget", title, _COLUMNS, tuple(rows), sentences(notes_on_splits(splits)))

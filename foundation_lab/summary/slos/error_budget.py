@@ -4,26 +4,32 @@ An objective of 99 % on 10,000 requests has a budget of 100 bad ones. If 250 wer
 250 % of it. Suppose that 210 of those were in flight between the start of an outage and the
 recovery, when 10 would have been bad anyway. The outage then used 200 %, and 50 % is
 unattributed.
+
+Only a rerun without the outage can show what would have been bad anyway. Without one, the rest of
+the run stands in for it, and a share tells what happened *during* a fault, whatever the cause.
 """
 
 from __future__ import annotations
 
 from collections import defaultdict
+from contextlib import suppress
 from dataclasses import dataclass
-from typing import TYPE_CHECKING, Final, NamedTuple
+from typing import TYPE_CHECKING, Final, NamedTuple, TypeAlias
 
 import numpy as np
 
 from foundation_lab.analytics.metrics.ledger import ROUNDING
+from foundation_lab.errors import UnknownName
+from foundation_lab.formatting import share_text
 from foundation_lab.recording.objectives import names
 from foundation_lab.recording.objectives.stored import objectives_in
 from foundation_lab.summary.fault_names import name_faults
-from foundation_lab.summary.indicators.items import Items, items_among, items_of
-from foundation_lab.summary.indicators.subjects import stream_of
+from foundation_lab.summary.indicators.items import Items, items_of
+from foundation_lab.summary.indicators.subjects import Unmeasurable
 from foundation_lab.summary.summary import lazy_summary
 
 if TYPE_CHECKING:
-    from collections.abc import Sequence
+    from collections.abc import Iterable, Iterator, Mapping, Sequence
 
     from foundation_lab.analytics.replays.episodes import Episode, Occurrence
     from foundation_lab.recording.objectives.declaring import Objective
@@ -38,6 +44,11 @@ DIGITS: Final = 9
 
 _LEVEL: Final = 0.01
 """The significance level for charging a fault. A table tests several faults and objectives."""
+
+_NO_WORK: Final = Items(np.empty(0), np.empty(0), np.empty(0, bool))
+
+_Plans: TypeAlias = tuple[str, ...]
+"""The ids of one fault on each of its targets."""
 
 
 class Charge(NamedTuple):
@@ -82,58 +93,160 @@ def budget_of(verdict: Verdict) -> Budget | None:
     return None
 
 
+def used_text(bad: float, budget: Budget) -> str:
+    """Return a share of the work as a percentage of the budget, if the objective leaves one."""
+    if budget.allowed <= 0:
+        return f"{share_text(bad)} of the work"
+    used = round(bad / budget.allowed, DIGITS)
+    return share_text(used) if used <= 1 else f"{100 * used:,.0f} %"
+
+
+def budgeted_work(run: Recording, rerun: Recording) -> dict[Objective, Items]:
+    """Return what a rerun must keep of its work, so that the budgets of a run can be split."""
+    kept = {}
+    for objective, _, _ in _used_budgets(run):
+        with suppress(UnknownName, Unmeasurable):  # a stream may exist only with the faults
+            kept[objective] = items_of(rerun, objective, until=run.horizon[1])
+    return kept
+
+
 def splits_of(
-    run: Recording, findings: Sequence[Finding], counterfactual: Counterfactual | None
-) -> dict[Verdict, Split | None]:
-    """Return the split of each error budget, if the run has faults."""
-    episodes = [finding.episode for finding in findings]
-    pairs = zip(objectives_in(run.facts), lazy_summary(run).objectives, strict=True)
-    return {
-        verdict: split_by_fault(run, objective, budget, episodes, counterfactual)
-        for objective, verdict in pairs
-        if episodes and (budget := budget_of(verdict)) and budget.bad
-    }
-
-
-def split_by_fault(
     run: Recording,
-    objective: Objective,
+    findings: Sequence[Finding],
+    counterfactual: Counterfactual | None,
+    without_each: Sequence[Counterfactual] = (),
+) -> dict[Verdict, Split | None]:
+    """Return the split of each error budget, if the run has faults.
+
+    `counterfactual` is the rerun without any fault. Reruns `without_each` one fault also tell
+    apart the faults that overlap.
+    """
+    episodes = [finding.episode for finding in findings]
+    splits: dict[Verdict, Split | None] = {}
+    for objective, verdict, budget in _used_budgets(run) if episodes else ():
+        rerun = None if counterfactual is None else counterfactual.budgeted.get(objective, _NO_WORK)
+        others = {each.left_out: each.budgeted.get(objective, _NO_WORK) for each in without_each}
+        splits[verdict] = _split(items_of(run, objective), budget, episodes, rerun, others)
+    return splits
+
+
+def _used_budgets(run: Recording) -> Iterator[tuple[Objective, Verdict, Budget]]:
+    for objective, verdict in zip(
+        objectives_in(run.facts), lazy_summary(run).objectives, strict=True
+    ):
+        if (budget := budget_of(verdict)) and budget.bad:
+            yield objective, verdict, budget
+
+
+def _split(
+    items: Items,
     budget: Budget,
     episodes: Sequence[Episode],
-    counterfactual: Counterfactual | None,
+    rerun: Items | None,
+    without_each: Mapping[_Plans, Items],
 ) -> Split | None:
     """Return what each fault used, or ``None`` if no work shows how the run does without them."""
-    items = items_of(run, objective)
-    rerun = counterfactual and _items_of_rerun(counterfactual, run, objective)
     outside = _divide(items, [_Window(list(each.faults), each.end) for each in episodes])[-1]
     usual = outside if rerun is None else rerun
     if not len(usual.is_bad):
         return None
-    harmless = [fault for episode in episodes for fault in _background(episode, items, usual)]
+    needed = [plans for plans, own in without_each.items() if _is_spared(items, own, usual)]
+    background = (fault for episode in episodes for fault in _background(episode, items, usual))
+    harmless = [fault for fault in background if not any(fault.plan in plans for plans in needed)]
     tolerated_rate = _bad_rate(usual) + budget.allowed
     windows = [each for one in episodes for each in _windows(one, harmless, items, tolerated_rate)]
     windows = [_trimmed(window, items, usual) for window in windows]
     *affected, calm = _divide(items, windows)
     baselines = [calm] * len(windows) if rerun is None else _divide(rerun, windows)[:-1]
+    of_reruns = {plans: _divide(own, windows) for plans, own in without_each.items()}
 
     places: dict[frozenset[str], list[int]] = defaultdict(list)  # a recurring fault is one row
     for place, window in enumerate(windows):
         places[frozenset(fault.plan for fault in window.faults)].append(place)
     charges = [Charge((fault,), 0) for fault in harmless]
     for own in places.values():
-        is_bad = np.concatenate([affected[place].is_bad for place in own])
+        work = _joined(affected[place] for place in own)
         expected = sum(_bad_rate(baselines[place]) * len(affected[place].is_bad) for place in own)
-        is_clear = _is_clearly_worse(is_bad, calm if rerun is None else rerun)
+        is_clear = _is_clearly_worse(work.is_bad, calm if rerun is None else rerun)
         if rerun is not None:  # trouble at other times of a rerun must not hide a fault
             is_clear |= any(_is_clearly_worse(affected[at].is_bad, baselines[at]) for at in own)
             is_clear |= not rerun.is_bad.any()
-        excess = max(round(int(is_bad.sum()) - expected, DIGITS), 0) if is_clear else 0
+        excess = max(round(int(work.is_bad.sum()) - expected, DIGITS), 0) if is_clear else 0
         faults = tuple(fault for place in own for fault in windows[place].faults)
-        charges.append(Charge(faults, excess / max(len(items.is_bad), 1)))
+        charge = Charge(faults, excess / max(len(items.is_bad), 1))
+        without = {
+            plans: _joined(parts[place] for place in own)
+            for plans, parts in of_reruns.items()
+            if any(fault.plan in plans for fault in faults)
+        }
+        if len(without) > 1:
+            baseline = _joined(baselines[place] for place in own)
+            charges += _told_apart(charge, work, without, baseline, len(items.is_bad))
+        else:
+            charges.append(charge)
+    charges = _one_per_fault(charges) if without_each else charges
     return Split(sorted(charges, key=lambda charge: -charge.share), rerun is not None)
 
 
-def _is_clearly_worse(is_bad: np.ndarray, usual: Items) -> bool:
+def _told_apart(
+    joint: Charge, work: Items, without: Mapping[_Plans, Items], baseline: Items, total: int
+) -> Iterator[Charge]:
+    """Divide the charge of overlapping faults, given their work in the reruns that lack each one.
+
+    A fault gets the bad work that disappears with it, so a bystander gets none. These parts need
+    not add up. If outages of 30 s overlap for 10 s, each gets 20 s, and a further row has the 10 s
+    that either would have spoilt. If two replicas do harm only when both are down, each would get
+    all of it, so both are scaled down to half.
+    """
+
+    def faults_of(*chosen: _Plans) -> tuple[Occurrence, ...]:
+        return tuple(fault for fault in joint.faults if any(fault.plan in one for one in chosen))
+
+    shares = {
+        plans: (_bad_rate(work) - _bad_rate(own)) * len(work.is_bad) / total
+        for plans, own in without.items()
+        if _is_spared(work, own, baseline)
+    }
+    is_one_enough = len(shares) == 1 and not _is_spared(
+        without[next(iter(shares))], baseline, baseline
+    )
+    explained = sum(shares.values())
+    scale = joint.share / explained if is_one_enough or explained > joint.share else 1
+    for plans in without:
+        yield Charge(faults_of(plans), scale * shares.get(plans, 0))
+    if (rest := round(joint.share - scale * explained, DIGITS)) > 0:
+        yield Charge(faults_of(*(shares if len(shares) > 1 else without)), rest)
+
+
+def _one_per_fault(charges: Iterable[Charge]) -> list[Charge]:
+    """Add up the charges of a recurring fault that overlapped others only some of the time."""
+    merged: dict[frozenset[str], Charge] = {}
+    for faults, share in sorted(charges, key=lambda charge: charge.faults[0].start):
+        plans = frozenset(fault.plan for fault in faults)
+        earlier = merged.get(plans, Charge((), 0))
+        merged[plans] = Charge(earlier.faults + faults, earlier.share + share)
+    return list(merged.values())
+
+
+def _is_spared(work: Items, rerun: Items, without_faults: Items) -> bool:
+    """Return whether clearly less of some work is bad in a rerun.
+
+    That rerun may still have an outage, whose unbroken failures are no sign of noise. So the size
+    of a usual burst comes from the work `without_faults`.
+    """
+    if len(rerun.is_bad) and not rerun.is_bad.any():
+        return bool(work.is_bad.any())
+    return _is_clearly_worse(work.is_bad, rerun, _burst_size(without_faults))
+
+
+def _burst_size(items: Items) -> float:
+    """Return the length of the unbroken sequence of bad items to which a typical one belongs."""
+    in_order = items.is_bad[items.start.argsort(kind="stable")]
+    bursts = np.bincount(np.cumsum(~in_order)[in_order])
+    return float(np.average(bursts, weights=bursts)) if bursts.any() else 1
+
+
+def _is_clearly_worse(is_bad: np.ndarray, usual: Items, burst_size: float | None = None) -> bool:
     """Test whether some work has more than its share of the bad items, by Fisher's exact test.
 
     If a fault covers a quarter of the work, then by chance it has each bad item with probability
@@ -144,10 +257,8 @@ def _is_clearly_worse(is_bad: np.ndarray, usual: Items) -> bool:
 
     if not (is_bad.any() and len(usual.is_bad)):
         return False
-    in_order = usual.is_bad[usual.start.argsort(kind="stable")]
-    bursts = np.bincount(np.cumsum(~in_order)[in_order])
-    size = np.average(bursts, weights=bursts) if bursts.any() else 1
-    counts = np.array([[np.sum(part), np.sum(~part)] for part in (is_bad, in_order)])
+    size = _burst_size(usual) if burst_size is None else burst_size
+    counts = np.array([[np.sum(part), np.sum(~part)] for part in (is_bad, usual.is_bad)])
     (bad, good), (usual_bad, usual_good) = np.rint(counts / size)
     all_bad, all_good, inside = bad + usual_bad, good + usual_good, bad + good
 
@@ -235,10 +346,5 @@ def _bad_rate(items: Items) -> float:
     return float(np.mean(items.is_bad)) if len(items.is_bad) else 0.0
 
 
-def _items_of_rerun(rerun: Counterfactual, run: Recording, objective: Objective) -> Items | None:
-    if names.is_of_resources(objective.key):  # a counterfactual does not keep the waits
-        return None
-    work, group = stream_of(run, objective)
-    kept = (rerun.derived.ledger.pieces if rerun.derived else {}) | rerun.ledger.pieces
-    pieces = kept.get(work.kind.name)
-    return None if pieces is None else items_among(pieces, group, run, objective)
+def _joined(parts: Iterable[Items]) -> Items:
+    return Items(*map(np.concatenate, zip(*parts, strict=True)))

@@ -6,7 +6,7 @@ from collections import Counter
 from typing import TYPE_CHECKING, Final, NamedTuple, Protocol
 
 from foundation_lab.clock import Clock
-from foundation_lab.formatting import count_text, number_text, share_text
+from foundation_lab.formatting import count_text, number_text
 from foundation_lab.presentation.card import Card
 from foundation_lab.presentation.prose import Note, code, plain
 from foundation_lab.presentation.table import Phrase, Strong, TextTable
@@ -20,12 +20,12 @@ from foundation_lab.summary.indicators.doubts import (
     on_unnamed_work,
 )
 from foundation_lab.summary.slos.error_budget import (
-    DIGITS,
     UNATTRIBUTED,
     Budget,
     Split,
     budget_of,
     splits_of,
+    used_text,
 )
 from foundation_lab.summary.summary import lazy_summary
 
@@ -36,7 +36,7 @@ if TYPE_CHECKING:
     from foundation_lab.summary.faults import Counterfactual, Finding
     from foundation_lab.summary.objectives import Verdict
 
-_HEADINGS: Final = ("objective", "observed", "verdict", "error budget used", "by fault")
+_HEADINGS: Final = ("objective", "observed", "verdict", "error budget used")
 
 _MOST_CHARGES: Final = 4
 """The faults that one cell lists; a chaos test may have dozens."""
@@ -83,7 +83,9 @@ def table_of(
     clock = clock or Clock()
     rows = [_row(verdict, clock, splits) for verdict in verdicts]
     width = sum(map(any, zip(*rows, strict=True)))
-    table = TextTable(_HEADINGS[:width], [row[:width] for row in rows], _HEADINGS[1::2])
+    has_causes = any(split and split.is_from_rerun for split in splits.values())
+    headings = (*_HEADINGS, "by fault" if has_causes else "during fault")
+    table = TextTable(headings[:width], [row[:width] for row in rows], _HEADINGS[1::2])
     undecided = (verdict for verdict in verdicts if verdict.undecided)
     reasons = [f"no verdict on {label_of(each, clock)}: {each.undecided}" for each in undecided]
     footer = list(_footer(verdicts, splits))
@@ -149,7 +151,11 @@ def _row(verdict: Verdict, clock: Clock, splits: Mapping[Verdict, Split | None])
         Phrase(plain(label_of(verdict, clock))),
         number_text(None) if verdict.undecided else verdict.observed_text,
         verdict.verdict if verdict.met else Strong(verdict.verdict),
-        "" if budget is None else _used(budget.bad, budget) if budget.allowed > 0 else "no budget",
+        ""
+        if budget is None
+        else used_text(budget.bad, budget)
+        if budget.allowed > 0
+        else "no budget",
         Phrase(by_fault),
     ]
 
@@ -191,19 +197,11 @@ def _charges(split: Split, budget: Budget, clock: Clock) -> Iterator[str]:
     for charge in charges[:_MOST_CHARGES]:
         when = f" at {clock.text(charge.faults[0].start)}" if uses[charge.name] > 1 else ""
         together = " together" if len({fault.kind for fault in charge.faults}) > 1 else ""
-        yield f"{plain(charge.name)}{when}{together}: {_used(charge.share, budget)}"
+        yield f"{plain(charge.name)}{when}{together}: {used_text(charge.share, budget)}"
     if others := charges[_MOST_CHARGES:]:
-        yield f"other faults: {_used(sum(charge.share for charge in others), budget)}"
+        yield f"other faults: {used_text(sum(charge.share for charge in others), budget)}"
     if rest := split.rest_of(budget):
-        yield f"{UNATTRIBUTED}: {_used(rest, budget)}"
-
-
-def _used(bad: float, budget: Budget) -> str:
-    """Return a share of the work as a percentage of the budget, if the objective leaves one."""
-    if budget.allowed <= 0:
-        return f"{share_text(bad)} of the work"
-    used = round(bad / budget.allowed, DIGITS)
-    return share_text(used) if used <= 1 else f"{100 * used:,.0f} %"
+        yield f"{UNATTRIBUTED}: {used_text(rest, budget)}"
 
 
 def _footer(verdicts: Sequence[Verdict], splits: Mapping[Verdict, Split | None]) -> Iterator[str]:
@@ -211,13 +209,19 @@ def _footer(verdicts: Sequence[Verdict], splits: Mapping[Verdict, Split | None])
         yield "latency excludes failures"
     if any(names.split(each.name)[1] == "throughput" for each in verdicts):
         yield "use `goodput` to limit only the successes per second"
-    baselines = dict.fromkeys(
-        "a rerun without faults" if split.is_from_rerun else "the rest of the run"
-        for split in splits.values()
-        if split
-    )
-    if baselines:
-        baseline = " or ".join(baselines)
-        yield f"a fault's share is the significant excess over {baseline}, until recovery"
+    yield from notes_on_splits(splits)
+
+
+def notes_on_splits(splits: Mapping[Verdict, Split | None]) -> Iterator[str]:
+    """Yield what the shares of faults mean. Only a rerun can establish a cause."""
+    known = [split for split in splits.values() if split]
+    if any(split.is_from_rerun for split in known):
+        yield "a fault's share is the significant excess over a rerun without it, until recovery"
+    elif known:
+        yield Note(
+            "a share is the significant excess during a fault and its recovery over the rest of "
+            "the run, whatever the cause",
+            "`lab.impact(run).error_budget` reruns the model to measure causes",
+        )
     if None in splits.values():
-        yield "a budget cannot be split if faults were active for all of its work"
+        yield "a budget cannot be split if there is no work without faults to compare with"

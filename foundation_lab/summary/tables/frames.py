@@ -83,7 +83,11 @@ def frames_by_guess() -> dict[str, str]:
 
 def frame_named(recording: Recording, name: str) -> pl.DataFrame:
     """Return a table as a frame that a notebook shows with its units."""
-    table = table_named(recording, name)
+    return frame_of_table(recording, name, table_named(recording, name))
+
+
+def frame_of_table(recording: Recording, name: str, table: Table) -> pl.DataFrame:
+    """Return the same for a table with the columns of the one that has this name."""
     kinds = {_column_name(heading): kind for heading, kind in table.columns}
     schema = {column: _TYPES.get(kind, pl.Float64) for column, kind in kinds.items()}
     rows = pl.DataFrame(table.rows, schema, orient="row", strict=False)

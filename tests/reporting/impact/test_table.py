@@ -136,3 +136,18 @@ def test_reactions_are_named_only_beside_harm(reaction, text):
     for run, expected in ((steady(failed=DURING), [text]), (steady(), [])):
         (episode,) = episodes_within(run, [OUTAGE])
         assert wording.reactions(Finding(episode, [reaction], has_struck=True)) == expected
+
+
+@pytest.mark.parametrize(
+    ("failed", "end", "usual", "is_bold"),
+    [
+        ([55], 58, None, False),
+        ([53, 55, 57], 58, None, True),
+        ([51, 52], 53, None, True),
+        ([53, 55], 58, USUAL, True),
+    ],
+)
+def test_stray_failures_are_bold_only_if_a_rerun_confirms_them(failed, end, usual, is_bold):
+    table = card_of(steady(failed=failed), (fault(50, end),), usual).table
+    assert isinstance(table.rows[0][2], Strong) == is_bold
+    assert ("during" in table.headings[0]) == (usual is None)

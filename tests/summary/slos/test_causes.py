@@ -1,0 +1,110 @@
+"""The shares of an error budget that come from reruns."""
+
+import pytest
+
+from foundation_lab import (
+    Backend,
+    Outage,
+    Simulation,
+    SlowDown,
+    Window,
+    Workload,
+    constant_rate,
+    inject,
+    lab,
+)
+from foundation_lab.errors import ServiceError
+from foundation_lab.reporting.views.evidence import Evidence
+from foundation_lab.summary.slos.budget_table import budget_table
+from foundation_lab.summary.slos.table import verdict_table
+
+UNTIL, REQUESTS = 200.9, 200
+
+
+def site(seed=1, faults=(), batch_at=None, has_spare=False):
+    """One request per second needs `db` and `auth`, or only one of them. None calls `mail`."""
+    sim = Simulation(seed)
+    services = {
+        name: Backend(sim, name, service_time=0.1, concurrency=1) for name in ("db", "auth", "mail")
+    }
+
+    def request():
+        try:
+            yield from services["db"].request()
+        except ServiceError:
+            if not has_spare:
+                raise
+        else:
+            if has_spare:
+                return
+        yield from services["auth"].request()
+
+    def batch():
+        yield sim.timeout(batch_at)
+        for _ in range(200):
+            sim.process(services["db"].request())
+
+    Workload(sim, "web", constant_rate(1), request)
+    if batch_at:
+        sim.process(batch())
+        sim.add_objectives(at_least={"db.started_within_1s": "99%"})
+    for name, start, duration in faults:
+        fault = SlowDown(factor=2) if name == "mail" else Outage()
+        inject(sim, services[name], fault, when=Window(start=start + 0.5, duration=duration))
+    sim.add_objectives(at_least={"web.success_within_1s": "99%"})
+    return sim
+
+
+def run_with(*faults, **others):
+    return lab.run(site, until=UNTIL, overrides={"faults": faults, **others})
+
+
+@pytest.fixture(scope="module")
+def flooded():
+    return run_with(("mail", 95, 40), batch_at=100.5)
+
+
+@pytest.mark.parametrize("work", [None, "requests"])
+def test_a_bystander_of_a_load_peak_is_charged_only_without_a_rerun(flooded, work):
+    during, by = flooded.frame("error_budget"), lab.impact(flooded, work=work).error_budget
+    assert by.schema == during.schema
+    assert by.filter(cause="total").equals(during.filter(cause="total"))
+    assert by.filter(cause="mail slowdown")["budget_used"].to_list() == [0, 0]
+    assert during.filter(cause="mail slowdown")["budget_used"].min() > 5
+
+
+def test_a_report_uses_its_rerun_for_waits_too(flooded):
+    table = budget_table(flooded, Evidence(flooded, may_call_function=True).faults)
+    assert [row[-1] for row in table.rows if row[1] == "mail slowdown"] == [0, 0]
+
+
+@pytest.mark.parametrize(("may_rerun", "word"), [(True, "by"), (False, "during")])
+def test_only_a_rerun_names_a_cause(may_rerun, word):
+    run = run_with(("db", 40, 10))
+    faults = Evidence(run, may_call_function=may_rerun).faults
+    assert word in verdict_table(run, faults).card.table.headings[-1].split()
+    assert word in budget_table(run, faults).title.split()
+
+
+@pytest.mark.parametrize(
+    ("faults", "has_spare", "expected"),
+    [
+        ([("db", 40, 20), ("mail", 45, 20)], False, {"db": 20}),
+        ([("db", 40, 30), ("auth", 60, 40)], False, {"db": 20, "auth": 30, "both": 10}),
+        ([("db", 40, 30), ("auth", 50, 10)], False, {"db": 20, "both": 10}),
+        ([("db", 40, 20), ("auth", 40, 20)], False, {"both": 20}),
+        ([("db", 20, 100), ("auth", 50, 20)], True, {"db": 10, "auth": 10}),
+    ],
+)
+def test_reruns_tell_overlapping_faults_apart(faults, has_spare, expected):
+    frame = lab.impact(run_with(*faults, has_spare=has_spare)).error_budget
+    shares = {
+        "both" if " and " in cause else cause.split()[0]: REQUESTS * share
+        for cause, share in frame.select("cause", "bad_share").rows()
+        if share
+    }
+    assert shares == pytest.approx({"total": sum(expected.values()), **expected})
+
+
+def test_a_run_without_faults_has_only_totals():
+    assert lab.impact(run_with()).error_budget["cause"].to_list() == ["total"]
