@@ -11,6 +11,7 @@ import polars as pl
 from foundation_lab.analytics.frames import Timed, require_result
 from foundation_lab.formatting import first_few, number_text, share_text, unit_of
 from foundation_lab.recording.dataframes import is_frame, to_polars
+from foundation_lab.recording.recording import Recording
 from foundation_lab.reporting.drawing.canvas import Canvas, empty_chart
 from foundation_lab.reporting.drawing.chart import Axis, Chart
 from foundation_lab.reporting.drawing.incidents import FAULT_FILL
@@ -34,6 +35,7 @@ from foundation_lab.reporting.palette import (
     FAULT_COLOUR,
     SERIES_COLOURS,
 )
+from foundation_lab.reporting.recording_charts.burn_down import burn_down
 
 if TYPE_CHECKING:
     from foundation_lab.alerting import Assessment
@@ -202,9 +204,12 @@ def error_budget(budgets: Any) -> Chart:
     """Return how much of an error budget is left over time.
 
     Args:
-        budgets: The result of `foundation_lab.alerting.error_budget`; for several objectives, a
+        budgets: A recording with objectives, each of whose lines ends at 1 minus its `budget_used`.
+            Or the result of `foundation_lab.alerting.error_budget`; for several objectives, a
             mapping from their names.
     """
+    if isinstance(budgets, Recording):
+        return burn_down(budgets)
     title = "Error budget"
     if not is_frame(budgets):
         with suppress(TypeError, ValueError):  # neither a mapping nor pairs
