@@ -21,7 +21,7 @@ from foundation_lab.summary.slos.table import verdict_table
 UNTIL, REQUESTS = 200.9, 200
 
 
-def site(seed=1, faults=(), batch_at=None, has_spare=False):
+def site(seed=1, faults=(), *, batch_at=None, has_spare=False):
     """One request per second needs `db` and `auth`, or only one of them. None calls `mail`."""
     sim = Simulation(seed)
     services = {
