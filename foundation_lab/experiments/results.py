@@ -15,6 +15,7 @@ import polars as pl
 from foundation_lab._interface.suggestions import explains_keywords, refuse_unknown_keywords
 from foundation_lab.analytics.arguments import require_confidence
 from foundation_lab.analytics.objectives import frame as objective_frame
+from foundation_lab.analytics.objectives.display import for_stdout
 from foundation_lab.analytics.result import Result
 from foundation_lab.analytics.result_frame import with_units
 from foundation_lab.errors import EventsNotKept, InvalidRecording, UnknownName
@@ -23,7 +24,7 @@ from foundation_lab.experiments.cautions import cautions_of, sample_size
 from foundation_lab.experiments.cautions.failed_runs import bad_news
 from foundation_lab.experiments.cautions.objective_terms import on_objective_terms
 from foundation_lab.experiments.comparison import objectives, tables
-from foundation_lab.experiments.comparison.conclusion import card_of
+from foundation_lab.experiments.comparison.conclusion import cards_of
 from foundation_lab.experiments.comparison.grid import grid_of
 from foundation_lab.experiments.comparison.verdicts import findings
 from foundation_lab.experiments.failures import shortfall
@@ -540,6 +541,7 @@ class Results(Result):
         labels: Mapping[str, str] | None = None,
         log_x: bool | None = None,
         log_y: bool | None = None,
+        limits: bool = False,
     ) -> go.Figure:
         """Plot estimates, confidence intervals and individual runs, with one panel per metric.
 
@@ -561,6 +563,8 @@ class Results(Result):
             log_x: Whether to use a logarithmic x-axis. By default, it is used if the values span a
                 factor of at least 15 and are spaced more evenly on a log scale.
             log_y: The same for the y-axes.
+            limits: Whether to draw a line at each objective or limit on a plotted metric. A limit
+                applies to every run, so an estimate may lie within a limit that was missed.
 
         Raises:
             UnknownName: If a metric or parameter does not exist.
@@ -568,16 +572,16 @@ class Results(Result):
         from foundation_lab.reporting.plotly.figure import figure_of  # noqa: PLC0415  (plotly is heavy)
 
         options = {"x": x, "title": title, "labels": labels, "log_x": log_x, "log_y": log_y}
-        return figure_of(self._chart(*metrics, confidence=confidence, **options))
+        return figure_of(self._chart(*metrics, confidence=confidence, limits=limits, **options))
 
     def view(
         self, *metrics: str, client: str | None = None, baseline: int | Setting | None = None
     ) -> View:
         """Return an interactive comparison of the settings that works without a running kernel.
 
-        The view opens with any failed runs, a headline and a table. `plot` follows, unless the
-        settings are variants or a grid of more than 12. Call its `save` method to write an HTML
-        page.
+        The view opens with any failed runs, a headline and a table, which shows the objectives if
+        there are any. `plot` follows, unless the settings are variants or a grid of more than 12.
+        Call its `save` method to write an HTML page.
 
         For a full grid of up to 400 settings, each varied parameter gets a slider. The selected
         setting is shown next to the baseline, with its metrics, their curves along a slider, and
@@ -690,11 +694,11 @@ class Results(Result):
         return len(self._rows)
 
     def __repr__(self) -> str:
-        return self._card.text()
+        return for_stdout("\n\n".join(card.text() for card in self._cards))
 
     @property
     def headline(self) -> str:
-        """A sentence on the main difference between settings, or on missing or broken runs."""
+        """The settings that meet the objectives, the main difference, or missing or broken runs."""
         return self._card.headline
 
     def _repr_html_(self) -> str:
@@ -703,8 +707,12 @@ class Results(Result):
     # -- Private -------------------------------------------------------------------------------
 
     @cached_property
+    def _cards(self) -> list[Card]:
+        return cards_of(self, findings(self))
+
+    @property
     def _card(self) -> Card:
-        return card_of(self, findings(self))
+        return self._cards[0]
 
     @cached_property
     def _objectives(self) -> ObjectiveTable:

@@ -205,7 +205,7 @@ class Found(Result):
             runs = self._judged.finished
             setting = {f"{self.name}={as_text(self._judged.setting[self.name])}": runs}
             cautions += cautions_of(setting) if trust is None else bad_news(setting)
-            cautions += on_missed_objectives(setting)
+            cautions += on_missed_objectives(runs)
             cautions += on_uncovered_work(runs, self.results.limits)
         if trust is not None:
             cautions += caution_lines([trust], [self._subject])

@@ -76,6 +76,11 @@ class Card:
         )
 
 
+def html_of(cards: Sequence[Card]) -> str:
+    """Render cards one below the other."""
+    return '<div style="height:1em"></div>'.join(card.html() for card in cards)
+
+
 def _labelled(caution: str) -> str:
     """Label a caution as such. Those of forecasts already include the label."""
     text = sentence(caution)

@@ -65,7 +65,7 @@ class Tables(NamedTuple):
 
 
 class Detailed(NamedTuple):
-    """A card, and the tables that follow it."""
+    """Some cards, and the tables that follow them."""
 
-    card: Card
+    cards: Sequence[Card]
     details: Tables

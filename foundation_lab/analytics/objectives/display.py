@@ -2,15 +2,17 @@
 
 from __future__ import annotations
 
+import re
+import sys
 from collections import defaultdict
 from typing import TYPE_CHECKING, Final
 
-from foundation_lab.analytics.objectives.layout import Matrix
+from foundation_lab.analytics.objectives.layout import MOST_TURNED, Matrix
 from foundation_lab.formatting import count_text, first_few, joined, number_text
 from foundation_lab.presentation.card import Card
 from foundation_lab.presentation.cells import MOST_ROWS
 from foundation_lab.presentation.prose import Note, code, plain
-from foundation_lab.presentation.table import Phrase, Strong
+from foundation_lab.presentation.table import Phrase, Strong, TextTable
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Iterator, Sequence
@@ -31,10 +33,13 @@ def card_of(table: ObjectiveTable) -> Card:
     """Return the worst run of each setting for each objective, and which settings do best."""
     places = shown_places(table)
     targets = [each for each in table.targets if any(each in table.rows[at] for at in places)]
-    headings = ["setting", "met", *(Phrase(plain(target.label)) for target in targets)]
+    keys = _keys(table, places)
+    headings = [*keys, "met", *(Phrase(plain(target.label)) for target in targets)]
+    names = zip(*keys.values(), strict=True)
+    rows = [[*own, *_row(table, at, targets)] for own, at in zip(names, places, strict=True)]
     return Card(
         headline_of(table),
-        Matrix(headings, [_row(table, place, targets) for place in places]),
+        Matrix.of(TextTable(headings, rows, {"met"}), len(targets)),
         footer=list(_legend(table, places)),
         details=_on_common_misses(table),
         findings=_reasons(table, places),
@@ -66,6 +71,34 @@ def shown_places(table: ObjectiveTable, most: int = MOST_ROWS) -> list[int]:
         return place > 0, not table.meets_all(place), -table.met(place), -runs_met
 
     return sorted(sorted(range(len(table.settings)), key=rank)[:most])
+
+
+def note_on_hidden(table: ObjectiveTable, places: Sequence[int]) -> list[str]:
+    """Return a note if `shown_places` left out some settings."""
+    shown = (
+        f"showing {len(places)} of {len(table.rows):,} settings: the baseline and those that meet "
+        "the most objectives"
+    )
+    return [Note(shown, "`objective_table()` has them all")] * (len(places) < len(table.rows))
+
+
+def contest_text(table: ObjectiveTable, target: Target) -> str:
+    """Return a clause on the settings that meet an objective which others do not meet."""
+    having = [place for place, row in enumerate(table.rows) if target in row]
+    meeting = [place for place in having if table.rows[place][target].verdict == "met"]
+    if len(meeting) == 1:
+        return f"only {_names(table, meeting)} meets {target.label}"
+    return f"{len(meeting)} of {len(having)} settings meet {target.label}"
+
+
+def for_stdout(text: str) -> str:
+    """Replace the table's symbols if `print` cannot encode them, as in a Windows log file."""
+    try:
+        f"{MISSED}≤≥".encode(getattr(sys.stdout, "encoding", None) or "utf-8")
+    except UnicodeEncodeError:  # the replacements are equally long, so columns stay aligned
+        text = re.sub("≤ ?", "<=", text.replace(MISSED, "x"))
+        return re.sub("≥ ?", ">=", text)
+    return text
 
 
 def worst_text(cell: Cell) -> str:
@@ -116,11 +149,20 @@ def _on_common_misses(table: ObjectiveTable) -> list[str]:
     return [f"every setting misses {_listed(_words(table, common))}"] if common else []
 
 
+def _keys(table: ObjectiveTable, places: Sequence[int]) -> dict[str, list[str]]:
+    """Return the columns that identify the settings; for a grid, one for each parameter."""
+    settings = [table.settings[place] for place in places]
+    names = list(settings[0].values)
+    is_grid = len(names) > 1 and all(list(each.values) == names for each in settings)
+    if is_grid and len(settings) > MOST_TURNED:
+        return {name: [each.values[name] for each in settings] for name in names}
+    return {"setting": [each.label for each in settings]}
+
+
 def _row(table: ObjectiveTable, place: int, targets: Sequence[Target]) -> list[str]:
     cells = table.rows[place]
     met = f"{table.met(place)} of {len(cells)}" if cells else number_text(None)
     return [
-        table.settings[place].label,
         Strong(met) if table.meets_all(place) else Phrase(met),
         *(_cell(cells[target]) if target in cells else number_text(None) for target in targets),
     ]
@@ -180,12 +222,7 @@ def _legend(table: ObjectiveTable, places: Sequence[int]) -> Iterator[str]:
         yield joined(marks) + ", in every run unless a count is given" * has_several
     if len({frozenset(table.rows[place]) for place in places}) > 1:
         yield "a dash means that a setting lacks the objective"
-    if len(places) < len(table.rows):
-        yield Note(
-            f"showing {len(places)} of {len(table.rows):,} settings: the baseline and those that "
-            "meet the most objectives",
-            "`objective_table()` has them all",
-        )
+    yield from note_on_hidden(table, places)
 
 
 def _with_verdict(cells: Iterable[Cell], verdict: str) -> list[Target]:

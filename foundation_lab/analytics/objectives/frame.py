@@ -2,16 +2,20 @@
 
 from __future__ import annotations
 
+from dataclasses import replace
 from typing import TYPE_CHECKING, Final
 
 import polars as pl
 
-from foundation_lab.analytics.result_frame import with_units
+from foundation_lab.analytics.kept_units import Units
+from foundation_lab.analytics.objectives.table import ObjectiveTable
+from foundation_lab.analytics.result_frame import result_frame, units_of
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
 
-    from foundation_lab.analytics.objectives.table import Cell, ObjectiveTable
+    from foundation_lab.analytics.objectives.table import Cell
+    from foundation_lab.presentation.card import Card
 
 SCHEMA: Final = {
     **dict.fromkeys(("objective", "metric"), pl.String),
@@ -24,6 +28,19 @@ SCHEMA: Final = {
 _IN_UNIT_OF_METRIC: Final = ("at_least", "at_most", "worst", "lowest", "highest")
 
 
+class _Origin(Units):
+    """The units of a frame, with the table that holds its single runs. Selections keep both."""
+
+    table: ObjectiveTable
+
+    def card_of(self, frame: pl.DataFrame, most_rows: int | None = None) -> Card | None:
+        """Return the frame with its units, and align values of mixed units as numbers."""
+        if (card := super().card_of(frame, most_rows)) is None:
+            return None
+        numeric = {*card.table.numeric, *_IN_UNIT_OF_METRIC}
+        return replace(card, table=replace(card.table, numeric=numeric))
+
+
 def frame_of(table: ObjectiveTable, parameters: Sequence[pl.Series] = ()) -> pl.DataFrame:
     """Return one row per setting and objective. Each of `parameters` has a value per setting."""
     places = pl.Series([at for at, row in enumerate(table.rows) for _ in row], dtype=pl.UInt32)
@@ -32,7 +49,33 @@ def frame_of(table: ObjectiveTable, parameters: Sequence[pl.Series] = ()) -> pl.
     rows = pl.DataFrame([*(values[places] for values in parameters), *own])
     kinds = ["number" if cell.target.unit == "rate" else cell.target.unit for cell in cells]
     units = dict.fromkeys(_IN_UNIT_OF_METRIC, kinds) | {"budget_used": "share"}
-    return with_units(rows, units, key="metric")
+    origin = _Origin(rows.clone(), units, key="metric")
+    origin.table = table
+    return result_frame(rows, origin)
+
+
+def table_behind(frame: object) -> tuple[ObjectiveTable, bool] | None:
+    """Return the cells that a frame of `frame_of` still has, and whether these are all.
+
+    The result is ``None`` for any other frame, and for one whose values were changed.
+    """
+    origin = units_of(frame)
+    if not isinstance(origin, _Origin) or not isinstance(frame, pl.DataFrame):
+        return None
+    shared = [name for name in origin.rows.columns if name in frame.columns]
+    wanted, known = frame.select(shared).rows(), origin.rows.select(shared).rows()
+    kept = set(wanted)
+    is_kept = [row in kept for row in known]
+    if "worst" not in shared or sum(is_kept) != len(wanted):
+        return None
+    if all(is_kept):
+        return origin.table, True
+    in_order, settings = iter(is_kept), []
+    for setting, row in zip(origin.table.settings, origin.table.rows, strict=True):
+        if targets := {target for target in row if next(in_order)}:
+            runs = (run and [one for one in run if one.target in targets] for run in setting.runs)
+            settings.append(setting._replace(runs=list(runs)))
+    return ObjectiveTable(settings), False
 
 
 def _row(cell: Cell) -> tuple[object, ...]:

@@ -3,12 +3,12 @@
 from __future__ import annotations
 
 import math
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from typing import Final
 
-from foundation_lab.presentation.table import Phrase, TextTable
+from foundation_lab.presentation.table import TextTable
 
-_MOST_TURNED: Final = 2
+MOST_TURNED: Final = 2
 """Up to this many settings are columns, as in a before-and-after table."""
 
 _MOST_COLUMNS: Final = 8
@@ -17,45 +17,56 @@ _MOST_COLUMNS: Final = 8
 _PRINTED_WIDTH: Final = 100
 """The width for `print`, which does not know its terminal."""
 
+_LEAST_FOR_NAMES: Final = 24
+"""The width to which the names of objectives may be wrapped, to make room for more settings."""
+
 
 @dataclass(frozen=True)
 class Matrix(TextTable):
-    """A table with a row per setting, which is transposed if it would be too wide."""
+    """A table as a page shows it, which a terminal may transpose or split to fit its width.
 
-    def html(self) -> str:
-        """Render the table as HTML."""
-        settings, objectives = len(self.rows), len(self.headings[2:])
-        is_turned = settings <= _MOST_TURNED or objectives > max(_MOST_COLUMNS, settings)
-        return (self._turned(0, settings) if is_turned else self._upright()).html()
+    Attributes:
+        upright: The same cells with a row for each setting.
+    """
+
+    upright: TextTable = field(default_factory=TextTable)
+
+    @classmethod
+    def of(cls, upright: TextTable, objectives: int) -> Matrix:
+        """Lay out a table that has a row for each setting."""
+        settings = len(upright.rows)
+        is_turned = settings <= MOST_TURNED or objectives > max(_MOST_COLUMNS, settings)
+        shown = _turned(upright, 0, settings) if is_turned else upright
+        return cls(shown.headings, shown.rows, shown.numeric, upright=upright)
 
     def text(self, width: float = math.inf) -> str:
         """Render the table for a terminal. Settings that do not fit continue in further blocks."""
         width = width if math.isfinite(width) else _PRINTED_WIDTH
-        upright = self._upright().text()
-        if len(self.rows) > _MOST_TURNED and _fits(upright, width):
-            return upright
+        settings = len(self.upright.rows)
+        if settings > MOST_TURNED and _fits(text := self.upright.text(), width):
+            return text
         blocks, first = [], 0
-        while first < len(self.rows):
+        while first < settings:
             stop = first + 1
-            while stop < len(self.rows) and self._has_room(first, stop + 1, width):
+            while stop < settings and _has_room(_turned(self.upright, first, stop + 1), width):
                 stop += 1
-            blocks.append(self._turned(first, stop).text(width))
+            blocks.append(_turned(self.upright, first, stop).text(width))
             first = stop
         return "\n\n".join(blocks)
 
-    def _upright(self) -> TextTable:
-        return TextTable(self.headings, self.rows)
 
-    def _turned(self, first: int, stop: int) -> TextTable:
-        """Return some settings as columns."""
-        (_, *labels), *rows = zip(self.headings, *self.rows[first:stop], strict=True)
-        return TextTable([Phrase("objective"), *labels], rows)
+def _turned(upright: TextTable, first: int, stop: int) -> TextTable:
+    """Return some settings as columns."""
+    headings, *rows = zip(upright.headings, *upright.rows[first:stop], strict=True)
+    return TextTable(headings, rows)
 
-    def _has_room(self, first: int, stop: int, width: float) -> bool:
-        """Return whether some settings fit as columns, if only their labels are wrapped."""
-        turned = self._turned(first, stop)
-        longest_words = [max(label.split() or [""], key=len) for label in turned.headings]
-        return _fits(TextTable(longest_words, turned.rows).text(), width)
+
+def _has_room(turned: TextTable, width: float) -> bool:
+    """Return whether a table fits if only its first column is wrapped."""
+    headings, *rows = (
+        [name[:_LEAST_FOR_NAMES], *cells] for name, *cells in (turned.headings, *turned.rows)
+    )
+    return _fits(TextTable(headings, rows).text(), width)
 
 
 def _fits(text: str, width: float) -> bool:

@@ -8,7 +8,7 @@ A sweep has its own table in `Results._objectives`. To compare recordings, label
 from __future__ import annotations
 
 import math
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from functools import cached_property
 from typing import Literal, NamedTuple, TypeAlias
@@ -44,11 +44,21 @@ class Target(NamedTuple):
     unit: Unit
 
     @property
+    def limits(self) -> list[float]:
+        """Its one or two limits, in ascending order."""
+        return [limit for limit in (self.at_least, self.at_most) if limit is not None]
+
+    @property
     def label(self) -> str:
         """The objective as a heading, such as "`app` p95 latency ≤ 250 ms"."""
+        return f"{self.subject} {self.condition}"
+
+    @property
+    def condition(self) -> str:
+        """The limits and their period, such as ``≤ 250 ms from 30 s``."""
         sides = ("≥", self.at_least), ("≤", self.at_most)
         limits = (f"{sign} {self.limit_text(limit)}" for sign, limit in sides if limit is not None)
-        return f"{self.subject} {' and '.join(limits)}{self.scope}"
+        return " and ".join(limits) + self.scope
 
     def text(self, value: float) -> str:
         """Return a rounded value with its unit."""
@@ -92,10 +102,17 @@ class Check(NamedTuple):
 
 
 class Setting(NamedTuple):
-    """The checks of each run of a setting, with ``None`` for a run that raised an error."""
+    """A row of the table.
+
+    Attributes:
+        label: Its name.
+        runs: The checks of each run, or ``None`` for a run that raised an error.
+        values: The varied parameters as text, which a table may show in place of the label.
+    """
 
     label: str
     runs: Sequence[Sequence[Check] | None]
+    values: Mapping[str, str] = {}
 
 
 class Cell(NamedTuple):
@@ -144,9 +161,20 @@ class Cell(NamedTuple):
         return [check.observed for check in self.checks if check.observed is not None]
 
     @property
+    def decisive(self) -> Check | None:
+        """The run that decides the verdict: the furthest beyond a limit, or else the nearest."""
+        margins = [
+            (check.met, self.target.margin(check.observed), place)
+            for place, check in enumerate(self.checks)
+            if check.observed is not None
+        ]
+        return self.checks[min(margins)[-1]] if margins else None
+
+    @property
     def worst(self) -> float | None:
-        """The value that decides the verdict: the furthest beyond a limit, or else the nearest."""
-        return min(self.values, key=self.target.margin, default=None)
+        """The value of the `decisive` run."""
+        decisive = self.decisive
+        return None if decisive is None else decisive.observed
 
     @property
     def budget_used(self) -> float | None:
@@ -178,6 +206,15 @@ class ObjectiveTable:
     def rows(self) -> list[dict[Target, Cell]]:
         """The cells of each setting. An objective that the setting lacks has none."""
         return list(map(self._row, self.settings))
+
+    @cached_property
+    def contested(self) -> list[Target]:
+        """The objectives that some settings meet and others do not."""
+        return [
+            target
+            for target in self.targets
+            if len({row[target].verdict == "met" for row in self.rows if target in row}) > 1
+        ]
 
     def met(self, place: int) -> int:
         """Return the number of objectives that a setting meets in every run."""

@@ -2,18 +2,21 @@
 
 from __future__ import annotations
 
-from dataclasses import replace
+from dataclasses import dataclass, replace
 from typing import TYPE_CHECKING
 
 from rich.console import Group
 from rich.text import Text
 
+from foundation_lab.analytics.objectives.layout import Matrix
 from foundation_lab.cli.printing.terminal import plain_table
 from foundation_lab.presentation.table import TextTable
 from foundation_lab.presentation.titled_tables import Detailed
 
 if TYPE_CHECKING:
-    from rich.console import RenderableType
+    from collections.abc import Iterator
+
+    from rich.console import Console, ConsoleOptions, RenderableType
 
     from foundation_lab.presentation.card import Card
     from foundation_lab.presentation.titled_tables import Tables
@@ -21,6 +24,8 @@ if TYPE_CHECKING:
 
 def render_card(card: Card) -> RenderableType:
     """Return the headline, the table and the notes of a card."""
+    if isinstance(card.table, Matrix):
+        return Group(Text(card.headline, "bold"), _Fitted(replace(card, headline="")))
     ending = replace(card, headline="", table=TextTable()).text()
     tables = [_table("", card.table)] if card.table.rows else []
     return Group(Text(card.headline, "bold"), *tables, Text(ending))
@@ -29,10 +34,21 @@ def render_card(card: Card) -> RenderableType:
 def render_tables(shown: Tables | Detailed) -> RenderableType:
     """Return the card, if there is one, and the tables followed by their headline and notes."""
     if isinstance(shown, Detailed):
-        return Group(render_card(shown.card), Text(), render_tables(shown.details))
+        cards = (Group(render_card(card), Text()) for card in shown.cards)
+        return Group(*cards, render_tables(shown.details))
     lines = [line for line in (shown.headline, *shown.notes) if line]
     tables = (_table(table.title, table.layout()) for table in shown.tables)
     return Group(*tables, *map(Text, lines))
+
+
+@dataclass
+class _Fitted:
+    """A card whose table chooses its layout once the width is known."""
+
+    card: Card
+
+    def __rich_console__(self, _: Console, options: ConsoleOptions) -> Iterator[Text]:
+        yield Text(("" if self.card.details else "\n") + self.card.text(options.max_width))
 
 
 def _table(title: str, shown: TextTable) -> RenderableType:

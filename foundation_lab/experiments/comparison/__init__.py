@@ -2,6 +2,7 @@
 
 Start with `verdicts`, which decides whether a setting is better or worse than the baseline.
 
+- `objectives`: the settings × objectives table, which `analytics.objectives` displays.
 - `conclusion`: the summary at the top of the view.
 - `tables`: formatted tables for terminals and notebooks.
 - `chart_selection`: chooses between curves (`plot`) and a forest plot (`forest`).

@@ -13,7 +13,7 @@ from foundation_lab.experiments.comparison.conclusion import (
     listed,
     main_finding,
 )
-from foundation_lab.experiments.comparison.forest import COLUMNS, MOST_ROWS, Column, forest_chart
+from foundation_lab.experiments.comparison.forest import Column, forest_chart
 from foundation_lab.experiments.comparison.parameters import parameters_of, varied
 from foundation_lab.experiments.comparison.plot import (
     curves_chart,
@@ -22,6 +22,7 @@ from foundation_lab.experiments.comparison.plot import (
 )
 from foundation_lab.experiments.comparison.verdicts import findings, is_large, with_final_success
 from foundation_lab.reporting.drawing.canvas import empty_chart
+from foundation_lab.reporting.drawing.row_panels import COLUMNS, MOST_ROWS
 from foundation_lab.reporting.drawing.texts import as_title
 
 if TYPE_CHECKING:

@@ -1,12 +1,13 @@
-"""The card of a sweep: a headline, a row for each setting, and a footer."""
+"""The cards of a sweep: which settings meet the objectives, and how their metrics differ."""
 
 from __future__ import annotations
 
-from collections import Counter
+from dataclasses import replace
 from typing import TYPE_CHECKING, Any, Final
 
+from foundation_lab.analytics.objectives import display
 from foundation_lab.experiments.cautions.failed_runs import worst_problem
-from foundation_lab.experiments.cautions.missed_objectives import on_missed_objectives
+from foundation_lab.experiments.comparison.objectives import on_close_calls, targets_on
 from foundation_lab.experiments.comparison.parameters import are_alternatives, varied
 from foundation_lab.experiments.comparison.trends import Trend
 from foundation_lab.experiments.comparison.verdicts import (
@@ -23,15 +24,14 @@ from foundation_lab.presentation.card import Card
 from foundation_lab.presentation.cells import MOST_ROWS
 from foundation_lab.presentation.prose import Note, code, plain, sentence
 from foundation_lab.presentation.table import Strong, TextTable
-from foundation_lab.recording.objectives.names import split
-from foundation_lab.summary.slos.table import label_of
+from foundation_lab.recording.objectives.names import quantile_of, split
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator, Sequence
 
     from foundation_lab.experiments.comparison.verdicts import Judged
     from foundation_lab.experiments.metrics import Metric
-    from foundation_lab.experiments.results import Results, Runs
+    from foundation_lab.experiments.results import Results
 
     _EstimateText = Callable[[Metric, dict[str, Any]], str]
 
@@ -41,49 +41,50 @@ MOST_COLUMNS: Final = 4
 _MOST_NAMED: Final = 4
 """The names in a list, before the number of the others."""
 
+_ONLY_SUCCESSES: Final = "latency excludes failures"
+_POOLED: Final = "estimates from all runs"
+
 LEAST_FOR_A_CURVE: Final = 3
 """The settings that are described as a curve; two are better described as alternatives."""
 
 
-def card_of(
+def cards_of(
     results: Results,
     columns: Sequence[Judged],
     *,
     cli: bool = False,
     text: _EstimateText | None = None,
-) -> Card:
-    """Return the verdicts on some metrics. Missing or broken runs take over the headline.
+) -> list[Card]:
+    """Return the table of objectives, if there are any, and the verdicts on some metrics.
 
-    `text` formats a row of `Results.summary` for the table, in place of the bare estimate.
+    The first card has the cautions, and missing or broken runs take over its headline. `text`
+    formats a row of `Results.summary` for the table, in place of the bare estimate.
     """
     problem, finding = _problem(results), main_finding(results, columns)
-    if not any(column.differs for column in columns):
-        finding = _changed_verdict(results) or finding
-    ranked = sorted(columns, key=lambda column: not column.differs)
-    # Journeys were asked for, so their tail latency gets a column in any case.
-    of_journeys = {f"{name}.p99" for name in names_of_journeys(results._outcomes)}
-    pinned = [column for column in ranked if column.metric.name in of_journeys][:1]
-    others = [column for column in ranked if column not in pinned]
-    hidden = others[MOST_COLUMNS - len(pinned) :]
-    shown = [column for column in ranked if column not in hidden]
-    differing = [_subject(column) for column in hidden if column.differs]
-    further = [
-        finding if problem else "",
-        f"also different: {listed(differing)}" if differing else "",
-        *on_missed_objectives(results._by_label),
-        results.shortfall,
-    ]
-    return Card(
-        sentence(problem or finding or _level(results, columns)),
-        _table(results, shown, text) if shown else TextTable(),
-        footer=list(_footer(results, shown, cli=cli)),
-        cautions=results.cautions,
-        findings=list(filter(None, further)),
-    )
+    metrics = _card_of_metrics(results, columns, text, cli=cli)
+    table = results._objectives
+    if not table.targets:
+        headline = sentence(problem or finding or _level(results, columns))
+        further = [finding if problem else "", *metrics.findings, results.shortfall]
+        footer, findings = [results._scope, *metrics.footer], list(filter(None, further))
+        return [Card(headline, metrics.table, footer, results.cautions, findings=findings)]
+    card, finding = _card_of_objectives(results), sentence(finding)
+    if problem:
+        card = replace(card, headline=sentence(problem), details=[card.headline, *card.details])
+    elif not table.contested and any(column.differs for column in columns):
+        # The objectives do not tell the settings apart, so the metrics must.
+        card, finding = replace(card, headline=f"{card.headline} {finding}"), ""
+    footer = [clause for clause in metrics.footer if clause not in card.footer]
+    if finding and len(results) > len(results.runs):
+        footer.insert(0, _POOLED)
+    return [card, replace(metrics, headline=finding or sentence(_POOLED), footer=footer)]
 
 
 def is_trouble(results: Results, columns: Sequence[Judged]) -> bool:
-    """Return whether runs are missing or broken, or the alternatives only make things worse."""
+    """Return whether runs are missing or broken, or no setting is good or an improvement."""
+    table = results._objectives
+    if table.targets and not any(map(table.meets_all, range(len(results.runs)))):
+        return True
     ratings = [
         {column.verdicts[place] for column in columns} & {"better", "worse"}
         for place in range(len(results.runs))
@@ -111,7 +112,8 @@ def main_finding(results: Results, columns: Sequence[Judged]) -> str:
     if column is None and _are_identical(results):
         return "all settings produced identical runs, so the varied values had no effect"
     if column is None:
-        return _doubt(columns, labels) or f"no setting differs clearly from {labels[0]}"
+        doubt = _changed_verdict(results, columns) or _doubt(columns, labels)
+        return doubt or _no_difference(results, columns, labels[0])
 
     def at(place: int) -> str:
         return f"{_value(column, place)} at {labels[place]}"
@@ -160,31 +162,61 @@ def metric_words(metric: Metric) -> str:
     return code(title) if title == metric.name else title
 
 
+def _card_of_objectives(results: Results) -> Card:
+    """Return the table of objectives, with all that qualifies its verdicts."""
+    card = display.card_of(results._objectives)
+    footer = [results._scope, *card.footer]
+    keys = (split(target.metric)[1] for target in results._objectives.targets)
+    if results.clients and any(quantile_of(key) is not None for key in keys):
+        footer.append(_ONLY_SUCCESSES)
+    remarks = [*card.findings, *on_close_calls(results), *filter(None, [results.shortfall])]
+    return replace(card, footer=footer, cautions=results.cautions, findings=remarks)
+
+
+def _card_of_metrics(
+    results: Results, columns: Sequence[Judged], text: _EstimateText | None, *, cli: bool
+) -> Card:
+    """Return a table of the metrics that differ most, without a headline."""
+    ranked = sorted(columns, key=lambda column: not column.differs)
+    # Journeys were asked for, so their tail latency gets a column in any case.
+    of_journeys = {f"{name}.p99" for name in names_of_journeys(results._outcomes)}
+    pinned = [column for column in ranked if column.metric.name in of_journeys][:1]
+    others = [column for column in ranked if column not in pinned]
+    hidden = others[MOST_COLUMNS - len(pinned) :]
+    shown = [column for column in ranked if column not in hidden]
+    differing = [_subject(column) for column in hidden if column.differs]
+    return Card(
+        "",
+        _table(results, shown, text) if shown else TextTable(),
+        footer=list(_footer(results, shown, cli=cli)),
+        findings=[f"also different: {listed(differing)}"] if differing else [],
+    )
+
+
 def _problem(results: Results) -> str:
     if results.shortfall:
         return f"the sweep is incomplete: {completed_runs(results)} produced results"
     return worst_problem(results._outcomes)
 
 
-def _changed_verdict(results: Results) -> str:
-    """Return a headline on the first objective that a setting turns from missed to met, or back.
+def _changed_verdict(results: Results, columns: Sequence[Judged]) -> str:
+    """Return a clause on the first of some metrics whose limit only some settings meet.
 
-    An objective's metric need not be a column, so "no setting differs" could hide this.
+    A verdict needs no significance test, so it can differ although the estimates do not.
     """
-    verdicts = [_unanimous_verdicts(runs) for runs in results.runs]
-    for label, own in zip(_labels(results), verdicts, strict=True):
-        for objective, after in own.items():
-            if {before := verdicts[0].get(objective), after} == {"met", "missed"}:
-                change = f"went from {before} to {after} in every run"
-                return f"with {code(label)}, an objective {change}: {objective}"
-    return ""
+    table = results._objectives
+    targets = (target for column in columns for target in targets_on(column.metric, results))
+    contested = next((target for target in targets if target in table.contested), None)
+    return "" if contested is None else display.contest_text(table, contested)
 
 
-def _unanimous_verdicts(runs: Runs) -> dict[str, str]:
-    """Return the verdicts on which all runs of a setting agree, by objective."""
-    finished = runs.finished
-    counts = Counter((label_of(each), each.verdict) for run in finished for each in run.verdicts)
-    return dict(pair for pair, count in counts.items() if count == len(finished))
+def _no_difference(results: Results, columns: Sequence[Judged], baseline: str) -> str:
+    """Return a clause for metrics that do not differ, which must not deny that verdicts do."""
+    table = results._objectives
+    if not table.contested:
+        return f"no setting differs clearly from {baseline}"
+    what = _subject(columns[0]) if len(columns) == 1 else "these metrics"
+    return f"no clear difference in {what}, but {display.contest_text(table, table.contested[0])}"
 
 
 def _doubt(columns: Sequence[Judged], labels: Sequence[str]) -> str:
@@ -216,7 +248,9 @@ def _level(results: Results, columns: Sequence[Judged]) -> str:
 
 
 def _table(results: Results, columns: Sequence[Judged], text: _EstimateText | None) -> TextTable:
-    has_objectives = columns[0].rows[0]["met"] is not None
+    # A function may return `met` itself, which the table of objectives does not show.
+    has_objectives = any("met" in run.figures and not run.verdicts for run in results._outcomes)
+    has_objectives &= columns[0].rows[0]["met"] is not None
     metrics = [plain(_subject(column)) for column in columns] + ["limits met"] * has_objectives
     rows = []
     for place, label in enumerate(results.labels[:MOST_ROWS]):
@@ -234,7 +268,6 @@ def _cell(column: Judged, place: int, text: _EstimateText | None) -> str:
 
 
 def _footer(results: Results, columns: Sequence[Judged], *, cli: bool) -> Iterator[str]:
-    yield results._scope
     if len(results.runs) > MOST_ROWS:
         yield Note(
             f"the first {MOST_ROWS} settings are shown", "see `results.summary()` for the rest"
@@ -250,7 +283,7 @@ def _footer(results: Results, columns: Sequence[Judged], *, cli: bool) -> Iterat
     if partial := [_subject(one) for one in columns if any(row["missing"] for row in one.rows)]:
         yield f"some runs have no value for {listed(partial)}"
     if any(column.metric.is_latency for column in columns):
-        yield "latency excludes failures"
+        yield _ONLY_SUCCESSES
 
 
 def _pointer_to_best(results: Results, columns: Sequence[Judged]) -> list[str]:

@@ -7,7 +7,9 @@ from typing import TYPE_CHECKING, Final
 import msgspec
 
 from foundation_lab.analytics.objectives.table import Check, ObjectiveTable, Setting, Target, Unit
-from foundation_lab.presentation.prose import code
+from foundation_lab.experiments.comparison.parameters import varied
+from foundation_lab.formatting import joined
+from foundation_lab.presentation.prose import Note, code
 from foundation_lab.recording.objectives import names
 from foundation_lab.recording.objectives.declaring import Objective
 from foundation_lab.summary.judge import Judgement
@@ -19,6 +21,9 @@ if TYPE_CHECKING:
     from foundation_lab.experiments.metrics import Limit, Metric
     from foundation_lab.experiments.outcome import Outcome
     from foundation_lab.experiments.results import Results
+
+_SKETCH_ERROR: Final = 0.016
+"""The relative error of a percentile in a run that kept only aggregates."""
 
 _UNITS: Final[dict[str, Unit]] = {"s": "seconds", "%": "share", "": "number"}
 """The unit of a target, by `Metric.unit`."""
@@ -35,15 +40,54 @@ def table_of(results: Results) -> ObjectiveTable:
         )
         return [*map(check_of, run.verdicts), *of_limits]
 
+    parameters = varied(results.runs)
     settings = [
-        Setting(label, [None if run.error else checks(run) for run in runs.finished])
-        for label, runs in zip(results.labels, results.runs, strict=True)
+        Setting(
+            results.labels[place],
+            [None if run.error else checks(run) for run in runs.finished],
+            {each.short_name: each.texts[place] for each in parameters},
+        )
+        for place, runs in enumerate(results.runs)
     ]
     limits = [
         _check(limit, metric, Judgement(met=False), in_model_time=in_model_time).target
         for limit, metric in results._limited
     ]
     return ObjectiveTable(settings, limits)
+
+
+def targets_on(metric: Metric, results: Results) -> list[Target]:
+    """Return the objectives and limits on a metric, except those for only a part of the run."""
+    whose, key = names.split(metric.name)
+    # With a single client, ``p99`` and ``web.p99`` are one metric, unless it is the user's own.
+    total = {"", *results.clients} if len(results.clients) == 1 and not metric.is_measured else {""}
+    owners = total if whose in total else {whose}
+    return [
+        target
+        for target in results._objectives.targets
+        if names.split(target.metric)[0] in owners
+        and names.is_same_key(names.split(target.metric)[1], key)
+        and not target.scope
+    ]
+
+
+def on_close_calls(results: Results) -> list[str]:
+    """Name the percentiles whose verdict may depend on the error of a sketch."""
+    close = {
+        target.subject: None
+        for runs, row in zip(results.runs, results._objectives.rows, strict=True)
+        if any(run.clients and not run.windows for run in runs.finished)
+        for target, cell in row.items()
+        if target.unit == "seconds" and names.percentile_of(names.split(target.metric)[1])
+        if cell.worst is not None and abs(target.margin(cell.worst)) < _SKETCH_ERROR * cell.worst
+    }
+    if not close:
+        return []
+    doubt = (
+        f"too close to the limit to be sure: {joined(list(close))}. These runs kept only "
+        f"aggregates, whose percentiles are accurate to {100 * _SKETCH_ERROR:g} %"
+    )
+    return [Note(doubt, "keep events for exact values")]
 
 
 def _check(limit: Limit, metric: Metric, judgement: Judgement, *, in_model_time: bool) -> Check:

@@ -11,7 +11,7 @@ import numpy as np
 from foundation_lab.clock import Clock
 from foundation_lab.errors import UnknownName
 from foundation_lab.experiments.comparison.chart_selection import chart_of_columns
-from foundation_lab.experiments.comparison.conclusion import card_of, is_trouble
+from foundation_lab.experiments.comparison.conclusion import cards_of, is_trouble
 from foundation_lab.experiments.comparison.grid import grid_of
 from foundation_lab.experiments.comparison.parameters import varied
 from foundation_lab.experiments.comparison.plot import Options
@@ -122,15 +122,16 @@ def comparison(
 
     summary = results.summary(*(metric.name for metric in results.metrics(*(tabulated or names))))
     sheets = {"settings": intervals_sheet(results, summary), "runs": runs_sheet(results)}
-    card = card_of(results, main)
-    card = card.without_advice() if is_report else card
+    cards = cards_of(results, main)
+    card, *further = (each.without_advice() if is_report else each for each in cards)
     opening = Opening(
-        text_without_table(card),
+        "\n".join(map(text_without_table, [card, *further])),
         is_trouble(results, main),
         tables=[sheet.table(name, numbers=False) for name, sheet in sheets.items()],
         card=card,
         numeric_tables=[sheet.table(name, numbers=True) for name, sheet in sheets.items()],
         details=metric_cards(results, tabulated or names, summary),
+        further=further,
     )
     return View(title, "".join(parts), height, data, tuple(scripts), opening)
 

@@ -9,6 +9,7 @@ from typing import TYPE_CHECKING, Final, NamedTuple
 
 from foundation_lab.errors import UnknownName
 from foundation_lab.experiments.comparison.conclusion import listed
+from foundation_lab.experiments.comparison.objectives import targets_on
 from foundation_lab.experiments.comparison.parameters import (
     Parameter,
     parameters_of,
@@ -19,18 +20,27 @@ from foundation_lab.experiments.metrics import SECONDS
 from foundation_lab.formatting import count_text, unit_of
 from foundation_lab.reporting.drawing.canvas import Canvas
 from foundation_lab.reporting.drawing.chart import Axis, Margins
-from foundation_lab.reporting.drawing.marks import Intervals, Line, Marker, Points
+from foundation_lab.reporting.drawing.marks import (
+    Intervals,
+    Label,
+    Line,
+    Marker,
+    Points,
+    Position,
+    Share,
+    horizontal_rule,
+)
 from foundation_lab.reporting.drawing.texts import LONGEST_TITLE, shortened, text_width
-from foundation_lab.reporting.palette import SERIES_COLOURS, translucent
+from foundation_lab.reporting.palette import BLACK, SERIES_COLOURS, translucent
 
 if TYPE_CHECKING:
-    from collections.abc import Iterable, Mapping, Sequence
+    from collections.abc import Iterable, Iterator, Mapping, Sequence
 
     from foundation_lab.experiments.metrics import Metric
     from foundation_lab.experiments.results import Results
     from foundation_lab.recording.aggregates.intervals import Interval
     from foundation_lab.reporting.drawing.chart import Chart
-    from foundation_lab.reporting.drawing.marks import Symbol
+    from foundation_lab.reporting.drawing.marks import Guide, Symbol
 
 _WIDE_RANGE: Final = 15
 """The ratio of the largest to the smallest value from which an axis may be logarithmic. On a linear
@@ -85,6 +95,16 @@ class Options:
     labels: Mapping[str, str] | None = None
     log_x: bool | None = None
     log_y: bool | None = None
+    limits: bool = False
+
+    def __post_init__(self) -> None:
+        """Refuse limits that are given here instead of to the sweep."""
+        given: object = self.limits
+        if not isinstance(given, bool):
+            raise TypeError(
+                f"limits={given!r} is not a boolean. Pass at_most= or at_least= to the sweep, and "
+                "limits=True to draw them."
+            )
 
     def label(self, name: str) -> str | None:
         """Return the title that the user gave to a parameter or metric."""
@@ -128,6 +148,8 @@ def curves_chart(
         for curve in curves:
             is_listed = 1 < len(curves) <= _MOST_KEYS
             canvas.add(panel.estimates(curve, number, is_joined=bool(x.numbers), key=is_listed))
+        for guide in panel.limits(number):
+            canvas.annotate(guide)
     if len(curves) > _MOST_KEYS:
         canvas.notes.append(f"{len(curves)} curves, named in their tooltips")
     return canvas.finish(margins=Margins(bottom=90))
@@ -284,6 +306,7 @@ class Estimates:
         is_log: Whether a vertical axis for them is logarithmic.
         ends: The estimates and the ends of their intervals that have a place on that axis.
         shows_runs: Whether single runs are drawn.
+        limits: The limits that get a line, with their labels.
         drawn: All numbers that are drawn.
         remark: What the panel leaves out.
     """
@@ -309,8 +332,15 @@ class Estimates:
         every = self.ends + self._on_axis(single)
         leave_room = bool(self.ends) and self._span(self.ends) >= _LEAST_HEIGHT * self._span(every)
         self.shows_runs = add_information and are_few and leave_room
-        self.drawn = every if self.shows_runs else self.ends
-        remarks = []
+        targets = targets_on(metric, results) if options.limits else []
+        self.limits = {
+            limit: target.limit_text(limit) for target in targets for limit in target.limits
+        }
+        self.drawn = [*(every if self.shows_runs else self.ends), *self.limits]
+        remarks = ["no whole-run limit"] if options.limits and not targets else []
+        if self.is_log and min(self.limits, default=1) <= 0:
+            self.limits = {limit: text for limit, text in self.limits.items() if limit > 0}
+            remarks.append("a limit of 0 or less is not drawn")
         if missing := sum(metric.missing(runs.finished) for runs in results.runs):
             remarks.append(f"{count_text(missing, 'run')} without a value")
         if add_information and single and not self.shows_runs:
@@ -371,6 +401,14 @@ class _Panel:
             panel=panel,
             in_legend=key,
         )
+
+    def limits(self, panel: int) -> Iterator[Guide]:
+        """Yield a labelled line at each limit."""
+        for limit, text in self._values.limits.items():
+            height = limit * self._factor
+            yield horizontal_rule(height, BLACK, panel=panel)
+            end = Position(Share(1), height)
+            yield Label(f"limit {text}", end, size=11, side="right", edge="bottom", panel=panel)
 
     def _low(self, interval: Interval) -> float | None:
         """Return the lower end of an interval.

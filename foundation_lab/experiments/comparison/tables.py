@@ -5,7 +5,7 @@ from __future__ import annotations
 from dataclasses import replace
 from typing import TYPE_CHECKING, Any, Final
 
-from foundation_lab.experiments.comparison.conclusion import MOST_COLUMNS, card_of
+from foundation_lab.experiments.comparison.conclusion import MOST_COLUMNS, cards_of
 from foundation_lab.experiments.comparison.verdicts import (
     LARGE_DIFFERENCE,
     findings,
@@ -20,7 +20,7 @@ from foundation_lab.experiments.metrics import note_on_limits
 from foundation_lab.experiments.settings import as_text
 from foundation_lab.formatting import count_text, number_text
 from foundation_lab.presentation import markup
-from foundation_lab.presentation.card import Card
+from foundation_lab.presentation.card import Card, html_of
 from foundation_lab.presentation.prose import Note
 from foundation_lab.presentation.table import Strong
 from foundation_lab.presentation.titled_tables import Detailed, Table, Tables
@@ -46,19 +46,20 @@ _MARKED_BY_SIZE: Final = f"A * marks a value that differs from the first row by 
 
 def cell_of(results: Results) -> str:
     """Return a notebook cell or a report section: the card, and the table of each metric."""
-    card, details = results._card, _details(results)
+    cards, details = results._cards, _details(results)
     lacks_requested = bool(results.chosen) and len(details.tables) > MOST_COLUMNS
     if lacks_requested or results.trusts:  # a forecast needs its range
-        return card.html() + details.html()
+        return html_of(cards) + details.html()
     if results.chosen and _BRACKETS in details.notes:  # a PDF omits the folded tables
-        card = card_of(results, findings(results), text=estimate_text)
-        card = replace(card, footer=[*card.footer, _BRACKETS])
-    return card.html() + markup.folded("All metrics, with confidence intervals", details.html())
+        *first, last = cards_of(results, findings(results), text=estimate_text)
+        cards = [*first, replace(last, footer=[*last.footer, _BRACKETS])]
+    folded = markup.folded("All metrics, with confidence intervals", details.html())
+    return html_of(cards) + folded
 
 
 def of_summary(results: Results, names: Sequence[str] = (), *, cli: bool = False) -> Detailed:
     """Return the card of a sweep, and a table for each metric; `cli` selects the remedies."""
-    return Detailed(card_of(results, findings(results, names), cli=cli), _details(results, names))
+    return Detailed(cards_of(results, findings(results, names), cli=cli), _details(results, names))
 
 
 def metric_cards(
@@ -122,8 +123,8 @@ def of_single_runs(results: Results) -> Detailed:
     cells = (row[each] for table in tables for row in table.rows for each in table.headings[1:])
     if any(isinstance(cell, Strong) for cell in cells):
         notes.append(_MARKED_BY_SIZE)
-    card = card_of(results, findings(results), cli=True)
-    return Detailed(card, _with_trust(results, Tables(tables, notes=notes)))
+    cards = cards_of(results, findings(results), cli=True)
+    return Detailed(cards, _with_trust(results, Tables(tables, notes=notes)))
 
 
 def of_search(found: Found, *, cli: bool = False) -> Card:

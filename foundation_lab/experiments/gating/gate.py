@@ -34,6 +34,7 @@ from foundation_lab.experiments.gating.recorded import (
     is_single_run,
     model_or_recording,
 )
+from foundation_lab.experiments.gating.setting import changes_in, setting_of
 from foundation_lab.experiments.gating.weak_limits import on_weak_limits
 from foundation_lab.experiments.journeys import wanted_for
 from foundation_lab.experiments.layout import Layout
@@ -196,6 +197,7 @@ def gate(
             results.save(options["out"], force=True)  # the sweep saved them without these limits
     verdicts = Verdicts(results)
     verdicts._is_recorded = is_recorded
+    verdicts._overrides = changes_in(overrides) if scenario else ()
     _warn_of_doubtful_metrics(results)
     if verdicts:
         weak = on_weak_limits(*as_written, results.runs[0].finished)
@@ -361,6 +363,7 @@ class Verdicts(Result, Redirecting):
     results: Results
     _weak_limits: tuple[str, ...] = field(default=(), init=False)
     _is_recorded: bool = field(default=False, init=False)
+    _overrides: tuple[str, ...] = field(default=(), init=False)
 
     @property
     def name(self) -> str:
@@ -448,7 +451,10 @@ class Verdicts(Result, Redirecting):
     @property
     def notes(self) -> list[str]:
         """The caveats, followed by notes on what the result is based on."""
-        return [*self.cautions, *self._footer()]
+        return [*self.cautions, *self._setting(), *self._footer()]
+
+    def _setting(self) -> list[str]:
+        return [] if self._is_recorded else setting_of(self.results.runs[0], self._overrides)
 
     def _footer(self) -> list[str]:
         notes = [_SINGLE_RUN] if self._is_recorded else [self._reach()] if self else []
@@ -516,7 +522,9 @@ class Verdicts(Result, Redirecting):
     @property
     def _card(self) -> Card:
         table = next((table.layout() for table in self.tables().tables), TextTable())
-        return Card(self.headline, table, self._footer(), self.cautions, findings=self.errors)
+        return Card(
+            self.headline, table, self._footer(), self.cautions, self._setting(), self.errors
+        )
 
     # -- Private -------------------------------------------------------------------------------
 

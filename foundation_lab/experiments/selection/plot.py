@@ -5,10 +5,11 @@ from __future__ import annotations
 from dataclasses import replace
 from typing import TYPE_CHECKING, Final
 
-from foundation_lab.experiments.comparison.forest import MOST_ROWS, Column, Style, forest_chart
+from foundation_lab.experiments.comparison.forest import Column, Style, forest_chart
 from foundation_lab.experiments.comparison.plot import Options, named
 from foundation_lab.experiments.selection.ranking import BEST, COULD_BE_BEST, EXCLUDED, WORSE
 from foundation_lab.presentation.prose import plain, statements_of
+from foundation_lab.reporting.drawing.row_panels import MOST_ROWS
 from foundation_lab.reporting.drawing.texts import as_title
 from foundation_lab.reporting.palette import GREEN, GREY, RED
 

@@ -12,6 +12,8 @@ from foundation_lab.analytics.analyses import api
 from foundation_lab.analytics.changes.redaction import for_pages
 from foundation_lab.analytics.explore.study import ROW_UNIT
 from foundation_lab.analytics.explore.wording.phrases import column_label
+from foundation_lab.analytics.objectives import display
+from foundation_lab.analytics.objectives.table import ObjectiveTable, Setting
 from foundation_lab.analytics.runs import RUN, key_column, require_runs
 from foundation_lab.formatting import first_few
 from foundation_lab.presentation.card import Card
@@ -60,9 +62,7 @@ def side_by_side(given: Mapping[Any, Any]) -> View:
     changes, obstacles = _comparisons(runs)
 
     objectives, all_met = _objectives_card(recordings)
-    compared = [(f"{name} vs {baseline}", metrics_card(each)) for name, each in changes.items()]
-    details = [("Service level objectives", objectives)] if objectives.table.rows else []
-    details += compared
+    details = [(f"{name} vs {baseline}", metrics_card(each)) for name, each in changes.items()]
     details += [("Runs", _runs_card(recordings))] if recordings else []
 
     card = _metrics_card(metrics, list(runs))
@@ -71,8 +71,8 @@ def side_by_side(given: Mapping[Any, Any]) -> View:
         card, lines = replace(card, headline=lines[0]), []
     elif lines:
         card = replace(card, footer=[*card.footer, "each comparison is tested on its own"])
-    lines += filter(None, [objectives.headline, *card.findings])
-    card = replace(card, findings=lines, cautions=[*card.cautions, *obstacles])
+    card = replace(card, findings=[*lines, *card.findings], cautions=[*card.cautions, *obstacles])
+    cards = [card] if objectives is None else [objectives, card]
 
     tables = [
         analysis_sheet(metrics).table("percentiles", numbers=True),
@@ -81,13 +81,14 @@ def side_by_side(given: Mapping[Any, Any]) -> View:
         *_stacked("runs", {name: _run_sheet(run) for name, run in recordings.items()}),
     ]
     opening = Opening(
-        text_without_table(card),
+        "\n".join(map(text_without_table, cards)),
         is_trouble=not all_met or any(c.regressions or c.undecided for c in changes.values()),
         reasons=[(title, text) for title, each in details if (text := text_without_table(each))],
         tables=tables,
-        card=card,
+        card=cards[0],
         numeric_tables=tables,
         details=details,
+        further=cards[1:],
     )
     chart = _chart(runs, metrics)
     parts = (f'<h2 class="detail">{safe(title)}</h2>{each.html()}' for title, each in details)
@@ -132,23 +133,20 @@ def _metrics_card(metrics: Analysis, order: list[Any]) -> Card:
     return first_rows(replace(card, table=table), MAX_ROWS)
 
 
-def _objectives_card(runs: Mapping[Any, Recording]) -> tuple[Card, bool]:
-    """Return the verdicts of all runs, grouped by objective, and whether all were met."""
+def _objectives_card(runs: Mapping[Any, Recording]) -> tuple[Card | None, bool]:
+    """Return the verdicts of all runs, if any has objectives, and whether all were met."""
     found = {name: own for name, run in runs.items() if (own := verdict_table(run))}
     if not found:
-        return Card(""), True
-    groups: dict[str, list[list[str]]] = {}
-    cautions = []
-    for name, verdicts in found.items():
-        for objective, observed, verdict, *_ in verdicts.card.table.rows:
-            groups.setdefault(objective, []).append([objective, str(name), observed, verdict])
-        cautions += [prefixed(f"{code(name)}: ", text) for text in verdicts.card.cautions]
-    rows = [row for group in groups.values() for row in group]
-    table = TextTable(["objective", RUN, "observed", "verdict"], rows, {"observed"})
-    unmet = [code(name) for name, verdicts in found.items() if not verdicts.all_met]
-    headline = f"Not all objectives were met in {first_few(unmet, _NAMED_IN_TITLE)}."
-    card = Card(headline if unmet else "All objectives were met.", table, cautions=cautions)
-    return card.without_advice(), not unmet
+        return None, True
+    table = ObjectiveTable([Setting(str(name), [run._checks()]) for name, run in runs.items()])
+    cautions = [
+        prefixed(f"{code(name)}: ", text)
+        for name, verdicts in found.items()
+        for text in verdicts.card.cautions
+        if not text.startswith("no verdict on")  # the table has its own words for these
+    ]
+    card = replace(display.card_of(table), cautions=cautions)
+    return card.without_advice(), all(verdicts.all_met for verdicts in found.values())
 
 
 def _runs_card(runs: Mapping[Any, Recording]) -> Card:

@@ -27,6 +27,7 @@ from foundation_lab.analytics.frames import (
 )
 from foundation_lab.analytics.named_series.event_series import find_field
 from foundation_lab.analytics.named_series.table import holds_series, time_series
+from foundation_lab.analytics.objectives.frame import table_behind
 from foundation_lab.analytics.runs import RUN, AcrossSeeds, stacked
 from foundation_lab.analytics.subjects import TAKE_RUNS, in_model_time, refuse_several, unmixed
 from foundation_lab.clock import Clock
@@ -61,6 +62,7 @@ from foundation_lab.reporting.result_plots import (
     usage_plots,
 )
 from foundation_lab.reporting.result_plots.analysis_plots import analysis_chart
+from foundation_lab.reporting.result_plots.objective_plot import objective_chart
 from foundation_lab.reporting.result_plots.parts import uncovered
 from foundation_lab.reporting.sequence_diagram import chart_of_request
 from foundation_lab.summary.tables.frames import TABLE_OF_A_RUN
@@ -163,10 +165,13 @@ def plot(
         >>> figure = lab.plot(recording, "shop")  # one stream over time
     """
     column = None if column is None else dataframes.column_name(column)
-    if request is None and not journey:
-        chart = _of_anything(result, series, column, by, time)
-    else:
+    if request is not None or journey:
         chart = _of_request(result, request, journey=journey)
+    elif series is None and column is None and (objectives := table_behind(result)):
+        table, is_whole = objectives
+        chart = objective_chart(table, is_whole=is_whole)
+    else:
+        chart = _of_anything(result, series, column, by, time)
     if title is None:
         return chart
     # Some titles are the finding itself, which a title of the user's must not hide.

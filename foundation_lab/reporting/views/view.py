@@ -16,7 +16,7 @@ from foundation_lab.output.ownership import VIEW
 from foundation_lab.output.pages import write_page
 from foundation_lab.output.reservation import expanded, reserved
 from foundation_lab.presentation import markdown
-from foundation_lab.presentation.card import Card
+from foundation_lab.presentation.card import Card, html_of
 from foundation_lab.presentation.markup import inline
 from foundation_lab.reporting.svg.elements import PICTURE_WIDTH, safe
 from foundation_lab.reporting.workbook import workbook
@@ -61,6 +61,7 @@ class Opening(NamedTuple):
         card: What a page shows instead of the sentence and the reasons.
         numeric_tables: The tables with their units, for ``numbers=True``.
         details: The titled cards that take the place of the view's body in Markdown.
+        further: The cards that follow `card`.
     """
 
     sentence: str
@@ -70,6 +71,7 @@ class Opening(NamedTuple):
     card: Card | None = None
     numeric_tables: Sequence[Table] = ()
     details: Sequence[tuple[str, Card]] = ()
+    further: Sequence[Card] = ()
 
     @property
     def height(self) -> int:
@@ -78,13 +80,14 @@ class Opening(NamedTuple):
             return 0
         lines = "\n".join([self.sentence, *(text for _, text in self.reasons)]).splitlines()
         count = sum(len(line) // _OPENING_CHARACTERS + 1 for line in ["", *lines])
-        rows = 0 if self.card is None else len(self.card.table.rows) + 1
+        rows = sum(len(card.table.rows) + 1 for card in (self.card, *self.further) if card)
         return _OPENING_LINE * count + _OPENING_ROW * rows
 
     def html(self) -> str:
         """Return the sentence and its evidence."""
         if self.card is not None:
-            return f"<p>{inline(self.card.headline)}</p>{replace(self.card, headline='').html()}"
+            cards = (replace(self.card, headline=""), *self.further)
+            return f"<p>{inline(self.card.headline)}</p>{html_of(cards)}"
         reasons = "".join(
             f"<dt>{safe(heading)}</dt><dd>{'<br/>'.join(_safe_lines(text))}</dd>"
             for heading, text in self.reasons
@@ -95,7 +98,8 @@ class Opening(NamedTuple):
         """Return the answer, its evidence and the details."""
         card = self.card or Card(self.sentence)
         reasons = () if self.card else (markdown.paragraphs(text) for _, text in self.reasons)
-        return markdown.blocks(markdown.card(card), *reasons, markdown.cards(self.details))
+        cards = map(markdown.card, [card, *self.further])
+        return markdown.blocks(*cards, *reasons, markdown.cards(self.details))
 
     def sheets(self, *, numbers: bool) -> Sequence[Table]:
         """Return the tables for a workbook."""

@@ -74,16 +74,15 @@ def with_success(value):
 
 
 @pytest.mark.parametrize(
-    ("before", "after", "expected"),
+    ("before", "after", "passing"),
     [
-        ([0.5, 0.6], [1, 1], "from missed to met"),
-        ([1, 1], [0.5, 0.6], "from met to missed"),
-        ([0.5, 1], [1, 1], "No setting differs"),
-        ([1, 1], [0.5, 1], "No setting differs"),
-        ([1, 1], [1, 1], "No setting differs"),
-        ([1, 1], [None, None], "No setting differs"),
+        ([0.5, 0.6], [1, 1], ["n=2"]),
+        ([1, 1], [0.5, 0.6], ["n=1"]),
+        ([0.5, 1], [1, 1], ["n=2"]),
+        ([1, 1], [None, None], ["n=1"]),
+        ([0.5, 1], [1, 0.5], []),
     ],
 )
-def test_headline_names_an_objective_whose_verdict_changed_in_every_run(before, after, expected):
+def test_headline_names_the_setting_that_meets_an_objective_in_every_run(before, after, passing):
     results = over_n(*(list(map(with_success, values)) for values in (before, after)))
-    assert expected in results.headline
+    assert [label for label in results.labels if label in results.headline] == passing

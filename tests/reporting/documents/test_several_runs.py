@@ -18,8 +18,9 @@ def test_a_page_and_its_markdown_have_the_runs_in_their_order(tmp_path):
     runs = {"old": run(), ATTACK: run(0.4), "new": run(0.2)}
     page = page_of(runs, tmp_path)
     rows = table_rows(page)
-    assert [row[1] for row in rows[:9]] == 3 * list(runs)
-    assert [row[-1] for row in rows[:6]] == ["100 ms", "400 ms", "200 ms", "met", "missed", "met"]
+    assert [row[0] for row in rows[:3]] == [row[1] for row in rows[3:6]] == list(runs)
+    assert [row[1] for row in rows[:3]] == ["2 of 2", "1 of 2", "2 of 2"]
+    assert [row[-1] for row in rows[3:6]] == ["100 ms", "400 ms", "200 ms"]
     assert [row[-1] for row in rows[-3:]] == [each.digest[:12] for each in runs.values()]
     assert plain(lab.compare(run(), run(0.2)).headline) in page.select_one("#answer").text
     assert page.select(".figure svg")
