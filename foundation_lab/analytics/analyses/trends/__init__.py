@@ -7,6 +7,7 @@ Start with `analysis`.
 - `templates`: the candidate curves for each shape.
 - `fitting`: fits the templates to the histories of one or more seeds.
 - `change`: converts a fit to times and measured values.
+- `episodes`: the heights of repeated peaks, and the incidents that a fit leaves out.
 - `wording`: the headline and caveats.
 - `latency_drift`: the simpler drift test that reports and root cause analysis apply to imports.
 """

@@ -9,6 +9,7 @@ from typing import TYPE_CHECKING, Final, NamedTuple
 import numpy as np
 
 from foundation_lab.analytics.analyses.trends.change import OUTLIER, Change, Windows, change_of
+from foundation_lab.analytics.analyses.trends.episodes import unfitted, with_own_heights
 from foundation_lab.analytics.analyses.trends.fitting import (
     CLEAR,
     FEWEST_WINDOWS,
@@ -38,6 +39,14 @@ _FALSE_ALARMS: Final = 0.02
 
 _FEWEST_FAILURES: Final = 10
 """The minimum number of failures for a window to count as an outlier."""
+
+
+class Episode(NamedTuple):
+    """A period, and the value of a metric in it."""
+
+    start: float
+    end: float
+    value: float
 
 
 class Finding(NamedTuple):
@@ -106,7 +115,31 @@ class Finding(NamedTuple):
         if change.peaks:
             measured = sorted([change.baseline, change.value])
             levels = np.interp(levels, [levels.min(), levels.max()], measured)
-        return np.asarray(np.interp(times, times[is_known], levels, np.nan, np.nan))
+        levels = np.asarray(np.interp(times, times[is_known], levels, np.nan, np.nan))
+        if change.peaks:
+            return with_own_heights(levels, self.windows.values, change.baseline)
+        return levels
+
+    @property
+    def episodes(self) -> list[Episode]:
+        """The further rises that the fitted line leaves out, highest first."""
+        if (levels := self.fitted) is None:
+            return []
+        values, edges = self.windows.values, self.windows.edges
+        is_far_above = np.array(
+            [
+                value > level and _is_large(self.metric, level, value)
+                for level, value in zip(levels.tolist(), values.tolist(), strict=True)
+            ]
+        )
+        signals, found = [seed.tracks[self.metric].signal for seed in self.seeds], []
+        for first, last in unfitted(levels, values, is_far_above, signals[0]):
+            value = pooled(self.seeds, self.metric, (first, last))
+            count = sum(signal.counts[0, first:last].sum() for signal in signals)
+            is_rare = self.metric == ERROR_RATE and value * count < _FEWEST_FAILURES
+            if not is_rare and self.outlier not in range(first, last):
+                found.append(Episode(edges[first], edges[last], value))
+        return sorted(found, key=lambda episode: -episode.value)
 
     @property
     def outlier(self) -> int | None:

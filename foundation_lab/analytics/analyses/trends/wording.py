@@ -6,6 +6,7 @@ from typing import TYPE_CHECKING, Final
 
 from foundation_lab.analytics.explore.wording.phrases import metric_name, moved, with_variant
 from foundation_lab.analytics.outcomes import Outcome
+from foundation_lab.formatting import first_few
 from foundation_lab.presentation.prose import Note, code
 
 if TYPE_CHECKING:
@@ -17,6 +18,8 @@ STRAIGHT_LINE: Final = Note(
 )
 
 UNCONFIRMED: Final = "a rank test finds a trend, but the metrics per window do not confirm it"
+
+_MOST_NAMED: Final = 3
 
 
 def headline(trends: Trends) -> str:
@@ -79,8 +82,10 @@ def cautions(trends: Trends, *, is_anomaly: bool = False) -> list[str]:
     advice = "see `lab.anomalies`" if is_anomaly else ""
     scattered = [row for row in trends.rows if row.affected]
     lingering = [row for row in trends.rows if row.lingers]
+    incomplete = [row for row in trends.rows if row.episodes]
     return [
         *map(_on_partial_recovery, lingering[:1]),
+        *map(_on_episodes, incomplete[:_MOST_NAMED]),
         *(Note(_on_outlier(found), advice) for found in trends.outliers[:1]),
         *map(_on_scattered_changes, scattered[:1]),
     ]
@@ -88,6 +93,17 @@ def cautions(trends: Trends, *, is_anomaly: bool = False) -> list[str]:
 
 def _on_partial_recovery(found: Finding) -> str:
     text = f"{subject(found)} had not settled at its baseline by the end"
+    return with_variant(found.topic.variant, text)
+
+
+def _on_episodes(found: Finding) -> str:
+    write = found.topic.write
+    rises = (
+        f"{write.value(value, found.unit)} ({write.span(start, end)})"
+        for start, end, value in found.episodes
+    )
+    listed = first_few(rises, _MOST_NAMED)
+    text = f"{subject(found)} also rose to {listed}, which the fitted line leaves out"
     return with_variant(found.topic.variant, text)
 
 
