@@ -25,6 +25,10 @@ TAIL_LEAD: Final = math.log(1.5)
 _LARGEST_FACTOR: Final = 200
 """The factor assigned to a rise from zero. It ranks below an outage."""
 
+_FAR_MORE_WORK: Final = 3
+"""Within this factor, amounts of work may be one incident, such as failed requests and the messages
+that they did not publish. The larger relative change then describes it better."""
+
 
 def log_odds(error_rate: Numbers) -> Numbers:
     """Return error rates on a scale that is comparable to the logarithm of a latency."""
@@ -47,6 +51,11 @@ def change_size(metric: str, before: float, after: float) -> float:
     distance = abs(after - before)
     base = max(min(abs(before), abs(after)), distance / _LARGEST_FACTOR)
     return math.copysign(math.log1p(distance / base), after - before)
+
+
+def is_far_less_work(amount: float, most: float) -> bool:
+    """Return whether a change affects too little work to lead, beside one that affects `most`."""
+    return _FAR_MORE_WORK * amount < most
 
 
 def mean_effect(

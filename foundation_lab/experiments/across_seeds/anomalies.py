@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import math
+from dataclasses import replace
 from functools import partial
 from typing import TYPE_CHECKING, Any, NamedTuple
 
@@ -68,9 +69,9 @@ def anomalies(
     for place, by_seed in enumerate(repeats.by_setting):
         if runs := list(by_seed.values()):
             name, summaries = result_frames.label(repeats, place), [run.summary for run in runs]
-            variants.append(
-                Variant(place, name, name and f"with {code(name)}", runs[0].scope, summaries)
-            )
+            unfinished = tuple(pair for run in runs for pair in run.scope.unfinished)
+            scope = replace(runs[0].scope, unfinished=unfinished)
+            variants.append(Variant(place, name, name and f"with {code(name)}", scope, summaries))
     verdict = judge(Study(Query(), variants, pl.DataFrame(), is_sweep=True))
 
     measured, periods = repeats.every[0].measured, list(_periods(verdict))

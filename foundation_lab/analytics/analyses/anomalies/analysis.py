@@ -34,7 +34,7 @@ from foundation_lab.analytics.analyses.anomalies.unusual_periods import Calls
 from foundation_lab.analytics.explore.result import Analysis, Curve
 from foundation_lab.analytics.explore.study import ROW_UNIT, Row, Study, Variant
 from foundation_lab.analytics.metrics.definitions import LATENCY, UNITS
-from foundation_lab.analytics.metrics.significance import mean_effect
+from foundation_lab.analytics.metrics.significance import is_far_less_work, mean_effect
 from foundation_lab.analytics.metrics.table import (
     KEY_TAILS,
 )
@@ -164,6 +164,23 @@ class Verdict(NamedTuple):
         """The anomaly for the headline: the first row, or else an undecided backlog."""
         backlogs = [each for each in self.dismissed if each.anomaly.outcome is Outcome.UNDECIDED]
         return next(iter(self.entries or backlogs), None)
+
+    @property
+    def overloads(self) -> list[Leftover]:
+        """The growing backlogs of a sweep, unless they consist of stuck work."""
+        return [one for one in self.backlogs if self.is_sweep and not one.work.is_mostly_stuck]
+
+    @property
+    def is_only_overload(self) -> bool:
+        """Whether the `overloads` leave no other anomaly for the headline.
+
+        The test across seeds removes gradual change, so it sees only scraps of an overload.
+        """
+        if not self.overloads or self.main is None:
+            return bool(self.overloads)
+        subject, anomaly = self.main
+        is_scrap = anomaly.outcome is not Outcome.FOUND or math.isnan(anomaly.start)
+        return is_scrap and anomaly.kind == RISE and subject.has_backlog
 
     @property
     def outcome(self) -> Outcome:
@@ -314,8 +331,25 @@ def _ranked(entries: Sequence[Entry]) -> list[Entry]:
         tier = list(group)
         main = max((each.anomaly for each in tier), key=_weight)
         place = next(place for place, each in enumerate(tier, 1) if each.anomaly is main)
-        ranked += [*sorted(tier[:place], key=partial(_is_blip, beside=main)), *tier[place:]]
+        tier = [*sorted(tier[:place], key=partial(_is_blip, beside=main)), *tier[place:]]
+        first = _with_most_failures(tier)
+        ranked += [first, *(each for each in tier if each is not first)]
     return ranked
+
+
+def _with_most_failures(entries: Sequence[Entry]) -> Entry:
+    """Return the first anomaly, unless another of its stream has far more failures.
+
+    An overload's error rate is highest for a few seconds of it, but 63 % of 113 requests must not
+    hide 48 % of 860.
+    """
+    subject, first = entries[0]
+    if first.kind != ERROR_RATE:
+        return entries[0]
+    own = [each for each in entries if each.subject is subject and each.anomaly.kind == ERROR_RATE]
+    most = max(0, *(each.anomaly.extra_failures for each in own))
+    rivals = (each for each in own if not is_far_less_work(each.anomaly.extra_failures, most))
+    return next(rivals, entries[0])
 
 
 def _tier(entry: Entry) -> tuple[int, bool]:

@@ -19,8 +19,11 @@ from foundation_lab.presentation.prose import Note, code, statement_of
 from foundation_lab.presentation.values import SECONDS, Formatter
 
 if TYPE_CHECKING:
+    from collections.abc import Sequence
+
     from foundation_lab.analytics.analyses.anomalies.analysis import Entry, Tested, Verdict
     from foundation_lab.analytics.explore.subjects import Label
+    from foundation_lab.analytics.explore.wording.unfinished import Leftover
 
 NOTHING_FOUND: Final = "no anomalies found"
 TOO_LITTLE_DATA: Final = "too little data to detect anomalies"
@@ -42,24 +45,11 @@ _SEE_TRENDS: Final = "see `lab.trends`"
 
 
 def headline(verdict: Verdict) -> str:
-    """Describe the largest anomaly, or any lasting problem that "no anomalies" would hide."""
-    if verdict.main is None:
-        clause = NOTHING_FOUND if verdict.has_data else TOO_LITTLE_DATA
-        backlogs = [growing_backlog(one.name, one.variant) for one in verdict.backlogs]
-        problems = _lasting_problems(verdict) or backlogs
-        return ", but ".join([clause, *map(statement_of, problems[:1])])
-    subject, anomaly = first = verdict.main
-    clause = with_variant(subject.variant.phrase, describe(first))
-    if math.isnan(anomaly.start):
-        return clause
-    if anomaly.outcome is Outcome.UNDECIDED:
-        is_growing = anomaly.may_be_backlog and subject.has_backlog
-        return f"{clause}, {_GROWING}" if is_growing else unproven(clause)
-    count, gap = verdict.recurrence
-    if gap is None:
-        return f"{clause} (largest of {count:,} periods)" if count > 1 else clause
-    apart = subject.variant.scope.write.value(float(f"{gap:.2g}"), SECONDS)
-    return f"{clause} (largest of {count:,} periods, about {apart} apart)"
+    """Describe the largest anomaly, after the overload if a sweep has one."""
+    if not verdict.overloads:
+        return _on_anomalies(verdict)
+    overload = _on_overload(verdict.overloads)
+    return overload if verdict.is_only_overload else f"{overload}; {_on_anomalies(verdict)}"
 
 
 def describe(entry: Entry) -> str:
@@ -157,7 +147,7 @@ def cautions(verdict: Verdict, *, with_stuck_work: bool = True) -> list[str]:
             (_in_variant(code(own.label.name), own) for own in verdict.untested), _MOST_NAMED
         )
         texts.append(Note(f"too little data to test {names}", "analyse a longer period"))
-    if verdict.main and verdict.outcome is Outcome.UNDECIDED:
+    if verdict.main and verdict.outcome is Outcome.UNDECIDED and not verdict.is_only_overload:
         (subject, anomaly), remedy = verdict.main, _more_evidence(verdict)
         if anomaly.may_be_backlog and not subject.has_backlog:
             texts.append(Note("this could be ordinary queueing", f"use {remedy} to decide"))
@@ -174,6 +164,33 @@ def on_undecided(remedy: str) -> str:
 def on_skipped_seeds(errors: list[str]) -> str:
     """Return the caveat for reruns that could not be analysed."""
     return f"{count_text(len(errors), 'rerun')} could not be analysed: {errors[0]}"
+
+
+def _on_overload(backlogs: Sequence[Leftover]) -> str:
+    name = backlogs[0].name
+    variants = first_few((one.variant for one in backlogs if one.name == name), _MOST_NAMED)
+    return f"{code(name)} is overloaded {variants}".rstrip() + ": its backlog keeps growing"
+
+
+def _on_anomalies(verdict: Verdict) -> str:
+    """Describe the largest anomaly, or any lasting problem that "no anomalies" would hide."""
+    if verdict.main is None:
+        clause = NOTHING_FOUND if verdict.has_data else TOO_LITTLE_DATA
+        backlogs = [growing_backlog(one.name, one.variant) for one in verdict.backlogs]
+        problems = _lasting_problems(verdict) or backlogs
+        return ", but ".join([clause, *map(statement_of, problems[:1])])
+    subject, anomaly = first = verdict.main
+    clause = with_variant(subject.variant.phrase, describe(first))
+    if math.isnan(anomaly.start):
+        return clause
+    if anomaly.outcome is Outcome.UNDECIDED:
+        is_growing = anomaly.may_be_backlog and subject.has_backlog
+        return f"{clause}, {_GROWING}" if is_growing else unproven(clause)
+    count, gap = verdict.recurrence
+    if gap is None:
+        return f"{clause} (largest of {count:,} periods)" if count > 1 else clause
+    apart = subject.variant.scope.write.value(float(f"{gap:.2g}"), SECONDS)
+    return f"{clause} (largest of {count:,} periods, about {apart} apart)"
 
 
 def _on_dismissed(entry: Entry, verdict: Verdict) -> str:
@@ -216,7 +233,8 @@ def _completion_rates(entry: Entry) -> list[float]:
 
 
 def _leads_with_drift(verdict: Verdict) -> bool:
-    return bool(verdict.drifting) and not (verdict.main or verdict.failing or verdict.stuck)
+    leads = verdict.main, verdict.overloads, verdict.failing, verdict.stuck
+    return bool(verdict.drifting) and not any(leads)
 
 
 def _lasting_problems(verdict: Verdict) -> list[str]:
