@@ -11,7 +11,8 @@ Comparisons of simulations use:
 
 - `replicates`: measures each stream per seed, or per section of a run.
 - `effects`: tests each metric for a change.
-- `changed_metrics`: ranks the changes for display.
+- `skipped_steps`: tells journeys that leave out a step from those that became faster.
+- `changed_metrics`, `ranking`: select the changes to display, and the one for the headline.
 - `findings`: converts them to `Change` records.
 - `single_runs`: for two single runs, adds the incidents that `analytics.replays` detects.
 - `wording`: the headline, table and caveats.

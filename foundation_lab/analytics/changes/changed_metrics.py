@@ -1,12 +1,20 @@
-"""Selects the changed metrics that a comparison of simulations displays, most important first."""
+"""Selects the changed metrics that a comparison of simulations displays."""
 
 from __future__ import annotations
 
 import math
 from dataclasses import dataclass, field, replace
+from functools import cached_property
 from typing import TYPE_CHECKING, Final, NamedTuple
 
 from foundation_lab.analytics.changes.effects import LATENCIES, exceeds_tolerance, has_changed
+from foundation_lab.analytics.changes.ranking import (
+    FAILURES,
+    Concern,
+    concern_of,
+    largest_first,
+    most_important,
+)
 from foundation_lab.analytics.changes.replicates import ratio
 from foundation_lab.analytics.metrics.significance import change_size
 from foundation_lab.analytics.metrics.table import KEY_LATENCIES, KEY_TAILS
@@ -19,6 +27,7 @@ if TYPE_CHECKING:
     from foundation_lab.analytics.changes.effects import Effect
     from foundation_lab.analytics.changes.replicates import Contrast
     from foundation_lab.analytics.changes.result import Change
+    from foundation_lab.analytics.changes.skipped_steps import Skip
     from foundation_lab.presentation.values import Formatter
 
 METRIC_OF_MEASURE: Final = {"latency": "p50", "errors": "error_rate"}
@@ -31,12 +40,8 @@ _SHOWN_AS: Final = {
     "backlog": "in_flight",
     "rate": "throughput",
 }
-_FAILURES: Final = {"error_rate", "errors", "stuck", "unfinished"}
 _DELAYS: Final = {*LATENCIES, "wait", "tail", "relative_latency"}
 _LOAD: Final = {"throughput", "rate", "traffic"}
-
-_MEAN_WEIGHT: Final = 0.8
-"""A percentile is easier to interpret, so it wins if it changed about as much as the mean."""
 
 
 @dataclass(frozen=True)
@@ -66,6 +71,18 @@ class Row:
         """``new`` or ``gone`` if only one side has the stream, otherwise an empty string."""
         before, after = self.stream.values("started") if self.stream else (0, 0)
         return "" if bool(before) == bool(after) else "new" if after else "gone"
+
+    def is_overloaded(self, *, after: bool) -> bool:
+        """Return whether one side ends with a backlog that also delayed its successful work.
+
+        Open connections and work that is not yet due also accumulate, but they delay nothing.
+        """
+        stream = self.stream
+        return (
+            stream is not None
+            and stream.unfinished[after].is_growing
+            and stream.pooled("p99")[after] > stream.pooled("wait")[after]
+        )
 
     @classmethod
     def of(cls, stream: Contrast) -> Row:
@@ -151,7 +168,7 @@ class Move:
         before, after = self.values
         if self.metric in {"stuck", "in_flight"}:
             before, after = map(ratio, self.values, self.row.values["started"])
-        is_share = self.metric in {*_FAILURES, "in_flight", "tail"}
+        is_share = self.metric in {*FAILURES, "in_flight", "tail"}
         return abs(change_size("error_rate" if is_share else self.metric, before, after))
 
 
@@ -161,7 +178,7 @@ class Overview:
 
     Attributes:
         rows: One row per stream.
-        moves: The significant changes, most important first.
+        moves: The significant changes, in the order of `largest_first`.
         doubts: Large changes that are not significant, largest first.
         biased: Latency changes that may be due to survivorship bias, largest first.
         is_inconclusive: Whether any of the `doubts` is too large to report "no significant change".
@@ -172,6 +189,7 @@ class Overview:
         ignored_failures: The second run's failed calls by service, if no stream shows their rise.
         has_regression: Whether two single runs differ by enough to fail a comparison.
         run_cautions: The defects and cautions of two single runs.
+        skips: The skipped steps that explain some of the `moves`.
     """
 
     rows: Sequence[Row]
@@ -186,6 +204,7 @@ class Overview:
     ignored_failures: Mapping[str, int] | None = None
     has_regression: bool = False
     run_cautions: tuple[str, ...] = ()
+    skips: Sequence[Skip] = ()
 
     @classmethod
     def of(
@@ -195,10 +214,23 @@ class Overview:
         moves: Iterable[Move],
         write: Formatter,
         declared: Collection[str] = (),
+        *,
+        skips: Sequence[Skip] = (),
     ) -> Overview:
         """Rank the significant changes, and collect other effects that could mislead a reader."""
-        moves = _ranked(moves, declared)
+        moves = list(moves)
         stated = {move.gist for move in moves}
+        skips = [
+            skip
+            for skip in skips
+            if any(_is_skipped(move, skip) or _is_shortened(move, skip) for move in moves)
+        ]
+        moves = [
+            replace(move, is_lost_work=True)
+            if any(_is_skipped(move, one) for one in skips)
+            else move
+            for move in moves
+        ]
         doubts, biased, is_inconclusive = [], [], False
         for effect in effects:
             move = move_of(effect, rows)
@@ -216,12 +248,15 @@ class Overview:
         for found in (doubts, biased):
             found.sort(key=lambda move: -move.size)
         rows = sorted(rows, key=lambda row: row.name not in declared)
-        return cls(rows, moves, doubts, biased, is_inconclusive, write, declared=declared)
+        moves = largest_first(moves, declared)
+        return cls(
+            rows, moves, doubts, biased, is_inconclusive, write, declared=declared, skips=skips
+        )
 
     @property
     def table_rows(self) -> list[Row]:
         """The periods, slices and streams that changed, and then the other streams."""
-        return list(dict.fromkeys([*(move.row for move in self.moves), *self.rows]))
+        return list(dict.fromkeys([*(move.row for move in self.ranked), *self.rows]))
 
     @property
     def table_metrics(self) -> list[str]:
@@ -247,27 +282,54 @@ class Overview:
     def with_slices(self, slices: Sequence[Change]) -> Overview:
         """Add the findings of the search by attributes."""
         moves = [*self.moves, *map(Move.of_slice, slices)]
-        return replace(self, moves=_ranked(moves, self.declared))
+        return replace(self, moves=largest_first(moves, self.declared))
+
+    @property
+    def ranked(self) -> list[Move]:
+        """The significant changes, starting with the most important one."""
+        if not self.moves:
+            return []
+        real = [move for move in self.moves if move not in self.shortened]
+        first = most_important(real or self.moves, self.declared)
+        return [first, *(move for move in self.moves if move is not first)]
+
+    @cached_property
+    def shortened(self) -> dict[Move, Skip]:
+        """The latencies that fell while their work skips a step, with the main such step."""
+        return {
+            move: skip
+            for move in self.moves
+            for skip in reversed(self.skips)
+            if _is_shortened(move, skip)
+        }
+
+    @property
+    def leading_skip(self) -> Skip | None:
+        """The skipped step for the headline, unless a row of the table shows lost work."""
+        has_loss = any(concern_of(move) is Concern.LOSS for move in self.moves)
+        return self.skips[0] if self.skips and not has_loss else None
 
     @property
     def leading(self) -> list[Move]:
         """The changes for the headline: the most important one, or both sides of a trade-off.
 
         Both sides must exceed the tolerance; if only one does, it stands alone. A speed-up that
-        mostly comes from failing slow work is not a side. A regression has exceeded the tolerance
-        in the statistic that was tested, even if the displayed one has not.
+        comes from failing slow work or from skipping a step is not a side. A regression has
+        exceeded the tolerance in the statistic that was tested, even if the displayed one has not.
         """
-        if not self.moves or self.moves[0].is_harm is None:
-            return list(self.moves[:1])
-        first = self.moves[0]
-        overstated = {(move.row, move.metric) for move in self.biased if not move.is_harm}
+        if not (ranked := self.ranked) or ranked[0].is_harm is None:
+            return ranked[:1]
+        first = ranked[0]
+        overstated = {
+            (move.row, move.metric) for move in (*self.biased, *self.shortened) if not move.is_harm
+        }
         large = [
             move
             for move in self.moves
             if move.row.setting == first.row.setting and move.exceeds_tolerance
             if (move.row, move.metric) not in overstated
         ]
-        if not (first.exceeds_tolerance or self.has_regression):
+        if not (first.exceeds_tolerance or self.has_regression or first.is_lost_work):
             if not any(move.is_harm is (not first.is_harm) for move in large):
                 return [first]
             first = large[0]
@@ -276,14 +338,14 @@ class Overview:
     @property
     def plotted(self) -> list[Move]:
         """The changes in the order of a plot's panels, which shows small trade-offs too."""
-        if not self.moves or self.moves[0].is_harm is None:
-            return list(self.moves)
-        return [*self._with_opposite(self.moves[0], self.moves), *self.moves]
+        if not (ranked := self.ranked) or ranked[0].is_harm is None:
+            return ranked
+        return [*self._with_opposite(ranked[0], ranked), *ranked]
 
     def _with_opposite(self, first: Move, rivals: Sequence[Move]) -> list[Move]:
         """Add the main change in the other direction, or else a larger doubt in the same stream."""
         opposite = [move for move in rivals if move.is_harm is (not first.is_harm)]
-        if first.metric in _FAILURES:  # the p99 of the side with more failures may be its timeout
+        if first.metric in FAILURES:  # the p99 of the side with more failures may be its timeout
             opposite.sort(key=lambda move: move.metric in KEY_TAILS)
         opposite += [
             move
@@ -306,18 +368,11 @@ class Overview:
 
     @property
     def overloaded(self) -> list[Row]:
-        """The streams that end with a backlog that also delayed their successful work.
-
-        Open connections and work that is not yet due also accumulate, but they delay nothing.
-        """
+        """The streams that are overloaded on either side."""
         return [
             row
             for row in self.rows
-            if row.stream
-            and any(
-                left.is_growing and row.values["p99"][side] > row.values["wait"][side]
-                for side, left in enumerate(row.stream.unfinished)
-            )
+            if row.is_overloaded(after=False) or row.is_overloaded(after=True)
         ]
 
 
@@ -327,15 +382,13 @@ def move_of(effect: Effect, rows: Sequence[Row]) -> Move:
     return Move.showing(row, effect.metric, rose=effect.rose)
 
 
-def _ranked(moves: Iterable[Move], declared: Collection[str]) -> list[Move]:
-    """Put regressions and new failures first, and changes of load last; then sort by size.
+def _is_skipped(move: Move, skip: Skip) -> bool:
+    """Return whether a change is the lower throughput of a skipped step."""
+    is_own = (move.row.setting, move.row.name) == (skip.setting, skip.step)
+    return is_own and move.metric in _LOAD and move.went(up=False)
 
-    A declared entity comes before its stages, whatever the size of their changes.
-    """
 
-    def rank(move: Move) -> tuple[bool, bool, bool, float]:
-        is_urgent = bool(move.is_harm) and (not move.is_tolerated or move.metric in _FAILURES)
-        weight = move.row.weight * (_MEAN_WEIGHT if move.metric == "mean" else 1)
-        return is_urgent, move.is_harm is not None, move.row.name in declared, move.size * weight
-
-    return sorted(dict.fromkeys(moves), key=rank, reverse=True)
+def _is_shortened(move: Move, skip: Skip) -> bool:
+    """Return whether a change is the lower latency of work that skips a step."""
+    is_own = move.row.setting == skip.setting and move.row.name in skip.shortened
+    return is_own and move.topic == "latency" and not move.is_harm

@@ -32,6 +32,7 @@ from foundation_lab.analytics.changes.replicates import Contrast
 from foundation_lab.analytics.changes.result import Change, Changes, OfStreams
 from foundation_lab.analytics.changes.search import LEAST_MOVE
 from foundation_lab.analytics.changes.settings import changed_settings, is_same_model, replay_of
+from foundation_lab.analytics.changes.skipped_steps import reach_in, skips_between
 from foundation_lab.analytics.changes.stream_table import StreamTable, contrast_of, slice_of
 from foundation_lab.analytics.metrics.end_to_end import (
     derived_name,
@@ -261,8 +262,10 @@ class TwoRuns:
         declared = {stream.name for run in self._runs for stream in leading_streams(run)}
         first, second = (run.facts.seed for run in self._runs)
         seeds = f"seed {first}" if self._is_replay else f"seeds {first} and {second}"
+        before, after = self._runs
+        skips = skips_between([reach_in(before)], [reach_in(after)]) if moves else []
         return replace(
-            Overview.of(rows, self._effects, moves, write, declared),
+            Overview.of(rows, self._effects, moves, write, declared, skips=skips),
             edits=changed_settings(*self._runs) if self._is_replay else "",
             scope=seeds if self._has_seeds else "",
             run_cautions=self._run_cautions(),

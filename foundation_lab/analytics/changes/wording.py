@@ -17,6 +17,7 @@ if TYPE_CHECKING:
     from collections.abc import Mapping, Sequence
 
     from foundation_lab.analytics.changes.changed_metrics import Cell, Move, Overview, Row
+    from foundation_lab.analytics.changes.skipped_steps import Skip
     from foundation_lab.presentation.values import Formatter
 
 _MOST_ROWS: Final = 30
@@ -38,9 +39,15 @@ _OTHERS: Final = {
 def headline(found: Overview, *, is_identical: bool) -> str:
     """Describe the most important change and, if there is a trade-off, its other side."""
     named = found.leading
-    if named:
+    if skip := found.leading_skip:
+        named = [move for move in named[:1] if move.is_harm and move.row.setting == skip.setting]
+        harms = (clause(move, found.write) for move in named)
+        text = ", and ".join([_on_skip(skip, found.write), *harms])
+    elif named:
         first, *others = named
         text = clause(first, found.write)
+        if first.is_harm and first.topic == "latency" and first.row.is_overloaded(after=True):
+            text += ", and its backlog is growing"
         for move in others:
             text += f", but {clause(move, found.write, is_named=move.row.name != first.row.name)}"
             text += " (not significant)" * (move in found.doubts)
@@ -54,10 +61,11 @@ def headline(found: Overview, *, is_identical: bool) -> str:
             else "no metric changed significantly"
         )
     setting = (named[0].row if named else found.rows[0]).setting if found.rows else ""
-    if named or len({row.setting for row in found.rows}) == 1:
+    setting = skip.setting if skip else setting
+    if named or skip or len({row.setting for row in found.rows}) == 1:
         text = "; ".join([text, *_new_and_gone(found, setting, named)])
     text = phrases.with_variant(found.edits and f"with {found.edits}", text)
-    return sentence(_with_setting(named[0].row, text) if named else text)
+    return sentence(_with_setting(setting, text) if named or skip else text)
 
 
 def clause(move: Move, write: Formatter, *, is_named: bool = True) -> str:
@@ -149,11 +157,15 @@ def cautions(found: Overview, *, is_sweep: bool) -> list[str]:
     notes = list(found.run_cautions)
     for move in found.biased[:1]:
         reason = "includes work that failed before" if move.is_harm else "excludes the new failures"
-        notes.append(_with_setting(move.row, f"{clause(move, found.write)}, but that {reason}"))
+        text = f"{clause(move, found.write)}, but that {reason}"
+        notes.append(_with_setting(move.row.setting, text))
+    for move, skip in list(found.shortened.items())[:1]:
+        text = f"{clause(move, found.write)}, but {_on_skip(skip, found.write)}"
+        notes.append(_with_setting(skip.setting, text))
     for move in found.doubts[:1]:
         advice = "run more seeds" if is_sweep else "compare several seeds with `lab.sweep`"
         is_headline = move in found.leading if found.moves else found.is_inconclusive
-        doubt = "" if is_headline else _with_setting(move.row, _doubt(move, found.write))
+        doubt = "" if is_headline else _with_setting(move.row.setting, _doubt(move, found.write))
         notes.append(Note(doubt, f"to decide, {advice}"))
     if names := dict.fromkeys(code(row.name) for row in found.overloaded):
         notes.append(f"a backlog in {first_few(names, 3)} makes latency depend on the run's length")
@@ -185,8 +197,13 @@ def _doubt(move: Move, write: Formatter) -> str:
     return f"{clause(move, write)}, which is not statistically significant"
 
 
-def _with_setting(row: Row, text: str) -> str:
-    return phrases.with_variant(row.setting and f"with {code(row.setting)}", text)
+def _on_skip(skip: Skip, write: Formatter) -> str:
+    journeys = f"{code(skip.client)} journeys that reach {code(skip.step)}"
+    return f"the share of {journeys} {phrases.moved(*skip.shares, SHARE, write)}"
+
+
+def _with_setting(setting: str, text: str) -> str:
+    return phrases.with_variant(setting and f"with {code(setting)}", text)
 
 
 def unit_of(metric: str) -> str:

@@ -19,6 +19,7 @@ from foundation_lab.analytics.changes.findings import finding_of, without_repeat
 from foundation_lab.analytics.changes.populations import NAMES
 from foundation_lab.analytics.changes.replicates import Contrast, Profile
 from foundation_lab.analytics.changes.result import Changes
+from foundation_lab.analytics.changes.skipped_steps import Skip, reach_in, skips_between
 from foundation_lab.analytics.display import About
 from foundation_lab.analytics.metrics.end_to_end import derived_name, derived_work
 from foundation_lab.analytics.metrics.ledger import ROUNDING, Pieces
@@ -36,6 +37,7 @@ from foundation_lab.recording.work.kinds import Kind, words_for
 
 if TYPE_CHECKING:
     from foundation_lab.experiments.results import Results
+    from foundation_lab.recording.work.journeys.members import Reach
 
 
 _NO_WORK: Final = Pieces(
@@ -64,6 +66,7 @@ class _OfRun(NamedTuple):
     streams: dict[tuple[Any, ...], _Stream]
     end_to_end: dict[tuple[Any, ...], _Stream]
     no_work: Profile
+    reach: Mapping[str, Reach]
 
 
 _Pairs: TypeAlias = Sequence[tuple[_OfRun, _OfRun]]
@@ -94,11 +97,15 @@ def what_changed(
 
     ordinary: _Contrasts = {}
     end_to_end: _Contrasts = {}
-    one_sided, seeds = [], set()
+    one_sided, skips, seeds = [], [], set()
     for first, second in places:
         pairs = _paired(earlier.by_setting[first], later.by_setting[second])
         seeds.add(len(pairs))
-        contrast = partial(_contrast, subject, setting=result_frames.label(later, second))
+        setting = result_frames.label(later, second)
+        contrast = partial(_contrast, subject, setting=setting)
+        skips += skips_between(
+            [old.reach for old, _ in pairs], [new.reach for _, new in pairs], setting
+        )
         for key, streams in _by_stream([(old.streams, new.streams) for old, new in pairs]).items():
             both = [(old, new) for old, new in streams if old and new]
             is_one_sided = not all(map(any, zip(*streams, strict=True)))
@@ -125,7 +132,9 @@ def what_changed(
         further = [each for each in tested if each.stream in one_sided and each.metric == "rate"]
         further += _revealing(tested, end_to_end, _accounts(ordinary, effects))
     basis = _basis(earlier, later, seeds)
-    return _result(list(ordinary), subject, basis, cautions, effects=effects, further=further)
+    return _result(
+        list(ordinary), subject, basis, cautions, effects=effects, further=further, skips=skips
+    )
 
 
 def _revealing(
@@ -166,6 +175,7 @@ def _result(
     *,
     effects: Sequence[Effect],
     further: Sequence[Effect],
+    skips: Sequence[Skip],
 ) -> Changes:
     """Return the result. `further` has the effects on end-to-end, new and vanished streams."""
     effects = [*effects, *further]
@@ -177,7 +187,7 @@ def _result(
     rows = [Row.of(stream) for stream in shown]
     write = Formatter(in_model_time=not subject.is_seconds)
     moves = (move_of(effect, rows) for effect in found)
-    overview = Overview.of(rows, effects, moves, write, subject.declared)
+    overview = Overview.of(rows, effects, moves, write, subject.declared, skips=skips)
     runs = [pair for stream in streams for pair in stream.wholes]
     before, after = (int(sum(pair[side].values["started"] for pair in runs)) for side in (0, 1))
     return Changes(
@@ -289,13 +299,13 @@ def _of_run(run: Run, by: str | Sequence[str] | None) -> _OfRun:
     for part in work.parts:
         pieces = _pieces(part, *work.period, are_durations=isinstance(run, Recording))
         streams[part.key] = _Stream(part.words, part.noun, Profile.of(pieces, work.period))
-    end_to_end = {}
+    end_to_end, reach = {}, {}
     if isinstance(run, Recording) and work.subject.groups == (STREAM,):
         for stream in streams_of(run):
             key = (stream.name,)
             streams[key] = streams[key]._replace(source=(stream.kind, stream.group))
-        end_to_end = dict(_end_to_end(run, work.period))
-    return _OfRun(work.subject, streams, end_to_end, Profile.of(_NO_WORK, work.period))
+        end_to_end, reach = dict(_end_to_end(run, work.period)), reach_in(run)
+    return _OfRun(work.subject, streams, end_to_end, Profile.of(_NO_WORK, work.period), reach)
 
 
 def _end_to_end(

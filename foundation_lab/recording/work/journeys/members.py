@@ -2,12 +2,53 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING
+from collections import Counter
+from typing import TYPE_CHECKING, Final, NamedTuple
 
+import polars as pl
+
+from foundation_lab.recording.entities import processes
+from foundation_lab.recording.entities.tables import requests_of
 from foundation_lab.recording.work.journeys import parts
 
 if TYPE_CHECKING:
+    from collections.abc import Mapping
+
     from foundation_lab.recording.recording import Recording
+
+_STEPS: Final = {"messages": parts.message_starts, "sessions": parts.sessions}
+
+
+class Reach(NamedTuple):
+    """The number of a client's journeys, and how many successful ones reach each kind and name."""
+
+    started: int
+    succeeded: int
+    reached: Counter[tuple[str, str]]
+
+
+def reach_of(
+    recording: Recording, ended: pl.DataFrame, unfinished: pl.DataFrame
+) -> dict[str, Reach]:
+    """Count the steps of each client's journeys, given the rows of those journeys."""
+    journeys = pl.concat([rows["origin", "client", "outcome"] for rows in (ended, unfinished)])
+    return _counted(journeys, {kind: read(recording) for kind, read in _STEPS.items()})
+
+
+def reach_of_entities(recording: Recording) -> dict[str, Reach]:
+    """Count the resources that each kind of entity in a SimPy model is granted or puts items in."""
+    rows = processes.processes(recording)
+    rows = rows.filter(pl.col("client").is_in(processes.entity_kinds(recording)))
+    requests = requests_of(recording)
+    granted = requests.is_granted
+    steps = pl.DataFrame(
+        {
+            "origin": pl.Series(requests.principal[granted], dtype=pl.Int64),
+            "name": pl.Series(requests.names)[requests.resource[granted]],
+        }
+    )
+    journeys = rows.select("client", "outcome", origin=pl.col("part").cast(pl.Int64))
+    return _counted(journeys, {"resources": steps})
 
 
 def unrelated_streams(recording: Recording) -> dict[str, set[tuple[str, str]]]:
@@ -16,10 +57,21 @@ def unrelated_streams(recording: Recording) -> dict[str, set[tuple[str, str]]]:
     unrelated: dict[str, set[tuple[str, str]]] = {
         name: set() for name in requests["client"].unique()
     }
-    for kind, read in (("messages", parts.message_starts), ("sessions", parts.sessions)):
+    for kind, read in _STEPS.items():
         rows = read(recording).select("origin", "name")
         reached = set(requests.join(rows, on="origin").select("client", "name").unique().rows())
         names = rows["name"].unique().to_list()
         for client, streams in unrelated.items():
             streams.update((kind, name) for name in names if (client, name) not in reached)
     return unrelated
+
+
+def _counted(journeys: pl.DataFrame, steps: Mapping[str, pl.DataFrame]) -> dict[str, Reach]:
+    """Join journeys with the steps of each kind that have the same `origin`."""
+    counts = journeys.group_by("client").agg(pl.len(), (pl.col("outcome") == "ok").sum())
+    found = {name: Reach(n, ok, Counter()) for name, n, ok in sorted(counts.rows())}
+    for kind, rows in steps.items():
+        reached = journeys.filter(outcome="ok").join(rows["origin", "name"].unique(), on="origin")
+        for client, name, count in sorted(reached.group_by("client", "name").len().rows()):
+            found[client].reached[kind, name] = count
+    return found

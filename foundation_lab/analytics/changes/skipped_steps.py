@@ -1,0 +1,106 @@
+"""Finds the queues, protocols and resources that fewer of a client's journeys reach after a change.
+
+A queue's lower throughput may be less load or lost work, and only the journeys tell which: if the
+client sends half as many requests, each still reaches the queue.
+"""
+
+from __future__ import annotations
+
+import math
+from collections import Counter
+from typing import TYPE_CHECKING, Final, NamedTuple
+
+from foundation_lab.analytics.metrics.end_to_end import derived_name
+from foundation_lab.recording.work import kinds
+from foundation_lab.recording.work.journeys.members import Reach, reach_of, reach_of_entities
+
+if TYPE_CHECKING:
+    from collections.abc import Iterator, Mapping, Sequence
+
+    from foundation_lab.recording.recording import Recording
+
+_DEVIATIONS: Final = 3
+"""A skip only explains changes that are already significant, so it needs no stricter test."""
+
+
+class Skip(NamedTuple):
+    """A step that more journeys leave out.
+
+    Attributes:
+        client: Where the journeys start.
+        step: The queue, protocol or SimPy resource.
+        shares: The fraction of the successful journeys that reach it, before and after.
+        shortened: The streams whose latency includes the step.
+        setting: As in `Change`.
+    """
+
+    client: str
+    step: str
+    shares: tuple[float, float]
+    shortened: Sequence[str]
+    setting: str = ""
+
+
+def reach_in(run: Recording) -> dict[str, Reach]:
+    """Return the steps of each client's journeys, or nothing if they cannot be traced."""
+    journeys = kinds.work_named(run, kinds.JOURNEYS.name)
+    if journeys.kind != kinds.JOURNEYS or kinds.obstacle_to_derived_work(run):
+        return {}
+    if kinds.has_entities(run):
+        return reach_of_entities(run)
+    return reach_of(run, journeys.ended, journeys.unfinished)
+
+
+def skips_between(
+    before: Sequence[Mapping[str, Reach]], after: Sequence[Mapping[str, Reach]], setting: str = ""
+) -> list[Skip]:
+    """Return the skipped steps, the most often skipped first. Each side has one entry per seed."""
+    old, new = _pooled(before), _pooled(after)
+    found = [
+        (count, skip._replace(setting=setting))
+        for client in old
+        if client in new and old[client].succeeded and new[client].succeeded
+        for count, skip in _skips(client, old[client], new[client])
+    ]
+    return [skip for _, skip in sorted(found, key=lambda each: -each[0])]
+
+
+def _pooled(seeds: Sequence[Mapping[str, Reach]]) -> dict[str, Reach]:
+    pooled: dict[str, Reach] = {}
+    for seed in seeds:
+        for client, own in seed.items():
+            known = pooled.get(client, Reach(0, 0, Counter()))
+            pooled[client] = Reach(
+                known.started + own.started,
+                known.succeeded + own.succeeded,
+                known.reached + own.reached,
+            )
+    return pooled
+
+
+def _skips(client: str, before: Reach, after: Reach) -> Iterator[tuple[float, Skip]]:
+    """Yield each skipped step of a client, with the number of journeys that leave it out."""
+    # Journeys that take another route, such as a renamed queue or an express lane, skip nothing.
+    added = sum(max(_lost(after, before, step), 0) for step in after.reached)
+    for step in before.reached:
+        lost = _lost(before, after, step) - added
+        share = (before.reached[step] + after.reached[step]) / (before.succeeded + after.succeeded)
+        noise = math.sqrt(share * (1 - share) * (1 / before.succeeded + 1 / after.succeeded))
+        if lost > _DEVIATIONS * noise:
+            kind, name = step
+            shares = before.reached[step] / before.succeeded, after.reached[step] / after.succeeded
+            shortened = [kinds.end_to_end_name(client)]
+            if kind != kinds.MESSAGES.name:  # nobody waits for a message
+                shortened += [client, derived_name(kinds.PROCESSES, client, taken=[client])]
+            yield lost * after.started, Skip(client, name, shares, shortened)
+
+
+def _lost(before: Reach, after: Reach, step: tuple[str, str]) -> float:
+    """Return the fraction of journeys that used to succeed with a step, and now do so without it.
+
+    Both fractions must move, because failures or a backlog alone lower the first, and their end
+    raises the second.
+    """
+    with_step = [side.reached[step] / side.started for side in (before, after)]
+    without = [(side.succeeded - side.reached[step]) / side.started for side in (before, after)]
+    return min(with_step[0] - with_step[1], without[1] - without[0])
