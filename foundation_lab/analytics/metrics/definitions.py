@@ -65,8 +65,10 @@ class Rules(NamedTuple):
         """
         total = finished + stuck
         failed, completed = total - succeeded, finished if self.includes_failures else succeeded
-        shares = (succeeded / total, failed / total) if total else (None, None)
-        return Rates(total, failed, *shares, completed / seconds if seconds > 0 else None)
+        success, error_rate = (succeeded / total, failed / total) if total else (None, None)
+        return Rates(
+            total, failed, success, error_rate, completed / seconds if seconds > 0 else None
+        )
 
 
 OF_ANALYSES: Final = Rules(dated_by="start", includes_failures=False)

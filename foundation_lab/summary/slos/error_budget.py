@@ -166,11 +166,12 @@ def _split(
     charges = [Charge((fault,), 0) for fault in harmless]
     for own in places.values():
         work = _joined(affected[place] for place in own)
+        baseline = _joined(baselines[place] for place in own)
         expected = sum(_bad_rate(baselines[place]) * len(affected[place].is_bad) for place in own)
         is_clear = _is_clearly_worse(work.is_bad, calm if rerun is None else rerun)
         if rerun is not None:  # trouble at other times of a rerun must not hide a fault
             is_clear |= any(_is_clearly_worse(affected[at].is_bad, baselines[at]) for at in own)
-            is_clear |= not rerun.is_bad.any()
+            is_clear |= not rerun.is_bad.any() or _adds_to_trouble(work, baseline, items, rerun)
         excess = max(round(int(work.is_bad.sum()) - expected, DIGITS), 0) if is_clear else 0
         faults = tuple(fault for place in own for fault in windows[place].faults)
         charge = Charge(faults, excess / max(len(items.is_bad), 1))
@@ -180,7 +181,6 @@ def _split(
             if any(fault.plan in plans for fault in faults)
         }
         if len(without) > 1:
-            baseline = _joined(baselines[place] for place in own)
             charges += _told_apart(charge, work, without, baseline, len(items.is_bad))
         else:
             charges.append(charge)
@@ -232,11 +232,28 @@ def _is_spared(work: Items, rerun: Items, without_faults: Items) -> bool:
     """Return whether clearly less of some work is bad in a rerun.
 
     That rerun may still have an outage, whose unbroken failures are no sign of noise. So the size
-    of a usual burst comes from the work `without_faults`.
+    of a usual burst comes from the work `without_faults`, less the trouble that it shares.
     """
     if len(rerun.is_bad) and not rerun.is_bad.any():
         return bool(work.is_bad.any())
-    return _is_clearly_worse(work.is_bad, rerun, _burst_size(without_faults))
+    return _is_clearly_worse(work.is_bad, rerun, _burst_size(_unshared(without_faults, work)))
+
+
+def _adds_to_trouble(work: Items, baseline: Items, run: Items, rerun: Items) -> bool:
+    """Test whether some work is clearly worse than its baseline, apart from the trouble they share.
+
+    A load peak that spoils 150 requests in both runs is no noise. Counted as one burst, it would
+    hide a fault that spoils the next 100.
+    """
+    size = _burst_size(_unshared(rerun, run))
+    return _is_clearly_worse(_unshared(work, rerun).is_bad, _unshared(baseline, run), size)
+
+
+def _unshared(items: Items, other_run: Items) -> Items:
+    """Leave out the bad items at whose start the latest arrival of another run was bad too."""
+    order = np.lexsort((other_run.is_bad, other_run.start))  # a batch is bad if any item is
+    arrived = other_run.start[order].searchsorted(items.start + ROUNDING)
+    return items.where(~(items.is_bad & np.append(False, other_run.is_bad[order])[arrived]))
 
 
 def _burst_size(items: Items) -> float:

@@ -73,6 +73,25 @@ def test_a_bystander_of_a_load_peak_is_charged_only_without_a_rerun(flooded, wor
     assert during.filter(cause="mail slowdown")["budget_used"].min() > 5
 
 
+@pytest.mark.parametrize("others", [(), (("mail", 95, 40),)])
+def test_a_load_peak_does_not_hide_an_outage(flooded, others):
+    def bad_requests(frame, cause):
+        return REQUESTS * frame.filter(cause=cause)["bad_share"][-1]
+
+    frame = lab.impact(run_with(("auth", 105, 30), *others, batch_at=100.5)).error_budget
+    added = bad_requests(frame, "total") - bad_requests(flooded.frame("error_budget"), "total")
+    assert added > 10
+    assert bad_requests(frame, "auth outage") == pytest.approx(added)
+
+
+def test_a_batch_does_not_hide_the_waits_that_a_fault_adds(flooded):
+    frame = lab.impact(run_with(("db", 121, 20), batch_at=100.5)).error_budget
+    total, outage, rest = frame.filter(frame["objective"].str.contains("started"))["bad_share"]
+    assert outage > 0.04
+    assert rest == pytest.approx(flooded.frame("error_budget")["bad_share"][0])
+    assert outage + rest == pytest.approx(total)
+
+
 def test_a_report_uses_its_rerun_for_waits_too(flooded):
     table = budget_table(flooded, Evidence(flooded, may_call_function=True).faults)
     assert [row[-1] for row in table.rows if row[1] == "mail slowdown"] == [0, 0]
