@@ -1,0 +1,117 @@
+"""The headline names lost work, then the harm to the most work, and only then a gain."""
+
+from collections import Counter
+from types import SimpleNamespace
+
+import pytest
+
+from foundation_lab import lab
+from foundation_lab.analytics.changes.changed_metrics import Move, Overview, Row
+from foundation_lab.analytics.changes.skipped_steps import skips_between
+from foundation_lab.analytics.metrics.unfinished import Unfinished
+from foundation_lab.presentation.values import Formatter
+from foundation_lab.recording.work.journeys.members import Reach
+from tests.analytics.changes.models import bakery_run, bakery_sweep, salon
+
+
+class Stream(SimpleNamespace):
+    __hash__ = object.__hash__
+
+
+def move(name, items, metric, before, after, *, is_growing=False):
+    values = {"started": (items, items), "in_flight": (0, items / 2 * is_growing)}
+    stream = Stream(
+        unfinished=[Unfinished(), Unfinished(is_growing=is_growing)],
+        pooled={"p99": (2, 2), "wait": (1, 1)}.get,
+    )
+    return Move(Row(name, "job", values | {metric: (before, after)}, stream=stream), metric)
+
+
+@pytest.mark.parametrize(
+    ("other", "leader"),
+    [
+        (move("jobs", 20, "p50", 1, 10), "web"),
+        (move("jobs", 600, "p50", 1, 10), "jobs"),
+        (move("jobs", 5000, "p99", 1, 10), "web"),
+        (move("jobs", 20, "error_rate", 0, 0.1), "jobs"),
+        (move("jobs", 20, "stuck", 0, 2), "jobs"),
+        (move("jobs", 200, "error_rate", 0, 0.04), "web"),
+        (move("jobs", 20, "p50", 1, 1.5, is_growing=True), "jobs"),
+        (move("jobs", 9000, "p50", 100, 1), "web"),
+    ],
+)
+def test_what_outranks_a_doubled_latency_of_5000_requests(other, leader):
+    found = Overview.of([], [], [move("web", 5000, "p50", 1, 2), other], Formatter())
+    assert found.leading[0].row.name == found.table_rows[0].name == leader
+    assert found.plotted[0] == found.leading[0]
+
+
+@pytest.mark.parametrize(("items", "leader"), [(100, "web"), (300, "jobs")])
+def test_losses_are_ranked_by_their_count(items, leader):
+    moves = [move("web", 5000, "error_rate", 0, 0.1), move("jobs", items, "error_rate", 0, 1)]
+    assert Overview.of([], [], moves, Formatter()).leading[0].row.name == leader
+
+
+def assert_loss_leads(changes, step):
+    (first,) = changes._overview.leading
+    assert (first.row.name, first.metric, first.is_harm) == (step, "throughput", True)
+    assert changes.frame["stream"][0] == step
+    assert step in changes.headline
+    assert any(step in caution for caution in changes.cautions)
+    assert not changes.regressions
+
+
+@pytest.mark.parametrize("baked", [0, 0.3])
+def test_skipped_work_is_lost_work(baked):
+    after = bakery_run(baked=baked)
+    changes = lab.compare(bakery_run(), after)
+    assert_loss_leads(changes, "trays")
+    durations = after.work("journeys")["duration"]
+    assert changes._overview.skips[0].shares == pytest.approx((1, (durations > 0.1).mean()))
+
+
+def test_skipped_work_is_lost_work_in_a_sweep():
+    changes = lab.compare(bakery_sweep([{}, {"bake": 0.2}, {"baked": 0.2}]))
+    (skip,) = changes._overview.skips
+    assert changes._overview.leading[0].row.setting == skip.setting == "baked=0.2"
+
+
+def test_entities_that_skip_a_resource_are_no_faster():
+    runs = (lab.run(salon, until=300, overrides={"washed": share}) for share in (1, 0.3))
+    assert_loss_leads(lab.compare(*runs), "basin")
+
+
+def test_a_skip_leads_even_if_the_throughput_is_within_its_noise():
+    changes = lab.compare(bakery_run(), bakery_run(baked=0.75))
+    assert changes._overview.leading_skip.step == "trays"
+    assert "trays" in changes.headline
+    assert "latency" not in changes.headline
+
+
+@pytest.mark.parametrize(
+    ("change", "leader"),
+    [
+        ({"bake": 0.1}, ("latency", False)),
+        ({"express": 0.7}, ("latency", False)),
+        ({"rate": 1}, ("throughput", None)),
+        ({"errors": 0.6}, ("error_rate", True)),
+    ],
+)
+def test_other_changes_skip_nothing(change, leader):
+    found = lab.compare(bakery_run(), bakery_run(**change))._overview
+    assert not found.skips
+    assert (found.leading[0].topic, found.leading[0].is_harm) == leader
+
+
+@pytest.mark.parametrize(
+    ("succeeded", "reached", "is_skip"),
+    [(1000, 300, True), (1000, 470, False), (600, 100, False), (600, 300, False)],
+)
+def test_a_skip_exceeds_chance_and_is_not_a_failure(succeeded, reached, is_skip):
+    step = "messages", "mail"
+    before, after = (
+        [{"web": Reach(1000, ok, Counter({step: count}))}]
+        for ok, count in ((1000, 500), (succeeded, reached))
+    )
+    assert bool(skips_between(before, after)) is is_skip
+    assert not skips_between(after, before)
