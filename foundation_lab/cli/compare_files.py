@@ -67,6 +67,8 @@ def compare_files(context: typer.Context, before: Path, after: Path, output: Out
         show(result)
         if output is not None:
             show(f"figure  {output.path}")
+    if result._objectives and (count := len(result._objectives.new_misses)):
+        say(f"Newly missed objectives, which do not affect the exit code: {count}")
     if count := len(result.regressions):
         say(f"Latency or error regressions: {count}")
         raise typer.Exit(MISSED)

@@ -5,6 +5,7 @@ import json
 import pytest
 
 from foundation_lab import formats
+from tests.analytics.changes.models import bakery_run
 from tests.cli.running import command_line, refused
 
 
@@ -65,3 +66,13 @@ def test_the_gate_does_not_pass_an_outage_in_a_folder_of_logs(tmp_path):
     done = command_line("compare", "old", "new", "--set", "unit=us", folder=tmp_path)
     assert done.returncode == 2
     assert done.stdout.startswith("Undecided: 16.7 % of all requests failed instead of 0 %")
+
+
+def test_a_newly_missed_objective_leads_but_keeps_the_exit_code(tmp_path):
+    limits = (("orders.p50", "52ms"),)
+    bakery_run(limits=limits).save(tmp_path / "old")
+    bakery_run(limits=limits, till=0.054).save(tmp_path / "new")
+    done = command_line("compare", "old", "new", folder=tmp_path)
+    assert done.returncode == 0
+    assert "52 ms" in done.stdout.splitlines()[0]
+    assert "objectives" in done.stderr

@@ -15,5 +15,6 @@ Comparisons of simulations use:
 - `changed_metrics`, `ranking`: select the changes to display, and the one for the headline.
 - `findings`: converts them to `Change` records.
 - `single_runs`: for two single runs, adds the incidents that `analytics.replays` detects.
+- `objectives`: the verdicts on both sides, and those that changed.
 - `wording`: the headline, table and caveats.
 """

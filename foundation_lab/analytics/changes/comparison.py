@@ -14,6 +14,7 @@ from foundation_lab._interface.suggestions import explains_keywords
 from foundation_lab.analytics.arguments import require_confidence
 from foundation_lab.analytics.changes import significance
 from foundation_lab.analytics.changes.cells import BLOCKS, FEWEST, Cells, Measure, cells_of
+from foundation_lab.analytics.changes.objectives import Objectives
 from foundation_lab.analytics.changes.populations import (
     AFTER,
     BEFORE,
@@ -110,6 +111,9 @@ def what_changed(
         regression. A new value, such as a new version, is compared with the baseline requests that
         match the slice's other conditions.
 
+        If the runs have **objectives**, a table of their verdicts comes first, and a changed
+        verdict is the headline. It is not one of the `regressions`; see `Changes.objective_table`.
+
         **Two simulations** are displayed as a headline and a table with one row per stream. Error
         rate and p50, mean and p99 latency are tested over 12 sections of the runs, and incidents
         such as a short outage are detected as in `lab.impact`. Any significant change of at least
@@ -148,9 +152,21 @@ def what_changed(
             "A comparison requires two recordings or dataframes, two sweeps, or one sweep with "
             "several settings. To get a single run from a sweep, use results.recording(0)."
         )
-    if _is_whole_run(before) and _is_whole_run(after):
-        return _of_runs(before, after, by, wanted, confidence)
-    found = _searched(populations_of(before, after, by), wanted, confidence)
+    compare = _of_runs if _is_whole_run(before) and _is_whole_run(after) else _of_requests
+    found = compare(before, after, by, wanted, confidence)
+    edits = found._overview.edits if found._overview else ""
+    return replace(found, _objectives=Objectives.of_runs(before, after, edits))
+
+
+def _of_requests(
+    before: Any,
+    after: Any,
+    by: str | Sequence[str] | None,
+    measures: list[Measure],
+    confidence: float,
+) -> Changes:
+    """Compare dataframes, imports or periods, which only the search can do."""
+    found = _searched(populations_of(before, after, by), measures, confidence)
     without_outcomes = tuple(
         name
         for name, side in zip(NAMES, (before, after), strict=True)

@@ -11,14 +11,16 @@ from typing import TYPE_CHECKING, Final, Literal, NamedTuple
 import polars as pl
 
 from foundation_lab.analytics.changes import metric_frame, wording
+from foundation_lab.analytics.changes.objectives import Objectives
 from foundation_lab.analytics.changes.search import LEAST_RATIO
 from foundation_lab.analytics.changes.settings import Replay
 from foundation_lab.analytics.changes.stream_table import SCHEMA, Statement
 from foundation_lab.analytics.changes.verdict import verdict
 from foundation_lab.analytics.display import About
+from foundation_lab.analytics.objectives.display import for_stdout
 from foundation_lab.analytics.tabular import Tabular
 from foundation_lab.formatting import count_text, duration_text, printable, share_text
-from foundation_lab.presentation.card import Card
+from foundation_lab.presentation.card import Card, html_of
 from foundation_lab.presentation.values import COUNT, PER_SECOND, SECONDS, SHARE, TEXT, Formatter
 
 if TYPE_CHECKING:
@@ -203,6 +205,7 @@ class Changes(Tabular):
     """The result of `lab.compare` and `what_changed`.
 
     Simulations and sweeps print as a `headline` and a table; other input as its `sentences`.
+    If the runs have objectives, a table of their verdicts comes first.
 
     Attributes:
         findings: The changes, regressions first.
@@ -235,11 +238,30 @@ class Changes(Tabular):
     of_streams: OfStreams | None = field(default=None, kw_only=True, compare=False)
     _overview: Overview | None = field(default=None, kw_only=True, compare=False)
     _without_outcomes: tuple[str, ...] = field(default=(), kw_only=True, compare=False)
+    _objectives: Objectives | None = field(default=None, kw_only=True, compare=False)
 
     @property
     def headline(self) -> str:
-        """The main result in words."""
+        """The main result in words: a changed verdict on an objective, or else the main change."""
+        if self._objectives and (flips := self._objectives.flips):
+            found = self._displayed
+            harm = wording.harm_in(found, flips[0].step.setting) if found else ""
+            return self._objectives.headline(harm)
         return card.headline if (card := self._card) else verdict(self)
+
+    def objective_table(self) -> pl.DataFrame:
+        """Return the verdicts on both sides, with the columns of `Results.objective_table`.
+
+        The first column, `run`, is ``before`` or ``after``, and two sweeps add `setting`. For a
+        single sweep, this is its own table. Without objectives, there are no rows.
+
+        Examples:
+            >>> from foundation_lab import lab
+            >>> run = lab.run("first_run", until=3).with_objectives(at_most={"shop.p99": "1ms"})
+            >>> lab.compare(run, run).objective_table().select("run", "verdict").rows()
+            [('before', 'missed'), ('after', 'missed')]
+        """
+        return (self._objectives or Objectives()).frame
 
     @property
     def cautions(self) -> tuple[str, ...]:
@@ -273,7 +295,7 @@ class Changes(Tabular):
 
     @property
     def _card(self) -> Card | None:
-        """What is displayed for simulations."""
+        """The changes in the metrics of simulations."""
         if (found := self._displayed) is None:
             return None
         if not self.measures:
@@ -282,6 +304,17 @@ class Changes(Tabular):
         headline = wording.headline(found, is_identical=is_identical)
         details = wording.on_ignored_failures(found.ignored_failures or {})
         return Card(headline, wording.table(found), wording.footer(found), self.cautions, details)
+
+    @property
+    def _cards(self) -> list[Card]:
+        """The table of objectives, if there are any, and then `_card`."""
+        metrics = self._card
+        if self._objectives is None:
+            return [metrics] if metrics else []
+        first = self._objectives.card(self.headline)
+        if metrics is None:
+            return [first]
+        return [first, metrics if self._objectives.flips else replace(metrics, headline="")]
 
     @property
     def regressions(self) -> tuple[Change, ...]:
@@ -369,13 +402,20 @@ class Changes(Tabular):
         return self.across_seeds and replace(self.across_seeds, lead=lead, cautions=self.cautions)
 
     def __repr__(self) -> str:
-        return card.text() if (card := self._card) else "\n".join(map(printable, self.sentences))
+        texts = [card.text() for card in self._cards]
+        if self._overview is None:
+            texts.append("\n".join(map(printable, self.sentences)))
+        return for_stdout("\n\n".join(texts))
 
     def _repr_html_(self) -> str:
-        if card := self._card:
-            return card.html()
+        cards = html_of(self._cards)
+        if self._overview is not None:
+            return cards
         evidence = map(html.escape, self.sentences if self.measures else [])
-        return "<br>".join([f"<b>{html.escape(verdict(self))}</b>", *evidence])
+        heading = [] if self._objectives and not self._objectives.flips else [verdict(self)]
+        return cards + "<br>".join(
+            [*(f"<b>{html.escape(text)}</b>" for text in heading), *evidence]
+        )
 
 
 def _undecided_text(change: Change) -> str:

@@ -3,8 +3,10 @@
 from __future__ import annotations
 
 import math
+from dataclasses import replace
 from typing import TYPE_CHECKING, Final
 
+from foundation_lab.analytics.changes.ranking import Concern, concern_of
 from foundation_lab.analytics.explore.wording import phrases
 from foundation_lab.analytics.explore.wording.unfinished import Leftover, on_cut_off_work
 from foundation_lab.analytics.metrics.definitions import UNITS
@@ -66,6 +68,19 @@ def headline(found: Overview, *, is_identical: bool) -> str:
         text = "; ".join([text, *_new_and_gone(found, setting, named)])
     text = phrases.with_variant(found.edits and f"with {found.edits}", text)
     return sentence(_with_setting(setting, text) if named or skip else text)
+
+
+def harm_in(found: Overview, setting: str) -> str:
+    """Return a clause on a setting's lost work or regression, or an empty string if it has none."""
+    own = replace(
+        found,
+        moves=[move for move in found.moves if move.row.setting == setting],
+        skips=[skip for skip in found.skips if skip.setting == setting],
+    )
+    if skip := own.leading_skip:
+        return _on_skip(skip, found.write)
+    harms = [move for move in own.ranked[:1] if concern_of(move) >= Concern.HARM]
+    return clause(harms[0], found.write) if harms and harms[0].exceeds_tolerance else ""
 
 
 def clause(move: Move, write: Formatter, *, is_named: bool = True) -> str:

@@ -12,10 +12,12 @@ from functools import partial
 from typing import TYPE_CHECKING, Any, Final, NamedTuple, TypeAlias
 
 import numpy as np
+import polars as pl
 
 from foundation_lab.analytics.changes.changed_metrics import Overview, Row, move_of
 from foundation_lab.analytics.changes.effects import PART_OF, Effect, effects_of, reported_metrics
 from foundation_lab.analytics.changes.findings import finding_of, without_repeats
+from foundation_lab.analytics.changes.objectives import SIDE, Objectives, Step
 from foundation_lab.analytics.changes.populations import NAMES
 from foundation_lab.analytics.changes.replicates import Contrast, Profile
 from foundation_lab.analytics.changes.result import Changes
@@ -24,6 +26,8 @@ from foundation_lab.analytics.display import About
 from foundation_lab.analytics.metrics.end_to_end import derived_name, derived_work
 from foundation_lab.analytics.metrics.ledger import ROUNDING, Pieces
 from foundation_lab.analytics.metrics.streams import by_group, streams_of
+from foundation_lab.analytics.objectives.frame import SCHEMA
+from foundation_lab.analytics.objectives.table import ObjectiveTable
 from foundation_lab.analytics.outcomes import Outcome
 from foundation_lab.analytics.replays.end_to_end import Account, Topic, additions, topic_of
 from foundation_lab.experiments.across_seeds import result_frames
@@ -132,9 +136,30 @@ def what_changed(
         further = [each for each in tested if each.stream in one_sided and each.metric == "rate"]
         further += _revealing(tested, end_to_end, _accounts(ordinary, effects))
     basis = _basis(earlier, later, seeds)
-    return _result(
+    found = _result(
         list(ordinary), subject, basis, cautions, effects=effects, further=further, skips=skips
     )
+    steps = [Step.to(first, second, result_frames.label(later, second)) for first, second in places]
+    return replace(found, _objectives=_objectives(before, after, steps))
+
+
+def _objectives(before: Results, after: Results | None, steps: Sequence[Step]) -> Objectives | None:
+    """Return the table of a single sweep, or those of two sweeps one below the other."""
+    if not any(side._objectives.targets for side in (before, after) if side is not None):
+        return None
+    if after is None:
+        keys = before._varied_columns(list(range(len(before.runs))), SCHEMA)
+        return Objectives(before._objectives, steps, keys)
+    settings, sides, labels = [], [], []
+    for name, side in zip(NAMES, (before, after), strict=True):
+        for own in side._objectives.settings:
+            label = f"{name}, {own.label}" if len(side.runs) > 1 else name
+            settings.append(own._replace(label=label, values={}))
+            sides.append(name)
+            labels.append(own.label)
+    steps = [step._replace(after=len(before.runs) + step.after) for step in steps]
+    keys = [pl.Series(SIDE, sides), pl.Series("setting", labels)]
+    return Objectives(ObjectiveTable(settings), steps, keys)
 
 
 def _revealing(

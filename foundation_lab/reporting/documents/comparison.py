@@ -33,17 +33,21 @@ def comparison(result: Changes, title: str = "What changed?") -> View:
         units = {name: unit_of_name(name) for name in result.streams.columns}
         sheets["streams"] = Sheet(result.streams, units, _in_model_time(result))
     numeric = sheets | {"metrics": metrics_sheet(result)}
-    if card := result._card:
-        card = card.without_advice()
-        evidence = [("Caution", plain(sentence(text))) for text in card.cautions]
+    cards = [card.without_advice() for card in result._cards]
+    if result._card:
+        evidence = [("Caution", plain(sentence(text))) for text in cards[-1].cautions]
+    elif cards:  # an opening with a card omits its reasons
+        cards.append(Card("", findings=result.sentences))
+    has_new_miss = bool(result._objectives and result._objectives.new_misses)
     opening = Opening(
-        plain(result.headline) if card else result.headline,
-        is_trouble=bool(result.regressions or result.undecided),
+        plain(result.headline) if cards else result.headline,
+        is_trouble=bool(result.regressions or result.undecided) or has_new_miss,
         reasons=evidence,
         tables=[sheet.table(name, numbers=False) for name, sheet in sheets.items()],
-        card=card,
+        card=cards[0] if cards else None,
         numeric_tables=[sheet.table(name, numbers=True) for name, sheet in numeric.items()],
-        details=() if card else [("", Card("", _metrics_table(result)))],
+        details=() if result._card else [("", Card("", _metrics_table(result)))],
+        further=cards[1:],
     )
     return View(title, figure_html(chart), chart.height, opening=opening)
 

@@ -1,0 +1,159 @@
+"""The objectives on both sides of a comparison, and the verdicts that changed."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass, field, replace
+from functools import cached_property
+from typing import TYPE_CHECKING, Final, NamedTuple
+
+import polars as pl
+
+from foundation_lab.analytics.changes.populations import NAMES
+from foundation_lab.analytics.explore.wording.phrases import with_variant
+from foundation_lab.analytics.objectives import display
+from foundation_lab.analytics.objectives.frame import frame_of
+from foundation_lab.analytics.objectives.table import Cell, ObjectiveTable, Setting
+from foundation_lab.formatting import count_text, first_few
+from foundation_lab.presentation.prose import code, sentence
+from foundation_lab.recording.objectives.stored import objectives_in
+from foundation_lab.recording.recording import Recording
+
+if TYPE_CHECKING:
+    from collections.abc import Iterator, Sequence
+
+    from foundation_lab.presentation.card import Card
+
+SIDE: Final = "run"
+"""The column that says ``before`` or ``after``, as in `Changes.streams`."""
+
+_VERDICTS: Final = ("missed", "no verdict", "met")
+"""The new verdicts in the order in which a headline reports them."""
+
+_MOST_NAMED: Final = 2
+
+
+class Step(NamedTuple):
+    """Two compared rows of the table. `setting` is as in `Change`, and `phrase` is the change."""
+
+    before: int
+    after: int
+    setting: str = ""
+    phrase: str = ""
+
+    @classmethod
+    def to(cls, before: int, after: int, setting: str) -> Step:
+        """Return the step to a setting of a sweep, which has no name if it is the only one."""
+        return cls(before, after, setting, setting and f"with {code(setting)}")
+
+
+class Flip(NamedTuple):
+    """An objective whose verdict changed."""
+
+    step: Step
+    before: Cell
+    after: Cell
+
+
+@dataclass(frozen=True)
+class Objectives:
+    """The objectives of a comparison.
+
+    Attributes:
+        table: The verdicts of all settings on both sides.
+        steps: The settings that are compared.
+        keys: The columns that identify the settings in `frame`.
+    """
+
+    table: ObjectiveTable = field(default_factory=lambda: ObjectiveTable([]))
+    steps: Sequence[Step] = ()
+    keys: Sequence[pl.Series] = field(default_factory=lambda: [pl.Series(SIDE, NAMES)])
+
+    @classmethod
+    def of_runs(cls, before: object, after: object, edits: str) -> Objectives | None:
+        """Return those of two recordings, if either has any. `edits` says what was changed."""
+        if not (isinstance(before, Recording) and isinstance(after, Recording)):
+            return None
+        if not (objectives_in(before.facts) or objectives_in(after.facts)):
+            return None
+        sides = zip(NAMES, (before, after), strict=True)
+        table = ObjectiveTable([Setting(name, [run._checks()]) for name, run in sides])
+        return cls(table, [Step(0, 1, phrase=edits and f"with {edits}")])
+
+    @property
+    def frame(self) -> pl.DataFrame:
+        """One row per setting and objective."""
+        return frame_of(self.table, self.keys)
+
+    @cached_property
+    def flips(self) -> list[Flip]:
+        """The changed verdicts, starting with the new misses that the most runs show."""
+        rows = self.table.rows
+        found = [
+            Flip(step, rows[step.before][target], cell)
+            for step in self.steps
+            for target, cell in rows[step.after].items()
+            if target in rows[step.before] and rows[step.before][target].verdict != cell.verdict
+        ]
+
+        def rank(flip: Flip) -> tuple[int, int, int]:
+            met = self.table.met(flip.step.after) if flip.after.verdict == "met" else 0
+            return _VERDICTS.index(flip.after.verdict), -flip.after.runs_missed, -met
+
+        return sorted(found, key=rank)
+
+    @property
+    def new_misses(self) -> list[Flip]:
+        """The objectives that are missed only after the change."""
+        return [flip for flip in self.flips if flip.after.verdict == "missed"]
+
+    def headline(self, harm: str = "") -> str:
+        """Describe the `flips` of one setting. `harm` is what good news alone would hide."""
+        first, *rest = self.flips
+        others = [flip for flip in rest if flip.step == first.step]
+        text = "; ".join([_on_flip(first), *_on_others(others)])
+        if harm and first.after.verdict != "missed":
+            text += f", but {harm}"
+        if further := {flip.step for flip in rest} - {first.step}:
+            text += f"; verdicts also change with {count_text(len(further), 'other setting')}"
+        return sentence(with_variant(first.step.phrase, text))
+
+    def card(self, headline: str) -> Card:
+        """Return the table under the headline of the comparison."""
+        card = display.card_of(self.table)
+        details = [] if self.flips else ["no objective changed its verdict"]
+        if len(self.steps) > 1:
+            details += [card.headline, *card.details]
+        return replace(card, headline=headline, details=details)
+
+
+def _on_flip(flip: Flip) -> str:
+    before, after, target = flip.before, flip.after, flip.after.target
+    subject = target.subject + target.scope
+    if after.verdict == "no verdict":
+        return f"the objective on {subject} was {before.verdict}, and now has no verdict"
+    limits = " to ".join(map(target.limit_text, target.limits))
+    verdict = f"now {'meets' if after.verdict == 'met' else 'misses'} its objective of {limits}"
+    if after.runs > 1:
+        count = after.runs_met if after.verdict == "met" else after.runs_missed
+        verdict += f" in {count} of {after.runs} runs"
+    if after.worst is None:
+        return f"{subject} {verdict}"
+    values = display.worst_text(after)
+    if before.worst is not None:
+        values = f"from {display.worst_text(before)} to {values}"
+    return f"{subject} {verdict} ({'worst run: ' * (after.runs > 1)}{values})"
+
+
+def _on_others(flips: Sequence[Flip]) -> Iterator[str]:
+    """Name the further new misses, and count the other changes."""
+    missed, unknown, met = (
+        [flip.after.target for flip in flips if flip.after.verdict == verdict]
+        for verdict in _VERDICTS
+    )
+    if missed:
+        names = (target.subject + target.scope for target in missed)
+        yield f"also newly missed: {first_few(names, _MOST_NAMED)}"
+    if unknown:
+        yield f"there is now no verdict on {count_text(len(unknown), 'other objective')}"
+    if met:
+        yield f"{count_text(len(met), 'other objective')} {'are' if met[1:] else 'is'} now met"
