@@ -6,7 +6,8 @@ Start with `sweep`, then read `experiment` and `results`.
 - `experiment`: loads each run from its folder (`reuse`) or executes it (`running`).
 - `models`: scenarios and model functions behind one interface.
 - `outcome`: the small summary that a run returns. It covers background jobs (`consumers`), service
-  load (`load`, `layout`) and the resources of SimPy models (`resources`).
+  load (`load`, `layout`) and the resources of SimPy models (`resources`). `downstream`, `freezes`
+  and `hidden_faults` add what its metrics leave out.
 - `results`, `metrics`: turn outcomes into tables with intervals, which `comparison` displays.
 - `selection`: finds the settings that could be the best.
 - `cautions`: caveats, for example when unfinished work makes the metrics misleading.

@@ -20,12 +20,15 @@ import polars as pl
 
 from foundation_lab.analytics import Trend
 from foundation_lab.analytics.display import about_of
+from foundation_lab.analytics.metrics import backlog as backlogs
 from foundation_lab.analytics.metrics.ledger import pieces_of
-from foundation_lab.analytics.metrics.unfinished import grows
 from foundation_lab.errors import SimulationFailed
 from foundation_lab.experiments.arguments import scalar
 from foundation_lab.experiments.consumers import consumer_name, consumers_of, has_consumers
+from foundation_lab.experiments.downstream import OF_AGENTS, Traced, callers_of, trace
 from foundation_lab.experiments.failures import Line, UnusableModel, WithDefects, line_of
+from foundation_lab.experiments.freezes import Freeze, freezes_in
+from foundation_lab.experiments.hidden_faults import on_hidden_faults
 from foundation_lab.experiments.journeys import QUALIFIED, Wanted, uses_name
 from foundation_lab.experiments.load import (
     Backlog,
@@ -44,12 +47,12 @@ from foundation_lab.recording.aggregates.sketch import Sample
 from foundation_lab.recording.failures.cautions import caution_on_totals, cautions_on_failures
 from foundation_lab.recording.recording import Recording
 from foundation_lab.recording.schema import Caution, Defect, Estimate
+from foundation_lab.recording.work import from_aggregates
 from foundation_lab.recording.work.custom_services import doubtful_utilisations
 from foundation_lab.recording.work.declared.doubts import doubts_of
 from foundation_lab.recording.work.declared.entities import leading_work
 from foundation_lab.recording.work.declared.span_outcomes import doubtful_successes
 from foundation_lab.recording.work.from_aggregates import counted_work, successful_requests
-from foundation_lab.recording.work.journeys import parts as journey_parts
 from foundation_lab.recording.work.kinds import (
     AGENT_MESSAGES,
     JOURNEYS,
@@ -64,10 +67,11 @@ from foundation_lab.recording.work.kinds import (
     has_entities,
     work_of,
 )
+from foundation_lab.recording.work.rows import unread_queues
 from foundation_lab.simulation.engine import Simulation
 from foundation_lab.summary import aggregate_summary, objectives, requests, spans
 from foundation_lab.summary.indicators.subjects import main_work_without_clients
-from foundation_lab.summary.judge import Reading, piles_up
+from foundation_lab.summary.judge import Reading
 from foundation_lab.summary.measures import Latency
 from foundation_lab.telemetry.events import fault
 from foundation_lab.telemetry.events.simpy import is_simpy_model
@@ -100,9 +104,6 @@ RUN_COLUMNS: Final = ("seed", "status", "error", "digest")
 RESULT: Final = "result."
 BUILT_IN: Final = "builtin."
 """The prefix of one of our figures whose name the user gave to a measured value."""
-
-OF_AGENTS: Final = (SESSIONS.name, AGENT_MESSAGES.name)
-"""The kinds of work for which journeys tell handled failures from lost work."""
 
 Figure = bool | int | float | str | None
 
@@ -174,11 +175,15 @@ class Outcome(msgspec.Struct, omit_defaults=True):
         declared: The names of the `kinds` that are the declared entities of a plain SimPy model.
         readings: The further metrics that the experiment named, or why each could not be measured.
         cautions: The findings of the plausibility checks.
-        passing_backlogs: The names of the work that `piles_up` at the end, although the events show
-            that its backlog does not grow, as with a batch consumer.
-        lost_journeys: The failed and stuck journeys, plus the failed sessions that no request or
-            message caused, if the run is judged and agents' work failed. Any further failures of
-            that work were handled, for example by a retry.
+        passing_backlogs: In outcomes without `stream_backlogs`, the work that ended high although
+            its backlog did not grow.
+        lost_journeys: In outcomes without `traced`, an upper bound on the lost work of agents.
+        stream_backlogs: If it kept events, the state of the unfinished work by prefix of metrics,
+            for the streams that left enough for a backlog.
+        unread_queues: The dead-letter queues that no consumer read.
+        traced: The downstream work that did not succeed, by client, if the run is judged.
+        callers: Likewise, the clients of each of the `crowded_services`, if there are several.
+        freezes: The closed-loop clients whose users were frozen, if the run is judged.
     """
 
     error: str | None = None
@@ -226,6 +231,35 @@ class Outcome(msgspec.Struct, omit_defaults=True):
         return found | {each.name: (each, JOURNEYS.plural) for each in self.journeys}
 
     lost_journeys: int | None = None
+    stream_backlogs: dict[str, backlogs.Backlog] = {}
+    unread_queues: tuple[str, ...] = ()
+    traced: tuple[Traced, ...] = ()
+    callers: dict[str, tuple[str, ...]] = {}
+    freezes: tuple[Freeze, ...] = ()
+
+    def backlog_of(self, work: requests.Client) -> backlogs.Backlog:
+        """Return the state of a stream's unfinished work, from its events if they were kept."""
+        if work.name in self.passing_backlogs:
+            return backlogs.Backlog.NONE
+        return self.stream_backlogs.get(work.name, backlogs.estimate_backlog(work))
+
+    @property
+    def crowded_services(self) -> dict[str, tuple[float, float]]:
+        """The waiting calls and all calls of each service that ended with a backlog.
+
+        Unread dead letters have failed, and wait for nothing. A queue that is a stream is left to
+        `backlog_of`.
+        """
+        queues = (each.name for each in self.consumers if each.name in self.stream_backlogs)
+        left_out = {*self.unread_queues, *queues}
+        found = {}
+        for metric, waiting in self.usage.items():
+            service, _, key = metric.rpartition(".")
+            if key == "still_waiting" and waiting and service not in left_out:
+                calls = self.usage.get(f"{service}.requests") or 0
+                if backlogs.is_backlog_in_queue(waiting, calls):
+                    found[service] = waiting, calls
+        return found
 
     @property
     def backlog(self) -> Backlog | None:
@@ -278,9 +312,11 @@ def run_once(
                 _add_journeys(outcome, result)
             add_requested(outcome, result, metrics)
             if isinstance(result, Recording):
-                outcome.passing_backlogs = tuple(_passing_backlogs(outcome, result))
+                outcome.stream_backlogs = dict(_stream_backlogs(outcome, result))
+                outcome.cautions += tuple(on_hidden_faults(result, outcome.verdicts))
                 if metrics or outcome.verdicts or outcome.journeys:
-                    outcome.lost_journeys = _lost_journeys(outcome, result)
+                    _add_traces(outcome, result)
+                    outcome.freezes = tuple(freezes_in(result))
     except SimulationFailed as error:
         outcome = Outcome(str(error), line=line_of(error))
     except UnusableModel as error:
@@ -386,7 +422,7 @@ def _outcome_of(result: Any, model: Model, measure: Callable[[Any], Any] | None)
             outcome.figures |= _figures(outcome.total)
         usage = usage_of(result)
         outcome.figures |= resource_figures(usage)
-        outcome.usage = service_figures(usage)
+        outcome.usage, outcome.unread_queues = service_figures(usage), _unread_queues(result)
         outcome.doubts |= {
             name: (doubt.statement, doubt.advice)
             for name, doubt in doubtful_utilisations(result.facts).items()
@@ -704,22 +740,29 @@ def _add_load(
         outcome.is_too_short = cannot_have_settled(outcome.load, outcome.total.finished)
 
 
-def _lost_journeys(outcome: Outcome, run: Recording) -> int | None:
-    of_agents = (work for kind, work in outcome.other_kinds if kind.name in OF_AGENTS)
-    if all(work.ok == work.finished for work in of_agents):
-        return None
-    total = requests.Account(Work(JOURNEYS, run), run.facts.warm_up).total
-    # An agent's own loop has no request whose success could show that a failure was handled.
-    callers = pl.concat(
-        [journey_parts.requests(run)["origin"], journey_parts.messages(run)["origin"]]
-    )
-    failed = journey_parts.sessions(run).filter(pl.col("outcome") != "ok")
-    every = Work(SESSIONS, run).timings["outcome"]
-    uncalled = int((every != "ok").sum()) - int(failed["origin"].is_in(callers.implode()).sum())
-    return total.finished + total.overdue - total.ok + uncalled
+def _add_traces(outcome: Outcome, run: Recording) -> None:
+    if not run.facts.is_simulated or is_simpy_model(run.counts):
+        return
+    if outcome.clients[1:]:
+        outcome.callers = {name: callers_of(run, name) for name in outcome.crowded_services}
+    has_backlog = backlogs.Backlog.GROWING in outcome.stream_backlogs.values()
+    troubled = [
+        kind
+        for kind, work in outcome.kinds
+        if work.ok < work.finished or work.overdue or (has_backlog and work.in_flight)
+        if kind != outcome.work or kind.name not in OF_AGENTS  # nobody is there to handle it
+    ]
+    if troubled:
+        outcome.traced = tuple(trace(run, troubled))
 
 
-def _passing_backlogs(outcome: Outcome, run: Recording) -> Iterator[str]:
+def _unread_queues(run: Recording | Aggregates) -> tuple[str, ...]:
+    if isinstance(run, Aggregates):
+        return tuple(sorted(from_aggregates.unread_queues(run)))
+    return unread_queues(run)
+
+
+def _stream_backlogs(outcome: Outcome, run: Recording) -> Iterator[tuple[str, backlogs.Backlog]]:
     streams: list[tuple[Kind, str | None, requests.Client]] = [
         *((REQUESTS, each.name, each) for each in outcome.clients),
         *((MESSAGES, each.name, each) for each in outcome.consumers),
@@ -730,11 +773,11 @@ def _passing_backlogs(outcome: Outcome, run: Recording) -> Iterator[str]:
         ),
     ]
     for kind, group, figures in streams:
-        if piles_up(figures):  # this is rare, and needs no events
+        if figures.in_flight >= backlogs.SMALLEST_BACKLOG:  # most runs need no events for this
             pieces = pieces_of(Work(kind, run))
             own = pieces if group is None else pieces.of_group(group)
-            if len(own) and not grows(own, *run.horizon):
-                yield figures.name
+            if len(own):
+                yield figures.name, backlogs.backlog_of(own, *run.horizon)
 
 
 def _is_unsettled(

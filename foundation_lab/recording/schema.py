@@ -133,7 +133,8 @@ class Caution(msgspec.Struct, frozen=True):
 
     Attributes:
         kind: ``late_fault``, ``ineffective_fault``, ``real_sleep``, ``unused_timeout``,
-            ``keyless_cache``, ``dropped_events`` or ``null_values``.
+            ``keyless_cache``, ``dropped_events``, ``null_values`` or, in an experiment,
+            ``hidden_fault``.
         text: What was found.
         advice: What to do about it.
     """

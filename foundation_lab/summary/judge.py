@@ -10,7 +10,7 @@ import math
 from collections.abc import Sequence
 from typing import Final, NamedTuple
 
-from foundation_lab.analytics.metrics.backlog import is_backlog_in_flight
+from foundation_lab.analytics.metrics.backlog import estimate_backlog
 from foundation_lab.formatting import number_text, share_text
 from foundation_lab.instants import equal
 from foundation_lab.recording.schema import Defect
@@ -133,19 +133,6 @@ def is_more_than(share: float, count: int, work: Client) -> bool:
     return count > share * work.started and count >= min(_LAST_ARRIVALS, work.started)
 
 
-def piles_up(work: Client) -> bool:
-    """Return whether far more work was in flight at the end than on average."""
-    if not work.throughput or work.latency.mean is None:
-        return False
-    return is_backlog_in_flight(
-        left=work.in_flight,
-        mean_age=work.mean_age,
-        ended=work.finished,
-        mean_duration=work.latency.mean,
-        seconds=work.finished / work.throughput,
-    )
-
-
 def _rests_on_long_work(reading: Reading, work: Client, at_least: float | None) -> bool:
     """Return whether work that outlasts the whole run could decide the verdict."""
     if not work.too_long:
@@ -183,7 +170,8 @@ def _backlog(reading: Reading, work: Client) -> str | None:
     """
     for client in reading.journeys:
         waiting = client.in_flight - client.late
-        is_behind = is_more_than(NOTABLE_SHARE if piles_up(client) else _MAJORITY, waiting, client)
+        tolerated = NOTABLE_SHARE if estimate_backlog(client).has_built_up else _MAJORITY
+        is_behind = is_more_than(tolerated, waiting, client)
         if (
             is_behind
             and reading.quantile is not None

@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING, Final, NamedTuple
 import numpy as np
 
 from foundation_lab.analytics.changes.cells import BLOCKS
-from foundation_lab.analytics.metrics.backlog import ends_with_backlog
+from foundation_lab.analytics.metrics.backlog import backlog_of
 from foundation_lab.analytics.metrics.definitions import measure, started_in
 from foundation_lab.analytics.metrics.table import KEY_PERCENTILES, QUANTILES
 from foundation_lab.analytics.metrics.unfinished import Unfinished, unfinished_in
@@ -46,7 +46,8 @@ class Summary(NamedTuple):
         metrics, part = measure(work, horizon, start, end), started_in(work, horizon, start, end)
         seconds = min(end, horizon[1]) - max(start, horizon[0])
         ended, waits = metrics.total - metrics.stuck, part.wait[~part.is_failed]
-        has_backlog = seconds > 0 and not metrics.stuck and ends_with_backlog(part, seconds)
+        backlog = backlog_of(part, max(start, horizon[0]), min(end, horizon[1]))
+        has_backlog = backlog.has_built_up and not metrics.stuck
         others = {
             "started": len(part),
             "ended": ended,

@@ -1,15 +1,24 @@
-"""The one rule by which the work that is left waiting at the end of a run is a backlog."""
+"""Decides whether the work that a stream left unfinished is a backlog.
+
+`backlog_of` makes that decision for gates, sweeps, comparisons, analyses and reports. If only a
+stream's totals are known, `estimate_backlog` applies the one step of it that needs no events. The
+queue of a service is not a stream, and has `is_backlog_in_queue`.
+"""
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, Final
+import math
+from enum import IntEnum
+from typing import TYPE_CHECKING, Final, Protocol
 
 import numpy as np
+
+from foundation_lab.analytics.metrics.definitions import percentiles_of
 
 if TYPE_CHECKING:
     from foundation_lab.analytics.metrics.ledger import Pieces
 
-_LONGEST_CHANCE_QUEUE: Final = 10
+SMALLEST_BACKLOG: Final = 10
 """A single server at 50 % utilisation has a longer queue than this in one of 2,000 runs."""
 
 _GROWTH: Final = 1.5
@@ -19,6 +28,87 @@ multiple of its mean length. An overloaded queue ends at twice its mean."""
 _BUILT_UP: Final = 0.05
 """Work that arrived within a smaller share of the run is a burst. From this share on, it could be
 all the work beyond the true p95, which the figures on latency leave out."""
+
+_HELD_UP: Final = 3
+"""Work is held up if it has waited for this multiple of the p95 latency. Of exponential durations,
+one in 8,000 is that long."""
+
+_SAMPLES: Final = 400
+"""The number of times at which the work in flight is counted."""
+
+
+class Backlog(IntEnum):
+    """The state of a stream's unfinished work, from harmless to grave. Sweeps store the values."""
+
+    NONE = 0
+    """It is ordinary work in service, or waits for the next batch as usual."""
+    HELD_UP = 1
+    """It is far older than usual, but too little or too recent to have built up."""
+    UNCLEARED = 2
+    """It has built up, but so did about as much earlier on, as in a previous outage."""
+    GROWING = 3
+    """It has built up beyond anything earlier, so a longer run would show higher latency."""
+
+    @property
+    def has_built_up(self) -> bool:
+        """Whether far more work is waiting than usual."""
+        return self >= Backlog.UNCLEARED
+
+
+class _Durations(Protocol):
+    @property
+    def mean(self) -> float | None: ...
+
+
+class Totals(Protocol):
+    """What is known of a stream without its events."""
+
+    @property
+    def finished(self) -> int:
+        """The number of finished items."""
+
+    @property
+    def throughput(self) -> float | None:
+        """Finished items per second."""
+
+    @property
+    def latency(self) -> _Durations:
+        """Their durations."""
+
+    @property
+    def in_flight(self) -> int:
+        """The number of unfinished items."""
+
+    @property
+    def mean_age(self) -> float:
+        """Their mean age."""
+
+
+def backlog_of(work: Pieces, start: float, end: float) -> Backlog:
+    """Return the state of the work that a stream left unfinished, given its course in a period."""
+    if end <= start or not work.is_open.any():
+        return Backlog.NONE
+    work = work[work.is_open | (work.end >= start)]
+    ages, durations = work.wait[work.is_open], work.wait[~work.is_open]
+    mean_age, mean_duration = float(ages.mean()), float(durations.mean()) if len(durations) else 0
+    ends_high = _ends_high(len(ages), mean_age, len(durations), mean_duration, end - start)
+    has_risen = (ends_high and _tops_first_half(work, start, end)) or _stays_high(work, start, end)
+    if has_risen and _outgrows_traffic(work, start, end):
+        return Backlog.GROWING
+    # A consumer that runs every 10 s also ends high just before it runs. But its messages are then
+    # 5 s old on average, which is no more than they usually wait.
+    if ends_high and (not len(durations) or mean_age > _GROWTH * np.median(durations)):
+        return Backlog.UNCLEARED
+    return Backlog.HELD_UP if _is_held_up(work) else Backlog.NONE
+
+
+def estimate_backlog(work: Totals) -> Backlog:
+    """Return `backlog_of` as far as totals tell: whatever ends high is assumed to be growing."""
+    if not work.throughput or work.latency.mean is None:
+        return Backlog.NONE
+    seconds = work.finished / work.throughput
+    ends_high = _ends_high(work.in_flight, work.mean_age, work.finished, work.latency.mean, seconds)
+    return Backlog.GROWING if ends_high else Backlog.NONE
 
 
 def is_backlog(left: float, built_up: float, usual: float = 0) -> bool:
@@ -30,7 +120,7 @@ def is_backlog(left: float, built_up: float, usual: float = 0) -> bool:
         usual: How many would be no surprise. That is none for a queue, but work that is open may
             just be in service.
     """
-    return left >= max(usual + _LONGEST_CHANCE_QUEUE, _GROWTH * usual) and built_up >= _BUILT_UP
+    return left >= max(usual + SMALLEST_BACKLOG, _GROWTH * usual) and built_up >= _BUILT_UP
 
 
 def is_backlog_in_queue(still_waiting: float, requests: float) -> bool:
@@ -38,10 +128,10 @@ def is_backlog_in_queue(still_waiting: float, requests: float) -> bool:
     return is_backlog(still_waiting, still_waiting / max(requests, 1))
 
 
-def is_backlog_in_flight(
-    *, left: int, mean_age: float, ended: int, mean_duration: float, seconds: float
+def _ends_high(
+    left: int, mean_age: float, ended: int, mean_duration: float, seconds: float
 ) -> bool:
-    """Return `is_backlog` for the open work of a stream, in a run of so many seconds."""
+    """Return whether far more work was in flight at the end than on average."""
     arrived_within = 2 * mean_age
     if arrived_within <= mean_duration:  # it has not had the time to end
         return False
@@ -49,25 +139,38 @@ def is_backlog_in_flight(
     return is_backlog(left, arrived_within / seconds, mean_open)
 
 
-def ends_with_backlog(pieces: Pieces, seconds: float) -> bool:
-    """Return `is_backlog` for the open ones among some pieces of work."""
-    ages, durations = pieces.wait[pieces.is_open], pieces.wait[~pieces.is_open]
-    return bool(len(ages)) and is_backlog_in_flight(
-        left=len(ages),
-        mean_age=float(ages.mean()),
-        ended=len(durations),
-        mean_duration=float(durations.mean()) if len(durations) else 0.0,
-        seconds=seconds,
-    )
+def _tops_first_half(work: Pieces, start: float, end: float) -> bool:
+    """Return whether far more work is left than was ever in flight in the first half."""
+    early = work.start[work.start < (start + end) / 2]
+    in_flight = np.arange(1, len(early) + 1) - work.sorted_ends.searchsorted(early, "right")
+    return bool(work.is_open.sum() >= _GROWTH * in_flight.max(initial=0))
 
 
-def has_growing_backlog(pieces: Pieces, start: float, end: float) -> bool:
-    """Return whether a period ends with a backlog that far exceeds any in its first half.
+def _stays_high(work: Pieces, start: float, end: float) -> bool:
+    """Return whether the whole last quarter had a backlog, relative to the first half.
 
-    This rules out a backlog that is cleared regularly, as by a batch consumer.
+    Under a mild overload the queue wanders as it grows, so it may end close to an early peak.
     """
-    if end <= start or not ends_with_backlog(pieces, end - start):
-        return False
-    early = pieces.start[pieces.start < (start + end) / 2]
-    in_flight = np.arange(1, len(early) + 1) - pieces.sorted_ends.searchsorted(early, "right")
-    return bool(pieces.is_open.sum() >= _GROWTH * in_flight.max(initial=0))
+    times = np.linspace(start, end, _SAMPLES)
+    in_flight = work.start.searchsorted(times, "right") - work.sorted_ends.searchsorted(times)
+    lowest, usual = in_flight[-_SAMPLES // 4 :].min(), in_flight[: _SAMPLES // 2].mean()
+    return bool(is_backlog(lowest, lowest / len(work), usual))
+
+
+def _outgrows_traffic(work: Pieces, start: float, end: float) -> bool:
+    """Return whether more work is left than rising traffic explains."""
+    # If calls last 10 s and traffic rises from 1/s to 5/s, the work in flight grows from 10 to 50
+    # although nothing waits. So predict it from the durations in the first half: an item should
+    # still be in flight with the probability that such a duration exceeds the time since its start.
+    early = np.sort(work.wait[~work.is_open & (work.start < (start + end) / 2)])
+    expected = np.sum(len(early) - early.searchsorted(end - work.start)) / max(len(early), 1)
+    # The standard deviation of such a count is at most its square root.
+    return bool(work.is_open.sum() > expected + 2 * math.sqrt(expected))
+
+
+def _is_held_up(work: Pieces) -> bool:
+    """Return whether work stopped finishing for far longer than it usually takes."""
+    ages, latencies = work.wait[work.is_open], work.latencies
+    # After a stop of 6 s, the ages range from 0 to 6 s. The median ignores an old straggler.
+    stopped_for = min(2 * np.median(ages), ages.max())
+    return bool(len(latencies) and stopped_for > _HELD_UP * percentiles_of(latencies, [0.95])[0])

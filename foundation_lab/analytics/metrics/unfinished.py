@@ -17,7 +17,7 @@ from typing import TYPE_CHECKING, Final, NamedTuple
 
 import numpy as np
 
-from foundation_lab.analytics.metrics.backlog import has_growing_backlog, is_backlog
+from foundation_lab.analytics.metrics.backlog import Backlog, backlog_of
 from foundation_lab.analytics.metrics.definitions import percentiles_of, started_in
 
 if TYPE_CHECKING:
@@ -30,9 +30,6 @@ _TAIL: Final = 0.01
 
 _FEW_ITEMS: Final = 20
 """In a smaller stream, one item is more than all the work beyond p95."""
-
-_SAMPLES: Final = 400
-"""The number of times at which the work in flight is counted."""
 
 
 class Unfinished(NamedTuple):
@@ -97,7 +94,10 @@ def unfinished_in(
     is_growing = (
         horizon is not None
         and found.fills_tail(len(in_flight))
-        and any(grows(work, since, horizon[1]) for since in {horizon[0], max(start, horizon[0])})
+        and any(
+            backlog_of(work, since, horizon[1]) is Backlog.GROWING
+            for since in {horizon[0], max(start, horizon[0])}
+        )
     )
     ages = in_flight.wait[is_unmeasured(in_flight)]
     if not is_growing and len(latencies := selected.latencies):
@@ -109,30 +109,3 @@ def unfinished_in(
 def is_unmeasured(work: Pieces) -> np.ndarray:
     """Return whether the end of the run left each item with neither an outcome nor a latency."""
     return np.asarray(work.is_open & ~work.is_overdue & ~work.has_latency)
-
-
-def grows(work: Pieces, start: float, end: float) -> bool:
-    """Return whether work piled up during a period, beyond what rising traffic explains."""
-    work = work[work.is_open | (work.end >= start)]
-    if not (has_growing_backlog(work, start, end) or _stays_high(work, start, end)):
-        return False
-    # If calls last 10 s and traffic rises from 1/s to 5/s, the work in flight grows from 10 to 50
-    # although nothing waits. So predict it from the durations in the first half: an item should
-    # still be in flight with the probability that such a duration exceeds the time since its start.
-    early = np.sort(work.wait[~work.is_open & (work.start < (start + end) / 2)])
-    expected = np.sum(len(early) - early.searchsorted(end - work.start)) / max(len(early), 1)
-    # The standard deviation of such a count is at most its square root.
-    return bool(work.is_open.sum() > expected + 2 * math.sqrt(expected))
-
-
-def _stays_high(work: Pieces, start: float, end: float) -> bool:
-    """Return whether the whole last quarter had a backlog, relative to the first half.
-
-    Under a mild overload the queue wanders as it grows, so it may end close to an early peak.
-    """
-    if end <= start:
-        return False
-    times = np.linspace(start, end, _SAMPLES)
-    in_flight = work.start.searchsorted(times, "right") - work.sorted_ends.searchsorted(times)
-    lowest, usual = in_flight[-_SAMPLES // 4 :].min(), in_flight[: _SAMPLES // 2].mean()
-    return bool(is_backlog(lowest, lowest / len(work), usual))

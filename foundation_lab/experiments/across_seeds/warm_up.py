@@ -3,6 +3,7 @@
 Averaging the seeds window by window (Welch's method) removes most of the noise and keeps the
 initial transient, which they share. MSER then picks the cut-off on that curve. It returns one even
 for a curve that never levels off, so the seeds are also used to test whether the rest is flat.
+It also takes any rise in the first half for a transient, so injected faults are ruled out.
 """
 
 from __future__ import annotations
@@ -17,6 +18,7 @@ import polars as pl
 from foundation_lab.analytics.analyses.anomalies.rotation import p_value_of_pattern
 from foundation_lab.analytics.outcomes import Outcome, is_large_change
 from foundation_lab.analytics.queues.steady_state import warm_up as mser
+from foundation_lab.analytics.replays.spans import fault_spans
 from foundation_lab.analytics.runs import AcrossSeeds
 from foundation_lab.experiments.across_seeds import mean_curves, result_frames
 from foundation_lab.experiments.across_seeds.mean_curves import Course
@@ -26,6 +28,7 @@ from foundation_lab.experiments.cautions import run_length
 from foundation_lab.formatting import number_text
 from foundation_lab.presentation.prose import Note, code, printable_note
 from foundation_lab.recording.aggregates.intervals import LEAST_RUNS
+from foundation_lab.summary.fault_names import name_faults
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
@@ -50,6 +53,9 @@ _TOLERANCE: Final = 0.05
 """Periods within this fraction of each other count as level, however many seeds tell them apart.
 It is the default precision of `steady_state`."""
 
+_SURGE: Final = 2
+"""A surge exceeds the highest window of the steady state by this factor, in most seeds."""
+
 _SCHEMA: Final = {
     STREAM: pl.String,
     "verdict": pl.String,
@@ -58,10 +64,17 @@ _SCHEMA: Final = {
 }
 
 
+class _Fault(NamedTuple):
+    start: float
+    kind: str
+    service: str
+
+
 class _OfRun(NamedTuple):
     subject: Subject
     curves: dict[str, Course]
     is_list: bool
+    faults: list[_Fault]
 
 
 class _Row(NamedTuple):
@@ -75,17 +88,25 @@ def warm_up(results: Results, batch: int) -> pl.DataFrame:
     """Return a row for each setting and stream; see `analytics.warm_up`."""
     from_start = replace(results, runs=[replace(runs, warm_up=None) for runs in results.runs])
     repeats = repeat(from_start, partial(_of_run, windows=max(_SLICES // batch, 2 * _PERIODS)))
-    subject, _, is_list = repeats.every[0]
+    subject, _, is_list, _ = repeats.every[0]
     unit = mean_curves.unit_of(subject)
-    places, rows, lines = [], [], []
+    places, rows, lines, on_faults, on_surges = [], [], [], [], []
     for place, stream, curves in result_frames.gathered(repeats, lambda found: found.curves):
         places.append(place)
-        rows.append(_Row(stream, *cut_off(curves), len(curves)))
+        faults = sorted({each for run in repeats.by_setting[place].values() for each in run.faults})
+        verdict, apparent = cut_off(curves)
+        end = apparent and _without_faults(curves, apparent, [each.start for each in faults])
+        rows.append(_Row(stream, verdict, end, len(curves)))
         series = stream if is_list else f"{stream} mean latency"
         setting = result_frames.label(repeats, place)
+        on_faults += _on_faults(faults, end or 0, apparent or 0, setting)
+        onset = _onset_of_surge(curves, end) if end else None
+        if onset is not None and not any(each.start < (end or 0) for each in faults):
+            on_surges.append(_on_surge(series, setting, onset))
         line = mean_curves.line(curves, series, setting, unit, result_frames.CONFIDENCE)
         lines.append(line.with_columns(group=pl.lit(stream)))
     outcome, lead = _conclusion(repeats, list(zip(places, rows, strict=True)))
+    on_length = run_length.cautions(results._by_label, only_overload=True)
     about = AcrossSeeds(
         "warm_up",
         "Warm-up period",
@@ -95,7 +116,7 @@ def warm_up(results: Results, batch: int) -> pl.DataFrame:
         outcome=outcome,
         lead=lead,
         cautions=tuple(
-            map(printable_note, run_length.cautions(results._by_label, only_overload=True))
+            map(printable_note, dict.fromkeys([*on_faults, *on_surges[:1], *on_length]))
         ),
         scope="" if is_list else "latency excludes failures",
         lines=pl.concat(lines) if lines else None,
@@ -129,6 +150,69 @@ def cut_off(curves: Sequence[Course]) -> tuple[str, float | None]:
     if drifts:
         return NOT_SETTLED, None
     return SETTLED, float(f"{edges[filled[dropped]]:.12g}") if dropped else 0.0
+
+
+def _without_faults(curves: Sequence[Course], cut: float, starts: Sequence[float]) -> float:
+    """Return the end of the warm-up, given a cut-off that faults may have delayed.
+
+    Suppose that the curve is level from 20 s, a fault starts at 50 s, and MSER cuts at 74 s. With
+    50 to 74 s blanked out, it cuts at 20 s. If the system had still been cold at 50 s, it would
+    cut at the first window after the gap, which is 74 s again.
+    """
+    edges = curves[0].edges
+    onsets = {float(edges[edges.searchsorted(start, "right") - 1]) for start in starts}
+    for onset in sorted(onsets, reverse=True):
+        if 0 < onset < cut:
+            blanked = [_blanked(curve, onset, cut) for curve in curves]
+            _, earlier = cut_off(blanked)
+            if earlier is not None and earlier < onset:
+                curves, cut = blanked, earlier
+    return cut
+
+
+def _blanked(curve: Course, start: float, end: float) -> Course:
+    middles = (curve.edges[:-1] + curve.edges[1:]) / 2
+    is_inside = (start <= middles) & (middles < end)
+    return curve._replace(values=np.where(is_inside, np.nan, curve.values))
+
+
+def _on_faults(faults: Sequence[_Fault], end: float, apparent: float, setting: str) -> list[Note]:
+    """Return caveats on the faults within a warm-up, and on those that looked like one."""
+    where = f"With {code(setting)}, the" if setting else "The"
+    notes = []
+    if hidden := [(kind, service) for start, kind, service in faults if start < end]:
+        statement = f"{where} {name_faults(hidden)} began within the suggested warm-up"
+        notes.append(Note(statement, "inject faults later, or the metrics will leave them out."))
+    if later := [(kind, service) for start, kind, service in faults if end <= start < apparent]:
+        statement = f"{where} change in latency after the {name_faults(later)} is not a warm-up"
+        notes.append(Note(statement, "keep that fault in the measured period."))
+    return notes
+
+
+def _onset_of_surge(curves: Sequence[Course], cut: float) -> float | None:
+    """Return when a surge within the warm-up began, if the curve was already level before it.
+
+    The cut-off stands, because only the user knows whether it was a rush hour or an echo of the
+    start, such as the first expiry of a cache.
+    """
+    edges = curves[0].edges
+    middles = (edges[:-1] + edges[1:]) / 2
+    by_seed = np.array([curve.at(middles) for curve in curves])
+    is_known = np.isfinite(by_seed).any(axis=0)
+    starts, typical = edges[:-1][is_known], np.nanmedian(by_seed[:, is_known], axis=0)
+    early, highest = typical[starts < cut], typical[starts >= cut].max(initial=0)
+    if not 0 < _SURGE * highest < early.max(initial=0):
+        return None
+    level = np.flatnonzero(early[: early.argmax()] <= highest)
+    return float(starts[level[-1] + 1]) if len(level) >= _PERIODS else None
+
+
+def _on_surge(series: str, setting: str, onset: float) -> Note:
+    subject = f"With {code(setting)}, the" if setting else "The"
+    return Note(
+        f"{subject} {series} was at its steady level before it surged at t={number_text(onset)}",
+        "if that surge is part of what you study, use a shorter warm-up.",
+    )
 
 
 def _drifts(by_seed: Numbers) -> bool | None:
@@ -192,14 +276,17 @@ def _of_run(run: Run, windows: int) -> _OfRun:
         )
         for part in work.parts
     }
-    return _OfRun(work.subject, curves, isinstance(run, pl.DataFrame))
+    if isinstance(run, pl.DataFrame):
+        return _OfRun(work.subject, curves, is_list=True, faults=[])
+    faults = [_Fault(*row) for row in fault_spans(run).select(*_Fault._fields).rows()]
+    return _OfRun(work.subject, curves, is_list=False, faults=faults)
 
 
 def _conclusion(
     repeats: Repeats[_OfRun], rows: Sequence[tuple[int, _Row]]
 ) -> tuple[Outcome, tuple[str, ...]]:
     """Return the outcome, and clauses on the worst verdict and on the longest warm-up."""
-    subject, _, is_list = repeats.every[0]
+    subject, _, is_list, _ = repeats.every[0]
 
     def clause(place: int, row: _Row, predicate: str) -> str:
         setting = result_frames.label(repeats, place)
@@ -228,7 +315,10 @@ def _conclusion(
     if slowest is None:
         return outcome, ("no work finished, so there is no curve",)
     if not slowest.warm_up:
-        no_transient = ("no warm-up is needed: the average across seeds is level from the start",)
+        apart = ", apart from faults" * any(run.faults for run in repeats.every)
+        no_transient = (
+            f"no warm-up is needed: the average across seeds is level from the start{apart}",
+        )
         return (outcome, problems) if problems else (Outcome.FOUND, no_transient)
 
     unit = "s" if subject.is_seconds else "time units" if subject.has_times else "values"

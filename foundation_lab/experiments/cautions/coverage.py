@@ -8,20 +8,22 @@ the user did set. Giving it one, however low, declares that its losses are inten
 from __future__ import annotations
 
 from collections import defaultdict
-from collections.abc import Collection, Iterable, Iterator, Sequence
+from collections.abc import Callable, Collection, Iterable, Iterator, Sequence
 from typing import Final, NamedTuple
 
-from foundation_lab.analytics.metrics.backlog import is_backlog_in_queue
+from foundation_lab.analytics.metrics.backlog import Backlog, is_backlog_in_queue
+from foundation_lab.experiments.consumers import consumer_name
+from foundation_lab.experiments.downstream import OF_AGENTS, Traced
 from foundation_lab.experiments.journeys import uses_name
 from foundation_lab.experiments.metrics import Limit
-from foundation_lab.experiments.outcome import OF_AGENTS, Outcome
+from foundation_lab.experiments.outcome import Outcome
 from foundation_lab.experiments.resources import on_idle_workers, overload_cautions
 from foundation_lab.formatting import count_text, number_text, share_text
 from foundation_lab.presentation.prose import Note, code
 from foundation_lab.recording.aggregates.intervals import wilson
 from foundation_lab.recording.objectives import names
 from foundation_lab.recording.work.kinds import JOURNEYS, MESSAGES, REQUESTS
-from foundation_lab.summary.judge import NOTABLE_SHARE, is_more_than, is_within, piles_up
+from foundation_lab.summary.judge import NOTABLE_SHARE, is_more_than, is_within
 from foundation_lab.summary.requests import Client
 from foundation_lab.telemetry.events.simpy import is_simpy_model
 
@@ -51,18 +53,15 @@ def on_uncovered_work(runs: Collection[Outcome], limits: Sequence[Limit]) -> lis
 def uncovered_losses(runs: Collection[Outcome], limits: Sequence[Limit]) -> list[str]:
     """Return at most one caution per stream, with the limit that would cover it."""
     cover = _Cover(runs, limits)
-    # Journeys repeat the losses of their parts, so they speak only if no part does.
-    for streams_of in (_parts_of, _journeys_of):
-        streams: dict[str, _Stream] = {}
-        found: dict[str, list[tuple[Outcome, Client]]] = defaultdict(list)
-        for run in sorted(runs, key=lambda run: -len(run.clients)):  # a client may be idle in some
-            for stream, work in streams_of(run):
-                streams.setdefault(stream.name, stream)
-                found[stream.name].append((run, work))
-        problems = (_StreamCheck(streams[name], found[name], cover).problem() for name in found)
-        if cautions := list(filter(None, problems)):
-            return cautions
-    return list(_background_backlogs(runs, cover))
+    of_parts = {check: check.problem() for check in _checks(runs, _parts_of, cover)}
+    # Journeys repeat the problems of their parts, so they speak only if none of those does.
+    troubled = [check for check, problem in of_parts.items() if problem]
+    of_journeys = [
+        check.problem()
+        for check in _checks(runs, _journeys_of, cover)
+        if not any(part.may_belong_to(check.stream.client) for part in troubled)
+    ]
+    return [*filter(None, [*of_parts.values(), *of_journeys]), *_background_backlogs(runs, cover)]
 
 
 def unserved_at_resources(runs: Collection[Outcome], limits: Sequence[Limit]) -> list[str]:
@@ -121,6 +120,13 @@ class _Bound(NamedTuple):
         return is_latency or self.has_deadline or self.key == "in_flight"
 
     @property
+    def longest_wait(self) -> float | None:
+        """The latency that it allows, if it states one."""
+        if deadline := names.deadline_of(self.key):
+            return deadline.time
+        return None if names.quantile_of(self.key) is None else self.value
+
+    @property
     def has_deadline(self) -> bool:
         return self.key.startswith(names.SUCCESS_WITHIN)
 
@@ -131,6 +137,11 @@ class _Bound(NamedTuple):
             return 1 - self.value
         is_share = self.key == "error_rate" or (self.key == "failed" and not self.value)
         return self.value if is_share else None
+
+    def notices(self, slow: int, work: Client) -> bool:
+        """Return whether so many slow items are enough to miss this limit on latency."""
+        allowed = 1 - (self.value if self.has_deadline else names.quantile_of(self.key) or 0)
+        return not self.has_period and slow > allowed * work.finished
 
 
 class _Cover:
@@ -153,9 +164,9 @@ class _Cover:
     def on(self, *whose: str) -> list[_Bound]:
         return [each for each in self.bounds if each.whose in whose]
 
-    def tolerance_for(self, stream: _Stream) -> float:
+    def tolerance_for(self, totals: Iterable[str]) -> float:
         """Return the share that may fail, by the strictest of the nearest success limits."""
-        for bounds in (*map(self.on, stream.totals), self.on(*_OF_ALL_WORK), self.bounds):
+        for bounds in (*map(self.on, totals), self.on(*_OF_ALL_WORK), self.bounds):
             if shares := [each.tolerance for each in bounds if each.tolerance is not None]:
                 return min(shares)
         # A limit on p99 lets 1 % of the work take for ever, which is as good as failing.
@@ -174,26 +185,40 @@ class _Stream(NamedTuple):
         subject: Its work in a sentence.
         aliases: Other prefixes whose metrics include all its work, undiluted.
         totals: The prefixes whose success limits apply to it by default, the nearest first.
-        is_client: Whether its work is requests.
-        is_downstream: Whether its work may be part of journeys that begin elsewhere.
+        kind: The name of its kind of work.
+        client: Its client, if it consists of requests or journeys.
+        is_consumer: Whether it is one queue or server, rather than a whole kind of work.
     """
 
     name: str
     subject: str
     aliases: tuple[str, ...] = ()
     totals: tuple[str, ...] = ()
-    is_client: bool = False
-    is_downstream: bool = False
+    kind: str = ""
+    client: str | None = None
+    is_consumer: bool = False
+
+    @property
+    def is_client(self) -> bool:
+        return self.kind == REQUESTS.name and self.client is not None
+
+    @property
+    def is_downstream(self) -> bool:
+        """Whether its work may be part of journeys that begin elsewhere."""
+        return self.client is None
+
+
+def _prefix_of_journeys(run: Outcome) -> str:
+    return run.journeys[0].name if run.journeys else JOURNEYS.name
 
 
 def _parts_of(run: Outcome) -> Iterator[tuple[_Stream, Client]]:
-    journeys = run.journeys[0].name if run.journeys else JOURNEYS.name
+    journeys = _prefix_of_journeys(run)
     for work in run.clients:
         aliases = (f"{journeys}.{work.name}", *(() if run.clients[1:] else _OF_ALL_WORK))
         subject = f"{code(work.name)} requests"
-        yield _Stream(work.name, subject, aliases, _OF_ALL_WORK, is_client=True), work
-    # An objective on journeys has a verdict even if the outcome lacks their counts. Then we must
-    # assume that it is about the downstream work.
+        yield _Stream(work.name, subject, aliases, _OF_ALL_WORK, REQUESTS.name, work.name), work
+    # An objective on journeys has a verdict even if the outcome lacks their counts.
     upstream = (
         () if run.journeys else (*(f"{journeys}.{each.name}" for each in run.clients), journeys)
     )
@@ -205,11 +230,12 @@ def _parts_of(run: Outcome) -> Iterator[tuple[_Stream, Client]]:
             # A queue that never delivers may have no metrics of its own, and shows only here.
             if work.started <= sum(each.started for each in run.consumers):
                 continue
-        yield _Stream(work.name, kind.plural, of_main, upstream, is_downstream=True), work
+        yield _Stream(work.name, kind.plural, of_main, upstream, kind.name), work
     for work in run.consumers:
         subject = f"{code(work.name)} {MESSAGES.plural if of_messages else 'jobs'}"
         aliases = () if run.consumers[1:] else of_messages
-        yield _Stream(work.name, subject, aliases, of_messages + upstream, is_downstream=True), work
+        totals = of_messages + upstream
+        yield _Stream(work.name, subject, aliases, totals, MESSAGES.name, is_consumer=True), work
 
 
 def _journeys_of(run: Outcome) -> Iterator[tuple[_Stream, Client]]:
@@ -217,7 +243,22 @@ def _journeys_of(run: Outcome) -> Iterator[tuple[_Stream, Client]]:
         total = run.journeys[0].name
         client = work.name.removeprefix(f"{total}.")
         aliases = () if run.journeys[2:] else (total,)
-        yield _Stream(work.name, f"{code(client)} journeys", aliases, (client, total)), work
+        subject = f"{code(client)} journeys"
+        yield _Stream(work.name, subject, aliases, (client, total), JOURNEYS.name, client), work
+
+
+def _checks(
+    runs: Collection[Outcome],
+    streams_of: Callable[[Outcome], Iterable[tuple[_Stream, Client]]],
+    cover: _Cover,
+) -> list[_StreamCheck]:
+    streams: dict[str, _Stream] = {}
+    found: dict[str, list[tuple[Outcome, Client]]] = defaultdict(list)
+    for run in sorted(runs, key=lambda run: -len(run.clients)):  # a client may be idle in some
+        for stream, work in streams_of(run):
+            streams.setdefault(stream.name, stream)
+            found[stream.name].append((run, work))
+    return [_StreamCheck(streams[name], found[name], cover) for name in found]
 
 
 class _StreamCheck:
@@ -226,13 +267,28 @@ class _StreamCheck:
     def __init__(
         self, stream: _Stream, runs: Sequence[tuple[Outcome, Client]], cover: _Cover
     ) -> None:
-        self._stream, self._runs, self._cover = stream, runs, cover
+        self.stream, self._runs, self._cover = stream, runs, cover
+        self._callers = {each.client for run, _ in runs for each in self._traced(run)}
+        unrelated = {
+            names.join(_prefix_of_journeys(run), client.name)
+            for run, _ in runs
+            for client in run.clients
+            if not self.may_belong_to(client.name)
+        }
+        self._totals = [whose for whose in stream.totals if whose not in unrelated]
         self._own = cover.on(stream.name, *stream.aliases)
-        self._of_totals = cover.on(*stream.totals)
+        self._of_totals = cover.on(*self._totals)
+
+    def may_belong_to(self, client: str | None) -> bool:
+        """Return whether the stream's troubled work can be part of a client's journeys."""
+        if not self.stream.is_downstream:
+            return client == self.stream.client
+        return not self._callers or client in self._callers
 
     def problem(self) -> str | None:
         """Return a caution on the most serious problem."""
-        return self._stall() or self._failures() or self._hung_callers() or self._backlog()
+        checks = self._stall, self._failures, self._hung_callers, self._backlog, self._freeze
+        return next(filter(None, (check() for check in checks)), None)
 
     def _stall(self) -> str | None:
         times = [work.standstill for _, work in self._runs if work.standstill is not None]
@@ -241,7 +297,7 @@ class _StreamCheck:
         if is_noticed or not times:
             return None
         unit = "" if is_simpy_model(self._runs[0][0].events) else " s"
-        statement = f"{self._stream.subject} stalled at {number_text(min(times))}{unit}"
+        statement = f"{self.stream.subject} stalled at {number_text(min(times))}{unit}"
         return self._note(f"{statement} in {self._of_runs(len(times))}", "success")
 
     def _failures(self) -> str | None:
@@ -250,29 +306,64 @@ class _StreamCheck:
         if any(each.covers_failures for each in bounds):
             return None
         counts = [
-            (self._unhandled(run, work), work.finished + work.overdue) for run, work in self._runs
+            (self._uncovered(run, work), work.finished + work.overdue) for run, work in self._runs
         ]
-        lost, total = map(sum, zip(*counts, strict=True))
-        in_journeys = (
-            work
-            for work, bounds in self._journeys()
-            if any(each.covers_failures for each in bounds)
-        )
-        if lost <= sum(map(_lost, in_journeys)):
+        uncovered, total = map(sum, zip(*counts, strict=True))
+        if not uncovered:
             return None
         # Pooling keeps one failure among a small client's 50 requests from counting as 2 %. But it
         # would hide a collapse with one seed, so a run also counts if it is clearly over the limit.
         in_one_run = (wilson(*count, _ONE_RUN_CONFIDENCE).low or 0 for count in counts if count[0])
-        if is_within(max(lost / total, *in_one_run), None, self._cover.tolerance_for(self._stream)):
+        worst = max(uncovered / total, *in_one_run)
+        if is_within(worst, None, self._cover.tolerance_for(self._totals)):
             return None
-        statement = f"{lost:,} of {total:,} {self._stream.subject} failed or got stuck"
-        return self._note(f"{statement} ({share_text(lost / total)})", "success")
+        lost = sum(_lost(work) for _, work in self._runs)
+        statement = (
+            f"{lost:,} of {total:,} {self.stream.subject} failed or got stuck "
+            f"({share_text(lost / total)})"
+        )
+        if self._callers and uncovered < lost:
+            statement += f", including {uncovered:,} in failed work that no limit covers"
+        return self._note(statement, "success")
 
-    def _unhandled(self, run: Outcome, work: Client) -> int:
-        """Return the lost work, without failed sessions that were retried or otherwise handled."""
-        if run.lost_journeys is None or self._stream.name not in OF_AGENTS:
-            return _lost(work)
-        return min(_lost(work), run.lost_journeys)
+    def _uncovered(self, run: Outcome, work: Client) -> int:
+        """Return the lost work that was neither handled nor counted by another limit."""
+        if traced := self._traced(run):
+            return _lost(work) - sum(each.count for each in traced if self._is_covered(run, each))
+        # Without a trace, give the benefit of the doubt. But if 30 jobs failed and only 2 journeys
+        # did, then a limit on journeys has not accounted for them.
+        lost = _lost(work)
+        if run.lost_journeys is not None and self.stream.kind in OF_AGENTS:
+            lost = min(lost, run.lost_journeys)
+        in_journeys = (
+            _lost(journeys)
+            for journeys, bounds in self._journeys(run)
+            if any(each.covers_failures for each in bounds)
+        )
+        return 0 if lost <= sum(in_journeys) else lost
+
+    def _is_covered(self, run: Outcome, lost: Traced) -> bool:
+        if lost.effect in {"handled", "pending"}:
+            return lost.effect == "handled"
+        journeys = _prefix_of_journeys(run)
+        is_only_client = not (run.journeys[2:] or run.clients[1:])
+        whose = [lost.group]
+        if lost.effect != "none":
+            whose += [names.join(journeys, lost.client), *[journeys] * is_only_client]
+        if lost.effect == "request":
+            whose += [lost.client, *(() if run.clients[1:] else _OF_ALL_WORK)]
+        return any(each.covers_failures for each in self._cover.on(*whose))
+
+    def _traced(self, run: Outcome) -> list[Traced]:
+        """Return the stream's work that did not succeed in a run, by client, if it is known."""
+        stream, clients = self.stream, [each.name for each in run.clients]
+        return [
+            each
+            for each in run.traced
+            if stream.is_downstream and each.kind == stream.kind
+            if not stream.is_consumer
+            or (consumer_name(each.group, clients) == stream.name and not each.is_refused)
+        ]
 
     def _hung_callers(self) -> str | None:
         # A closed-loop user who hangs sends no more requests. Losing five of ten users may thus
@@ -280,55 +371,80 @@ class _StreamCheck:
         stuck = sum(work.overdue for _, work in self._runs)
         is_expected = any(
             each.key in {"stuck", "failed"}
-            or (each.covers_failures and each.whose == self._stream.name)
+            or (each.covers_failures and each.whose == self.stream.name)
             for each in (*self._own, *self._of_totals)
         )
-        if is_expected or not (stuck and self._stream.is_client):
+        if is_expected or not (stuck and self.stream.is_client):
             return None
-        return self._note(f"{stuck:,} of the {self._stream.subject} never finished", "stuck")
+        return self._note(f"{stuck:,} of the {self.stream.subject} never finished", "stuck")
 
     def _backlog(self) -> str | None:
         upstream = [
             each
             for each in self._of_totals
-            if self._stream.is_downstream and uses_name([each.whose])
+            if self.stream.is_downstream and uses_name([each.whose])
         ]
         if any(each.covers_delays for each in (*self._own, *upstream)):
             return None
         # A queue's backlog is invisible to its publishers, but a client's is only a late burst
         # unless it leaves out a notable part of the requests.
-        least = NOTABLE_SHARE if self._stream.is_client else 0
+        least = NOTABLE_SHARE if self.stream.is_client else 0
         left = [
             work.in_flight - work.overdue
             for run, work in self._runs
-            if piles_up(work)
-            and work.name not in run.passing_backlogs
+            if run.backlog_of(work) is Backlog.GROWING
             and is_more_than(least, work.in_flight - work.overdue - work.too_long, work)
         ]
         in_journeys = (
-            work for work, bounds in self._journeys() if any(each.covers_delays for each in bounds)
+            work
+            for run, _ in self._runs
+            for work, bounds in self._journeys(run)
+            if any(each.covers_delays for each in bounds)
         )
         is_common = _is_common(len(left), len(self._runs))
         if not is_common or sum(left) <= sum(work.in_flight for work in in_journeys):
             return None
-        statement = f"{self._stream.subject} piled up in {self._of_runs(len(left))}"
+        statement = f"{self.stream.subject} piled up in {self._of_runs(len(left))}"
         return self._note(f"{statement}, leaving up to {max(left):,} unfinished", "p99")
 
-    def _journeys(self) -> Iterator[tuple[Client, list[_Bound]]]:
-        """Yield the journeys that may include this work, each with its limits.
+    def _freeze(self) -> str | None:
+        bounds = [*self._own, *self._of_totals]
+        waits = [each for each in bounds if each.longest_wait is not None]
+        # An objective with a period says that delays outside that period are expected.
+        if not self.stream.is_client or (waits and all(each.has_period for each in waits)):
+            return None
+        own = [each for each in waits if each in self._own or each.key == "max"]
+        allowed = max((each.longest_wait or 0 for each in own or waits), default=None)
+        found = [
+            freeze
+            for run, work in self._runs
+            for freeze in run.freezes
+            if freeze.client == work.name
+            if (freeze.is_long if allowed is None else freeze.duration > allowed)
+            if not any(each.notices(freeze.requests, work) for each in own)
+        ]
+        if not found:
+            return None
+        worst = max(found, key=lambda freeze: freeze.share)
+        statement = (
+            f"{code(worst.client)} users were frozen in {self._of_runs(len(found))}. "
+            f"{'In the worst, they' if found[1:] else 'They'} spent {share_text(worst.share)} of "
+            f"their time waiting for {count_text(worst.requests, 'request')}, and sent nothing "
+            "meanwhile"
+        )
+        return self._note(statement, "max")
 
-        Outcomes do not say which journey a message belongs to. But if 30 messages failed and only
-        2 journeys did, then the limit on journeys has not accounted for them.
-        """
-        for run, _ in self._runs if self._stream.is_downstream else ():
-            for stream, work in _journeys_of(run):
+    def _journeys(self, run: Outcome) -> Iterator[tuple[Client, list[_Bound]]]:
+        """Yield the journeys of a run that may include this work, each with its limits."""
+        for stream, work in _journeys_of(run) if self.stream.is_downstream else ():
+            if self.may_belong_to(stream.client):
                 yield work, self._cover.on(stream.name, *stream.aliases)
 
     def _of_runs(self, count: int) -> str:
         return f"{count} of {count_text(len(self._runs), 'run')}"
 
     def _note(self, statement: str, key: str) -> Note:
-        advice = f"set a limit on {code(names.join(self._stream.name, key))}."
+        advice = f"set a limit on {code(names.join(self.stream.name, key))}."
         return Note(statement[0].upper() + statement[1:], advice)
 
 
@@ -336,16 +452,19 @@ def _background_backlogs(runs: Collection[Outcome], cover: _Cover) -> Iterator[s
     """Yield a caution on each service with a backlog of calls that nobody waits for."""
     left: dict[str, list[float]] = defaultdict(list)
     for run in runs:
-        if run.journeys or uses_name(each.whose for each in cover.bounds):  # they include the calls
+        if run.journeys:  # they include the calls, and have cautions of their own
             return
-        # With 100 calls queued and 2 requests in flight, 98 calls belong to no stream.
-        awaited = sum(work.in_flight for _, work in _parts_of(run))
-        for metric, waiting in run.usage.items():
-            service, key = names.split(metric)
-            if key == "still_waiting" and waiting and not cover.on(service):
-                calls = run.usage.get(f"{service}.requests") or 0
-                if is_backlog_in_queue(waiting - awaited, calls):
-                    left[service].append(waiting)
+        clients = [each.name for each in run.clients]
+        for service, (waiting, calls) in run.crowded_services.items():
+            others = set(clients) - set(run.callers.get(service) or clients)
+            unrelated = {names.join(JOURNEYS.name, client) for client in others}
+            limited = {each.whose for each in cover.bounds} - unrelated
+            if service in limited or uses_name(limited):
+                continue
+            # With 100 calls queued and 2 requests in flight, 98 calls belong to no stream.
+            awaited = sum(work.in_flight for _, work in _parts_of(run) if work.name not in others)
+            if is_backlog_in_queue(waiting - awaited, calls):
+                left[service].append(waiting)
     for service, counts in left.items():
         if _is_common(len(counts), len(runs)):
             yield Note(

@@ -10,13 +10,10 @@ from collections import defaultdict
 from collections.abc import Callable, Iterator, Sequence
 from typing import Final
 
-from foundation_lab.analytics.metrics.backlog import is_backlog_in_queue
 from foundation_lab.experiments.cautions.listing import Settings, in_runs, listed, work_in
 from foundation_lab.experiments.outcome import Outcome
 from foundation_lab.formatting import share_text
 from foundation_lab.presentation.prose import Note
-from foundation_lab.summary.judge import piles_up
-from foundation_lab.summary.requests import Client
 
 _NEAR_SATURATION: Final = 0.9
 """From this utilisation on, a single server needs thousands of requests to settle."""
@@ -33,7 +30,7 @@ def cautions(settings: Settings, *, only_overload: bool = False) -> Iterator[str
         resource, utilisation = _busiest(runs)
         if utilisation >= _NEAR_SATURATION:
             saturated[resource][label] = share_text(utilisation)
-        elif count := _count_if_common(runs, _ends_with_backlog):
+        elif count := _count_if_common(runs, _has_any_backlog):
             growing[label] = count
         elif count := _count_if_common(runs, lambda run: run.is_too_short):
             short[label] = count
@@ -74,20 +71,10 @@ def _count_if_common(runs: Sequence[Outcome], applies: Callable[[Outcome], bool]
     return count if 2 * count >= len(runs) else 0
 
 
-def _ends_with_backlog(run: Outcome) -> bool:
+def _has_any_backlog(run: Outcome) -> bool:
     """Return whether work piled up, if only in a service whose callers have given up on it."""
     work = work_in(run).values()
-    if any(map(has_backlog, work)):
+    # Work that hangs has a caution of its own.
+    if any(run.backlog_of(each).has_built_up and not each.overdue for each in work):
         return True
-    if any(each.overdue for each in work):  # work that hangs has a caution of its own
-        return False
-    return any(
-        is_backlog_in_queue(waiting or 0, run.usage.get(f"{name.rpartition('.')[0]}.requests") or 0)
-        for name, waiting in run.usage.items()
-        if name.endswith(".still_waiting")
-    )
-
-
-def has_backlog(work: Client) -> bool:
-    """Return whether far more work was open at the end than on average, although none hung."""
-    return not work.overdue and piles_up(work)
+    return bool(run.crowded_services) and not any(each.overdue for each in work)

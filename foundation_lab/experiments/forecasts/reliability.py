@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections import defaultdict
 from typing import TYPE_CHECKING, Final, NamedTuple
 
-from foundation_lab.experiments.cautions.run_length import has_backlog
+from foundation_lab.analytics.metrics.backlog import estimate_backlog
 from foundation_lab.experiments.settings import printable
 from foundation_lab.formatting import first_few, share_text
 from foundation_lab.telemetry import events
@@ -226,6 +226,7 @@ def _name_far_busier(in_progress: Mapping[str, float], observed: Mapping[str, fl
 
 
 def _has_collapsed(requests: Client, usual_success: float) -> bool:
-    left_waiting = requests.in_flight if has_backlog(requests) else requests.overdue
+    is_overloaded = not requests.overdue and estimate_backlog(requests).has_built_up
+    left_waiting = requests.in_flight if is_overloaded else requests.overdue
     lost = requests.finished * usual_success - requests.ok + left_waiting
     return lost >= _LEAST_LOST and lost > _COLLAPSE * requests.started

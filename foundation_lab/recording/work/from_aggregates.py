@@ -129,7 +129,7 @@ def totals_of(run: Aggregates, trail: Trail) -> dict[str, overdue.Counted]:
     group_of: Callable[[str], str] = str if trail.group else lambda _: ""
     totals = _totals(run, trail.starts, trail.ends, group_of, trail.duration)
     if trail == MESSAGES:
-        unread = _unread_queues(run)
+        unread = unread_queues(run)
         for published in _groups(run, queue.Published):
             first_due = published.first + published.measurements["delay"].moments.high
             if published.service in unread or first_due > run.facts.until:
@@ -210,7 +210,7 @@ def _open_work_together(run: Aggregates, trail: Trail) -> overdue.OpenWork:
     return overdue.together(open_work_of(run, trail).values(), last_end(run, trail))
 
 
-def _unread_queues(run: Aggregates) -> set[str]:
+def unread_queues(run: Aggregates) -> set[str]:
     """Return the dead-letter queues that no consumer reads."""
     read = {delivered.service for delivered in _groups(run, queue.Delivered)}
     return {*_labels(_groups(run, queue.DeadLettered), "to")} - read
@@ -284,7 +284,7 @@ def _messages(run: Aggregates) -> CountedWork | None:
     """Return the messages of queues, without the dead letters that no consumer reads."""
     if queue.Published.event_name not in run.counts:
         return None
-    unread = _unread_queues(run)
+    unread = unread_queues(run)
 
     def count(*events: type[Event]) -> int:
         return _count([each for each in _groups(run, *events) if each.service not in unread])

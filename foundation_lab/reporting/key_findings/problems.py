@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING, Final, Literal, NamedTuple, TypeAlias
 
 import numpy as np
 
-from foundation_lab.analytics.metrics.backlog import ends_with_backlog, is_backlog_in_queue
+from foundation_lab.analytics.metrics.backlog import backlog_of, is_backlog_in_queue
 from foundation_lab.analytics.metrics.definitions import Metrics, measure
 from foundation_lab.analytics.metrics.ledger import ROUNDING
 from foundation_lab.analytics.metrics.streams import streams_of
@@ -22,12 +22,13 @@ from foundation_lab.recording.work.kinds import (
     Kind,
     work_of,
 )
+from foundation_lab.recording.work.rows import unread_queues
 from foundation_lab.reporting.key_findings.work import USUAL_FAILURES
 from foundation_lab.summary.judge import NOTABLE_SHARE
 from foundation_lab.summary.usage import may_end_with_backlog
 
 if TYPE_CHECKING:
-    from collections.abc import Iterator
+    from collections.abc import Container, Iterator
 
     from foundation_lab.analytics.metrics.streams import Stream
     from foundation_lab.recording.work.kinds import Work
@@ -84,7 +85,7 @@ def problems_of(evidence: Evidence, summary: Summary) -> list[Problem]:
     )
     if is_counted or not may_end_with_backlog(evidence.recording):
         return found
-    return [*found, *_backlog(summary)]
+    return [*found, *_backlog(summary, unread_queues(evidence.recording))]
 
 
 def timed_work(evidence: Evidence) -> list[Work]:
@@ -177,17 +178,19 @@ def _backlogs_of_rerun(evidence: Evidence) -> Iterator[Problem]:
     kinds, pieces, (start, end) = evidence.faults.counterfactual.ledger
     for name, work in pieces.items():
         is_judged = name not in _DESCRIBED_ELSEWHERE and not work.is_overdue.any()
-        if is_judged and ends_with_backlog(work, end - start):
+        if is_judged and backlog_of(work, start, end).has_built_up:
             waiting = int(work.is_open.sum())
             yield Problem("backlog", kinds[name], None, waiting, len(work), scope="rerun")
 
 
-def _backlog(summary: Summary) -> list[Problem]:
+def _backlog(summary: Summary, dead_letters: Container[str]) -> list[Problem]:
     """Return the service with the most work still waiting at the end, if that is a backlog."""
     crowded = [
         Problem("backlog", _CALLS, usage.resource, usage.still_waiting, usage.requests)
         for usage in summary.usage
-        if usage.still_waiting and is_backlog_in_queue(usage.still_waiting, usage.requests)
+        if usage.resource not in dead_letters  # they have failed, and wait for nothing
+        and usage.still_waiting
+        and is_backlog_in_queue(usage.still_waiting, usage.requests)
     ]
     if not crowded:
         return []

@@ -2,11 +2,7 @@
 
 import pytest
 
-from foundation_lab.analytics.metrics.backlog import (
-    ends_with_backlog,
-    has_growing_backlog,
-    is_backlog_in_queue,
-)
+from foundation_lab.analytics.metrics.backlog import Backlog, backlog_of, is_backlog_in_queue
 from tests.analytics.replays.by_hand import pieces_of
 
 
@@ -29,16 +25,31 @@ def test_a_backlog_has_ten_requests_and_a_twentieth_of_all(waiting, requests, ex
 )
 def test_open_work_is_a_backlog_if_it_has_built_up(duration, ages, expected):
     pieces = pieces_of([duration] * 100 + list(ages), waiting=range(100, 130))
-    assert ends_with_backlog(pieces, 130) == expected
+    assert backlog_of(pieces, 0, 130).has_built_up == expected
 
 
 @pytest.mark.parametrize(
-    ("first", "earlier", "expected"), [(0, 20, True), (0, 21, False), (70, 21, True)]
+    ("first", "earlier", "expected"),
+    [(0, 20, Backlog.GROWING), (0, 21, Backlog.UNCLEARED), (70, 21, Backlog.GROWING)],
 )
 @pytest.mark.parametrize("start", [0, 1000])
 def test_a_growing_backlog_far_exceeds_those_of_the_first_half(first, earlier, expected, start):
     waits = [1] * 100 + list(range(30, 0, -1))
     waits[first : first + earlier] = range(earlier, 0, -1)
     pieces = pieces_of(waits, starts=range(start, start + 130), waiting=range(100, 130))
-    assert has_growing_backlog(pieces, start, start + 130) == expected
-    assert not has_growing_backlog(pieces, start, start)
+    assert backlog_of(pieces, start, start + 130) is expected
+    assert backlog_of(pieces, start, start) is Backlog.NONE
+
+
+def test_work_that_waits_for_the_next_batch_is_no_backlog():
+    pieces = pieces_of([*range(40, 0, -1)] * 3, starts=range(120), waiting=range(80, 120))
+    assert backlog_of(pieces, 0, 120) is Backlog.NONE
+
+
+@pytest.mark.parametrize(
+    ("ages", "expected"),
+    [([4, 3, 2, 1], Backlog.HELD_UP), ([3, 2, 1], Backlog.NONE), ([50, 1, 1], Backlog.NONE)],
+)
+def test_a_brief_stop_holds_work_up_but_a_straggler_does_not(ages, expected):
+    pieces = pieces_of([1] * 100 + ages, waiting=range(100, 100 + len(ages)))
+    assert backlog_of(pieces, 0, 104) is expected

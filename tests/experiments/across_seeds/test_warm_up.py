@@ -1,7 +1,20 @@
 import numpy as np
 import pytest
 
-from foundation_lab import Backend, Simulation, Workload, analytics, exponential, lab, poisson
+from foundation_lab import (
+    Backend,
+    Simulation,
+    SlowDown,
+    Window,
+    Workload,
+    analytics,
+    constant_rate,
+    exponential,
+    inject,
+    lab,
+    poisson,
+    uniform,
+)
 from foundation_lab.experiments.across_seeds.mean_curves import Course
 from foundation_lab.experiments.across_seeds.warm_up import cut_off
 
@@ -89,3 +102,36 @@ def test_short_load_cycles_do_not_average_out(cycles, seeds, verdict):
 
 def test_wide_swings_that_the_seeds_do_not_share_are_noise():
     assert cut_off(curves(10, noise=20))[0] == "settled"
+
+
+@pytest.mark.parametrize(
+    ("cold", "factor", "expected"),
+    [(0, 5, 0), (4, 5, 4), (16, 1.01, 16)],
+    ids=["warm", "cold before the fault", "cold during the fault"],
+)
+def test_fault_is_no_warm_up(cold, factor, expected):
+    def shop(seed):
+        sim = Simulation(seed)
+        db = Backend(sim, "db", concurrency=9, service_time=uniform(0.019, 0.021))
+
+        def call():
+            yield from db.request()
+            yield sim.timeout(0.05 * (sim.now < cold))
+
+        Workload(sim, "web", constant_rate(5), call)
+        inject(sim, db, SlowDown(factor=factor), when=Window(start=10, duration=4))
+        return sim
+
+    found = analytics.warm_up(lab.sweep(shop, seeds=3, until=40, workers=0))
+    assert found["warm_up"].item() == pytest.approx(expected, abs=1)
+    assert "slowdown" in found._repr_html_()
+
+
+@pytest.mark.parametrize(("start", "is_surge"), [(0, False), (200, True)])
+def test_surge_after_a_level_start_gets_a_caution(start, is_surge):
+    def model(seed):
+        return {"wait": [9.0 if start <= place < 300 else 1.0 for place in range(1001)]}
+
+    found = analytics.warm_up(lab.sweep(model, seeds=2, workers=0))
+    assert found["warm_up"].item() == 300
+    assert ("t=200" in found._repr_html_()) == is_surge

@@ -148,11 +148,13 @@ def test_nothing_is_significant_if_all_seeds_gave_the_same_run():
 )
 def test_open_work_is_a_backlog_only_if_it_is_large_and_old(mean, backlog, usual):
     works = [client(mean=mean, in_flight=size, mean_age=age) for size, age in (backlog, usual)]
-    assert list(map(run_length.has_backlog, works)) == [True, False]
+    assert [Outcome().backlog_of(work).has_built_up for work in works] == [True, False]
 
 
 def test_work_that_hangs_is_no_backlog():
-    assert not run_length.has_backlog(client(in_flight=500, mean_age=10, overdue=1))
+    works = [client(in_flight=500, mean_age=10, overdue=count) for count in (0, 1)]
+    runs = [Outcome(clients=(work,), load=Load({}, {})) for work in works]
+    assert [len(list(run_length.cautions({"": [run]}))) for run in runs] == [1, 0]
 
 
 @pytest.mark.parametrize(("second", "count"), [(0.79, 0), (0.81, 1)])

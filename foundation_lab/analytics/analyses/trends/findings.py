@@ -18,6 +18,7 @@ from foundation_lab.analytics.analyses.trends.fitting import (
 )
 from foundation_lab.analytics.analyses.trends.history import ERROR_RATE, History, Topic, pooled
 from foundation_lab.analytics.analyses.trends.templates import Shape
+from foundation_lab.analytics.metrics.backlog import Backlog
 from foundation_lab.analytics.metrics.significance import TAIL_LEAD, change_size, mean_effect
 from foundation_lab.analytics.metrics.unfinished import Unfinished
 from foundation_lab.analytics.outcomes import Outcome, is_large_change, is_large_change_of_share
@@ -298,8 +299,8 @@ def _by_ending(found: Finding) -> Finding:
         affected = len(endings) if len(seeds) > 1 else 0
         return found._replace(change=typical, affected=affected, outcome=Outcome.UNDECIDED)
     flat = change_of(None, found.windows, partial(pooled, seeds, metric))
-    is_stalled = 2 * sum(seed.is_stalled for seed in seeds) > len(seeds)
-    outcome = Outcome.UNDECIDED if is_stalled else Outcome.NOT_FOUND
+    may_hide_rise = 2 * sum(seed.backlog is not Backlog.NONE for seed in seeds) > len(seeds)
+    outcome = Outcome.UNDECIDED if may_hide_rise else Outcome.NOT_FOUND
     return found._replace(change=flat, affected=0, outcome=outcome)
 
 

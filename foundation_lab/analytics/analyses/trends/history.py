@@ -5,13 +5,11 @@ from __future__ import annotations
 import math
 from dataclasses import replace
 from functools import cache, partial
-from itertools import compress
 from typing import TYPE_CHECKING, Final, NamedTuple
 
 import numpy as np
 
 from foundation_lab.analytics.analyses.trends.change import (
-    OUTLIER,
     Change,
     Span,
     Windows,
@@ -20,6 +18,7 @@ from foundation_lab.analytics.analyses.trends.change import (
 )
 from foundation_lab.analytics.analyses.trends.fitting import CLEAR, Signal, fit_shape
 from foundation_lab.analytics.analyses.trends.templates import WINDOWS, Shape
+from foundation_lab.analytics.metrics.backlog import Backlog, backlog_of
 from foundation_lab.analytics.metrics.definitions import (
     LATENCY,
     Metrics,
@@ -104,7 +103,7 @@ class History(NamedTuple):
         tracks: The metrics by name, starting with the typical value.
         sketches: The values in each window, in a form that can be pooled across seeds.
         omitted: The number of windows that have no value because most of their work was cut off.
-        is_stalled: Whether the work in any such window is already far older than normal.
+        backlog: The state of the work that such windows hide; none if there are no such windows.
         unfinished: The unfinished work of the stream.
     """
 
@@ -112,7 +111,7 @@ class History(NamedTuple):
     tracks: dict[str, Track]
     sketches: list[Sample]
     omitted: int
-    is_stalled: bool
+    backlog: Backlog
     unfinished: Unfinished
 
 
@@ -165,9 +164,9 @@ def history_of(
         windows, signal = Windows(edges, times, values), signal._replace(faults=faults)
         tracks[metric] = _track(metric, windows, signal, samples, partial(measured, field))
     sketches = [Sample.of(values) for values in samples if topic.quantity]
-    ages = [np.median(part.wait) for part in compress(parts, is_cut_off)]
-    is_stalled = any(age > OUTLIER * measured("p95", (0, WINDOWS)) for age in ages)
-    return History(topic, tracks, sketches, len(ages), is_stalled, unfinished)
+    omitted = int(is_cut_off.sum())
+    backlog = backlog_of(work, *period) if omitted else Backlog.NONE
+    return History(topic, tracks, sketches, omitted, backlog, unfinished)
 
 
 def as_work(times: Numbers, values: Numbers, is_ok: Numbers) -> Pieces:
