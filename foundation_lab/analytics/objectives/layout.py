@@ -18,7 +18,7 @@ _PRINTED_WIDTH: Final = 100
 """The width for `print`, which does not know its terminal."""
 
 _LEAST_FOR_NAMES: Final = 24
-"""The width to which the names of objectives may be wrapped, to make room for more settings."""
+"""The width to which the names of objectives may be wrapped, so that a table fits."""
 
 
 @dataclass(frozen=True)
@@ -43,8 +43,9 @@ class Matrix(TextTable):
         """Render the table for a terminal. Settings that do not fit continue in further blocks."""
         width = width if math.isfinite(width) else _PRINTED_WIDTH
         settings = len(self.upright.rows)
-        if settings > MOST_TURNED and _fits(text := self.upright.text(), width):
-            return text
+        short = [heading[:_LEAST_FOR_NAMES] for heading in self.upright.headings]
+        if settings > MOST_TURNED and _fits(TextTable(short, self.upright.rows).text(), width):
+            return self.upright.text(width)
         blocks, first = [], 0
         while first < settings:
             stop = first + 1

@@ -167,12 +167,12 @@ def test_other_limits_and_windows_are_other_columns():
 
 
 def test_large_sweep_shows_the_baseline_and_the_best_settings():
-    results = limited(costs(*range(40, 0, -1)))
+    results = limited(costs(*range(40, 0, -1)), 30)
     shown = [row[0] for row in results._card.table.rows]
     assert len(shown) < 40
-    assert {"n=1", "n=36", "n=40"} <= set(shown)
+    assert shown[:3] == ["n=1", "n=11", "n=12"]
     assert len(results.objective_table()) == 40
-    assert {"n=1", "n=40"} <= set(lab.plot(results.objective_table()).layout.yaxis.ticktext)
+    assert lab.plot(results.objective_table()).layout.yaxis.ticktext[:2] == ("n=1", "n=11")
 
 
 def test_objectives_are_the_rows_for_two_settings():
