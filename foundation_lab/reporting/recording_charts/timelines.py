@@ -215,8 +215,8 @@ def metric(
     names = sizes["series"].to_list()[-MOST_SERIES:]
     unit = "increase per second" if isinstance(metric, Counter) else "value"
     canvas = Canvas(title, timeline, Axis(unit, from_zero=True))
-    labels = labels_of(sorted(names))
-    for (name, label), colour in zip(labels.items(), SERIES_COLOURS, strict=False):
+    legend = labels_of(sorted(names))
+    for (name, label), colour in zip(legend.items(), SERIES_COLOURS, strict=False):
         own = named.filter(series=name)
         canvas.add(Line(label, timeline.at(own["time"]), own["value"].to_numpy(), colour))
     if len(sizes) > len(names):
