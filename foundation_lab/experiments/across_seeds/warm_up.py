@@ -31,7 +31,7 @@ from foundation_lab.recording.aggregates.intervals import LEAST_RUNS
 from foundation_lab.summary.fault_names import name_faults
 
 if TYPE_CHECKING:
-    from collections.abc import Sequence
+    from collections.abc import Iterator, Sequence
 
     from foundation_lab.analytics.stats.floats import Numbers
     from foundation_lab.experiments.results import Results
@@ -90,7 +90,9 @@ def warm_up(results: Results, batch: int) -> pl.DataFrame:
     repeats = repeat(from_start, partial(_of_run, windows=max(_SLICES // batch, 2 * _PERIODS)))
     subject, _, is_list, _ = repeats.every[0]
     unit = mean_curves.unit_of(subject)
-    places, rows, lines, on_faults, on_surges = [], [], [], [], []
+    places, rows, lines, on_surges = [], [], [], []
+    hidden: list[_Fault] = []
+    mistaken: list[_Fault] = []
     for place, stream, curves in result_frames.gathered(repeats, lambda found: found.curves):
         places.append(place)
         faults = sorted({each for run in repeats.by_setting[place].values() for each in run.faults})
@@ -99,14 +101,19 @@ def warm_up(results: Results, batch: int) -> pl.DataFrame:
         rows.append(_Row(stream, verdict, end, len(curves)))
         series = stream if is_list else f"{stream} mean latency"
         setting = result_frames.label(repeats, place)
-        on_faults += _on_faults(faults, end or 0, apparent or 0, setting)
-        onset = _onset_of_surge(curves, end) if end else None
-        if onset is not None and not any(each.start < (end or 0) for each in faults):
+        within = [each for each in faults if each.start < (end or 0)]
+        hidden += within
+        mistaken += [each for each in faults if (end or 0) <= each.start < (apparent or 0)]
+        if end and not within and (onset := _onset_of_surge(curves, end)) is not None:
             on_surges.append(_on_surge(series, setting, onset))
         line = mean_curves.line(curves, series, setting, unit, result_frames.CONFIDENCE)
         lines.append(line.with_columns(group=pl.lit(stream)))
     outcome, lead = _conclusion(repeats, list(zip(places, rows, strict=True)))
-    on_length = run_length.cautions(results._by_label, only_overload=True)
+    cautions = [
+        *_on_faults(hidden, mistaken),
+        *on_surges[:1],
+        *run_length.cautions(results._by_label, only_overload=True),
+    ]
     about = AcrossSeeds(
         "warm_up",
         "Warm-up period",
@@ -115,9 +122,7 @@ def warm_up(results: Results, batch: int) -> pl.DataFrame:
         in_model_time=subject.in_model_time or is_list,
         outcome=outcome,
         lead=lead,
-        cautions=tuple(
-            map(printable_note, dict.fromkeys([*on_faults, *on_surges[:1], *on_length]))
-        ),
+        cautions=tuple(map(printable_note, cautions)),
         scope="" if is_list else "latency excludes failures",
         lines=pl.concat(lines) if lines else None,
     )
@@ -176,17 +181,22 @@ def _blanked(curve: Course, start: float, end: float) -> Course:
     return curve._replace(values=np.where(is_inside, np.nan, curve.values))
 
 
-def _on_faults(faults: Sequence[_Fault], end: float, apparent: float, setting: str) -> list[Note]:
-    """Return caveats on the faults within a warm-up, and on those that looked like one."""
-    where = f"With {code(setting)}, the" if setting else "The"
-    notes = []
-    if hidden := [(kind, service) for start, kind, service in faults if start < end]:
-        statement = f"{where} {name_faults(hidden)} began within the suggested warm-up"
-        notes.append(Note(statement, "inject faults later, or the metrics will leave them out."))
-    if later := [(kind, service) for start, kind, service in faults if end <= start < apparent]:
-        statement = f"{where} change in latency after the {name_faults(later)} is not a warm-up"
-        notes.append(Note(statement, "keep that fault in the measured period."))
-    return notes
+def _on_faults(hidden: Sequence[_Fault], mistaken: Sequence[_Fault]) -> Iterator[Note]:
+    """Yield caveats on the faults within a warm-up, and on those that looked like one."""
+
+    def named(faults: Sequence[_Fault]) -> str:
+        return name_faults((each.kind, each.service) for each in faults)
+
+    if hidden:
+        yield Note(
+            f"The {named(hidden)} began within the suggested warm-up",
+            "inject faults later, or the metrics will leave them out.",
+        )
+    if mistaken:
+        yield Note(
+            f"The change in latency after the {named(mistaken)} is not a warm-up",
+            "keep it in the measured period.",
+        )
 
 
 def _onset_of_surge(curves: Sequence[Course], cut: float) -> float | None:
