@@ -20,7 +20,7 @@ from tests.plugins import RARE_COLLECTIONS
 if TYPE_CHECKING:
     from pytest import Pytester, RunResult  # noqa: PT013  (types alone)
 
-for name in filter(find_spec, ("numpy", "polars", "pandas")):
+for name in filter(find_spec, ("numpy", "numpy.fft", "polars", "pandas")):
     import_module(name)
 
 PLUGIN = plugin.__name__

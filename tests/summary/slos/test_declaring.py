@@ -127,9 +127,9 @@ def test_an_objective_does_not_loosen_the_limit_of_a_gate():
 def test_a_sweep_names_the_objective_that_a_setting_missed():
     declared = {"declared": {"at_most": {"mail.max": 0.6, "web.error_rate": 0.5}}}
     results = lab.sweep(shop, {"mail_time": [0.7, 0.5]}, until=9, overrides=declared, **ONE_RUN)
-    passing, missed = results._card.findings[-2:]
-    assert "mail_time=0.5" in passing
-    assert all(part in missed for part in ("`mail` max", "1 of 1", "mail_time=0.7"))
+    missed = results.objective_table().filter(verdict="missed")
+    assert missed.select("mail_time", "metric", "runs_met").rows() == [(0.7, "mail.max", 0)]
+    assert "mail_time=0.5" in results.headline
 
 
 def test_a_gate_pools_a_queue_whichever_client_comes_first():
