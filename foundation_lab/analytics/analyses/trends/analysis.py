@@ -83,7 +83,10 @@ def conclude(study: Study[dict[Label, History]], is_anomaly: Callable[[Finding],
         rows,
         outcome=outcome,
         footer=[*footer, *wording.on_omitted_windows(trends)],
-        cautions=wording.cautions(trends, is_anomaly=has_referral),
+        cautions=[
+            *wording.cautions(trends, is_anomaly=has_referral),
+            *wording.on_further_incidents(trends),
+        ],
         curves=curves,
     )
 

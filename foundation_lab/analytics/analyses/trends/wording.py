@@ -82,13 +82,17 @@ def cautions(trends: Trends, *, is_anomaly: bool = False) -> list[str]:
     advice = "see `lab.anomalies`" if is_anomaly else ""
     scattered = [row for row in trends.rows if row.affected]
     lingering = [row for row in trends.rows if row.lingers]
-    incomplete = [row for row in trends.rows if row.episodes]
     return [
         *map(_on_partial_recovery, lingering[:1]),
-        *map(_on_episodes, incomplete[:_MOST_NAMED]),
         *(Note(_on_outlier(found), advice) for found in trends.outliers[:1]),
         *map(_on_scattered_changes, scattered[:1]),
     ]
+
+
+def on_further_incidents(trends: Trends) -> list[str]:
+    """Return a caution for the first rows whose fitted lines leave out an incident."""
+    incomplete = [row for row in trends.rows if row.episodes]
+    return list(map(_on_episodes, incomplete[:_MOST_NAMED]))
 
 
 def _on_partial_recovery(found: Finding) -> str:
