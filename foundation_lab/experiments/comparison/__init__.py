@@ -4,6 +4,7 @@ Start with `verdicts`, which decides whether a setting is better or worse than t
 
 - `objectives`: the settings × objectives table, which `analytics.objectives` displays.
 - `conclusion`: the summary at the top of the view.
+- `skipped_work`: finds background jobs that a setting no longer sends.
 - `tables`: formatted tables for terminals and notebooks.
 - `chart_selection`: chooses between curves (`plot`) and a forest plot (`forest`).
 - `page`: builds the view.

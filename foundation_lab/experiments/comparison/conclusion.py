@@ -9,6 +9,7 @@ from foundation_lab.analytics.objectives import display
 from foundation_lab.experiments.cautions.failed_runs import worst_problem
 from foundation_lab.experiments.comparison.objectives import on_close_calls, targets_on
 from foundation_lab.experiments.comparison.parameters import are_alternatives, varied
+from foundation_lab.experiments.comparison.skipped_work import largest_shortfall
 from foundation_lab.experiments.comparison.trends import Trend
 from foundation_lab.experiments.comparison.verdicts import (
     NEEDS_SEEDS,
@@ -19,7 +20,7 @@ from foundation_lab.experiments.comparison.verdicts import (
     title_of,
 )
 from foundation_lab.experiments.metrics import names_of_journeys
-from foundation_lab.formatting import count_text, first_few, joined
+from foundation_lab.formatting import count_text, first_few, joined, share_text
 from foundation_lab.presentation.card import Card
 from foundation_lab.presentation.cells import MOST_ROWS
 from foundation_lab.presentation.prose import Note, code, plain, sentence
@@ -104,9 +105,32 @@ def _are_identical(results: Results) -> bool:
 
 
 def main_finding(results: Results, columns: Sequence[Judged]) -> str:
-    """Return a clause on the first metric that differs; empty if nothing was compared."""
+    """Return a clause on skipped work or a metric that differs; empty if nothing was compared."""
     if not any(verdict for column in columns for verdict in column.verdicts):
         return ""
+    finding = _on_metrics(results, columns)
+    if not (skipped := _on_skipped_work(results, columns)):
+        return finding
+    # Journeys that skip a step have gained nothing, but another metric may have.
+    of_journeys = names_of_journeys(results._outcomes)
+    first = next((column for column in columns if column.differs), None)
+    is_gain = first is not None and split(first.metric.name)[0] not in of_journeys
+    return f"{skipped}; {finding}" if is_gain else skipped
+
+
+def _on_skipped_work(results: Results, columns: Sequence[Judged]) -> str:
+    """Return a clause on jobs that are no longer sent, unless it would hide other harm."""
+    if results.chosen or any("worse" in column.verdicts for column in columns):
+        return ""
+    if (found := largest_shortfall(results)) is None:
+        return ""
+    return (
+        f"with {code(_labels(results)[found.place])}, {code(found.consumer)} received "
+        f"{share_text(1 - found.after / found.before)} fewer jobs, which the load does not explain"
+    )
+
+
+def _on_metrics(results: Results, columns: Sequence[Judged]) -> str:
     labels = list(map(code, _labels(results)))
     column = next((column for column in columns if column.differs), None)
     if column is None and _are_identical(results):

@@ -1,0 +1,40 @@
+"""A sweep's headline names the jobs that a setting no longer sends."""
+
+import pytest
+
+from foundation_lab import Consumer, Queue, Simulation, Workload, constant_rate, lab
+from foundation_lab.experiments.comparison.skipped_work import largest_shortfall
+
+
+def shop(seed=1, every=1, rate=5, lane="mail"):
+    sim = Simulation(seed)
+    queues = {name: Queue(sim, name) for name in ("mail", "express")}
+    for name, queue in queues.items():
+        Consumer(sim, f"{name}er", queue, lambda _: sim.sleep(0.05 + seed / 1000))
+    orders = iter(range(10_000))
+
+    def order():
+        yield sim.timeout(0.01)
+        if next(orders) % every == 0:
+            yield from queues[lane].publish("receipt")
+
+    Workload(sim, "web", constant_rate(rate), order)
+    Workload(sim, "ping", constant_rate(2), lambda: sim.sleep(0.01))
+    return sim
+
+
+def swept(change, **options):
+    return lab.sweep(shop, [{}, change], seeds=3, until=20.1, workers=0, **options)
+
+
+@pytest.mark.parametrize("journeys", [False, True])
+def test_skipped_jobs_lead(journeys):
+    results = swept({"every": 4}, journeys=journeys)
+    place, consumer, before, after = largest_shortfall(results)
+    assert (place, consumer, after / before) == (1, "mail", pytest.approx(0.25, abs=0.01))
+    assert "`mail`" in results.headline
+
+
+@pytest.mark.parametrize("change", [{"rate": 1}, {"rate": 10}, {"lane": "express"}])
+def test_other_load_or_another_route_skips_nothing(change):
+    assert largest_shortfall(swept(change)) is None
