@@ -8,6 +8,7 @@ It also takes any rise in the first half for a transient, so injected faults are
 
 from __future__ import annotations
 
+import math
 from dataclasses import replace
 from functools import partial
 from typing import TYPE_CHECKING, Final, NamedTuple
@@ -66,6 +67,7 @@ _SCHEMA: Final = {
 
 class _Fault(NamedTuple):
     start: float
+    end: float
     kind: str
     service: str
 
@@ -98,6 +100,8 @@ def warm_up(results: Results, batch: int) -> pl.DataFrame:
         faults = sorted({each for run in repeats.by_setting[place].values() for each in run.faults})
         verdict, apparent = cut_off(curves)
         end = apparent and _without_faults(curves, apparent, [each.start for each in faults])
+        if verdict != SETTLED and (calm := _cut_off_between(curves, faults)) is not None:
+            verdict, end, apparent = SETTLED, calm, math.inf
         rows.append(_Row(stream, verdict, end, len(curves)))
         series = stream if is_list else f"{stream} mean latency"
         setting = result_frames.label(repeats, place)
@@ -170,9 +174,41 @@ def _without_faults(curves: Sequence[Course], cut: float, starts: Sequence[float
         if 0 < onset < cut:
             blanked = [_blanked(curve, onset, cut) for curve in curves]
             _, earlier = cut_off(blanked)
-            if earlier is not None and earlier < onset:
+            if earlier is not None and earlier < onset and _stands_out(curves, blanked, earlier):
                 curves, cut = blanked, earlier
     return cut
+
+
+def _cut_off_between(curves: Sequence[Course], faults: Sequence[_Fault]) -> float | None:
+    """Return the end of the warm-up if only faults keep a curve from settling.
+
+    Each fault is blanked out, with as much time again for recovery. The curve must have settled
+    before the first one, and be at the same level after each.
+    """
+    last = min(curve.edges[-1] for curve in curves)
+    spans = {(each.start, 2 * each.end - each.start) for each in faults}
+    if not spans or max(end for _, end in spans) >= last:
+        return None
+    blanked = curves
+    for span in spans:
+        blanked = [_blanked(curve, *span) for curve in blanked]
+    _, end = cut_off(blanked)
+    is_calm = end is not None and end < min(spans)[0] and _stands_out(curves, blanked, end)
+    return end if is_calm else None
+
+
+def _stands_out(curves: Sequence[Course], blanked: Sequence[Course], since: float) -> bool:
+    """Return whether the blanked windows stray further than all others from `since` on.
+
+    Otherwise the fault did not reach this stream, and the gap only hides a part of its warm-up.
+    """
+    edges = curves[0].edges
+    times = ((edges[:-1] + edges[1:]) / 2)[edges[:-1] >= since]
+    whole, rest = (
+        _mean(np.array([curve.at(times) for curve in each]), axis=0) for each in (curves, blanked)
+    )
+    distances = np.nan_to_num(np.abs(whole - np.nanmedian(rest)))
+    return bool(distances[np.isnan(rest)].max(initial=0) > distances[~np.isnan(rest)].max())
 
 
 def _blanked(curve: Course, start: float, end: float) -> Course:

@@ -1,3 +1,5 @@
+import math
+
 import numpy as np
 import pytest
 
@@ -125,6 +127,38 @@ def test_fault_is_no_warm_up(cold, factor, expected):
     found = analytics.warm_up(lab.sweep(shop, seeds=3, until=40, workers=0))
     assert found["warm_up"].item() == pytest.approx(expected, abs=1)
     assert "slowdown" in found._repr_html_()
+
+
+@pytest.mark.parametrize(("duration", "expected"), [(4, "settled"), (99, "not settled")])
+def test_late_fault_unsettles_a_run_only_if_it_lasts(duration, expected):
+    def shop(seed):
+        sim = Simulation(seed)
+        db = Backend(sim, "db", concurrency=9, service_time=uniform(0.019, 0.021))
+        Workload(sim, "web", constant_rate(5), db.request)
+        inject(sim, db, SlowDown(factor=5), when=Window(start=26, duration=duration))
+        return sim
+
+    found = analytics.warm_up(lab.sweep(shop, seeds=3, until=40, workers=0))
+    assert found["verdict"].item() == expected
+    assert (found["warm_up"].item() or 0) < 1
+
+
+def test_unrelated_fault_does_not_shorten_a_warm_up():
+    def shop(seed, start):
+        sim = Simulation(seed)
+        db = Backend(sim, "db", service_time=uniform(0.015, 0.025))
+        mail = Backend(sim, "mail", service_time=1)
+
+        def call():
+            yield from db.request()
+            yield sim.timeout(0.06 * math.exp(-sim.now / 5))
+
+        Workload(sim, "web", constant_rate(5), call)
+        inject(sim, mail, SlowDown(factor=2), when=Window(start=start, duration=2))
+        return sim
+
+    found = analytics.warm_up(lab.sweep(shop, {"start": [9, 12, 50]}, seeds=3, until=60, workers=0))
+    assert found["warm_up"].n_unique() == 1
 
 
 @pytest.mark.parametrize(("start", "is_surge"), [(0, False), (200, True)])
