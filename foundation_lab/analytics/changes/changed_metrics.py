@@ -256,7 +256,7 @@ class Overview:
     @property
     def table_rows(self) -> list[Row]:
         """The periods, slices and streams that changed, and then the other streams."""
-        return list(dict.fromkeys([*(move.row for move in self.ranked), *self.rows]))
+        return list(dict.fromkeys([*(move.row for move in self.moves), *self.rows]))
 
     @property
     def table_metrics(self) -> list[str]:
@@ -338,9 +338,9 @@ class Overview:
     @property
     def plotted(self) -> list[Move]:
         """The changes in the order of a plot's panels, which shows small trade-offs too."""
-        if not (ranked := self.ranked) or ranked[0].is_harm is None:
-            return ranked
-        return [*self._with_opposite(ranked[0], ranked), *ranked]
+        if not self.moves or self.moves[0].is_harm is None:
+            return list(self.moves)
+        return [*self._with_opposite(self.moves[0], self.moves), *self.moves]
 
     def _with_opposite(self, first: Move, rivals: Sequence[Move]) -> list[Move]:
         """Add the main change in the other direction, or else a larger doubt in the same stream."""

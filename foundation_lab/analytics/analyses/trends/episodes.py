@@ -29,18 +29,25 @@ def with_own_heights(levels: Numbers, values: Numbers, baseline: float) -> Numbe
     >>> fitted, values = np.array([1.0, 9, 1, 9, 1]), np.array([1.0, 9, 1, 4, 1])
     >>> with_own_heights(fitted, values, baseline=1).tolist()
     [1.0, 9.0, 1.0, 4.0, 1.0]
+    >>> with_own_heights(fitted, np.array([1.0, 9, 1, 4, 9]), baseline=1).tolist()
+    [1.0, 9.0, 1.0, 9.0, 1.0]
     """
     drawn, measured = levels - baseline, values - baseline
     is_peak = np.abs(drawn) > np.nanmax(np.abs(drawn)) / 3
     peaks = spans_of(is_peak)
-    factors = np.array([_ratio(measured[slice(*peak)], drawn[slice(*peak)]) for peak in peaks])
-    if not len(peaks) or factors.max() <= 0:
+    if not len(peaks):
         return levels
-    factors = (factors / factors.max()).clip(min=0)
-    factors[factors > 1 - _SAME_HEIGHT] = 1
-    # Each window belongs to the nearest peak, so that a peak keeps its flanks.
+    # Each window belongs to the nearest peak, so that a peak keeps its flanks. Its height comes
+    # from the highest of them, because a fitted cycle may be a window early or late.
     borders = [(end + start) / 2 for (_, end), (start, _) in pairwise(peaks)]
     nearest = np.searchsorted(borders, np.arange(len(levels)) + 0.5)
+    outward = np.nan_to_num(measured * np.sign(np.nansum(drawn[is_peak])))
+    top = max(1, min(end - start for start, end in peaks) // 2)
+    heights = np.array([np.sort(outward[nearest == at])[-top:].mean() for at in range(len(peaks))])
+    if heights.max() <= 0:
+        return levels
+    factors = (heights / heights.max()).clip(min=0)
+    factors[factors > 1 - _SAME_HEIGHT] = 1
     return np.asarray(np.where(factors[nearest] < 1, baseline + drawn * factors[nearest], levels))
 
 
@@ -79,8 +86,3 @@ def _stands_out(own: Numbers, others: Numbers) -> bool:
 def _is_mostly_in(fault: tuple[float, float], start: int, end: int) -> bool:
     first, last = fault[0], min(fault[1], WINDOWS)
     return 2 * (min(last, end) - max(first, start)) > last - first
-
-
-def _ratio(measured: Numbers, drawn: Numbers) -> float:
-    is_known = np.isfinite(measured)
-    return float(measured[is_known].sum() / drawn[is_known].sum()) if is_known.any() else 0.0
