@@ -23,7 +23,7 @@ def warn_of_objectives(sim: Simulation) -> None:
     if problems:
         lines = "".join(f"\n  {problem}" for problem in problems)
         warn_without_failing(
-            f"Objectives were not met in {sim.name} (seed {sim.seed}):{lines}\n"
+            f"Objectives were not met, or are in doubt, in {sim.name} (seed {sim.seed}):{lines}\n"
             "To check them in the test itself, use `assert lab.gate(sim.recording)`.",
             DoubtfulUserWarning,
         )

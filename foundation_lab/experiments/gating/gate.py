@@ -363,7 +363,7 @@ class Verdicts(Result, Redirecting):
     results: Results
     _weak_limits: tuple[str, ...] = field(default=(), init=False)
     _is_recorded: bool = field(default=False, init=False)
-    _overrides: tuple[str, ...] = field(default=(), init=False)
+    _overrides: tuple[str, ...] | None = field(default=None, init=False)  # old pickles lack them
 
     @property
     def name(self) -> str:
@@ -454,7 +454,9 @@ class Verdicts(Result, Redirecting):
         return [*self.cautions, *self._setting(), *self._footer()]
 
     def _setting(self) -> list[str]:
-        return [] if self._is_recorded else setting_of(self.results.runs[0], self._overrides)
+        if self._is_recorded or self._overrides is None:
+            return []
+        return setting_of(self.results.runs[0], self._overrides)
 
     def _footer(self) -> list[str]:
         notes = [_SINGLE_RUN] if self._is_recorded else [self._reach()] if self else []
