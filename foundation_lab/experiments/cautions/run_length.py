@@ -6,10 +6,11 @@ reached a steady state. Each implies the next, so a setting gets only the first 
 
 from __future__ import annotations
 
-from collections import defaultdict
+from collections import Counter, defaultdict
 from collections.abc import Callable, Iterator, Sequence
 from typing import Final
 
+from foundation_lab.analytics.metrics.backlog import Backlog
 from foundation_lab.experiments.cautions.listing import Settings, in_runs, listed, work_in
 from foundation_lab.experiments.outcome import Outcome
 from foundation_lab.formatting import share_text
@@ -21,7 +22,7 @@ _NEAR_SATURATION: Final = 0.9
 
 def cautions(settings: Settings, *, only_overload: bool = False) -> Iterator[str]:
     """Yield the cautions on the length of some runs, or only those on saturation and backlogs."""
-    saturated: dict[str, dict[str, str]] = defaultdict(dict)
+    saturated: dict[tuple[str, str], dict[str, str]] = defaultdict(dict)
     growing, short = {}, {}
     for label, every in settings.items():
         runs = [run for run in every if run.load is not None]
@@ -29,16 +30,21 @@ def cautions(settings: Settings, *, only_overload: bool = False) -> Iterator[str
             continue
         resource, utilisation = _busiest(runs)
         if utilisation >= _NEAR_SATURATION:
-            saturated[resource][label] = share_text(utilisation)
+            saturated[resource, overloaded_work(every)][label] = share_text(utilisation)
         elif count := _count_if_common(runs, _has_any_backlog):
             growing[label] = count
         elif count := _count_if_common(runs, lambda run: run.is_too_short):
             short[label] = count
 
-    for resource, shares in saturated.items():
+    for (resource, work), shares in saturated.items():
+        meaning = (
+            f"The backlog of {work} kept growing, so longer runs would"
+            if work
+            else "Near saturation, a queue settles slowly, if at all, so longer runs may"
+        )
         yield (
-            f"The utilisation of {resource} was {listed(shares, settings)}. Near saturation, a "
-            "queue settles slowly, if at all, so longer runs may show much higher latency."
+            f"The utilisation of {resource} was {listed(shares, settings)}. {meaning} show much "
+            "higher latency."
         )
     if growing:
         yield (
@@ -51,6 +57,24 @@ def cautions(settings: Settings, *, only_overload: bool = False) -> Iterator[str
             f"Latency was not steady {in_runs(short, settings)}, so results depend on run length",
             "see `lab.trends(results)`; if it finds no trend, the runs are too short.",
         )
+
+
+def overloaded_work(every: Sequence[Outcome]) -> str:
+    """Return the words for work that piles up while a resource is saturated; empty if none does.
+
+    Either sign alone may be harmless: a late burst leaves a backlog, and closed-loop users can keep
+    a server busy for ever.
+    """
+    runs = [run for run in every if run.load is not None]
+    if all(run.is_batch for run in runs) or _busiest(runs)[1] < _NEAR_SATURATION:
+        return ""
+    counts = Counter(
+        words
+        for run in runs
+        for words, work in work_in(run).items()
+        if run.backlog_of(work) is Backlog.GROWING
+    )
+    return next((words for words, count in counts.items() if 2 * count >= len(runs)), "")
 
 
 def _busiest(runs: Sequence[Outcome]) -> tuple[str, float]:

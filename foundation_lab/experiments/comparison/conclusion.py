@@ -7,6 +7,7 @@ from typing import TYPE_CHECKING, Any, Final
 
 from foundation_lab.analytics.objectives import display
 from foundation_lab.experiments.cautions.failed_runs import worst_problem
+from foundation_lab.experiments.cautions.run_length import overloaded_work
 from foundation_lab.experiments.comparison.objectives import on_close_calls, targets_on
 from foundation_lab.experiments.comparison.parameters import are_alternatives, varied
 from foundation_lab.experiments.comparison.skipped_work import largest_shortfall
@@ -65,16 +66,19 @@ def cards_of(
     metrics = _card_of_metrics(results, columns, text, cli=cli)
     table = results._objectives
     if not table.targets:
-        headline = sentence(problem or finding or _level(results, columns))
+        headline = sentence(problem or finding or _level(results, columns)) + _on_overload(results)
         further = [finding if problem else "", *metrics.findings, results.shortfall]
         footer, findings = [results._scope, *metrics.footer], list(filter(None, further))
         return [Card(headline, metrics.table, footer, results.cautions, findings=findings)]
+    if table.contested and finding == _doubt(columns, list(map(code, _labels(results)))):
+        finding = ""  # the verdicts are conclusive, and need no more seeds
     card, finding = _card_of_objectives(results), sentence(finding)
     if problem:
         card = replace(card, headline=sentence(problem), details=[card.headline, *card.details])
     elif not table.contested and any(column.differs for column in columns):
         # The objectives do not tell the settings apart, so the metrics must.
         card, finding = replace(card, headline=f"{card.headline} {finding}"), ""
+    card = replace(card, headline=card.headline + _on_overload(results))
     footer = [clause for clause in metrics.footer if clause not in card.footer]
     if finding and len(results) > len(results.runs):
         footer.insert(0, _POOLED)
@@ -215,6 +219,17 @@ def _card_of_metrics(
         footer=list(_footer(results, shown, cli=cli)),
         findings=[f"also different: {listed(differing)}"] if differing else [],
     )
+
+
+def _on_overload(results: Results) -> str:
+    """Return a sentence to append, if some settings cannot keep up with their load."""
+    labels = [
+        code(label)
+        for label, runs in zip(_labels(results), results.runs, strict=True)
+        if overloaded_work(runs.finished)
+    ]
+    where = "" if len(labels) == len(results.runs) else f" with {listed(labels)}"
+    return f" The system is overloaded{where}." if labels else ""
 
 
 def _problem(results: Results) -> str:

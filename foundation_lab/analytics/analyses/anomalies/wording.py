@@ -12,7 +12,7 @@ from foundation_lab.analytics.explore.wording.phrases import (
     on_completions,
     with_variant,
 )
-from foundation_lab.analytics.explore.wording.unfinished import growing_backlog
+from foundation_lab.analytics.explore.wording.unfinished import growing_backlog, where_it_grows
 from foundation_lab.analytics.outcomes import Outcome
 from foundation_lab.formatting import count_text, first_few, plural, share_text
 from foundation_lab.presentation.prose import Note, code, statement_of
@@ -167,8 +167,7 @@ def on_skipped_seeds(errors: list[str]) -> str:
 
 
 def _on_overload(backlogs: Sequence[Leftover]) -> str:
-    name = backlogs[0].name
-    variants = first_few((one.variant for one in backlogs if one.name == name), _MOST_NAMED)
+    name, variants = backlogs[0].name, where_it_grows(backlogs)
     return f"{code(name)} is overloaded {variants}".rstrip() + ": its backlog keeps growing"
 
 

@@ -11,7 +11,7 @@ from foundation_lab.analytics.explore.query import STREAM
 from foundation_lab.analytics.explore.result import Curve
 from foundation_lab.analytics.explore.study import ROW_SLOPE, ROW_UNIT, Row
 from foundation_lab.analytics.explore.wording.phrases import LATENCY_EXCLUDES_FAILURES
-from foundation_lab.analytics.explore.wording.unfinished import growing_backlog
+from foundation_lab.analytics.explore.wording.unfinished import growing_backlog, where_it_grows
 from foundation_lab.analytics.metrics.unfinished import Unfinished
 from foundation_lab.analytics.outcomes import Outcome
 from foundation_lab.presentation.values import SECONDS, TEXT, TIME
@@ -69,10 +69,10 @@ def conclude(study: Study[dict[Label, History]], is_anomaly: Callable[[Finding],
     headline, outcome = wording.headline(trends), trends.outcome
     growing = [one for one in study.leftovers if one.work.is_growing]
     if growing and outcome is Outcome.NOT_FOUND:  # no row belongs to it, as with `by="service"`
-        headline += f", but {growing_backlog(growing[0].name, growing[0].variant)}"
+        headline += f", but {growing_backlog(growing[0].name, where_it_grows(growing))}"
         outcome = Outcome.UNDECIDED
     elif growing and study.is_sweep and not any(row.has_backlog for row in trends.rows[:1]):
-        headline += f"; {growing_backlog(growing[0].name, growing[0].variant)}"
+        headline += f"; {growing_backlog(growing[0].name, where_it_grows(growing))}"
     footer = [LATENCY_EXCLUDES_FAILURES] if any(row.label.has_outcomes for row in rows) else []
     # A pointer to another analysis is not worth rerunning a sweep.
     has_referral = not study.is_sweep and any(map(is_anomaly, trends.outliers[:1]))

@@ -5,7 +5,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Final, NamedTuple
 
 from foundation_lab.analytics.metrics.unfinished import Unfinished
-from foundation_lab.formatting import count_text, first_few
+from foundation_lab.formatting import count_text, first_few, joined
 from foundation_lab.presentation.prose import code
 
 if TYPE_CHECKING:
@@ -55,6 +55,12 @@ def on_late_work(streams: Sequence[Leftover], *, is_included: bool) -> list[str]
 def growing_backlog(name: str, variant: str = "") -> str:
     """Return the clause that qualifies a headline in which nothing was found."""
     return f"{code(name)} has a growing backlog {variant}".rstrip()
+
+
+def where_it_grows(backlogs: Sequence[Leftover]) -> str:
+    """Return the phrases for all runs or settings in which the first stream has a backlog."""
+    variants = [one.variant for one in backlogs if one.name == backlogs[0].name]
+    return joined(variants) if len(variants) <= _MOST_NAMED else first_few(variants, _MOST_NAMED)
 
 
 def _counted(statement: str, counts: Sequence[tuple[Leftover, int]]) -> list[str]:
