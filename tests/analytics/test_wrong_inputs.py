@@ -23,7 +23,8 @@ BUDGET = pl.DataFrame({"time": [1.0, 2.0], "failed": [0, 1], "left": [1.0, 0.5]}
     ],
 )
 def test_chart_of_a_result_names_the_function_that_gives_it(chart, remedy):
-    for given in CALLS, CALLS.lazy(), CALLS.to_pandas(), CALLS["duration"], bank(), [bank()], None:
+    runs = [[bank()]] if chart is charts.error_budget else [bank(), [bank()]]  # it draws a run
+    for given in CALLS, CALLS.lazy(), CALLS.to_pandas(), CALLS["duration"], *runs, None:
         with pytest.raises(TypeError, match=remedy):
             chart(given)
 
