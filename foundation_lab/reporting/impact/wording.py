@@ -160,7 +160,7 @@ def _caused(row: FaultRow, write: Formatter) -> str:
         return (
             f"left {count_text(left, noun)} unfinished" if left else f"degraded some {plural(noun)}"
         )
-    metric = row.degraded[0]
+    metric = _leading_metric(row)
     if metric == "error_rate" and not row.baseline.failed:
         verb = {0: "fail", metrics.failed: "hang"}.get(metrics.stuck, "fail or hang")
         return f"caused {count_text(metrics.failed, noun)} to {verb}"
@@ -175,7 +175,7 @@ def _observed(row: FaultRow, write: Formatter) -> str:
     noun, metrics = noun_of(row.kind, row.group), row.metrics
     if not row.degraded:
         return f"some {noun}s degraded"
-    metric = row.degraded[0]
+    metric = _leading_metric(row)
     if metric == "error_rate" and not row.baseline.failed:
         verb = {0: "failed", metrics.failed: "hung"}.get(metrics.stuck, "failed or hung")
         return f"{count_text(metrics.failed, noun)} {verb}"
@@ -183,9 +183,16 @@ def _observed(row: FaultRow, write: Formatter) -> str:
     return f"{_metric_of(row)} {change}"
 
 
+def _leading_metric(row: FaultRow) -> str:
+    """Return the metric that degraded most. Any delay is a huge multiple of a latency of 0."""
+    return min(
+        row.degraded, key=lambda name: name != "error_rate" and not getattr(row.baseline, name)
+    )
+
+
 def _metric_of(row: FaultRow) -> str:
     subject = row.kind.noun if row.group is None else code(row.stream)
-    return f"{subject} {metric_name(row.degraded[0])}"
+    return f"{subject} {metric_name(_leading_metric(row))}"
 
 
 def _harmless(row: FaultRow, finding: Finding, fault: str) -> str:

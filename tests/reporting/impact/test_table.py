@@ -1,5 +1,7 @@
 """The card and the frame of a fault table, with one test for each sentence template."""
 
+from types import SimpleNamespace
+
 import pytest
 
 from foundation_lab.analytics.replays.comparison import compare
@@ -151,3 +153,10 @@ def test_stray_failures_are_bold_only_if_a_rerun_confirms_them(failed, end, usua
     table = card_of(steady(failed=failed), (fault(50, end),), usual).table
     assert isinstance(table.rows[0][2], Strong) == is_bold
     assert ("during" in table.headings[0]) == (usual is None)
+
+
+def test_headline_skips_a_percentile_that_was_zero():
+    row = SimpleNamespace(degraded=["p50", "p99"], baseline=SimpleNamespace(p50=0.0, p99=0.2))
+    assert wording._leading_metric(row) == "p99"
+    row.baseline.p50 = 0.001
+    assert wording._leading_metric(row) == "p50"
