@@ -241,7 +241,10 @@ class Outcome(msgspec.Struct, omit_defaults=True):
         """Return the state of a stream's unfinished work, from its events if they were kept."""
         if work.name in self.passing_backlogs:
             return backlogs.Backlog.NONE
-        return self.stream_backlogs.get(work.name, backlogs.estimate_backlog(work))
+        # Open connections and messages that are not yet due also accumulate. Their totals show
+        # that the work just takes that long, so a longer run would not make it slower.
+        estimate = backlogs.estimate_backlog(work)
+        return min(self.stream_backlogs.get(work.name, estimate), estimate)
 
     @property
     def crowded_services(self) -> dict[str, tuple[float, float]]:

@@ -102,6 +102,9 @@ def warm_up(results: Results, batch: int) -> pl.DataFrame:
         end = apparent and _without_faults(curves, apparent, [each.start for each in faults])
         if verdict != SETTLED and (calm := _cut_off_between(curves, faults)) is not None:
             verdict, end, apparent = SETTLED, calm, math.inf
+        # Seeds may disagree on how fast an overloaded queue grows, which passes for noise.
+        if run_length.overloaded_work(results.runs[place].finished).startswith(code(stream)):
+            verdict, end, apparent = NOT_SETTLED, None, None
         rows.append(_Row(stream, verdict, end, len(curves)))
         series = stream if is_list else f"{stream} mean latency"
         setting = result_frames.label(repeats, place)

@@ -1,6 +1,18 @@
 """A sweep's headline names the settings that cannot keep up."""
 
-from foundation_lab import Backend, ClosedLoop, Consumer, Queue, Simulation, Workload, lab, poisson
+import warnings
+
+from foundation_lab import (
+    Backend,
+    ClosedLoop,
+    Consumer,
+    Queue,
+    Simulation,
+    Workload,
+    analytics,
+    lab,
+    poisson,
+)
 from foundation_lab.experiments.cautions.run_length import overloaded_work
 
 
@@ -19,3 +31,23 @@ def test_only_a_growing_backlog_is_an_overload():
     assert ["parcels" in overloaded_work(runs.finished) for runs in results.runs] == [False, True]
     assert "overloaded with `packers=1`" in results.headline
     assert sum("backlog" in each and "parcels" in each for each in results.cautions) == 1
+
+
+def test_overloaded_stream_has_no_warm_up():
+    results = lab.sweep(depot, {"packers": [1]}, seeds=3, until=60, workers=0)
+    found = analytics.warm_up(results).filter(stream="parcels")
+    assert found.select("verdict", "warm_up").rows() == [("not settled", None)]
+
+
+def test_messages_that_are_not_yet_due_are_no_backlog():
+    def reminders(seed):
+        sim = Simulation(seed)
+        due = Queue(sim, "due")
+        Consumer(sim, "mailer", due, lambda _: sim.sleep(0.1))
+        Workload(sim, "web", poisson(2), lambda: due.publish("rate us", delay=90))
+        return sim
+
+    with warnings.catch_warnings(record=True, action="always") as seen:
+        verdicts = lab.gate(reminders, seeds=1, until=60, at_least={"success": 0.99}, workers=0)
+    assert verdicts
+    assert seen == []
