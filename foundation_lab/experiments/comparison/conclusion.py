@@ -10,7 +10,7 @@ from foundation_lab.experiments.cautions.failed_runs import worst_problem
 from foundation_lab.experiments.cautions.run_length import overloaded_work
 from foundation_lab.experiments.comparison.objectives import on_close_calls, targets_on
 from foundation_lab.experiments.comparison.parameters import are_alternatives, varied
-from foundation_lab.experiments.comparison.skipped_work import largest_shortfall
+from foundation_lab.experiments.comparison.skipped_work import on_skipped_work
 from foundation_lab.experiments.comparison.trends import Trend
 from foundation_lab.experiments.comparison.verdicts import (
     NEEDS_SEEDS,
@@ -21,7 +21,7 @@ from foundation_lab.experiments.comparison.verdicts import (
     title_of,
 )
 from foundation_lab.experiments.metrics import names_of_journeys
-from foundation_lab.formatting import count_text, first_few, joined, share_text
+from foundation_lab.formatting import count_text, first_few, joined
 from foundation_lab.presentation.card import Card
 from foundation_lab.presentation.cells import MOST_ROWS
 from foundation_lab.presentation.prose import Note, code, plain, sentence
@@ -64,20 +64,24 @@ def cards_of(
     """
     problem, finding = _problem(results), main_finding(results, columns)
     metrics = _card_of_metrics(results, columns, text, cli=cli)
-    table = results._objectives
+    table, skipped = results._objectives, on_skipped_work(results)
     if not table.targets:
         headline = sentence(problem or finding or _level(results, columns)) + _on_overload(results)
-        further = [finding if problem else "", *metrics.findings, results.shortfall]
+        unsaid = "" if skipped in finding else skipped
+        further = [finding if problem else "", unsaid, *metrics.findings, results.shortfall]
         footer, findings = [results._scope, *metrics.footer], list(filter(None, further))
         return [Card(headline, metrics.table, footer, results.cautions, findings=findings)]
     if table.contested and finding == _doubt(columns, list(map(code, _labels(results)))):
         finding = ""  # the verdicts are conclusive, and need no more seeds
-    card, finding = _card_of_objectives(results), sentence(finding)
+    card = _card_of_objectives(results)
+    finding = sentence(finding.removeprefix(skipped).lstrip("; "))
+    if skipped:  # a setting may meet its objectives only because it does less
+        card = replace(card, headline=f"{card.headline} {sentence(skipped)}")
     if problem:
         card = replace(card, headline=sentence(problem), details=[card.headline, *card.details])
     elif not table.contested and any(column.differs for column in columns):
         # The objectives do not tell the settings apart, so the metrics must.
-        card, finding = replace(card, headline=f"{card.headline} {finding}"), ""
+        card, finding = replace(card, headline=f"{card.headline} {finding}".rstrip()), ""
     card = replace(card, headline=card.headline + _on_overload(results))
     footer = [clause for clause in metrics.footer if clause not in card.footer]
     if finding and len(results) > len(results.runs):
@@ -113,25 +117,14 @@ def main_finding(results: Results, columns: Sequence[Judged]) -> str:
     if not any(verdict for column in columns for verdict in column.verdicts):
         return ""
     finding = _on_metrics(results, columns)
-    if not (skipped := _on_skipped_work(results, columns)):
+    has_harm = any("worse" in column.verdicts for column in columns)
+    if results.chosen or has_harm or not (skipped := on_skipped_work(results)):
         return finding
     # Journeys that skip a step have gained nothing, but another metric may have.
     of_journeys = names_of_journeys(results._outcomes)
     first = next((column for column in columns if column.differs), None)
     is_gain = first is not None and split(first.metric.name)[0] not in of_journeys
     return f"{skipped}; {finding}" if is_gain else skipped
-
-
-def _on_skipped_work(results: Results, columns: Sequence[Judged]) -> str:
-    """Return a clause on jobs that are no longer sent, unless it would hide other harm."""
-    if results.chosen or any("worse" in column.verdicts for column in columns):
-        return ""
-    if (found := largest_shortfall(results)) is None:
-        return ""
-    return (
-        f"with {code(_labels(results)[found.place])}, {code(found.consumer)} received "
-        f"{share_text(1 - found.after / found.before)} fewer jobs, which the load does not explain"
-    )
 
 
 def _on_metrics(results: Results, columns: Sequence[Judged]) -> str:

@@ -7,6 +7,7 @@ from typing import TYPE_CHECKING, Final
 
 from foundation_lab.experiments.cautions import sample_size
 from foundation_lab.experiments.comparison.conclusion import listed, metric_words
+from foundation_lab.experiments.comparison.skipped_work import on_skipped_work
 from foundation_lab.experiments.selection.direction import is_duration
 from foundation_lab.experiments.settings import SEEDS
 from foundation_lab.formatting import count_text, share_text
@@ -67,6 +68,8 @@ def _qualification(ranking: Ranking) -> str:
     if (excluded := eligibility.excluded) and ranking.candidates:
         which = f"{len(excluded):,} settings are" if len(excluded) > 1 else ""
         text += f"; {which or f'{_names(ranking, excluded)} is'} excluded"
+    if skipped := on_skipped_work(ranking.results, among=ranking.candidates):
+        text += f"; {skipped}"
     return text
 
 

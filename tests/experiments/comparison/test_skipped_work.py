@@ -3,7 +3,7 @@
 import pytest
 
 from foundation_lab import Consumer, Queue, Simulation, Workload, constant_rate, lab
-from foundation_lab.experiments.comparison.skipped_work import largest_shortfall
+from foundation_lab.experiments.comparison.skipped_work import shortfalls
 
 
 def shop(seed=1, every=1, rate=5, lane="mail"):
@@ -30,11 +30,19 @@ def swept(change, **options):
 @pytest.mark.parametrize("journeys", [False, True])
 def test_skipped_jobs_lead(journeys):
     results = swept({"every": 4}, journeys=journeys)
-    place, consumer, before, after = largest_shortfall(results)
-    assert (place, consumer, after / before) == (1, "mail", pytest.approx(0.25, abs=0.01))
+    assert shortfalls(results) == [(1, 0, "mail", pytest.approx(0.75, abs=0.01))]
     assert "`mail`" in results.headline
+
+
+def test_every_setting_that_skips_jobs_is_named_beside_its_verdict():
+    results = lab.sweep(
+        shop, {"every": [4, 1, 10]}, seeds=3, until=20.1, workers=0, at_most={"mail.p99": 1}
+    )
+    assert [each[:2] for each in shortfalls(results)] == [(0, 1), (2, 1)]
+    assert "`every=4` and `every=10`, `mail`" in results.headline
+    assert "`mail`" in results.best("web.p99").headline
 
 
 @pytest.mark.parametrize("change", [{"rate": 1}, {"rate": 10}, {"lane": "express"}])
 def test_other_load_or_another_route_skips_nothing(change):
-    assert largest_shortfall(swept(change)) is None
+    assert shortfalls(swept(change)) == []
