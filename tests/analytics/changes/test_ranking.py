@@ -43,7 +43,7 @@ def move(name, items, metric, before, after, *, is_growing=False):
 def test_what_outranks_a_doubled_latency_of_5000_requests(other, leader):
     found = Overview.of([], [], [move("web", 5000, "p50", 1, 2), other], Formatter())
     assert found.leading[0].row.name == leader
-    assert found.plotted[0] == found.leading[0]
+    assert found.plotted[0] == found.moves[0]  # plots keep the order by relative size
 
 
 @pytest.mark.parametrize(("items", "leader"), [(100, "web"), (300, "jobs")])
