@@ -2,7 +2,7 @@
 
 import pytest
 
-from foundation_lab import Consumer, Queue, Simulation, Workload, constant_rate, lab
+from foundation_lab import Backend, Consumer, Queue, Simulation, Workload, constant_rate, lab
 from foundation_lab.experiments.comparison.skipped_work import shortfalls
 
 
@@ -46,3 +46,29 @@ def test_every_setting_that_skips_jobs_is_named_beside_its_verdict():
 @pytest.mark.parametrize("change", [{"rate": 1}, {"rate": 10}, {"lane": "express"}])
 def test_other_load_or_another_route_skips_nothing(change):
     assert shortfalls(swept(change)) == []
+
+
+def pipeline(seed=1, printing=0.05, failing=0.0, auditors=0):
+    sim = Simulation(seed)
+    mail, lost = Queue(sim, "mail"), Queue(sim, "lost")
+    drafts = Queue(sim, "drafts", max_deliveries=1, dead_letters=lost)
+    printer = Backend(sim, "printer", service_time=printing, error_rate=failing)
+
+    def print_and_send(_):
+        yield from printer.request()
+        yield from mail.publish("receipt")
+
+    Consumer(sim, "clerk", drafts, print_and_send)
+    Consumer(sim, "mailer", mail, lambda _: sim.sleep(0.01))
+    for number in range(auditors):
+        Consumer(sim, f"auditor{number}", lost, lambda _: sim.sleep(0.01))
+    Workload(sim, "web", constant_rate(5), lambda: drafts.publish("draft"))
+    return sim
+
+
+@pytest.mark.parametrize(
+    "change", [{"printing": 0.8}, {"failing": 0.7}, {"failing": 0.7, "auditors": 1}]
+)
+def test_backlog_or_failures_at_an_earlier_stage_skip_nothing(change):
+    results = lab.sweep(pipeline, [{}, change], seeds=3, until=20.1, workers=0)
+    assert shortfalls(results) == []
