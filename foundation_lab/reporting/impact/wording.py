@@ -97,7 +97,7 @@ def recovery(row: FaultRow, write: Formatter) -> str:
     if row.outcome == "no harm" and row.compared_with == "before":
         return "no clear harm"
     if row.may_be_chance:
-        return "may be chance"
+        return "inconclusive"
     if row.recovered_at is None:
         return Strong(row.outcome) if row.outcome == "not recovered" else row.outcome
     return write.time(row.recovered_at) + (", partly" if row.outcome == "left stuck work" else "")
