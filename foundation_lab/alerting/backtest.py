@@ -34,6 +34,7 @@ from foundation_lab.quantities import seconds
 from foundation_lab.recording.inputs import opened
 from foundation_lab.recording.overview import sample_text
 from foundation_lab.recording.recording import Recording
+from foundation_lab.recording.time_arguments import reads_times, seconds_for
 from foundation_lab.telemetry.events.alert import Acknowledged
 from foundation_lab.telemetry.metrics.expression import as_expression, walk
 from foundation_lab.telemetry.metrics.selector import LOOKBACK, Selector, reach
@@ -61,6 +62,7 @@ _MILLISECOND: Final = 0.001
 
 
 @explains_keywords
+@reads_times
 def backtest(
     recording: Recording | str | Path,
     rules: Sequence[ThresholdRule | PatternRule | AlertRule | RecordingRule | RuleGroup],
@@ -298,7 +300,7 @@ def _changes(
         return deque(), ()
     from foundation_lab.alerting.on_series.evaluator import SeriesEvaluator  # noqa: PLC0415  (numpy)
 
-    samples = recording.samples(every)
+    samples = recording.samples(seconds_for(recording, every))
     source: SeriesSource = samples
     facts, epoch, begins = recording.facts, 0.0, None
     # Events are sampled at the multiples of `every`, but not at the very end of the recording.

@@ -286,11 +286,23 @@ def _options(
 # -- Shared arguments ------------------------------------------------------------------------------
 
 
-def _seconds(text: str) -> float:
+def parse_time(text: str) -> float | str:
+    """Check a duration. One with a unit stays text, since a plain number is in the model's unit."""
     from foundation_lab.quantities import seconds
+    from foundation_lab.time_units import has_unit
 
     try:
-        return seconds(text)
+        number = seconds(text)
+    except ValueError as error:
+        raise typer.BadParameter(str(error)) from None
+    return text if has_unit(text) else number
+
+
+def _time_unit(text: str) -> str | None:
+    from foundation_lab.time_units import checked_unit
+
+    try:
+        return checked_unit(text)
     except ValueError as error:
         raise typer.BadParameter(str(error)) from None
 
@@ -332,19 +344,29 @@ Variant = Annotated[
     ),
 ]
 Until = Annotated[
-    float | None,
+    Any,  # Typer accepts no union of a number and text
     typer.Option(
         help="Virtual time at which the run ends, such as 90s, 15m or 2h. Defaults to the "
         "scenario's horizon.",
-        parser=_seconds,
+        parser=parse_time,
         metavar="TIME",
     ),
 ]
+TimeUnitOption = Annotated[
+    Any,
+    typer.Option(
+        "--time-unit",
+        help="What the clock of a plain SimPy model counts: milliseconds, seconds, minutes, hours "
+        "or days. Results then show real units. Plain numbers stay in this unit.",
+        parser=_time_unit,
+        metavar="UNIT",
+    ),
+]
 WarmUp = Annotated[
-    float | None,
+    Any,
     typer.Option(
         help="Warm-up period, such as 30s or 5m. Work that finishes during it is excluded.",
-        parser=_seconds,
+        parser=parse_time,
         metavar="TIME",
     ),
 ]

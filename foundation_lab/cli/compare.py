@@ -12,6 +12,7 @@ from foundation_lab.cli.app import (
     Force,
     Overrides,
     Seed,
+    TimeUnitOption,
     Until,
     app,
     examples,
@@ -69,6 +70,7 @@ def compare(
     ] = None,
     seed: Seed = None,
     until: Until = None,
+    time_unit: TimeUnitOption = None,
     overrides: Overrides = None,
     client: Annotated[
         str | None,
@@ -116,7 +118,9 @@ def compare(
         compare_files(context, scenario, after, output)
         return
     require_scenario(scenario, by)
-    options = execution(context, scenario, overrides, seed, until, workers, scheduler)
+    options = execution(
+        context, scenario, overrides, seed, until, workers, scheduler, time_unit=time_unit
+    )
     given = runnable(scenario, None, overrides)
     if callable(given):
         if variants:
@@ -154,9 +158,10 @@ def _variants(
     """Return the settings to compare, and the labels of those that keep aggregates only."""
     from foundation_lab.errors import UnknownName
     from foundation_lab.experiments.settings import VARIANT, labels
+    from foundation_lab.quantities import as_seconds
     from foundation_lab.scenario.load import load_scenario
 
-    until = options["until"]
+    until = as_seconds(options["until"])
     whole = load_scenario(scenario, overrides=options["overrides"], until=until)
     if client is not None and client not in whole.workloads:
         raise UnknownName.among("workload", client, list(whole.workloads))

@@ -96,7 +96,7 @@ def _sides(context: typer.Context, before: Path, after: Path) -> tuple[Recording
             "Cannot compare a model function with a recording. Pass two functions, or use 'run' "
             "to record the function first."
         )
-    applicable = _FOR_FILES | {"seed", "until"} if are_functions else _FOR_FILES
+    applicable = _FOR_FILES | {"seed", "until", "time_unit"} if are_functions else _FOR_FILES
     for option in context.command.params:
         if option.name not in applicable and given[option.name] not in (option.default, (), []):
             refuse(
@@ -106,7 +106,13 @@ def _sides(context: typer.Context, before: Path, after: Path) -> tuple[Recording
     options = list(given["overrides"] or ())
     if not are_functions:
         return _recording(before, options), _recording(after, options)
-    run = partial(lab.run, overrides=options, seed=given["seed"], until=given["until"])
+    run = partial(
+        lab.run,
+        overrides=options,
+        seed=given["seed"],
+        until=given["until"],
+        time_unit=given["time_unit"],
+    )
     with warnings_said(), users_code():
         return run(before), run(after)
 

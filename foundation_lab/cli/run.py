@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import math
 import os
 import sys
 from contextlib import chdir, contextmanager, nullcontext, redirect_stdout, suppress
@@ -23,10 +22,12 @@ from foundation_lab.cli.app import (
     Overrides,
     ScenarioFile,
     Seed,
+    TimeUnitOption,
     Until,
     Variant,
     app,
     examples,
+    parse_time,
     print_json,
     print_table,
     refuse,
@@ -51,6 +52,7 @@ if TYPE_CHECKING:
     from foundation_lab.reporting import Summary
     from foundation_lab.reporting.views.evidence import Evidence
     from foundation_lab.scenario.model import Scenario
+    from foundation_lab.time_units import TimeUnit
 
 
 @app.command(
@@ -109,12 +111,14 @@ def run(
         typer.Option("--notify", help="Send alerts to the scenario's notifiers after the run."),
     ] = False,
     warm_up: Annotated[
-        float | None,
+        Any,
         typer.Option(
-            metavar="NUMBER",
-            help="Warm-up period for a SimPy script, in the model's time unit.",
+            metavar="TIME",
+            help="End of the warm-up of a SimPy script, on the model's clock.",
+            parser=parse_time,
         ),
     ] = None,
+    time_unit: TimeUnitOption = None,
 ) -> None:
     """Run a model, and save its recording and report.
 
@@ -147,7 +151,7 @@ def run(
         }
         remedy = f"To run a model function, add its name, as in {scenario}:shop."
         _refuse_options(of_scenarios, f"Configure this in the script instead. {remedy}")
-        _run_script(scenario, arguments or [], 0 if seed is None else seed, warm_up, saving)
+        _run_script(scenario, arguments or [], seed or 0, warm_up, time_unit, saving)
         return
     _refuse_script_options(scenario, arguments, warm_up)
 
@@ -157,9 +161,17 @@ def run(
         _refuse_options(of_scenarios, "Configure this in the model function instead.")
         if keep == "aggregates":
             _refuse_what_needs_events((), (), row_limit=row_limit, report=report)
-        changes = {"overrides": overrides or (), "until": until, "seed": seed}
+        changes = {
+            "overrides": overrides or (),
+            "until": until,
+            "seed": seed,
+            "time_unit": time_unit,
+        }
         _run_function(given, changes, keep or "events", saving)
         return
+
+    if time_unit not in {None, "seconds"}:
+        refuse("--time-unit only applies to a plain SimPy model. A scenario counts in seconds.")
 
     from foundation_lab import lab
     from foundation_lab.scenario.checks.warnings import load_warnings
@@ -207,7 +219,7 @@ class _Saving(NamedTuple):
 
 
 def _refuse_script_options(
-    scenario: Path, arguments: list[str] | None, warm_up: float | None
+    scenario: Path, arguments: list[str] | None, warm_up: float | str | None
 ) -> None:
     if arguments:
         refuse(
@@ -229,7 +241,7 @@ def _scenario(
     variant: str | None,
     overrides: list[str],
     seed: int | None,
-    until: float | None,
+    until: float | str | None,
     keep: Keep | None,
     *,
     quiet: bool,
@@ -237,6 +249,7 @@ def _scenario(
     """Return the scenario of a file or of a recording, with the changes of the options."""
     from foundation_lab.experiments.models.source import source_of
     from foundation_lab.experiments.settings import VARIANT
+    from foundation_lab.quantities import seconds
     from foundation_lab.scenario.load import load_scenario
 
     if isinstance(given, Path):
@@ -246,7 +259,7 @@ def _scenario(
             variant=variant,
             overrides=overrides,
             seed=seed,
-            until=until,
+            until=None if until is None else seconds(until),
             keep=keep,
             note=note,
         )
@@ -312,7 +325,12 @@ def _record(
 
 
 def _run_script(
-    script: Path, arguments: list[str], seed: int, warm_up: float | None, saving: _Saving
+    script: Path,
+    arguments: list[str],
+    seed: int,
+    warm_up: float | str | None,
+    time_unit: TimeUnit | None,
+    saving: _Saving,
 ) -> None:
     import hashlib
 
@@ -320,11 +338,14 @@ def _run_script(
     from foundation_lab.errors import SimulationFailed
     from foundation_lab.simulation.ending.plausibility import LostWait
 
-    if warm_up is not None and not math.isfinite(warm_up):
-        refuse(f"--warm-up must be a finite number in the model's time unit, got {warm_up}.")
+    if isinstance(warm_up, str) and time_unit is None:
+        refuse(
+            f"--warm-up {warm_up} needs the model's --time-unit. Add it, or pass a plain number."
+        )
     if not script.is_file():
         refuse(f"{script}: no such script")
-    digest = hashlib.sha256(script.read_bytes() + ascii((arguments, warm_up)).encode()).hexdigest()
+    options = arguments, warm_up, *filter(None, [time_unit])
+    digest = hashlib.sha256(script.read_bytes() + ascii(options).encode()).hexdigest()
     with saving.reserved(f"{script.stem}-{seed}-{digest[:8]}") as output:
         failure = None
         try:
@@ -334,7 +355,9 @@ def _run_script(
                 chdir(Path.cwd()),
                 redirect_stdout(sys.stderr if saving.as_json else sys.stdout),
             ):
-                recording = lab.run(script, seed=seed, arguments=arguments, warm_up=warm_up)
+                recording = lab.run(
+                    script, seed=seed, arguments=arguments, warm_up=warm_up, time_unit=time_unit
+                )
         except SimulationFailed as error:
             if error.recording is None:
                 raise
@@ -518,7 +541,7 @@ def _function_run_name(source: FunctionSource) -> str:
     import hashlib
     import inspect
 
-    digest = hashlib.sha256(ascii(source.call).encode())
+    digest = hashlib.sha256(ascii(source.call).replace(", time_unit=None", "").encode())
     with suppress(TypeError, OSError):  # a callable object has no file
         digest.update(Path(inspect.getfile(inspect.unwrap(source.function))).read_bytes())
     return f"{source.call.identifier}-{source.effective_seed}-{digest.hexdigest()[:8]}"

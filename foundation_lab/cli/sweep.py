@@ -20,6 +20,7 @@ from foundation_lab.cli.app import (
     Overrides,
     ScenarioFile,
     Seed,
+    TimeUnitOption,
     Until,
     Variant,
     WarmUp,
@@ -128,6 +129,7 @@ def sweep(
     seed: Seed = None,
     until: Until = None,
     warm_up: WarmUp = None,
+    time_unit: TimeUnitOption = None,
     overrides: Overrides = None,
     model: Model = None,
     workers: Workers = None,
@@ -155,7 +157,16 @@ def sweep(
 
     given = runnable(scenario, model, overrides)
     options = execution(
-        context, scenario, overrides, seed, until, workers, scheduler, out, warm_up=warm_up
+        context,
+        scenario,
+        overrides,
+        seed,
+        until,
+        workers,
+        scheduler,
+        out,
+        warm_up=warm_up,
+        time_unit=time_unit,
     )
     output = None if page is None else context.with_resource(reserved(page, VIEW, cli=True))
     if page is not None and not is_function(given):  # a function decides itself what it keeps
@@ -205,6 +216,7 @@ def find(
     seed: Seed = None,
     until: Until = None,
     warm_up: WarmUp = None,
+    time_unit: TimeUnitOption = None,
     overrides: Overrides = None,
     model: Model = None,
     workers: Workers = None,
@@ -229,7 +241,16 @@ def find(
         )
     given = runnable(scenario, model, overrides)
     options = execution(
-        context, scenario, overrides, seed, until, workers, scheduler, out, warm_up=warm_up
+        context,
+        scenario,
+        overrides,
+        seed,
+        until,
+        workers,
+        scheduler,
+        out,
+        warm_up=warm_up,
+        time_unit=time_unit,
     )
     with reported(prints_cautions=not as_json) as problems:
         found = lab.find(
@@ -277,6 +298,7 @@ def sensitivity(
     seed: Seed = None,
     until: Until = None,
     warm_up: WarmUp = None,
+    time_unit: TimeUnitOption = None,
     overrides: Overrides = None,
     model: Model = None,
     workers: Workers = None,
@@ -296,7 +318,16 @@ def sensitivity(
     texts = _pairs("Argument", ranges)
     given = runnable(scenario, model, overrides)
     options = execution(
-        context, scenario, overrides, seed, until, workers, scheduler, out, warm_up=warm_up
+        context,
+        scenario,
+        overrides,
+        seed,
+        until,
+        workers,
+        scheduler,
+        out,
+        warm_up=warm_up,
+        time_unit=time_unit,
     )
     try:
         with reported() as problems:
@@ -335,6 +366,7 @@ def gate(
     seed: Seed = None,
     until: Until = None,
     warm_up: WarmUp = None,
+    time_unit: TimeUnitOption = None,
     overrides: Overrides = None,
     model: Model = None,
     markdown: Annotated[
@@ -366,7 +398,15 @@ def gate(
     }
     given = runnable(scenario, model, overrides)
     options = execution(
-        context, scenario, overrides, seed, until, workers, scheduler, warm_up=warm_up
+        context,
+        scenario,
+        overrides,
+        seed,
+        until,
+        workers,
+        scheduler,
+        warm_up=warm_up,
+        time_unit=time_unit,
     )
     options["out"] = None
     with reported(prints_cautions=True):
@@ -407,11 +447,12 @@ def execution(
     scenario: Path,
     overrides: Texts,
     seed: int | None,
-    until: float | None,
+    until: float | str | None,
     workers: int | None,
     scheduler: str | None,
     out: Path | None = None,
-    warm_up: float | None = None,
+    warm_up: float | str | None = None,
+    time_unit: str | None = None,
 ) -> dict[str, Any]:
     """Return the arguments of `lab.sweep` for the options that all experiments have."""
     changes = list(overrides or ())
@@ -425,6 +466,7 @@ def execution(
         "overrides": changes,
         "until": until,
         "warm_up": warm_up,
+        "time_unit": time_unit,
         "workers": workers,
         "executor": None if scheduler is None else context.with_resource(dask_client(scheduler)),
         "out": out or Path("runs", f"{name_of(scenario)}-sweep"),

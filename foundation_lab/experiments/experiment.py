@@ -38,6 +38,7 @@ from foundation_lab.experiments.metrics import (
     limits_of,
     metric_named,
     require_values,
+    warn_of_units,
 )
 from foundation_lab.experiments.models.function import FunctionModel
 from foundation_lab.experiments.models.source import Runnable, source_of
@@ -77,6 +78,7 @@ from foundation_lab.recording.retention import Keep
 from foundation_lab.recording.storage.parquet_folder import versions
 from foundation_lab.simulation.arguments import whole_or_none
 from foundation_lab.simulation.ending.plausibility import warn_of_lost_waits
+from foundation_lab.time_units import TimeUnit, has_unit, in_seconds, warn_if_unit_is_unknown
 
 
 class TableNotWritten(RuntimeWarning):
@@ -123,6 +125,7 @@ class Experiment:
     out: str | Path | None = None
     retry_failed: bool = False
     progress: bool | Callable[[int, int], object] = True
+    time_unit: TimeUnit | None = None
 
     def __post_init__(self) -> None:
         if hasattr(self.executor, "get_executor"):  # a client of Dask
@@ -134,7 +137,9 @@ class Experiment:
         self.workers = whole_or_none("workers", self.workers, 0)
         if self.keep not in {None, "events", "aggregates"}:
             raise ValueError(f"keep={self.keep!r} is invalid. Expected 'events' or 'aggregates'.")
-        self.source = source_of(self.given, self.overrides, self.until, keep=self.keep)
+        self.source = source_of(
+            self.given, self.overrides, self.until, keep=self.keep, time_unit=self.time_unit
+        )
         self.name = self.source.name
         self.limits: Sequence[Limit] = ()
         self._given_limits: tuple[Limits | None, Limits | None] = None, None
@@ -152,6 +157,7 @@ class Experiment:
                 "'30s'."
             )
         self._warm_up = self._warm_up or None
+        self._warm_up_key = self._warm_up and (self._warm_up, has_unit(self.warm_up))
         self._runs_users_code = self._function is not None or self.measure is not None
         self._package = package_of(self._function or self.measure)
         needs_inputs = self.out is not None or self.executor is not None
@@ -171,7 +177,7 @@ class Experiment:
         self._passed_on: set[worker_warnings.Forwarded] = set()
         self._changed_variables: set[str] = set()
         self._unchecked: str | None = None
-        self._has_checked_metrics = self._has_warned_of_failure = False
+        self._has_checked_metrics = self._has_warned_of_failure = self._knows_unit = False
 
     def set_limits(self, at_most: Limits | None, at_least: Limits | None) -> None:
         """Set the limits that each run must meet."""
@@ -190,14 +196,15 @@ class Experiment:
         if not self.with_ranges:
             model.basis = None
         run: Callable[..., Outcome] = run_once if model.basis is None else run_with_ends
-        found = self._fingerprint((model.values, self._warm_up, *filter(None, [journeys])))
+        warm_up = self._warm_up and self.warm_up  # as written, since only a run shows its unit
+        found = self._fingerprint((model.values, self._warm_up_key, *filter(None, [journeys])))
         volume = math.inf if self._runs_users_code else model.volume
         job = Job(
             partial(
                 run,
                 model,
                 self.measure,
-                warm_up=self._warm_up,
+                warm_up=warm_up,
                 journeys=journeys,
                 metrics=self._named_metrics,
             ),
@@ -234,6 +241,7 @@ class Experiment:
             self._changed_variables.update(finished.changed)
             self._warn_of_first_failure(runs_of[task], task.seed)
             self._check_metrics(finished.outcome)
+            self._apply_unit(finished.outcome)
             if self._show is not None:
                 self._show(self._done, self._planned)
 
@@ -379,6 +387,20 @@ class Experiment:
             metric_named(name, [outcome])
         require_values(*self._given_limits, outcome)
 
+    def _apply_unit(self, outcome: Outcome) -> None:
+        """Read the limits and the warm-up on the model's clock, once a run has shown its unit."""
+        if self._knows_unit or outcome.error:
+            return
+        self._knows_unit = True
+        warn_of_units(*self._given_limits, outcome)
+        if outcome.time_unit is not None and self.limits:
+            self.limits = limits_of(*self._given_limits, outcome)
+        if self._warm_up is not None:
+            warn_if_unit_is_unknown("warm_up", self.warm_up, outcome.unit_of_clock)
+            self._warm_up = in_seconds(self.warm_up, "warm_up", outcome.time_unit)
+            for runs in self._entries:
+                runs.warm_up = self._warm_up
+
     def _fingerprint(self, setting: object) -> Fingerprint:
         """Return the fingerprint of the user's functions together with one setting."""
         is_only_here = self.workers == 0 and self.executor is None
@@ -417,6 +439,7 @@ class Experiment:
         if stored.error is None:
             with suppress(UnknownName):  # another run may have it
                 require_values(*self._given_limits, stored)
+        self._apply_unit(stored)
         self._warn_of_first_failure(runs, seed)
         return True
 

@@ -21,6 +21,7 @@ from foundation_lab.recording.objectives.declaring import (
     declare,
     entries_of,
     invalid_limit,
+    limit_in_seconds,
     limit_value,
 )
 from foundation_lab.recording.work.kinds import JOURNEYS, MESSAGES, REQUESTS, only_publish
@@ -32,6 +33,7 @@ from foundation_lab.telemetry import catalogue
 from foundation_lab.telemetry.events.queue import Published
 from foundation_lab.telemetry.events.simpy import is_simpy_model
 from foundation_lab.telemetry.pattern import stored_names
+from foundation_lab.time_units import from_seconds, has_unit, to_seconds, warn_if_unit_is_unknown
 
 MET: Final = "met"
 """The name of the metric that says whether a run met its objectives and limits."""
@@ -591,8 +593,10 @@ class Limit(NamedTuple):
         return f"{self.metric} {side} {metric.text(self.value)}"
 
 
-def limits_of(at_most: Limits | None, at_least: Limits | None) -> list[Limit]:
-    """Return the limits in the arguments of these names.
+def limits_of(
+    at_most: Limits | None, at_least: Limits | None, outcome: Outcome | None = None
+) -> list[Limit]:
+    """Return the limits in the arguments of these names, on the scale of a run's figures.
 
     A name is checked before its value, but only a run shows which names a model has. So an invalid
     value for an unfamiliar name is NaN here, and `require_values` rejects it after the first run.
@@ -609,8 +613,27 @@ def limits_of(at_most: Limits | None, at_least: Limits | None) -> list[Limit]:
             value = limit_value(limit, None)
         if value is None and unit is not None:
             raise invalid_limit(metric, limit, unit)
+        if value is not None and outcome is not None:
+            value = _on_scale_of(outcome, metric, value, has_unit=has_unit(limit))
         limits.append(Limit(metric, math.nan if value is None else value, side == "at_most"))
     return limits
+
+
+def _on_scale_of(outcome: Outcome, metric: str, limit: float, *, has_unit: bool) -> float:
+    """Convert a limit for a model that declares its time unit."""
+    unit, time_unit = vocabulary.unit_of(_last_key(metric)), outcome.time_unit
+    if time_unit is None:
+        return limit
+    if outcome.digest is None and has_unit:  # the function returned numbers from its own clock
+        return to_seconds(limit, time_unit) if unit == "rate" else from_seconds(limit, time_unit)
+    is_custom = not {metric, vocabulary.split(metric)[0]}.isdisjoint(outcome.measured)
+    return limit if has_unit or is_custom else limit_in_seconds(limit, unit, time_unit)
+
+
+def warn_of_units(at_most: Limits | None, at_least: Limits | None, outcome: Outcome) -> None:
+    """Warn of each limit with a unit of time, if the model's own unit is unknown."""
+    for side, name, given in entries_of(at_most, at_least):
+        warn_if_unit_is_unknown(f"{side}[{name!r}]", given, outcome.unit_of_clock)
 
 
 def require_values(at_most: Limits | None, at_least: Limits | None, outcome: Outcome) -> None:
@@ -622,7 +645,7 @@ def require_values(at_most: Limits | None, at_least: Limits | None, outcome: Out
             raise invalid_limit(name, given, None)
         if metric.is_read:
             (objective,) = declare({name: given}, None, None, None)
-            if objective.has_units and is_simpy_model(outcome.events):
+            if objective.has_units and outcome.has_unknown_unit:
                 raise ValueError(f"{side}={{{name!r}: {given!r}}}: {UNKNOWN_UNIT}.")
 
 

@@ -45,8 +45,10 @@ from foundation_lab.output.reservation import whole_or_interrupted
 from foundation_lab.recording.aggregates.aggregates import Aggregates, merged
 from foundation_lab.recording.aggregates.sketch import Sample
 from foundation_lab.recording.failures.cautions import caution_on_totals, cautions_on_failures
+from foundation_lab.recording.overview import warn_of_idle_warm_up
 from foundation_lab.recording.recording import Recording
 from foundation_lab.recording.schema import Caution, Defect, Estimate
+from foundation_lab.recording.time_units import known_unit
 from foundation_lab.recording.work import from_aggregates
 from foundation_lab.recording.work.custom_services import doubtful_utilisations
 from foundation_lab.recording.work.declared.doubts import doubts_of
@@ -75,6 +77,7 @@ from foundation_lab.summary.judge import Reading
 from foundation_lab.summary.measures import Latency
 from foundation_lab.telemetry.events import fault
 from foundation_lab.telemetry.events.simpy import is_simpy_model
+from foundation_lab.time_units import TimeUnit, from_seconds, in_seconds
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator, Sequence
@@ -184,6 +187,7 @@ class Outcome(msgspec.Struct, omit_defaults=True):
         traced: The downstream work that did not succeed, by client, if the run is judged.
         callers: Likewise, the clients of each of the `crowded_services`, if there are several.
         freezes: The closed-loop clients whose users were frozen, if the run is judged.
+        time_unit: The unit that a SimPy model declared. Built-in figures are then in seconds.
     """
 
     error: str | None = None
@@ -236,6 +240,17 @@ class Outcome(msgspec.Struct, omit_defaults=True):
     traced: tuple[Traced, ...] = ()
     callers: dict[str, tuple[str, ...]] = {}
     freezes: tuple[Freeze, ...] = ()
+    time_unit: TimeUnit | None = None
+
+    @property
+    def unit_of_clock(self) -> TimeUnit | None:
+        """The unit in which the model counted, or ``None`` if it is unknown."""
+        return known_unit(self.events, self.time_unit)
+
+    @property
+    def has_unknown_unit(self) -> bool:
+        """Whether the figures are in a SimPy model's own numbers, and not in seconds."""
+        return self.unit_of_clock is None
 
     def backlog_of(self, work: requests.Client) -> backlogs.Backlog:
         """Return the state of a stream's unfinished work, from its events if they were kept."""
@@ -295,7 +310,7 @@ def run_once(
     model: Model,
     measure: Callable[[Any], Any] | None,
     seed: int,
-    warm_up: float | None = None,
+    warm_up: float | str | timedelta | None = None,
     journeys: Wanted = None,
     *,
     metrics: Sequence[str] = (),
@@ -308,9 +323,13 @@ def run_once(
     try:
         with whole_or_interrupted():
             result = model.run(seed)
+            is_run = isinstance(result, Recording | Aggregates)
+            time_unit = result.facts.time_unit if is_run else getattr(model, "time_unit", None)
             if warm_up is not None:
-                result = with_warm_up(result, warm_up)
+                result = with_warm_up(result, in_seconds(warm_up, "warm_up", time_unit))
+                warn_of_idle_warm_up(result.facts)
             outcome = _outcome_of(result, model, measure)
+            outcome.time_unit = time_unit
             if journeys == "always" or (journeys and _may_mean_journeys(outcome, result)):
                 _add_journeys(outcome, result)
             add_requested(outcome, result, metrics)
@@ -396,9 +415,11 @@ def with_warm_up(result: Any, warm_up: float) -> Recording:
             "drop the early values inside the function."
         )
     if warm_up >= result.facts.until:
-        end = f"{result.facts.until:g}"
+        given, end = (
+            from_seconds(t, result.facts.time_unit) for t in (warm_up, result.facts.until)
+        )
         raise UnusableModel(
-            f"warm_up={warm_up:g} covers the entire run, which ends at {end}. Use a shorter "
+            f"warm_up={given:g} covers the entire run, which ends at {end:g}. Use a shorter "
             "warm-up or a longer run."
         )
     warmed = copy(result)
@@ -548,7 +569,7 @@ def _add_aggregates(outcome: Outcome, aggregates: Aggregates) -> None:
 
 
 def _add_recording(outcome: Outcome, recording: Recording) -> None:
-    if is_simpy_model(recording.counts):  # it has no requests, and its times are not seconds
+    if is_simpy_model(recording.counts):  # it has no requests
         outcome.digest, outcome.events = recording.digest, recording.counts
         _add_verdicts(outcome, objectives.objectives(recording))
         return

@@ -45,6 +45,7 @@ from foundation_lab.experiments.metrics import (
     on_throughput,
     require_values,
     usual_metrics,
+    warn_of_units,
 )
 from foundation_lab.experiments.models.source import ModelFunction, function_of
 from foundation_lab.experiments.outcome import LATENCY, RESULT, RUN_COLUMNS, has_digest
@@ -460,6 +461,8 @@ class Results(Result):
         chosen, limits = self._metric(metric), limits_of(at_most, at_least)
         for outcome in [each for each in self._outcomes if not each.error][:1]:
             require_values(at_most, at_least, outcome)
+            warn_of_units(at_most, at_least, outcome)
+            limits = limits_of(at_most, at_least, outcome)
         confidence = require_confidence(confidence)
         return Best(Ranking.of(self, chosen, direction_of(chosen, direction), limits, confidence))
 

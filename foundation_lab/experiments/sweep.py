@@ -14,7 +14,13 @@ from foundation_lab._interface.suggestions import explains_keywords
 from foundation_lab.errors import InvalidRecording
 from foundation_lab.experiments.experiment import Experiment, next_seeds
 from foundation_lab.experiments.metrics import Limits
-from foundation_lab.experiments.models.source import Prepared, Runnable, Source, warn_if_redefined
+from foundation_lab.experiments.models.source import (
+    Prepared,
+    Runnable,
+    Source,
+    on_clock,
+    warn_if_redefined,
+)
 from foundation_lab.experiments.results import Results, Runs
 from foundation_lab.experiments.settings import (
     INT64,
@@ -29,10 +35,11 @@ from foundation_lab.experiments.settings import (
     override_texts,
     require_few_enough,
 )
-from foundation_lab.quantities import seconds, whole
+from foundation_lab.quantities import whole
 from foundation_lab.recording.aggregates.intervals import Interval
 from foundation_lab.recording.retention import Keep
 from foundation_lab.simulation.overrides import warn_of_ignored_overrides
+from foundation_lab.time_units import TimeUnit
 
 GROWTH: Final = 1.5
 """The factor by which `precision` adds seeds. Each look at the intervals may end the sweep too
@@ -74,6 +81,7 @@ def sweep(
     out: str | Path | None = None,
     retry_failed: bool = False,
     progress: bool | Callable[[int, int], object] = True,
+    time_unit: TimeUnit | None = None,
 ) -> Results:
     """Run a model for every combination of parameters and seeds, in parallel.
 
@@ -125,6 +133,9 @@ def sweep(
         progress: Whether to show a progress bar in terminals and notebooks. Also accepts a
             callback, which receives the number of finished and planned runs after each run. Runs
             loaded from `out` are not counted.
+        time_unit: What the clock of a plain SimPy model counts, such as ``"minutes"``; see
+            `lab.record`. Plain numbers for `until`, `warm_up` and limits on built-in metrics are in
+            this unit. The results hold seconds.
 
     Returns:
         A `Results` object with one row per setting and seed. A failed run has a row with its error,
@@ -189,6 +200,7 @@ def sweep(
         out=out,
         retry_failed=retry_failed,
         progress=progress,
+        time_unit=time_unit,
     )
     if block := experiment.source.sweep:
         if vary is None and variants is None:
@@ -255,8 +267,8 @@ def sweep_again(
             f"Cannot change {fixed[0]}, because the sweep varies it. Call lab.sweep with the new "
             "values, or replay a single run, such as results.recording(0)."
         )
-    end = None if until is None else seconds(until, "until")
-    source = plan.source.changed(overrides, end, None, None)
+    time_unit = next((run.time_unit for run in results._outcomes if run.time_unit), None)
+    source = on_clock(plan.source, until, time_unit).changed(overrides, None, None, None)
     warn_if_redefined(source)
     workers = results.workers.available()
     return sweep(

@@ -53,6 +53,7 @@ from foundation_lab.recording.inputs import opened
 from foundation_lab.recording.overview import sample_text
 from foundation_lab.recording.recording import Recording
 from foundation_lab.recording.texts.secrets import without_secrets
+from foundation_lab.recording.time_arguments import reads_times
 from foundation_lab.recording.traces.attributes import with_routes
 from foundation_lab.recording.work.kinds import REQUESTS, main_work, work_of
 from foundation_lab.telemetry.pattern import StoredName
@@ -93,6 +94,7 @@ _EVENTS: Final = {
 
 
 @explains_keywords
+@reads_times
 def investigate(
     recording: Calls | str | Path,
     *,

@@ -4,18 +4,29 @@ from __future__ import annotations
 
 import math
 from contextlib import contextmanager, nullcontext
-from numbers import Real
 from typing import TYPE_CHECKING, Final
 
 from foundation_lab._interface.suggestions import explains_keywords
+from foundation_lab.errors import warn_without_failing
 from foundation_lab.experiments.running.seeding import seeded
 from foundation_lab.lab.application.runs import Runs
 from foundation_lab.output.reservation import expanded
+from foundation_lab.quantities import as_seconds
+from foundation_lab.recording.overview import warn_of_idle_warm_up
 from foundation_lab.simulation.simpy_models.script import run_script
 from foundation_lab.simulation.streams import model_seed
+from foundation_lab.time_units import (
+    HOW_TO_DECLARE_A_UNIT,
+    TimeUnit,
+    checked_unit,
+    has_unit,
+    is_scaled,
+    on_model_clock,
+)
 
 if TYPE_CHECKING:
     from collections.abc import Iterator, Sequence
+    from datetime import timedelta
     from pathlib import Path
 
     from foundation_lab.recording.recording import Recording
@@ -29,11 +40,12 @@ ROW_LIMIT_WITH_OUT: Final = 100_000
 def record(
     seed: int | None = None,
     *,
-    warm_up: float | None = None,
+    warm_up: float | str | timedelta | None = None,
     name: str = "model",
     row_limit: int | None = None,
     keep_fields: str | Sequence[str] = (),
     out: str | Path | None = None,
+    time_unit: TimeUnit | None = None,
 ) -> Iterator[Runs]:
     """Record the SimPy models and the application telemetry inside a ``with`` block.
 
@@ -52,8 +64,9 @@ def record(
         seed: Seed for `random`, `numpy.random` and any of their generators created without a seed
             inside the block. A seed that the model sets takes precedence. By default nothing is
             seeded, although `sweep` seeds each of its runs.
-        warm_up: End of the warm-up period, in the model's time unit. Statistics start there,
-            including those in reports and sweeps.
+        warm_up: The time on the model's clock at which the warm-up ends. Statistics start there,
+            including those in reports and sweeps. With `time_unit`, it can be a string such as
+            ``"2h"``.
         name: Name for the recordings of plain SimPy environments, or of the application.
         row_limit: Maximum number of events that these recordings keep in memory. Older events are
             spilled to temporary files. Defaults to 100,000 with `out`, and otherwise to no limit.
@@ -64,6 +77,11 @@ def record(
             loads with the status ``incomplete``. Further models go to the subdirectories
             ``run-2``, ``run-3`` and so on, and an application beside models to ``application``. A
             write error during the block only causes a warning.
+        time_unit: What the model's clock counts: ``milliseconds``, ``seconds``, ``minutes``,
+            ``hours`` or ``days``. Results then show real units, and their dataframes hold seconds.
+            Plain numbers that you pass along with the model or its recording, such as `warm_up`,
+            ``start=`` or a limit, remain in the model's unit. By default the unit is unknown, and
+            all times are the model's own numbers.
 
     Yields:
         A sequence with one recording per environment, in order of first use. If the model raises an
@@ -71,7 +89,7 @@ def record(
         has `telemetry` for attaching handlers and `observe` for sampling metrics.
 
     Raises:
-        ValueError: If `warm_up` is not a finite number, or `row_limit` is less than 1.
+        ValueError: If `warm_up`, `row_limit` or `time_unit` is invalid.
         FileExistsError: If `out` exists and is not an empty directory.
 
     Examples:
@@ -92,9 +110,9 @@ def record(
     Notes:
         A resource is named after its `name` attribute or, failing that, the variable that refers to
         it, such as ``nurse``, ``triage.staff`` or ``lanes[2].till``. A process is named after its
-        generator function, with the class added if that name is taken, as in ``Truck.run``. Times
-        stay in the model's own unit. A store is classified as a ``pool``, ``queue`` or ``stock`` by
-        how the model uses it, which you can override by setting its `role` attribute.
+        generator function, with the class added if that name is taken, as in ``Truck.run``. A
+        store is classified as a ``pool``, ``queue`` or ``stock`` by how the model uses it, which
+        you can override by setting its `role` attribute.
 
         Capacity assignments and edits to ``store.items`` are recorded immediately, even if the
         model has assigned its own list. Edits through `heapq`, and changes to a `capacity`
@@ -105,36 +123,61 @@ def record(
     See Also:
         `analytics.resource_usage` returns the utilisation and wait times of each resource.
     """
-    warm_up = _checked(warm_up)
+    unit = checked_unit(time_unit)
+    end_of_warm_up = _checked(warm_up, unit)
     names = keep_fields.split(",") if isinstance(keep_fields, str) else keep_fields
     shown = tuple(map(str.strip, names))
     folder = None if out is None else expanded(out)
     if folder is not None and row_limit is None:
         row_limit = ROW_LIMIT_WITH_OUT
     with nullcontext() if seed is None else seeded(seed):
-        runs = Runs(name, model_seed(), warm_up, row_limit, shown)
+        runs = Runs(name, model_seed(), end_of_warm_up, row_limit, shown, time_unit=unit)
         with runs._recording(folder):
             yield runs
+    for run in runs:
+        warn_of_idle_warm_up(run.facts)
+    if is_scaled(unit) and runs and not any(run.facts.time_unit for run in runs):
+        warn_without_failing(
+            f"time_unit={time_unit!r} was ignored, because the block ran no plain SimPy model. "
+            "Services, workloads and applications always count in seconds."
+        )
 
 
 def script_recording(
-    path: str | Path, seed: int | None, arguments: Sequence[object], warm_up: float | None
+    path: str | Path,
+    seed: int | None,
+    arguments: Sequence[object],
+    warm_up: float | str | timedelta | None,
+    time_unit: TimeUnit | None,
 ) -> Recording:
     """Run a script with seeded generators, and return its recording; see `lab.run`."""
+    from foundation_lab.recording.time_units import require_time_unit  # noqa: PLC0415  (polars is heavy)
+
     if isinstance(arguments, str):
         raise TypeError(
             f"arguments={arguments!r} is invalid. Pass a list, such as {arguments.split()!r}."
         )
     seed = model_seed() if seed is None else seed
+    unit = checked_unit(time_unit)
     with seeded(seed):
-        return run_script(path, seed, [str(each) for each in arguments], _checked(warm_up))
+        run = run_script(path, seed, list(map(str, arguments)), _checked(warm_up, unit), unit)
+    require_time_unit(run, unit, str(path))
+    warn_of_idle_warm_up(run.facts)
+    return run
 
 
-def _checked(warm_up: object) -> float | None:
+def _checked(warm_up: object, unit: TimeUnit | None) -> float | None:
+    """Return the end of the warm-up on the model's clock."""
     if warm_up is None:
         return None
-    if isinstance(warm_up, bool) or not isinstance(warm_up, Real) or not math.isfinite(warm_up):
+    length = None if isinstance(warm_up, bool) else as_seconds(warm_up)
+    if length is None or not math.isfinite(length):
         raise ValueError(
             f"warm_up={warm_up!r} is invalid. Expected a finite number, in the model's time unit."
         )
-    return float(warm_up)
+    if unit is None and has_unit(warm_up):
+        raise ValueError(
+            f"warm_up={warm_up!r} has a unit, but the model's time unit is unknown. Write a plain "
+            f"number, or {HOW_TO_DECLARE_A_UNIT}."
+        )
+    return float(on_model_clock(warm_up, "warm_up", unit))

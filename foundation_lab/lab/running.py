@@ -19,6 +19,7 @@ from foundation_lab.simulation.ending.ending import warn_of_defects, warn_of_est
 from foundation_lab.simulation.ending.model_call import current_call, notifying
 from foundation_lab.simulation.ending.plausibility import warn_of_lost_waits, watching_waits
 from foundation_lab.simulation.engine import Simulation
+from foundation_lab.time_units import TimeUnit, checked_unit, is_scaled
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Sequence
@@ -49,7 +50,8 @@ def run(
     notify: bool | None = None,
     recipients: Recipients | None = None,
     arguments: Sequence[object] = (),
-    warm_up: float | None = None,
+    warm_up: float | str | timedelta | None = None,
+    time_unit: TimeUnit | None = None,
 ) -> Recording:
     """Run a model and return its recording.
 
@@ -84,6 +86,8 @@ def run(
             that it contains also replace the scenario's.
         arguments: Command-line arguments, for scripts only.
         warm_up: End of the warm-up period, for scripts only. Resource statistics start there.
+        time_unit: What the clock of a plain SimPy model counts, such as ``"minutes"``; see
+            `record`. A plain `until` is in this unit. Reruns inherit it.
 
     Returns:
         A `Recording` of the run. In a notebook, it displays as a summary.
@@ -150,7 +154,7 @@ def run(
             recipients=recipients,
         )
         with notifying(is_allowed=notify is not False), watching_waits():
-            of_script = script_recording(scenario, seed, arguments, warm_up)
+            of_script = script_recording(scenario, seed, arguments, warm_up, time_unit)
         _warn_if_interrupted(of_script.facts, pressed)
         warn_of_lost_waits(of_script.facts.cautions)
         return of_script
@@ -171,6 +175,10 @@ def run(
             notifiers=notifiers or None,
             recipients=recipients,
         )
+        _refuse_options(
+            "a plain SimPy model. To record one on a Simulation, use lab.record(time_unit=...).",
+            time_unit=time_unit if is_scaled(checked_unit(time_unit)) else None,
+        )
         if until is None:
             raise ValueError(
                 "Running a Simulation requires an end time. Pass one, as in until='5m'."
@@ -179,7 +187,7 @@ def run(
             return finish(scenario, until, progress=progress, live=live)
     from foundation_lab.experiments.models.source import source_of
 
-    recording = source_of(scenario, overrides, until, seed=seed).run(
+    recording = source_of(scenario, overrides, until, seed=seed, time_unit=time_unit).run(
         "events",
         variant,
         notifiers=notifiers,
@@ -206,6 +214,7 @@ def aggregate(
     live: bool = False,
     notify: bool | None = None,
     recipients: Recipients | None = None,
+    time_unit: TimeUnit | None = None,
 ) -> Aggregates:
     """Run a model in constant memory, and return aggregates instead of individual events.
 
@@ -222,7 +231,7 @@ def aggregate(
     from foundation_lab.experiments.models.source import source_of
 
     pressed = len(interrupts)
-    aggregates = source_of(scenario, overrides, until, seed=seed).run(
+    aggregates = source_of(scenario, overrides, until, seed=seed, time_unit=time_unit).run(
         "aggregates",
         variant,
         notifiers=notifiers,

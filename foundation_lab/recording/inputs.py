@@ -24,6 +24,7 @@ from foundation_lab.output.ownership import (
 from foundation_lab.output.reservation import expanded
 from foundation_lab.recording.dataframes import is_frame
 from foundation_lab.recording.recording import Recording
+from foundation_lab.recording.time_arguments import reads_times
 
 DataPath: TypeAlias = str | PathLike[str]
 
@@ -79,13 +80,17 @@ def opened_result(given: Any) -> Any:
 
 
 def opens_paths(function: Function, count: int = 1) -> Function:
-    """Decorate a function so that `opened_result` is applied to its first `count` arguments."""
+    """Decorate a function so that `opened_result` is applied to its first `count` arguments.
+
+    The function also `reads_times` on their clock.
+    """
     names = list(signature(function).parameters)[:count]
+    reading = reads_times(function, count)
 
     @wraps(function)
     def opening(*arguments: Any, **keywords: Any) -> Any:
         keywords |= {name: opened_result(keywords[name]) for name in names if name in keywords}
-        return function(*map(opened_result, arguments[:count]), *arguments[count:], **keywords)
+        return reading(*map(opened_result, arguments[:count]), *arguments[count:], **keywords)
 
     return cast("Function", opening)
 

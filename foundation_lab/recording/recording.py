@@ -16,6 +16,7 @@ from foundation_lab.clock import Clock
 from foundation_lab.errors import InvalidRecording, UnknownName, warn_without_failing
 from foundation_lab.output.ownership import RECORDING
 from foundation_lab.output.reservation import expanded, reserved
+from foundation_lab.quantities import Seconds, seconds
 from foundation_lab.recording import dataframes, overview
 from foundation_lab.recording.absent_events import NoRows, absent_columns, warn_if_misnamed
 from foundation_lab.recording.calls import (
@@ -44,6 +45,7 @@ from foundation_lab.recording.storage.parquet_folder import (
     write_folder,
 )
 from foundation_lab.recording.storage.parts import FolderPart, MemoryPart, parts_of
+from foundation_lab.recording.time_arguments import reads_times
 from foundation_lab.recording.traces.attributes import with_attributes
 from foundation_lab.recording.traces.failures import with_root_errors
 from foundation_lab.recording.work.declared.open_spans import open_requests_or_spans
@@ -574,6 +576,7 @@ class Recording:
         """
         return lazy_calls_of(self) if self._calls is None else self._calls.lazy()
 
+    @reads_times
     def between(self, start: Moment | None = None, end: Moment | None = None) -> Recording:
         """Return a new recording for a time range, loading only that range.
 
@@ -583,9 +586,9 @@ class Recording:
         are renumbered.
 
         Args:
-            start: Start of the range, in seconds or as a string such as ``"5m"``. If the recording
-                has a wall clock, ``"12:05"`` and `datetime` values also work. Defaults to the start
-                of the recording.
+            start: Start of the range, as a string such as ``"5m"``, or as a number of seconds or of
+                a SimPy model's own time units. If the recording has a wall clock, ``"12:05"`` and
+                `datetime` values also work. Defaults to the start of the recording.
             end: End of the range, in the same formats. Defaults to the end of the recording.
 
         Raises:
@@ -626,7 +629,7 @@ class Recording:
 
         Args:
             at_most: Upper limits by metric, as for `lab.gate`, such as ``{"web.p99": "200ms"}``.
-                For a SimPy model, write times as plain numbers in the model's unit.
+                For a SimPy model, a plain number is in the model's time unit.
             at_least: Lower limits, such as ``{"agents.started_within_20": "80%"}``.
             start: Count only work that finishes at or after this time; see `between` for formats.
             until: Count only work that finishes before this time.
@@ -739,7 +742,7 @@ class Recording:
             return NoRows(schema={"event": pl.String(), **{c: SPINE[c] for c in STAMPS}})
         return merged(frames)
 
-    def series(self, metric: Metric | str, every: float = 15.0) -> pl.DataFrame:
+    def series(self, metric: Metric | str, every: Seconds = 15.0) -> pl.DataFrame:
         """Return a metric as a time series, sampled at multiples of `every` seconds.
 
         The samples match those that `Simulation.observe` collects during a run. See `Samples.frame`
@@ -753,11 +756,12 @@ class Recording:
         overview.warn_of_sample(self.facts.sample_rate)
         return self.samples(every).frame(metric)
 
-    def samples(self, every: float = 15.0) -> RecordedSamples:
+    @reads_times
+    def samples(self, every: Seconds = 15.0) -> RecordedSamples:
         """Return all metrics, sampled at multiples of `every` seconds."""
         from foundation_lab.recording.metrics.recorded import RecordedSamples  # noqa: PLC0415
 
-        return RecordedSamples(self, every)
+        return RecordedSamples(self, seconds(every, "every"))
 
     def dated(self, frame: Frame, *columns: str) -> Frame:
         """Convert the time columns of a frame from seconds to wall-clock timestamps.

@@ -16,6 +16,7 @@ from foundation_lab.telemetry.call_parts import CallPart
 from foundation_lab.telemetry.entity_facts import EntityFacts
 from foundation_lab.telemetry.resource_facts import ResourceFacts
 from foundation_lab.telemetry.store_facts import StoreFacts
+from foundation_lab.time_units import TimeUnit
 
 FORMAT_VERSION = 1
 """Incremented when an older version of the package could misread a new recording."""
@@ -71,11 +72,12 @@ class FunctionCall(msgspec.Struct, frozen=True):
         arguments: All its arguments but the seed, as Python text without secrets. Most objects
             appear as their type, such as ``<Client>``. Version 0.4.0 left out the defaults.
         seed: The seed that was asked for, if any.
-        until: The end that was asked for, if any.
+        until: The end that was asked for, if any, on the model's own clock.
         defaults: The names of the arguments that had their default values.
         literals: The arguments that can be restored, as Python literals; ``None`` in recordings
             of version 0.4.0.
         default_seed: The seed that the function had, if none was asked for.
+        time_unit: The unit of that clock, if it was passed along with the function.
     """
 
     name: str
@@ -85,6 +87,7 @@ class FunctionCall(msgspec.Struct, frozen=True):
     defaults: tuple[str, ...] = ()
     literals: dict[str, str] | None = None
     default_seed: int | None = None
+    time_unit: TimeUnit | None = None
 
     @property
     def values(self) -> dict[str, Any]:
@@ -300,6 +303,7 @@ class Facts(msgspec.Struct, frozen=True):
         objectives: The SLOs that were added in Python. Those of a scenario are in `scenario`.
         cautions: Implausible behaviour and lost data, at most one of each kind.
         failures: The outcomes that the user declared, which replace the recorded ones.
+        time_unit: The unit that a SimPy model declared. The recording's own times are then seconds.
     """
 
     name: str = "simulation"
@@ -338,6 +342,7 @@ class Facts(msgspec.Struct, frozen=True):
     cautions: tuple[Caution, ...] = ()
     objectives: tuple[Objective, ...] = ()
     failures: DeclaredFailures | None = None
+    time_unit: TimeUnit | None = None
 
     @property
     def is_simulated(self) -> bool:

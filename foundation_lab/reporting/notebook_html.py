@@ -25,6 +25,7 @@ from foundation_lab.presentation.card import Card
 from foundation_lab.presentation.table import TextTable
 from foundation_lab.recording import overview
 from foundation_lab.recording.failures.cautions import cautions_on_failures
+from foundation_lab.recording.time_units import has_unknown_unit
 from foundation_lab.reporting.agent_sections.findings import key_figures
 from foundation_lab.reporting.imported_tables import has_outcomes, with_known_outcomes
 from foundation_lab.reporting.key_findings import answer_below_verdicts
@@ -118,7 +119,7 @@ def _headline(recording: Recording) -> str:
         about = [overview.period_text(facts), *filter(None, [overview.sample_text(facts)])]
         about += [] if facts.status == "complete" else [facts.status]
     else:
-        is_model = is_simpy_model(recording.counts)
+        is_model = has_unknown_unit(recording)
         length = length_text(facts.until - facts.since, is_simpy_model=is_model)
         about = [f"seed {facts.seed}", length, facts.status]
         about += [] if facts.function is None else [str(facts.function)]

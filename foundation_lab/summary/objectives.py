@@ -17,12 +17,12 @@ from foundation_lab.recording.objectives.declaring import Dating, Objective
 from foundation_lab.recording.objectives.stored import objectives_in
 from foundation_lab.recording.recording import Recording
 from foundation_lab.recording.schema import Facts
+from foundation_lab.recording.time_units import has_unknown_unit
 from foundation_lab.summary.description import Description
 from foundation_lab.summary.indicators.readings import Meter, reading_of_aggregates
 from foundation_lab.summary.indicators.subjects import Unmeasurable
 from foundation_lab.summary.judge import Judgement, Reading, judge
 from foundation_lab.summary.requests import ONLY_SUCCESSFUL, Client
-from foundation_lab.telemetry.events.simpy import is_simpy_model
 
 LATENCIES: Final = {"mean": 0, "p50": 0.5, "p95": 0.95, "p99": 0.99, "max": 1}
 """The metrics that are latencies of successful requests, each with its `Reading.quantile`."""
@@ -124,7 +124,7 @@ def objectives(recording: Recording) -> tuple[Verdict, ...]:
         if not (
             has_begun and reached(end if objective.until is None else objective.until, now=end)
         ):
-            in_model_time = is_simpy_model(recording.counts)
+            in_model_time = has_unknown_unit(recording)
             raise Unmeasurable(
                 f"the run ended at {(number_text if in_model_time else moment_text)(end)}"
             )
@@ -132,7 +132,7 @@ def objectives(recording: Recording) -> tuple[Verdict, ...]:
 
     def verdict_on(objective: Objective) -> Verdict:
         verdict = _verdict(objective, read)
-        if is_simpy_model(recording.counts):
+        if has_unknown_unit(recording):
             verdict = replace(verdict, in_model_time=True)
         if not _leaves_dating_open(objective, recording.facts):
             return verdict

@@ -32,6 +32,7 @@ from foundation_lab.presentation.prose import Note, prefixed
 from foundation_lab.recording.failures.cautions import cautions_on_failures
 from foundation_lab.recording.inputs import opened_result
 from foundation_lab.recording.recording import Recording
+from foundation_lab.recording.time_arguments import require_comparable
 
 MEASURES: Final[tuple[Measure, ...]] = get_args(Measure)
 
@@ -140,6 +141,7 @@ def what_changed(
         significant is `undecided`.
     """
     before, after = opened_result(before), opened_result(after)
+    require_comparable(before, after)
     wanted = _measures(measures)
     confidence = require_confidence(confidence)
     if isinstance(before, Sweep) and (after is None or isinstance(after, Sweep)):

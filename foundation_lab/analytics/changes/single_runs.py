@@ -63,8 +63,8 @@ from foundation_lab.recording.dataframes import backdrop_of
 from foundation_lab.recording.failures.cautions import cautions_on_failures
 from foundation_lab.recording.overview import cautions_on_run
 from foundation_lab.recording.recording import Recording
+from foundation_lab.recording.time_units import has_unknown_unit
 from foundation_lab.telemetry.events import cache, fallback, request
-from foundation_lab.telemetry.events.simpy import is_simpy_model
 
 _REPLAY_RISK: Final = 0.4
 _OTHER_SEED_RISK: Final = 0.004
@@ -90,7 +90,7 @@ class TwoRuns:
     ) -> None:
         self._runs, self._measures = (before, after), measures
         self._ledgers = ledger_of(before), ledger_of(after)
-        self._in_model_time = is_simpy_model(before.counts)
+        self._in_model_time = has_unknown_unit(before)
         self._strictness = _critical_t(confidence) / _critical_t(_USUAL_CONFIDENCE)
         self._own_faults = _faults_only_of(before, after), _faults_only_of(after, before)
         self.pairs = compare(*self._ledgers)

@@ -43,10 +43,10 @@ from foundation_lab.recording.call_roles import has_role
 from foundation_lab.recording.excerpt import whole_run
 from foundation_lab.recording.overview import cautions_on_run, text_of_sample_rate
 from foundation_lab.recording.recording import Recording
+from foundation_lab.recording.time_units import has_unknown_unit
 from foundation_lab.recording.work.estimates import caution_on, estimates_in
 from foundation_lab.recording.work.kinds import OF_SIMPY_MODELS, work_named, work_of
 from foundation_lab.recording.work.service_calls import service_calls
-from foundation_lab.telemetry.events.simpy import is_simpy_model
 
 _CALL_COLUMNS: Final = {"service", "kind"}
 """Grouping by one of these columns selects service calls instead of streams."""
@@ -290,7 +290,7 @@ def _scope_of(run: Recording, keys: tuple[str, ...], work: Iterable[Pieces]) -> 
     return Scope(
         keys,
         (first, last),
-        Formatter(run.clock, is_simpy_model(run.counts)),
+        Formatter(run.clock, has_unknown_unit(run)),
         run.facts.seed if run.facts.is_simulated else None,
         cautions=cautions_on_run(run.facts),
     )

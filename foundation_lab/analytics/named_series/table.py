@@ -40,8 +40,8 @@ from foundation_lab.recording import dataframes
 from foundation_lab.recording.calls import requests_among
 from foundation_lab.recording.recording import Recording
 from foundation_lab.recording.schema import SAMPLE
+from foundation_lab.recording.time_units import has_unknown_unit
 from foundation_lab.recording.work.kinds import kind_of_rows
-from foundation_lab.telemetry.events.simpy import is_simpy_model
 
 _IN_MODEL_TIME: Final = {SECONDS: "model time", PER_SECOND: "1/model time"}
 """The units of a SimPy model, which does not say what its unit of time is."""
@@ -279,7 +279,7 @@ def _of_recording(
     if len(chosen) < len(streams) or services.left_out:
         counted.append(f"only the {most} busiest streams and services")
     timed: Timed[Any] = Timed.of(dataframes.with_facts_of(recording, rows))
-    about = replace(timed.about, in_model_time=is_simpy_model(recording.counts))
+    about = replace(timed.about, in_model_time=has_unknown_unit(recording))
     return SeriesTable(rows, length, ", ".join(counted), replace(timed, about=about))
 
 

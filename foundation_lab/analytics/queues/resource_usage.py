@@ -41,9 +41,10 @@ from foundation_lab.recording.dataframes import backdrop_of, in_seconds
 from foundation_lab.recording.excerpt import whole_run
 from foundation_lab.recording.inputs import opens_paths
 from foundation_lab.recording.recording import Recording
-from foundation_lab.telemetry.events.simpy import is_simpy_model
+from foundation_lab.recording.time_units import has_unknown_unit
 from foundation_lab.telemetry.pattern import StoredName
 from foundation_lab.telemetry.store_facts import POOL, QUEUE
+from foundation_lab.time_units import HOW_TO_DECLARE_A_UNIT
 
 EVENT: Final = "foundation.simpy.resource"
 _PRIORITIES: Final = "foundation.simpy.priority"
@@ -391,13 +392,14 @@ def _on_bottleneck(usage: Usage) -> list[str]:
 
 
 def _is_in_model_time(source: object) -> bool:
-    return not isinstance(source, Recording) or is_simpy_model(source.counts)
+    return not isinstance(source, Recording) or has_unknown_unit(source)
 
 
 def _require_number(name: str, value: object) -> float:
     if not isinstance(value, Real) or math.isnan(value):
         raise ValueError(
-            f"{name}={value!r} is invalid. Expected a number in the model's time unit."
+            f"{name}={value!r} is invalid. Expected a number in the model's time unit. To use a "
+            f"string such as '5m', {HOW_TO_DECLARE_A_UNIT}."
         )
     return float(value)
 

@@ -16,7 +16,7 @@ from foundation_lab.analytics.stats.floats import Numbers
 from foundation_lab.analytics.subjects import require_calls, unmixed
 from foundation_lab.experiments.across_seeds.reruns import Run
 from foundation_lab.recording.recording import Recording
-from foundation_lab.telemetry.events.simpy import is_simpy_model
+from foundation_lab.recording.time_units import has_unknown_unit
 
 STREAM: Final = "stream"
 """The column with the names of the streams."""
@@ -115,7 +115,7 @@ def work_in(
     column = "duration" if column is None or column in _DEFAULT_COLUMNS else column
     begin, end = run.horizon
     begin = begin if run.facts.warm_up is None else run.facts.warm_up
-    in_model_time = is_simpy_model(run.counts)
+    in_model_time = has_unknown_unit(run)
     is_seconds = not in_model_time
     if column == "duration" and time == "time" and not names:
         groups, parts = [STREAM], [_of_stream(stream, begin) for stream in streams]

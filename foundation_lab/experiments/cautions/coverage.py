@@ -25,7 +25,7 @@ from foundation_lab.recording.objectives import names
 from foundation_lab.recording.work.kinds import JOURNEYS, MESSAGES, REQUESTS
 from foundation_lab.summary.judge import NOTABLE_SHARE, is_more_than, is_within
 from foundation_lab.summary.requests import Client
-from foundation_lab.telemetry.events.simpy import is_simpy_model
+from foundation_lab.time_units import TimeUnit
 
 _WITHOUT_A_LIMIT: Final = 0.05
 """The share that may fail if no limit suggests another. The value is a convention."""
@@ -109,6 +109,7 @@ class _Bound(NamedTuple):
     key: str
     value: float
     has_period: bool
+    time_unit: TimeUnit | None
 
     @property
     def covers_failures(self) -> bool:
@@ -123,7 +124,7 @@ class _Bound(NamedTuple):
     def longest_wait(self) -> float | None:
         """The latency that it allows, if it states one."""
         if deadline := names.deadline_of(self.key):
-            return deadline.time
+            return deadline.in_seconds(self.time_unit)
         return None if names.quantile_of(self.key) is None else self.value
 
     @property
@@ -151,6 +152,7 @@ class _Cover:
         measured = {name for run in runs for name in run.measured}
         of_whole_runs = [limit for limit in limits if limit.metric not in measured]
         of_whole_runs += declared_limits(runs, with_period=False)
+        unit = next((run.time_unit for run in runs if run.time_unit), None)
         self.bounds: list[_Bound] = []
         for has_period, some in (
             (False, of_whole_runs),
@@ -159,7 +161,7 @@ class _Cover:
             for limit in some:
                 whose, key = names.split(limit.metric)
                 if limit.is_upper != names.higher_is_better(key):
-                    self.bounds.append(_Bound(whose, key, limit.value, has_period))
+                    self.bounds.append(_Bound(whose, key, limit.value, has_period, unit))
 
     def on(self, *whose: str) -> list[_Bound]:
         return [each for each in self.bounds if each.whose in whose]
@@ -296,7 +298,7 @@ class _StreamCheck:
         is_noticed = any(not (each.has_period or uses_name([each.whose])) for each in self._own)
         if is_noticed or not times:
             return None
-        unit = "" if is_simpy_model(self._runs[0][0].events) else " s"
+        unit = "" if self._runs[0][0].has_unknown_unit else " s"
         statement = f"{self.stream.subject} stalled at {number_text(min(times))}{unit}"
         return self._note(f"{statement} in {self._of_runs(len(times))}", "success")
 

@@ -15,7 +15,6 @@ from foundation_lab.recording.objectives.declaring import Objective
 from foundation_lab.summary.judge import Judgement
 from foundation_lab.summary.objectives import Verdict
 from foundation_lab.summary.slos.checks import check_of
-from foundation_lab.telemetry.events.simpy import is_simpy_model
 
 if TYPE_CHECKING:
     from foundation_lab.experiments.metrics import Limit, Metric
@@ -31,7 +30,7 @@ _UNITS: Final[dict[str, Unit]] = {"s": "seconds", "%": "share", "": "number"}
 
 def table_of(results: Results) -> ObjectiveTable:
     """Combine the verdicts that the runs already hold with those on the limits."""
-    in_model_time = any(is_simpy_model(run.events) for run in results._outcomes)
+    in_model_time = any(run.has_unknown_unit for run in results._outcomes)
 
     def checks(run: Outcome) -> list[Check]:
         of_limits = (

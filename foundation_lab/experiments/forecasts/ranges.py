@@ -14,6 +14,7 @@ from foundation_lab.experiments.outcome import run_once
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Sequence
+    from datetime import timedelta
 
     from foundation_lab.experiments.forecasts.basis import Basis
     from foundation_lab.experiments.journeys import Wanted
@@ -48,7 +49,7 @@ def run_with_ends(
     model: ScenarioModel,
     measure: Callable[[Any], Any] | None,
     seed: int,
-    warm_up: float | None = None,
+    warm_up: float | str | timedelta | None = None,
     journeys: Wanted = None,
     *,
     metrics: Sequence[str] = (),

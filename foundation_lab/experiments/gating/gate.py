@@ -163,7 +163,7 @@ def gate(
         options |= {"workers": 0, "executor": None, "precision": None, "progress": False}
         has_checks = bool(limits or model.facts.objectives)
     else:
-        source = source_of(model, overrides, until)
+        source = source_of(model, overrides, until, time_unit=options.get("time_unit"))
         has_checks = bool(limits or source.objectives)
     as_written = at_most or {}, at_least or {}
     if each:
@@ -192,6 +192,8 @@ def gate(
     results = run(seeds=seeds) if has_checks or scenario else _if_it_has_objectives(run, seeds)
     _require_valid_error_rates(limits, results.runs[0].finished)
     if each:
+        complete = (outcome for outcome in results.runs[0].finished if not outcome.error)
+        limits = limits_of(*as_written, next(complete, None))
         results = replace(results, limits=limits_for_each(limits, results.runs[0].finished))
         if options.get("out") is not None and not results.interrupted:
             results.save(options["out"], force=True)  # the sweep saved them without these limits

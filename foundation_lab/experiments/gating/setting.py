@@ -8,7 +8,6 @@ from typing import TYPE_CHECKING
 from foundation_lab.experiments.models.parameters import arguments_in
 from foundation_lab.experiments.settings import VARIANT, Masks, as_text
 from foundation_lab.formatting import length_text, printable
-from foundation_lab.telemetry.events.simpy import is_simpy_model
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
@@ -31,7 +30,7 @@ def setting_of(runs: Runs, changes: Sequence[str]) -> list[str]:
     variant = runs.setting.get(VARIANT)
     values = [] if variant is None else [f"variant {variant}"]
     named, parts = ", ".join([*values, *changes]), []
-    in_model_time = any(is_simpy_model(run.events) for run in runs.finished)
+    in_model_time = any(run.has_unknown_unit for run in runs.finished)
     if (end := _end_of(runs)) is not None:
         parts.append(f"{length_text(end, is_simpy_model=in_model_time)} per run")
     if runs.warm_up:

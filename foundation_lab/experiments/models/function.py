@@ -37,6 +37,12 @@ from foundation_lab.recording.objectives.stored import as_declared, with_applied
 from foundation_lab.recording.origin import made_by
 from foundation_lab.recording.recording import Recording
 from foundation_lab.recording.schema import Facts, FunctionCall
+from foundation_lab.recording.time_units import (
+    has_unknown_unit,
+    require_time_unit,
+    unit_of_clock,
+    with_time_unit,
+)
 from foundation_lab.simulation.completion import complete
 from foundation_lab.simulation.concurrency.turns import turn, turn_of_a_model
 from foundation_lab.simulation.ending.drain import drained
@@ -45,6 +51,14 @@ from foundation_lab.simulation.ending.model_call import ModelCall, Purpose, call
 from foundation_lab.simulation.engine import Simulation
 from foundation_lab.simulation.overrides import warn_of_ignored_overrides
 from foundation_lab.simulation.simpy_models.block import Recordings, recorded
+from foundation_lab.time_units import (
+    TimeUnit,
+    from_seconds,
+    has_unit,
+    is_scaled,
+    on_model_clock,
+    warn_if_unit_is_unknown,
+)
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator
@@ -72,7 +86,7 @@ class FunctionSource:
         function: The function.
         arguments: Values of its parameters, other than the seed.
         seed: The seed; ``None`` leaves the function its default.
-        until: The time until which its simulation is run.
+        until: The time until which its simulation is run, on the model's own clock.
         passing: How it gets the seed, once a run has shown that.
         obstacle: Why that run's simulation could not have been changed before it ran.
         cut_short_at: The time at which that run failed or was interrupted.
@@ -82,6 +96,9 @@ class FunctionSource:
         objectives: Those that were applied to the recording that it stands for.
         named: What the names of its functions referred to when the user passed them.
         failures: The conditions of `Recording.with_failures` that were applied to that recording.
+        time_unit: The unit of its clock, if the user passed one.
+        until_in_seconds: The end as the user wrote it, if it was converted for a clock in seconds
+            because no unit was passed. Only a run shows whether that was right.
     """
 
     function: Callable[..., Any]
@@ -97,6 +114,8 @@ class FunctionSource:
     objectives: tuple[Objective, ...] = ()
     named: redefinitions.Definitions | None = None
     failures: tuple[pl.Expr, ...] = ()
+    time_unit: TimeUnit | None = None
+    until_in_seconds: object = None
 
     sweep = None
 
@@ -124,6 +143,7 @@ class FunctionSource:
             defaults=tuple(name for name in values if name not in given),
             literals={name: text for name in values if (text := literal(name, values[name]))},
             default_seed=self.effective_seed if has_default_seed else None,
+            time_unit=self.time_unit,
         )
 
     def redacted(self, message: _T) -> _T:
@@ -154,6 +174,15 @@ class FunctionSource:
             earlier_edits=(),
             named=(self.named or {}) | named,
         )
+
+    def on_clock(self, until: object, time_unit: TimeUnit | None) -> FunctionSource:
+        """Return the model with a time unit and an end; ``None`` leaves either as it is."""
+        source = replace(self, time_unit=time_unit or self.time_unit)
+        if until is None:
+            return source
+        is_assumed = source.time_unit is None and has_unit(until)
+        end = on_model_clock(until, "until", source.time_unit)
+        return replace(source, until=end, until_in_seconds=until if is_assumed else None)
 
     def with_failures(self, condition: pl.Expr) -> FunctionSource:
         """Return the model whose runs have a further declaration; see `Redeclaring`."""
@@ -361,6 +390,7 @@ class FunctionSource:
             with self._calling(purpose) as call:
                 result, obstacle = self._run(prepare, until, **watching)
                 result = _drained(_concluded(result, call), call.last_run, rerun)
+                result = self._in_seconds(result)
         finally:
             if self.definition is not None:
                 self.definition.settle()
@@ -369,6 +399,25 @@ class FunctionSource:
         if is_unchanged and is_complete and end is None and dates.date_readings() > date_readings:
             dates.compare_with_earlier_run(self, result.digest)
         return result, obstacle
+
+    def _in_seconds(self, result: Any) -> Any:
+        """Apply the time unit to a run, and check that its end was read on the right clock."""
+        if not isinstance(result, Recording | Aggregates):
+            return result
+        if isinstance(result, Recording) and has_unknown_unit(result):
+            result = with_time_unit(result, self.time_unit)
+        try:
+            require_time_unit(result, self.time_unit, self.name)
+        except ValueError as error:
+            raise UnusableModel(str(error)) from None
+        unit = unit_of_clock(result)
+        if self.until_in_seconds is not None and is_scaled(unit):
+            raise UnusableModel(
+                f"Cannot apply until={self.until_in_seconds!r}, because {self.name} declares its "
+                f"time unit only once it runs. Also pass time_unit={unit!r} here."
+            )
+        warn_if_unit_is_unknown("until", self.until_in_seconds, unit)
+        return result
 
     @contextmanager
     def _repeated(
@@ -482,7 +531,8 @@ class FunctionSource:
                 f"{type(returned).__name__}. Return only the simulation or SimPy environment, "
                 "without running it, or set the end time inside the function."
             )
-        self._require_end_at(returned.facts.until)
+        if self.until_in_seconds is None or not is_scaled(returned.facts.time_unit):
+            self._require_end_at(from_seconds(returned.facts.until, returned.facts.time_unit))
         return returned
 
     def _only(self, recordings: Recordings) -> Recording:
@@ -533,8 +583,9 @@ class FunctionSource:
         annotated = copy(recording)  # the function may keep the original
         annotated.facts = facts = self._with_call(recording.facts)
         is_cut_short = facts.status != "complete" and self.until is not None
-        cut_short_at = facts.until if is_cut_short else None
-        return made_by(replace(self, obstacle=obstacle, cut_short_at=cut_short_at), annotated)
+        cut_short_at = from_seconds(facts.until, facts.time_unit) if is_cut_short else None
+        origin = replace(self, obstacle=obstacle, cut_short_at=cut_short_at, until_in_seconds=None)
+        return made_by(origin, annotated)
 
 
 @dataclass
@@ -553,6 +604,11 @@ class FunctionModel:
         return self.source.call
 
     @property
+    def time_unit(self) -> TimeUnit | None:
+        """The unit of the model's clock, if the user passed one."""
+        return self.source.time_unit
+
+    @property
     def takes_seed(self) -> bool:
         """Whether the function gets the seed as an argument."""
         return self.source.passing is not None
@@ -564,6 +620,7 @@ class FunctionModel:
         declared = (
             *map(repr, source.objectives),
             *(each.meta.serialize() for each in source.failures),
+            *filter(None, [source.time_unit]),
         )
         return dict(source.arguments), source.until, source.passing, *declared
 

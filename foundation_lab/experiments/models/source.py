@@ -32,6 +32,7 @@ from foundation_lab.recording.recording import Recording
 from foundation_lab.scenario.inline import is_inline
 from foundation_lab.simulation.engine import Simulation
 from foundation_lab.simulation.overrides import warn_of_ignored_overrides
+from foundation_lab.time_units import TimeUnit, checked_unit, is_scaled
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Mapping, Sequence
@@ -115,6 +116,7 @@ def source_of(
     *,
     seed: int | None = None,
     keep: Keep | None = None,
+    time_unit: TimeUnit | None = None,
 ) -> Source:
     """Return a model with changes; `lab.run` and `lab.sweep` describe the arguments.
 
@@ -125,21 +127,24 @@ def source_of(
         TypeError: `given` is not a model.
     """
     end = None if until is None else seconds(until, "until")
+    unit = checked_unit(time_unit)
     if isinstance(given, Prepared):
-        return given.source.changed((), None, None, keep)
+        return on_clock(given.source, None, unit).changed((), None, None, keep)
     given = resolved(given)
     if callable(given):
-        return FunctionSource(given).changed(overrides, end, seed, keep)
+        return on_clock(FunctionSource(given), until, unit).changed(overrides, None, seed, keep)
     recorded = _recorded_model(given) if isinstance(given, Recording) else None
     if isinstance(given, Recording) and (obstacle := obstacle_to_redeclaring(given)):
         raise InvalidRecording(f"The recording {obstacle}.")
     objectives = applied_to(given.facts) if isinstance(given, Recording) else ()
     if isinstance(recorded, FunctionSource):
         warn_of_edits(recorded)
-        source = recorded.changed(overrides, end, seed, keep)
+        unit = unit or cast("Recording", given).facts.time_unit
+        source = recorded.on_clock(until, unit).changed(overrides, None, seed, keep)
         source.warn_if_redefined()
         return replace(source, objectives=objectives)
 
+    _require_seconds(unit)
     warn_of_ignored_overrides(overrides, seed=seed, horizon=end)
 
     from foundation_lab.experiments.models.scenario import ScenarioSource
@@ -155,6 +160,24 @@ def source_of(
             f"Cannot use an object of type {type(given).__name__} as a model here. {_remedy(given)}"
         )
     return ScenarioSource(given, overrides, end, keep, seed)  # type: ignore[arg-type]
+
+
+def on_clock(
+    source: Source, until: float | str | timedelta | None, time_unit: TimeUnit | None
+) -> Source:
+    """Return a model with a time unit, and with an end as the user wrote it."""
+    if isinstance(source, FunctionSource):
+        return source.on_clock(until, time_unit)
+    _require_seconds(time_unit)
+    return source if until is None else source.changed((), seconds(until, "until"), None, None)
+
+
+def _require_seconds(time_unit: TimeUnit | None) -> None:
+    if is_scaled(time_unit):
+        raise ValueError(
+            f"time_unit={time_unit!r} applies only to a plain SimPy model. A scenario counts in "
+            "seconds, and accepts durations such as 5m."
+        )
 
 
 def resolved(given: Runnable) -> Runnable:

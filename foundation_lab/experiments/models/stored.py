@@ -22,6 +22,7 @@ from foundation_lab.recording.difference import is_repeat
 from foundation_lab.recording.origin import made_by, model_of
 from foundation_lab.recording.recording import Recording
 from foundation_lab.recording.schema import Facts, FunctionCall
+from foundation_lab.time_units import from_seconds
 
 
 def joined(recording: Recording, function: Callable[..., Any], supplied: Setting) -> Recording:
@@ -44,7 +45,8 @@ def source_of_run(facts: Facts, function: Callable[..., Any], supplied: Setting)
     """Return a function with the arguments, the seed and the end of a recorded run."""
     source = source_of_call(_call_of(facts), function, supplied)
     is_cut_short = facts.status != "complete" and source.until is not None
-    return replace(source, cut_short_at=facts.until) if is_cut_short else source
+    end = from_seconds(facts.until, facts.time_unit)
+    return replace(source, cut_short_at=end) if is_cut_short else source
 
 
 def source_of_call(
@@ -72,7 +74,9 @@ def source_of_call(
     }
     arguments |= {name: supplied[name] for name in needed}
     named = definitions_of(function, *arguments.values())
-    source = FunctionSource(function, arguments, call.seed, call.until, named=named).checked()
+    source = FunctionSource(
+        function, arguments, call.seed, call.until, named=named, time_unit=call.time_unit
+    ).checked()
     if call.default_seed not in {None, source.effective_seed}:
         return replace(source, seed=call.default_seed)
     return source
@@ -98,7 +102,8 @@ def _call_of(facts: Facts) -> FunctionCall:
             f"Recording {facts.name!r} {origin}, so it has no model function. Omit the model "
             "argument."
         )
-    return FunctionCall(facts.name, seed=facts.seed, until=facts.until)  # it was run by hand
+    until = from_seconds(facts.until, facts.time_unit)  # it was run by hand
+    return FunctionCall(facts.name, seed=facts.seed, until=until, time_unit=facts.time_unit)
 
 
 def _lacks_arguments(call: FunctionCall, names: list[str]) -> str:

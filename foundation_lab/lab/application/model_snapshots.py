@@ -76,7 +76,7 @@ class ModelSnapshots:
             facts = run.sim._facts()
             if run.sim is not run.env:
                 facts = replace(facts, since=run._start, until=float(run._now()), has_run=True)
-            self._latest = Recording.of(recorder, facts)
+            self._latest = run.in_seconds(Recording.of(recorder, facts))
         self._not_before = began + SPACING * (CLOCKS["perf_counter"]() - began)
 
     def close(self) -> None:

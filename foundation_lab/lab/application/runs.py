@@ -23,6 +23,7 @@ if TYPE_CHECKING:
     from foundation_lab.telemetry.bus import Telemetry
     from foundation_lab.telemetry.metrics.metric import Metric
     from foundation_lab.telemetry.metrics.service import TelemetryService
+    from foundation_lab.time_units import TimeUnit
 
 
 class Runs(Recordings):
@@ -44,8 +45,10 @@ class Runs(Recordings):
         warm_up: float | None,
         row_limit: int | None,
         keep_fields: tuple[str, ...],
+        *,
+        time_unit: TimeUnit | None = None,
     ) -> None:
-        super().__init__(name, seed, warm_up, row_limit)
+        super().__init__(name, seed, warm_up, row_limit, time_unit)
         self._application: ApplicationRun | None = ApplicationRun(
             name, warm_up, row_limit, keep_fields=keep_fields, has_models=lambda: bool(self._runs)
         )

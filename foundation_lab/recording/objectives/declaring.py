@@ -11,6 +11,7 @@ import msgspec
 
 from foundation_lab.quantities import as_seconds, from_percentage, per_second
 from foundation_lab.recording.objectives import names
+from foundation_lab.time_units import TimeUnit, from_seconds, has_unit, to_seconds
 
 Limits: TypeAlias = "Mapping[str, float | str | timedelta]"
 """Limits by metric, with or without a unit, as in ``{"p99": "200ms", "error_rate": "1%"}``."""
@@ -39,7 +40,7 @@ class Objective(msgspec.Struct, frozen=True, omit_defaults=True):
         at_most: The upper limit.
         start: The start of the period that counts, in virtual seconds.
         until: The end of that period.
-        has_units: Whether the limit was written with a unit of time, which a SimPy model lacks.
+        has_units: Whether its numbers are known to be in seconds, and not on the model's clock.
         is_applied: Whether it was added to a finished recording, so the model does not declare it.
         dated_by: The dating, if the user chose one. Otherwise work is dated by its end.
     """
@@ -91,6 +92,19 @@ class Objective(msgspec.Struct, frozen=True, omit_defaults=True):
         """Whether only a part of the run counts."""
         return self.start is not None or self.until is not None
 
+    def in_seconds(self, time_unit: TimeUnit | None) -> Objective:
+        """Return the objective for a model that declares the unit of its plain numbers."""
+        if self.has_units or time_unit is None:
+            return self
+        units = dict.fromkeys(("at_least", "at_most"), names.unit_of(self.key))
+        units |= {"start": "time", "until": "time"}
+        converted = {
+            field: limit_in_seconds(value, unit, time_unit)
+            for field, unit in units.items()
+            if (value := getattr(self, field)) is not None
+        }
+        return msgspec.structs.replace(self, **converted, has_units=True)
+
 
 def declare(
     at_most: Limits | None,
@@ -98,8 +112,12 @@ def declare(
     start: float | None,
     until: float | None,
     dated_by: Dating | None = None,
+    *,
+    time_unit: TimeUnit | None = None,
 ) -> tuple[Objective, ...]:
     """Return an objective for each limit.
+
+    The period is in seconds. A limit that is a plain number is in `time_unit`, if there is one.
 
     Raises:
         UnknownName: A metric is not in the vocabulary.
@@ -122,7 +140,8 @@ def declare(
         value = limit_value(limit, unit)
         if value is None or value < 0 or (unit == "share" and value > 1):
             raise invalid_limit(name, limit, unit)
-        has_units = unit in {"time", "rate"} and names.has_unit(limit)
+        value = value if has_unit(limit) else limit_in_seconds(value, unit, time_unit)
+        has_units = has_unit(limit) or time_unit is not None
         period = {"start": start, "until": until, "dated_by": dated_by}
         objectives.append(Objective.named(name, **{side: value}, **period, has_units=has_units))
     return tuple(objectives)
@@ -163,7 +182,18 @@ def limit_value(limit: object, unit: names.Unit | None) -> float | None:
     value = as_seconds(limit)
     if value is None or not math.isfinite(value):
         return None
-    return value if unit in {"time", None} or not names.has_unit(limit) else None
+    return value if unit in {"time", None} or not has_unit(limit) else None
+
+
+def limit_in_seconds(value: float, unit: names.Unit | None, time_unit: TimeUnit | None) -> float:
+    """Convert a limit that was written as a plain number for a model with a time unit.
+
+    >>> [limit_in_seconds(30, unit, "minutes") for unit in ("time", "rate", "number")]
+    [1800, 0.5, 30]
+    """
+    if time_unit is None or unit not in {"time", "rate"}:
+        return value
+    return to_seconds(value, time_unit) if unit == "time" else from_seconds(value, time_unit)
 
 
 def invalid_limit(name: str, limit: object, unit: names.Unit | None) -> ValueError:

@@ -13,6 +13,7 @@ from typing import Final, Literal, NamedTuple, TypeAlias
 
 from foundation_lab.errors import UnknownName, nearest
 from foundation_lab.quantities import as_seconds
+from foundation_lab.time_units import TimeUnit, has_unit, to_seconds
 
 Unit: TypeAlias = Literal["share", "time", "rate", "number"]
 
@@ -76,6 +77,10 @@ class Deadline(NamedTuple):
     time: float
     has_unit: bool
 
+    def in_seconds(self, unit: TimeUnit | None) -> float:
+        """Return the time on the scale of the frames of a model with this unit."""
+        return self.time if self.has_unit else to_seconds(self.time, unit)
+
 
 def split(name: str) -> tuple[str, str]:
     """Return whose metric a name is, and its key.
@@ -124,11 +129,6 @@ def deadline_of(key: str) -> Deadline | None:
     text = key.partition("_within_")[2]
     time = as_seconds(text)
     return Deadline(time, has_unit(text)) if time is not None and 0 <= time < math.inf else None
-
-
-def has_unit(time: object) -> bool:
-    """Return whether a valid length of time is more than a plain number."""
-    return time.strip()[-1].isalpha() if isinstance(time, str) else hasattr(time, "total_seconds")
 
 
 def unit_of(key: str) -> Unit | None:

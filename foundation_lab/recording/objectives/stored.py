@@ -31,6 +31,7 @@ def with_applied(facts: Facts, objectives: Iterable[Objective]) -> Facts:
     def terms(objective: Objective) -> Objective:
         return replace(objective, has_units=False, is_applied=False)
 
+    objectives = (each.in_seconds(facts.time_unit) for each in objectives)
     known = set(map(terms, objectives_in(facts)))
     added = [replace(each, is_applied=True) for each in objectives if terms(each) not in known]
     return replace(facts, objectives=(*facts.objectives, *added)) if added else facts

@@ -35,6 +35,7 @@ from foundation_lab.recording.sessions.table import (
 )
 from foundation_lab.recording.storage.columnwise import filtered
 from foundation_lab.recording.storage.row_numbers import codes_of
+from foundation_lab.recording.time_units import has_unknown_unit
 from foundation_lab.recording.work import (
     custom_events,
     drained_rows,
@@ -488,7 +489,7 @@ def _ended_sessions(recording: Recording) -> pl.DataFrame:
 
 @once_per_recording
 def _is_in_model_time(recording: Recording) -> bool:
-    return simpy.is_simpy_model(recording.counts)
+    return has_unknown_unit(recording)
 
 
 def _names_of_stream(kind: Kind, group: str) -> set[str]:

@@ -10,6 +10,7 @@ from foundation_lab.analytics.display import about_of
 from foundation_lab.analytics.explore.study import ROW_SLOPE, ROW_UNIT
 from foundation_lab.analytics.result_frame import units_of
 from foundation_lab.presentation.values import NUMBER, SECONDS, SHARE, TIME
+from foundation_lab.recording.time_units import has_unknown_unit
 from foundation_lab.reporting.documents.units import (
     SLOPE,
     Units,
@@ -20,7 +21,6 @@ from foundation_lab.reporting.documents.units import (
     with_units,
 )
 from foundation_lab.reporting.tables import Table, table_of
-from foundation_lab.telemetry.events.simpy import is_simpy_model
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -101,7 +101,7 @@ def fault_sheet(table: pl.DataFrame, run: Recording) -> Sheet:
     """Return `Impact.table` with its units."""
     units = {name: unit_of_name(name.removeprefix("baseline_")) for name in table.columns}
     units |= dict.fromkeys(("start", "end", "recovered_at"), TIME)
-    return Sheet(table, units, is_simpy_model(run.counts))
+    return Sheet(table, units, has_unknown_unit(run))
 
 
 def intervals_sheet(results: Any, summary: pl.DataFrame) -> Sheet:
@@ -124,7 +124,7 @@ def _unit_of_metric(results: Any, name: str) -> str:
         return SECONDS if metric.unit == SECONDS else SHARE
     if metric.is_measured or metric.kind == "events":  # a user's name says nothing about the unit
         return NUMBER
-    in_model_time = any(is_simpy_model(outcome.events) for outcome in results._outcomes)
+    in_model_time = any(outcome.has_unknown_unit for outcome in results._outcomes)
     return on_clock(unit_of_name(name), in_model_time=in_model_time)
 
 

@@ -20,8 +20,8 @@ from foundation_lab.presentation.card import Card
 from foundation_lab.presentation.prose import plain, sentence
 from foundation_lab.presentation.table import Strong, TextTable
 from foundation_lab.presentation.values import COUNT, Formatter
+from foundation_lab.recording.time_units import has_unknown_unit
 from foundation_lab.reporting.impact import wording
-from foundation_lab.telemetry.events.simpy import is_simpy_model
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
@@ -57,7 +57,7 @@ _SCHEMA: Final[dict[str, Any]] = {
 
 def formatter_of(run: Recording) -> Formatter:
     """Return the formatter for the values and times of a run."""
-    return Formatter(run.clock, is_simpy_model(run.counts))
+    return Formatter(run.clock, has_unknown_unit(run))
 
 
 def fault_card(run: Recording, findings: Sequence[Finding], rows: Sequence[FaultRow]) -> Card:

@@ -11,6 +11,7 @@ from foundation_lab.analytics.metrics.ledger import ROUNDING
 from foundation_lab.formatting import count_text
 from foundation_lab.presentation.prose import plain
 from foundation_lab.recording.objectives.stored import objectives_in
+from foundation_lab.recording.time_units import has_unknown_unit
 from foundation_lab.reporting.drawing.canvas import Canvas, empty_chart
 from foundation_lab.reporting.drawing.chart import Axis, Chart
 from foundation_lab.reporting.drawing.marks import Steps, horizontal_rule
@@ -20,7 +21,6 @@ from foundation_lab.summary.indicators.items import interval_of, items_of, rules
 from foundation_lab.summary.slos.error_budget import budget_of, used_text
 from foundation_lab.summary.slos.table import label_of, period_of, subject_of
 from foundation_lab.summary.summary import lazy_summary
-from foundation_lab.telemetry.events.simpy import is_simpy_model
 
 if TYPE_CHECKING:
     from foundation_lab.recording.objectives.declaring import Objective
@@ -43,7 +43,7 @@ def burn_down(run: Recording) -> Chart:
         return empty_chart(_TITLE, " ".join([*reasons[:1], _NOTHING_TO_DRAW]))
 
     timeline = Timeline(run)
-    time = Axis("time (model units)") if is_simpy_model(run.counts) else timeline
+    time = Axis("time (model units)") if has_unknown_unit(run) else timeline
     canvas = Canvas(_TITLE, time, Axis("budget left (%)"))
     for (verdict, budget), colour in zip(budgets.items(), cycle(SERIES_COLOURS)):
         times, bad_share = _bad_share_over_time(run, objectives[verdict])

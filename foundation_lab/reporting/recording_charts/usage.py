@@ -14,6 +14,7 @@ from foundation_lab.analytics.usage.history import Array
 from foundation_lab.analytics.usage.reading import Usage
 from foundation_lab.formatting import duration_text, number_text, unit_of
 from foundation_lab.recording.recording import Recording
+from foundation_lab.recording.time_units import has_unknown_unit
 from foundation_lab.reporting.drawing.canvas import Canvas, empty_chart
 from foundation_lab.reporting.drawing.chart import Axis, Chart
 from foundation_lab.reporting.drawing.labels import labels_of
@@ -21,7 +22,6 @@ from foundation_lab.reporting.drawing.marks import Line, Marker
 from foundation_lab.reporting.drawing.texts import shortened
 from foundation_lab.reporting.drawing.timeline import Timeline
 from foundation_lab.reporting.palette import SERIES_COLOURS
-from foundation_lab.telemetry.events.simpy import is_simpy_model
 
 TITLE: Final = "Utilisation, queues and waits"
 
@@ -79,7 +79,7 @@ def _chart(
     if not len(used) or usage.last <= usage.first:
         return empty_chart(TITLE, "No service or resource with slots was used in this recording.")
     timeline = Timeline(recording, wall_clock=wall_clock)
-    in_model_time = is_simpy_model(recording.counts)
+    in_model_time = has_unknown_unit(recording)
     window = timeline.window(window)
     edges = usage.edges(window)
     middles = (edges[:-1] + edges[1:]) / 2

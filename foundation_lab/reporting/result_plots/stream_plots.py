@@ -23,10 +23,10 @@ from foundation_lab.formatting import duration_text, number_text, share_text
 from foundation_lab.presentation.prose import code
 from foundation_lab.presentation.values import SECONDS, SHARE
 from foundation_lab.recording.dataframes import backdrop_of
+from foundation_lab.recording.time_units import has_unknown_unit
 from foundation_lab.recording.work.kinds import OF_SIMPY_MODELS
 from foundation_lab.reporting.drawing.texts import shortened, stream_words
 from foundation_lab.reporting.result_plots.parts import LABEL
-from foundation_lab.telemetry.events.simpy import is_simpy_model
 
 if TYPE_CHECKING:
     from collections.abc import Mapping, Sequence
@@ -95,7 +95,7 @@ def field_of_runs(
 
 
 def _durations(run: Recording, streams: Sequence[Stream]) -> tuple[pl.DataFrame, About]:
-    in_model_time = is_simpy_model(run.counts)
+    in_model_time = has_unknown_unit(run)
     rows = pl.concat(
         stream.pieces.ended_rows().with_columns(
             pl.lit(stream_words(stream.kind, None if stream.is_pooled else stream.group)).alias(
@@ -120,7 +120,7 @@ def _durations(run: Recording, streams: Sequence[Stream]) -> tuple[pl.DataFrame,
 
 
 def _field(run: Recording, name: str, by: Sequence[str]) -> tuple[pl.DataFrame, About]:
-    series, in_model_time = event_series(run, name, by), is_simpy_model(run.counts)
+    series, in_model_time = event_series(run, name, by), has_unknown_unit(run)
     return series.rows, About(
         "calls",
         f"{shortened(name)} over time",

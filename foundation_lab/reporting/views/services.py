@@ -18,6 +18,7 @@ from foundation_lab.analytics.calls.groups import AGENTS, work_of_agents
 from foundation_lab.formatting import duration_text
 from foundation_lab.recording.inputs import opened
 from foundation_lab.recording.overview import sample_text
+from foundation_lab.recording.time_arguments import reads_times
 from foundation_lab.reporting.drawing.layout import Layout, Room, layers
 from foundation_lab.reporting.svg.elements import PICTURE_WIDTH, safe, stretched
 from foundation_lab.reporting.svg.panels import area, cells, legend, settled
@@ -113,6 +114,7 @@ _OUTLINE: Final = 2
 _NO_DURATIONS: Final = " The calls have no durations, so the number in progress is unknown."
 
 
+@reads_times
 def playback(recording: Recording | str | Path, at: Moment | None = None) -> View:
     """Return the services over time: busy workers, queues, failed calls and faults.
 

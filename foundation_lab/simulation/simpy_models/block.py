@@ -33,6 +33,7 @@ if TYPE_CHECKING:
 
     from foundation_lab.recording.recording import Recording
     from foundation_lab.telemetry.bus import Telemetry
+    from foundation_lab.time_units import TimeUnit
 
 KINDS: Final = {simpy.Resource: "resource", simpy.Store: "store", simpy.Container: "container"}
 
@@ -44,9 +45,17 @@ class Recordings(Sequence["Recording"]):
     """
 
     def __init__(
-        self, name: str, seed: int, warm_up: float | None, row_limit: int | None = None
+        self,
+        name: str,
+        seed: int,
+        warm_up: float | None,
+        row_limit: int | None = None,
+        time_unit: TimeUnit | None = None,
     ) -> None:
-        self._new_run = partial(Run, name=name, seed=seed, warm_up=warm_up, row_limit=row_limit)
+        self._new_run = partial(
+            Run, name=name, seed=seed, warm_up=warm_up, row_limit=row_limit, time_unit=time_unit
+        )
+        self._time_unit = time_unit
         self._runs: list[Run] = []
         self._final: list[Recording] | None = None
         self._scope = Scope("simpy")
@@ -67,7 +76,12 @@ class Recordings(Sequence["Recording"]):
                 "No SimPy model or application event was recorded. Create and run the model "
                 "inside the lab.record() block."
             )
-        return self._runs[index].recording() if self._final is None else self._final[index]
+        if self._final is not None:
+            return self._final[index]
+        from foundation_lab.recording.time_units import with_time_unit  # noqa: PLC0415  (polars is heavy)
+
+        # A nested block, such as that of `lab.run`, may have recorded the model without a unit.
+        return with_time_unit(self._runs[index].recording(), self._time_unit)
 
     def __repr__(self) -> str:
         return repr(list(self))

@@ -42,6 +42,7 @@ if TYPE_CHECKING:
     from collections.abc import Callable
 
     from foundation_lab.recording.recording import Recording
+    from foundation_lab.time_units import TimeUnit
 
 _WATCHES: Final[dict[str, type[Watch]]] = {"resource": SlotWatch, "store": StoreWatch}
 
@@ -81,9 +82,17 @@ class Run:
     """
 
     def __init__(
-        self, env: Any, name: str, seed: int, warm_up: float | None, row_limit: int | None
+        self,
+        env: Any,
+        name: str,
+        seed: int,
+        warm_up: float | None,
+        row_limit: int | None,
+        *,
+        time_unit: TimeUnit | None,
     ) -> None:
         self.env = env
+        self._time_unit = time_unit
         self._start = float(env._now)
         is_simulation = isinstance(env, Simulation)
         self.sim: Simulation = (
@@ -386,7 +395,13 @@ class Run:
             recording.facts = msgspec.structs.replace(
                 recording.facts, since=self._start, has_run=has_run
             )
-        return recording
+        return self.in_seconds(recording)
+
+    def in_seconds(self, recording: Recording) -> Recording:
+        """Convert a recording of `sim` from the model's time unit, if it has declared one."""
+        from foundation_lab.recording.time_units import with_time_unit  # noqa: PLC0415  (polars is heavy)
+
+        return with_time_unit(recording, self._time_unit)
 
     def fail(self, error: BaseException) -> None:
         """Mark the recording as partial, because an exception ended the model."""

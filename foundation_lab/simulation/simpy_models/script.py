@@ -15,19 +15,24 @@ import msgspec
 from foundation_lab.errors import EventsNotKept, SimulationFailed
 from foundation_lab.output.reservation import expanded, interrupts
 from foundation_lab.simulation.concurrency.turns import private_modules, replaced, turn_of_a_model
-from foundation_lab.simulation.simpy_models.block import recorded
+from foundation_lab.simulation.simpy_models.block import Recordings, recorded_in
 
 if TYPE_CHECKING:
     from collections.abc import Iterator, Sequence
 
     from foundation_lab.recording.recording import Recording
+    from foundation_lab.time_units import TimeUnit
 
 _LIBRARIES: Final = frozenset({"site-packages", "foundation_lab"})
 """Folders below that of a script which are not part of the model."""
 
 
 def run_script(
-    path: str | Path, seed: int, arguments: Sequence[str] = (), warm_up: float | None = None
+    path: str | Path,
+    seed: int,
+    arguments: Sequence[str] = (),
+    warm_up: float | None = None,
+    time_unit: TimeUnit | None = None,
 ) -> Recording:
     """Run a script as ``__main__``, and return the recording of its last environment.
 
@@ -44,7 +49,7 @@ def run_script(
     error: BaseException | None = None
     with (
         turn_of_a_model(),
-        recorded(file.stem, seed, warm_up) as recordings,
+        recorded_in(Recordings(file.stem, seed, warm_up, time_unit=time_unit)) as recordings,
         _as_main(file, arguments),
     ):
         try:

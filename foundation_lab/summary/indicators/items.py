@@ -65,7 +65,7 @@ def items_of(run: Recording, objective: Objective, until: float = math.inf) -> I
     pieces = pieces_of(work)
     pieces = pieces.between(run.horizon[0], until) if until < run.horizon[1] else pieces
     pieces = pieces if group is None else pieces.of_group(group)
-    is_bad = pieces.is_failed | pieces.is_overdue | (pieces.wait > _deadline(objective))
+    is_bad = pieces.is_failed | pieces.is_overdue | (pieces.wait > _deadline(run, objective))
     untimed = 0 if pieces.is_timed is None else int(np.sum(pieces.is_ok & ~pieces.is_timed))
     if untimed and names.deadline_of(objective.key):
         raise Unmeasurable(f"the duration is missing for {untimed:,} of the successes")
@@ -78,7 +78,7 @@ def _waits(run: Recording, objective: Objective, until: float) -> Items:
     """Return the requests that arrived at a resource. One that gave up or was rejected is bad."""
     start, end, phase = _arrivals(run, objective)
     is_over, end = end <= until, np.minimum(end, until)
-    is_bad = (is_over & (phase == WITHDRAWN)) | (end - start > _deadline(objective))
+    is_bad = (is_over & (phase == WITHDRAWN)) | (end - start > _deadline(run, objective))
     return Items(start, end, is_bad).where(is_bad | (is_over & (phase == GRANTED)))
 
 
@@ -103,6 +103,6 @@ def _arrivals(run: Recording, objective: Objective) -> tuple[np.ndarray, np.ndar
     return waits.start, np.minimum(waits.end, whole_run.horizon[1]), waits.phase
 
 
-def _deadline(objective: Objective) -> float:
+def _deadline(run: Recording, objective: Objective) -> float:
     deadline = names.deadline_of(objective.key)
-    return math.inf if deadline is None else deadline.time + ROUNDING
+    return math.inf if deadline is None else deadline.in_seconds(run.facts.time_unit) + ROUNDING

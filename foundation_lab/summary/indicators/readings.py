@@ -13,6 +13,7 @@ from foundation_lab.errors import UnknownName
 from foundation_lab.recording.failures.cautions import cautions_on_failures
 from foundation_lab.recording.objectives import names
 from foundation_lab.recording.objectives.declaring import OF_JOURNEYS, Objective
+from foundation_lab.recording.time_units import has_unknown_unit
 from foundation_lab.recording.work.kinds import JOURNEYS, MESSAGES, Work, has_clients
 from foundation_lab.summary import requests
 from foundation_lab.summary.indicators.items import items_of, rules_of, waits_so_far
@@ -28,6 +29,7 @@ from foundation_lab.summary.measures import Latency
 from foundation_lab.summary.requests import Account, Client, total_of
 from foundation_lab.telemetry.events.simpy import is_simpy_model
 from foundation_lab.telemetry.store_facts import QUEUE
+from foundation_lab.time_units import HOW_TO_DECLARE_A_UNIT
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
@@ -37,7 +39,7 @@ if TYPE_CHECKING:
     from foundation_lab.recording.schema import Facts
 
 UNKNOWN_UNIT: Final = (
-    "a SimPy model does not state its unit of time; write a plain number in that unit"
+    f"the SimPy model's unit of time is unknown; write a plain number, or {HOW_TO_DECLARE_A_UNIT}"
 )
 
 _NEED_OUTCOMES: Final = ("success", "error_rate", "failed")
@@ -61,7 +63,7 @@ class Meter:
         """
         deadline = names.deadline_of(objective.key)
         has_units = objective.has_units or (deadline is not None and deadline.has_unit)
-        if has_units and is_simpy_model(self._run.counts):
+        if has_units and has_unknown_unit(self._run):
             raise Unmeasurable(UNKNOWN_UNIT)
         begin = self._run.horizon[0]
         edges = (time for time in (objective.start, objective.until) if time is not None)
@@ -91,7 +93,7 @@ class Meter:
         reading = reading_of_totals(key, totals)._replace(
             defects=run.facts.defects,
             plural=work.kind.plural,
-            journeys=included if work.kind == JOURNEYS or not work.in_seconds else (),
+            journeys=included if work.kind == JOURNEYS or is_simpy_model(run.counts) else (),
         )
         if names.deadline_of(key):
             return reading._replace(value=items_of(run, objective).good_share)

@@ -8,14 +8,14 @@ from typing import TYPE_CHECKING
 
 from foundation_lab.errors import DoubtfulUserWarning, warn_without_failing
 from foundation_lab.recording.excerpt import copy_of
-from foundation_lab.recording.objectives import names
 from foundation_lab.recording.objectives.declaring import Dating, Limits, declare
 from foundation_lab.recording.objectives.stored import with_applied
 from foundation_lab.recording.origin import made_by, model_of
-from foundation_lab.summary.indicators.readings import Meter
+from foundation_lab.recording.time_units import has_unknown_unit
+from foundation_lab.summary.indicators.readings import UNKNOWN_UNIT, Meter
 from foundation_lab.summary.indicators.subjects import Unmeasurable
 from foundation_lab.summary.objectives import objectives as verdicts_of
-from foundation_lab.telemetry.events.simpy import is_simpy_model
+from foundation_lab.time_units import has_unit, with_unit
 
 if TYPE_CHECKING:
     from types import FrameType
@@ -35,7 +35,7 @@ def with_objectives(
 ) -> Recording:
     """Implement `Recording.with_objectives`."""
     period = _time(run, start, "start"), _time(run, until, "until")
-    objectives = declare(at_most, at_least, *period, dated_by)
+    objectives = declare(at_most, at_least, *period, dated_by, time_unit=run.facts.time_unit)
     judged = copy_of(run)
     judged.facts = with_applied(run.facts, objectives)
     meter = Meter(judged)
@@ -64,10 +64,7 @@ def warn_if_asserted(run: Recording, caller: FrameType) -> None:
 def _time(run: Recording, moment: Moment | None, argument: str) -> float | None:
     if moment is None:
         return None
-    time = run.clock.seconds(moment, argument)
-    if is_simpy_model(run.counts) and names.has_unit(moment):
-        raise ValueError(
-            f"{argument}={moment!r} has a unit, but SimPy model time is unitless. Pass a plain "
-            "number in the model's unit."
-        )
+    time = run.clock.seconds(with_unit(moment, run.facts.time_unit), argument)
+    if has_unknown_unit(run) and has_unit(moment):
+        raise ValueError(f"Cannot use {argument}={moment!r}: {UNKNOWN_UNIT}.")
     return time

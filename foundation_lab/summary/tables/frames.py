@@ -18,13 +18,13 @@ from foundation_lab.analytics.metrics.streams import streams_of
 from foundation_lab.recording.dataframes import with_facts_of
 from foundation_lab.recording.recording import Recording
 from foundation_lab.recording.texts.redaction import shown_errors
+from foundation_lab.recording.time_units import has_unknown_unit
 from foundation_lab.recording.traces.failures import with_roots_of_messages
 from foundation_lab.recording.work.kinds import MESSAGES, Work, work_named
 from foundation_lab.summary.description import Column, Table, columns_of, table_of_entries
 from foundation_lab.summary.incidents import FaultPlan, fault_plans
 from foundation_lab.summary.summary import Summary, lazy_summary, service_kinds
 from foundation_lab.summary.tables.streams import periods_for_frame
-from foundation_lab.telemetry.events.simpy import is_simpy_model
 
 if TYPE_CHECKING:
     from foundation_lab.summary.description import Kind
@@ -102,7 +102,7 @@ def frame_of_table(recording: Recording, name: str, table: Table) -> pl.DataFram
         moments=[column for column, kind in kinds.items() if kind == "time"],
         shares=[column for column, kind in kinds.items() if kind == "share"],
         groups=_GROUPS.get(name, (rows.columns[0],)),
-        in_model_time=is_simpy_model(recording.counts),
+        in_model_time=has_unknown_unit(recording),
         notes=tuple(note.removesuffix(".") for note in notes),
     )
     return described(with_facts_of(recording, rows), about)

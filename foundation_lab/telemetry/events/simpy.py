@@ -1,6 +1,6 @@
 """Events of SimPy models; they are emitted only within `foundation_lab.lab.record`.
 
-A SimPy model does not state its unit of time, so times and durations are the model's own numbers.
+Times and durations are the model's own numbers, or seconds if it declares its `time_unit`.
 """
 
 from __future__ import annotations
@@ -99,7 +99,7 @@ class ProcessWaited(Event, frozen=True):
 
 
 def is_simpy_model(event_names: Iterable[str]) -> bool:
-    """Return whether a run with these events is a SimPy model, whose unit of time is unknown.
+    """Return whether a run with these events is a SimPy model.
 
     A run that also has services or workloads of this package counts in seconds.
     """
