@@ -126,5 +126,14 @@ def warn_if_unit_is_unknown(argument: str, time: object, unit: TimeUnit | None) 
         )
 
 
+def warn_if_warm_up_is_idle(end: float, start: float) -> None:
+    """Warn if a warm-up ends before the model's clock starts. Both times are on that clock."""
+    if 0 < end < start:
+        warn_without_failing(
+            f"The warm-up excludes nothing, because it ends at t={end:g} and the clock starts at "
+            f"t={start:g}. warm_up is a point in time, so pass warm_up={start + end:g}."
+        )
+
+
 def _length_of(unit: TimeUnit | None) -> float:
     return _SECONDS_IN[unit or "seconds"]

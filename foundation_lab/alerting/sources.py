@@ -9,6 +9,7 @@ from foundation_lab.alerting.on_series.rules import EVERY
 from foundation_lab.quantities import seconds
 from foundation_lab.recording.inputs import opened
 from foundation_lab.recording.recording import Recording
+from foundation_lab.recording.time_arguments import seconds_for
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Sequence
@@ -47,7 +48,7 @@ def series_and_end(
     data: Recording | SeriesSource | Sequence[Series] = opened(source)
     if isinstance(data, Recording):
         until = data.facts.until if until is None else until
-        samples = data.samples(EVERY)
+        samples = data.samples(seconds_for(data, EVERY))
         data = SeriesOfImport(data, samples) if data.facts.files else samples
     if until is None:
         raise TypeError(

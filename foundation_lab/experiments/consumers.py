@@ -107,7 +107,7 @@ def consumers_of(
             started,
             {**ended, "finished": ended.total()},
             latency_of(latency_of_merged(sketch, moments)),
-            run.facts.until - (warm_up or 0),
+            run.facts.until - (warm_up or run.facts.since),
             open_work=(of_queues if is_queue else of_servers).get(service),
             slow_work=from_aggregates.slow_work(run.facts, MESSAGES.name, service)
             if is_queue

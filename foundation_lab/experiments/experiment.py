@@ -78,7 +78,14 @@ from foundation_lab.recording.retention import Keep
 from foundation_lab.recording.storage.parquet_folder import versions
 from foundation_lab.simulation.arguments import whole_or_none
 from foundation_lab.simulation.ending.plausibility import warn_of_lost_waits
-from foundation_lab.time_units import TimeUnit, has_unit, in_seconds, warn_if_unit_is_unknown
+from foundation_lab.time_units import (
+    TimeUnit,
+    from_seconds,
+    has_unit,
+    in_seconds,
+    warn_if_unit_is_unknown,
+    warn_if_warm_up_is_idle,
+)
 
 
 class TableNotWritten(RuntimeWarning):
@@ -293,6 +300,7 @@ class Experiment:
         if kind is None and self._function is not None:
             self._warn_of_same_runs()
         if kind is None:
+            self._warn_of_idle_warm_up()
             self._warn_of_collisions()
             self._warn_of_shared_state()
             self._warn_of_first_defect()
@@ -332,6 +340,13 @@ class Experiment:
                 "scheduling. Create it inside the function."
             )
             warn_without_failing(printable(message), doubtful(RuntimeWarning))
+
+    def _warn_of_idle_warm_up(self) -> None:
+        outcomes = [outcome for runs in self._entries for outcome in runs.finished]
+        if self._warm_up is not None and outcomes:
+            latest = max(outcomes, key=lambda outcome: outcome.since)
+            times = (from_seconds(time, latest.time_unit) for time in (self._warm_up, latest.since))
+            warn_if_warm_up_is_idle(*times)
 
     def _warn_of_collisions(self) -> None:
         outcomes = (outcome for runs in self._entries for outcome in runs.finished)
@@ -392,6 +407,8 @@ class Experiment:
         if self._knows_unit or outcome.error:
             return
         self._knows_unit = True
+        until = getattr(self.source, "until_in_seconds", None)  # a scenario has seconds anyway
+        warn_if_unit_is_unknown("until", until, outcome.unit_of_clock)
         warn_of_units(*self._given_limits, outcome)
         if outcome.time_unit is not None and self.limits:
             self.limits = limits_of(*self._given_limits, outcome)

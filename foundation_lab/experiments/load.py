@@ -80,7 +80,7 @@ class Backlog(NamedTuple):
 
 def load_of(run: Recording | Aggregates, usage: Rows, layout: Layout) -> Load:
     """Return the load of a run, given the use of its resources."""
-    seconds = run.facts.until - (run.facts.warm_up or 0)
+    seconds = run.facts.until - (run.facts.warm_up or run.facts.since)
     if seconds <= 0:
         return Load({}, {})
     utilisation: dict[str, float] = defaultdict(float)

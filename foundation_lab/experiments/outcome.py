@@ -45,10 +45,8 @@ from foundation_lab.output.reservation import whole_or_interrupted
 from foundation_lab.recording.aggregates.aggregates import Aggregates, merged
 from foundation_lab.recording.aggregates.sketch import Sample
 from foundation_lab.recording.failures.cautions import caution_on_totals, cautions_on_failures
-from foundation_lab.recording.overview import warn_of_idle_warm_up
 from foundation_lab.recording.recording import Recording
 from foundation_lab.recording.schema import Caution, Defect, Estimate
-from foundation_lab.recording.time_units import known_unit
 from foundation_lab.recording.work import from_aggregates
 from foundation_lab.recording.work.custom_services import doubtful_utilisations
 from foundation_lab.recording.work.declared.doubts import doubts_of
@@ -76,7 +74,7 @@ from foundation_lab.summary.indicators.subjects import main_work_without_clients
 from foundation_lab.summary.judge import Reading
 from foundation_lab.summary.measures import Latency
 from foundation_lab.telemetry.events import fault
-from foundation_lab.telemetry.events.simpy import is_simpy_model
+from foundation_lab.telemetry.events.simpy import is_simpy_model, known_unit
 from foundation_lab.time_units import TimeUnit, from_seconds, in_seconds
 
 if TYPE_CHECKING:
@@ -188,6 +186,7 @@ class Outcome(msgspec.Struct, omit_defaults=True):
         callers: Likewise, the clients of each of the `crowded_services`, if there are several.
         freezes: The closed-loop clients whose users were frozen, if the run is judged.
         time_unit: The unit that a SimPy model declared. Built-in figures are then in seconds.
+        since: The time at which its clock started.
     """
 
     error: str | None = None
@@ -241,6 +240,7 @@ class Outcome(msgspec.Struct, omit_defaults=True):
     callers: dict[str, tuple[str, ...]] = {}
     freezes: tuple[Freeze, ...] = ()
     time_unit: TimeUnit | None = None
+    since: float = 0.0
 
     @property
     def unit_of_clock(self) -> TimeUnit | None:
@@ -327,9 +327,8 @@ def run_once(
             time_unit = result.facts.time_unit if is_run else getattr(model, "time_unit", None)
             if warm_up is not None:
                 result = with_warm_up(result, in_seconds(warm_up, "warm_up", time_unit))
-                warn_of_idle_warm_up(result.facts)
             outcome = _outcome_of(result, model, measure)
-            outcome.time_unit = time_unit
+            outcome.time_unit, outcome.since = time_unit, result.facts.since if is_run else 0.0
             if journeys == "always" or (journeys and _may_mean_journeys(outcome, result)):
                 _add_journeys(outcome, result)
             add_requested(outcome, result, metrics)
@@ -423,7 +422,7 @@ def with_warm_up(result: Any, warm_up: float) -> Recording:
             "warm-up or a longer run."
         )
     warmed = copy(result)
-    warmed.facts = msgspec.structs.replace(result.facts, warm_up=warm_up)
+    warmed.facts = msgspec.structs.replace(result.facts, warm_up=max(warm_up, result.facts.since))
     return warmed
 
 

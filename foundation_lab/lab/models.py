@@ -12,7 +12,6 @@ from foundation_lab.experiments.running.seeding import seeded
 from foundation_lab.lab.application.runs import Runs
 from foundation_lab.output.reservation import expanded
 from foundation_lab.quantities import as_seconds
-from foundation_lab.recording.overview import warn_of_idle_warm_up
 from foundation_lab.simulation.simpy_models.script import run_script
 from foundation_lab.simulation.streams import model_seed
 from foundation_lab.time_units import (
@@ -134,8 +133,6 @@ def record(
         runs = Runs(name, model_seed(), end_of_warm_up, row_limit, shown, time_unit=unit)
         with runs._recording(folder):
             yield runs
-    for run in runs:
-        warn_of_idle_warm_up(run.facts)
     if is_scaled(unit) and runs and not any(run.facts.time_unit for run in runs):
         warn_without_failing(
             f"time_unit={time_unit!r} was ignored, because the block ran no plain SimPy model. "
@@ -162,7 +159,6 @@ def script_recording(
     with seeded(seed):
         run = run_script(path, seed, list(map(str, arguments)), _checked(warm_up, unit), unit)
     require_time_unit(run, unit, str(path))
-    warn_of_idle_warm_up(run.facts)
     return run
 
 

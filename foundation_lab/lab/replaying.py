@@ -33,6 +33,7 @@ from foundation_lab.recording.difference import Difference, first_difference, no
 from foundation_lab.recording.inputs import opened, opened_result
 from foundation_lab.recording.recording import Recording
 from foundation_lab.recording.replay import Player
+from foundation_lab.recording.time_arguments import seconds_for
 from foundation_lab.scenario.alerts import notifications
 from foundation_lab.scenario.alerts.alert_rules import recorded_rules, sample_interval
 
@@ -189,7 +190,7 @@ def feed_events(
         recipients = notifications.recipients(facts.scenario, alert_rules(rules), memory)
     if prometheus is None:
         prometheus = (facts.scenario or {}).get("prometheus", PROMETHEUS)
-    every = sample_interval(recorded_rules(facts.scenario))
+    every = seconds_for(recording, sample_interval(recorded_rules(facts.scenario)))
     alerts = backtest(recording, rules, every=every, recipients=recipients, prometheus=prometheus)
     return Replayed(player.play(), alerts)
 

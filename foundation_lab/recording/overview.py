@@ -7,49 +7,33 @@ import warnings
 from typing import TYPE_CHECKING
 
 from foundation_lab.clock import Clock
-from foundation_lab.errors import doubtful, warn_without_failing
+from foundation_lab.errors import doubtful
 from foundation_lab.formatting import printable
-from foundation_lab.presentation.prose import Note, plain, sentence
+from foundation_lab.presentation.prose import plain
 from foundation_lab.recording.schema import INCOMPLETE
+from foundation_lab.telemetry.events.simpy import known_unit
 from foundation_lab.time_units import from_seconds
 
 if TYPE_CHECKING:
-    from collections.abc import Iterable, Sequence
+    from collections.abc import Iterable, Mapping, Sequence
 
     from foundation_lab.recording.schema import Facts
 
 
-def line(kind: str, facts: Facts, events: int, unit: str = "virtual seconds") -> str:
+def line(kind: str, facts: Facts, counts: Mapping[str, int]) -> str:
     """Return one line: name, seed, number of events, duration and status; or the real period."""
+    events = sum(counts.values())
     if not facts.is_simulated:
         sample = f", {sample_text(facts)}" if facts.sample_rate else ""
         status = "" if facts.status == "complete" else f", {facts.status}"
         return f"<{kind} {facts.name!r}: {events:,} events {period_text(facts)}{sample}{status}>"
     since, until = (from_seconds(time, facts.time_unit) for time in (facts.since, facts.until))
-    unit = unit if facts.time_unit is None else f"virtual {facts.time_unit}"
-    length = f"{until - since:g} {unit}" + f" from t={since:g}" * bool(since)
+    unit = known_unit(counts, facts.time_unit)
+    units = "units of model time" if unit is None else f"virtual {unit}"
+    length = f"{until - since:g} {units}" + f" from t={since:g}" * bool(since)
     return (
         f"<{kind} {facts.name!r} seed={facts.seed}: {events:,} events in {length}, {facts.status}>"
     )
-
-
-def on_idle_warm_up(facts: Facts) -> Note | None:
-    """Return a caution if the warm-up excludes nothing, because the model's clock starts later."""
-    if facts.warm_up is None or facts.whole_run is not None:
-        return None
-    since, end = (from_seconds(time, facts.time_unit) for time in (facts.since, facts.warm_up))
-    if not 0 < end < since:  # a warm-up that ends exactly at the start means "none"
-        return None
-    return Note(
-        f"the warm-up excludes nothing: it ends at t={end:g}, but the clock starts at t={since:g}",
-        f"`warm_up` is a point in time, so pass `warm_up={since + end:g}`",
-    )
-
-
-def warn_of_idle_warm_up(facts: Facts) -> None:
-    """Give the caution of `on_idle_warm_up` as a warning."""
-    if note := on_idle_warm_up(facts):
-        warn_without_failing(sentence(note))
 
 
 def cautions_on_missing_events(facts: Facts) -> tuple[str, ...]:
@@ -65,7 +49,6 @@ def cautions_on_run(facts: Facts) -> tuple[str, ...]:
     """Return the cautions that every analysis of a run repeats."""
     return (
         *cautions_on_missing_events(facts),
-        *filter(None, [on_idle_warm_up(facts)]),
         *(defect.text for defect in facts.defects),
         *(caution.note for caution in facts.cautions),
     )

@@ -45,14 +45,13 @@ from foundation_lab.recording.storage.parquet_folder import (
     write_folder,
 )
 from foundation_lab.recording.storage.parts import FolderPart, MemoryPart, parts_of
-from foundation_lab.recording.time_arguments import reads_times
+from foundation_lab.recording.time_arguments import reads_times, seconds_for
 from foundation_lab.recording.traces.attributes import with_attributes
 from foundation_lab.recording.traces.failures import with_root_errors
 from foundation_lab.recording.work.declared.open_spans import open_requests_or_spans
 from foundation_lab.recording.work.kinds import REQUESTS, SESSIONS, Work, main_work, stream_named
 from foundation_lab.recording.work.period import period_between
 from foundation_lab.telemetry.event import catalogue, fields_of, is_dotted
-from foundation_lab.telemetry.events.simpy import is_simpy_model
 from foundation_lab.telemetry.pattern import (
     class_of_table,
     dotted,
@@ -517,8 +516,8 @@ class Recording:
           message lasts from the end of the producer span to the end of the consumer span. Its
           `service` is the consumer, and `wait` is the time until the consumer started.
         - ``resource_uses``: uses of a SimPy resource from request to release, with `wait` and
-          `hold` in the model's time unit. A store used as a pool counts as a resource, but if the
-          model has only pools, custom events take precedence.
+          `hold`. A store used as a pool counts as a resource, but if the model has only pools,
+          custom events take precedence.
         - The name of a custom event or span with a `duration`. It counts as failed if its `error`
           field is set or its `outcome` field indicates a failure; see also `with_failures`.
         - ``queued_items``: items in SimPy stores that are used as queues, from put to get.
@@ -742,6 +741,7 @@ class Recording:
             return NoRows(schema={"event": pl.String(), **{c: SPINE[c] for c in STAMPS}})
         return merged(frames)
 
+    @reads_times
     def series(self, metric: Metric | str, every: Seconds = 15.0) -> pl.DataFrame:
         """Return a metric as a time series, sampled at multiples of `every` seconds.
 
@@ -754,7 +754,7 @@ class Recording:
             ['time', 'client', 'outcome', 'error', 'value']
         """
         overview.warn_of_sample(self.facts.sample_rate)
-        return self.samples(every).frame(metric)
+        return self.samples(seconds_for(self, every)).frame(metric)
 
     @reads_times
     def samples(self, every: Seconds = 15.0) -> RecordedSamples:
@@ -1048,8 +1048,7 @@ class Recording:
         return self.describe()
 
     def __repr__(self) -> str:
-        unit = "units of model time" if is_simpy_model(self.counts) else "virtual seconds"
-        return overview.line("Recording", self.facts, len(self), unit)
+        return overview.line("Recording", self.facts, self.counts)
 
     def _repr_html_(self) -> str:
         from foundation_lab.reporting.notebook_html import recording_cell  # noqa: PLC0415  (a higher layer)

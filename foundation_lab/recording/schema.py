@@ -278,7 +278,7 @@ class Facts(msgspec.Struct, frozen=True):
         notes: What was understood of the files: totals, formats, columns and assumptions.
         sample_rate: The share of all traces that the recording has, if it is known to be below 1.
         revision: The `REVISION` of the events of a run; 0 if the recording does not state it.
-        since: The time at which a result of `Recording.between` begins, in seconds.
+        since: The time at which the clock started, or a result of `Recording.between` begins.
         whole_run: The run from which such a result was taken.
         warm_up: The time from which the figures of SimPy resources or of an experiment count.
         keep_fields: The fields that an import was told to keep; pages show their values.

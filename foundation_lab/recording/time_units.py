@@ -12,14 +12,15 @@ import numpy as np
 import polars as pl
 from msgspec.structs import replace
 
+from foundation_lab.recording.work.custom_events import SECONDS_IN
 from foundation_lab.telemetry.context import ABANDONED_FOR
 from foundation_lab.telemetry.event import NAMESPACE
-from foundation_lab.telemetry.events.simpy import PREFIX, is_simpy_model
+from foundation_lab.telemetry.events.simpy import PREFIX, known_unit
 from foundation_lab.telemetry.store_facts import STAY_FIELDS
 from foundation_lab.time_units import TimeUnit, is_scaled, to_seconds
 
 if TYPE_CHECKING:
-    from collections.abc import Iterable, Sequence
+    from collections.abc import Sequence
 
     from foundation_lab.recording.recording import Recording
     from foundation_lab.recording.schema import Facts, TableFacts
@@ -27,10 +28,6 @@ if TYPE_CHECKING:
 
 _DURATIONS: Final = ("duration", "wait", "hold", ABANDONED_FOR)
 """The fields that analyses read as lengths of time. A model's other fields stay as they are."""
-
-_OF_THE_CLOCK: Final = {None, "{time}", "s"}
-"""The units of fields that are measured on the run's clock. Spans and `Seconds` fields state
-``s`` whatever the clock. Any other unit was chosen by the user."""
 
 
 class _Run(Protocol):
@@ -46,11 +43,6 @@ class _Run(Protocol):
 def unit_of_clock(run: _Run) -> TimeUnit | None:
     """Return the unit in which a run's model counted, or ``None`` if it is unknown."""
     return known_unit(run.counts, run.facts.time_unit)
-
-
-def known_unit(event_names: Iterable[str], declared: TimeUnit | None) -> TimeUnit | None:
-    """Return `unit_of_clock` for what is left of a run."""
-    return declared or (None if is_simpy_model(event_names) else "seconds")
 
 
 def has_unknown_unit(run: _Run) -> bool:
@@ -89,7 +81,9 @@ class _InSeconds:
         self.tables: dict[str, TableFacts] = {
             name: replace(
                 table,
-                units={f: "s" if f in self._fields[name] else u for f, u in table.units.items()},
+                units={
+                    field: "s" if unit == "{time}" else unit for field, unit in table.units.items()
+                },
             )
             for name, table in part.tables.items()
         }
@@ -122,9 +116,10 @@ class _InSeconds:
 
 
 def _durations_in(part: Part, event: str) -> list[str]:
+    """Return the fields that are measured on the model's clock, and state no unit of their own."""
     schema, units = part.schema(event), part.tables[event].units
     numeric = (name for name in _DURATIONS if name in schema and schema[name].is_numeric())
-    return [name for name in numeric if units.get(name) in _OF_THE_CLOCK]
+    return [name for name in numeric if units.get(name) not in SECONDS_IN]
 
 
 def _facts_in_seconds(facts: Facts, unit: TimeUnit) -> Facts:

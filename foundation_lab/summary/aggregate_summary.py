@@ -162,7 +162,7 @@ class _Frames(NamedTuple):
 def _run(aggregates: Aggregates) -> Run:
     until = aggregates.facts.until
     groups = [group for event in aggregates.counts for group in aggregates.groups(event)]
-    begin = min(0.0, min((each.first for each in groups), default=until))
+    begin = min(aggregates.facts.since, min((each.first for each in groups), default=until))
     return run_of(aggregates, begin, max([until, *(each.last for each in groups)]))
 
 

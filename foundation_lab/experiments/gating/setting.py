@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING
 from foundation_lab.experiments.models.parameters import arguments_in
 from foundation_lab.experiments.settings import VARIANT, Masks, as_text
 from foundation_lab.formatting import length_text, printable
+from foundation_lab.time_units import to_seconds
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
@@ -31,11 +32,12 @@ def setting_of(runs: Runs, changes: Sequence[str]) -> list[str]:
     values = [] if variant is None else [f"variant {variant}"]
     named, parts = ", ".join([*values, *changes]), []
     in_model_time = any(run.has_unknown_unit for run in runs.finished)
+    since = max((run.since for run in runs.finished), default=0.0)
     if (end := _end_of(runs)) is not None:
-        parts.append(f"{length_text(end, is_simpy_model=in_model_time)} per run")
-    if runs.warm_up:
+        parts.append(f"{length_text(end - since, is_simpy_model=in_model_time)} per run")
+    if runs.warm_up and runs.warm_up > since:
         parts.append(
-            f"the first {length_text(runs.warm_up, is_simpy_model=in_model_time)} excluded"
+            f"the first {length_text(runs.warm_up - since, is_simpy_model=in_model_time)} excluded"
         )
     line = f"Setting: {'; '.join([named or 'no overrides', *parts])}."
     return [printable(line)] if named or parts else []
@@ -47,6 +49,7 @@ def _end_of(runs: Runs) -> float | None:
         horizon: float | None = json.loads(scenario).get("horizon")
         return horizon
     if runs.call and runs.call.until is not None:
-        return runs.call.until
+        unit = next((run.time_unit for run in runs.finished if run.time_unit), None)
+        return to_seconds(runs.call.until, unit)
     ends = {windows[-1][1] for run in runs.finished for windows in run.windows.values()}
     return ends.pop() if len(ends) == 1 else None

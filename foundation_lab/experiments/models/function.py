@@ -241,6 +241,7 @@ class FunctionSource:
                 "run", source._require_seed, progress=progress, live=live
             )
         self._require_run(result, keep)
+        warn_if_unit_is_unknown("until", self.until_in_seconds, unit_of_clock(result))
         if keep == "aggregates":
             counted = (
                 copy(result)
@@ -416,7 +417,6 @@ class FunctionSource:
                 f"Cannot apply until={self.until_in_seconds!r}, because {self.name} declares its "
                 f"time unit only once it runs. Also pass time_unit={unit!r} here."
             )
-        warn_if_unit_is_unknown("until", self.until_in_seconds, unit)
         return result
 
     @contextmanager
@@ -503,12 +503,20 @@ class FunctionSource:
             recorded(self.name, seed, None, is_for_one_model=True) as recordings,
         ):
             env = self.build()
-            if end is not None and reached(end, env.now):
-                self._require_end_at(env.now)
-            elif end is not None:
+            has_ended = end is None or reached(end, env.now)
+            if not has_ended:
                 env.run(until=end)
-        if end is None and not recordings:  # its clock starts late, but it never ran
-            raise TypeError(_NEEDS_AN_END)
+        # A clock that is past 0 has either run, or started late.
+        if not any(each.facts.has_run for each in recordings):
+            if end is None:
+                raise TypeError(_NEEDS_AN_END)
+            if passed(end, env.now):
+                raise UnusableModel(
+                    f"The clock in {self.name} starts at t={env.now:g}, so it cannot run "
+                    f"until={end:g}. until is a point in time, so pass a later one."
+                )
+        if end is not None and has_ended:
+            self._require_end_at(env.now)
         return self._only(recordings)
 
     def _own_result(self, returned: Any) -> Any:

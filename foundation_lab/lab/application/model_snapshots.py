@@ -75,7 +75,7 @@ class ModelSnapshots:
         with EMITTING, recorder.deferring_mismatches():  # the model's own threads may emit
             facts = run.sim._facts()
             if run.sim is not run.env:
-                facts = replace(facts, since=run._start, until=float(run._now()), has_run=True)
+                facts = replace(facts, until=float(run._now()), has_run=True)
             self._latest = run.in_seconds(Recording.of(recorder, facts))
         self._not_before = began + SPACING * (CLOCKS["perf_counter"]() - began)
 

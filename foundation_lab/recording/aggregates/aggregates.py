@@ -279,7 +279,7 @@ class Aggregates:
     # -- Display -------------------------------------------------------------------------------
 
     def __repr__(self) -> str:
-        return overview.line("Aggregates", self.facts, len(self))
+        return overview.line("Aggregates", self.facts, self.counts)
 
     def _repr_html_(self) -> str:
         rows = ((name, (event.count, len(event.services))) for name, event in self._events.items())

@@ -17,6 +17,7 @@ from foundation_lab.analytics.explore.dispatch import study_of
 from foundation_lab.analytics.explore.query import Query
 from foundation_lab.analytics.metrics.streams import streams_of
 from foundation_lab.analytics.outcomes import Outcome
+from foundation_lab.recording.time_arguments import seconds_for
 
 if TYPE_CHECKING:
     from foundation_lab.analytics.explore.result import Analysis
@@ -60,7 +61,7 @@ def _correlations(evidence: Evidence) -> list[tuple[str, Analysis]]:
     onsets = evidence.analysis(api.anomalies).frame["start"].drop_nulls()
     middle = onsets[0] if len(onsets) else np.median(evidence.requests["time"].to_numpy())
     start = min(max(float(middle) - length / 2, first), last - length)
-    part = run.between(start, start + length)
+    part = run.between(seconds_for(run, start), seconds_for(run, start + length))
     if not streams_of(part):
         return []
     result = _correlated(part)

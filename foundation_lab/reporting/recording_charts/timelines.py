@@ -10,6 +10,7 @@ import polars as pl
 from foundation_lab._interface.keywords import either
 from foundation_lab.analytics.frames import require_recording
 from foundation_lab.formatting import count_text, duration_text
+from foundation_lab.recording.time_arguments import seconds_for
 from foundation_lab.reporting.drawing.canvas import Canvas, empty_chart
 from foundation_lab.reporting.drawing.chart import Axis
 from foundation_lab.reporting.drawing.labels import labels_of, row_labels
@@ -195,7 +196,7 @@ def metric(
             quantiles=(0.5, 0.99),
             window=window,
         )
-    samples = recording.samples(window).frame(shown)
+    samples = recording.samples(seconds_for(recording, window)).frame(shown)
     if samples.is_empty():
         return empty_chart(title, "The metric has no samples in this recording.")
     labels = samples.columns[1:-1]

@@ -37,6 +37,7 @@ from foundation_lab.telemetry.events.simpy import (
     ProcessWaited,
     ResourceChanged,
 )
+from foundation_lab.time_units import warn_if_warm_up_is_idle
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -100,6 +101,9 @@ class Run:
             if is_simulation
             else Simulation(seed, name=name, initial_time=self._start, row_limit=row_limit)
         )
+        if warm_up is not None:  # rates must not count the time before the start
+            warn_if_warm_up_is_idle(warm_up, self.sim._initial_time)
+            warm_up = max(warm_up, self.sim._initial_time)
         self.sim.warm_up = warm_up
         self.sim._ending.plausibility.watch(env)
         self.request_numbers, self.event_numbers = count(1), count(1)
@@ -392,9 +396,7 @@ class Run:
         recording = self.sim.recording
         if self.sim is not self.env:
             has_run = self._has_begun or self.env.now != self._start
-            recording.facts = msgspec.structs.replace(
-                recording.facts, since=self._start, has_run=has_run
-            )
+            recording.facts = msgspec.structs.replace(recording.facts, has_run=has_run)
         return self.in_seconds(recording)
 
     def in_seconds(self, recording: Recording) -> Recording:

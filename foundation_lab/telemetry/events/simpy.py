@@ -6,7 +6,7 @@ Times and durations are the model's own numbers, or seconds if it declares its `
 from __future__ import annotations
 
 from collections.abc import Iterable
-from typing import Annotated, ClassVar, Final
+from typing import TYPE_CHECKING, Annotated, ClassVar, Final
 
 from foundation_lab.telemetry.event import (
     NAMESPACE,
@@ -17,6 +17,9 @@ from foundation_lab.telemetry.event import (
     OptionalLabel,
     Ratio,
 )
+
+if TYPE_CHECKING:
+    from foundation_lab.time_units import TimeUnit
 
 PREFIX: Final = "foundation.simpy."
 """The beginning of the names of these events."""
@@ -105,3 +108,8 @@ def is_simpy_model(event_names: Iterable[str]) -> bool:
     """
     own = [name for name in event_names if name.startswith(f"{NAMESPACE}.")]
     return bool(own) and all(name.startswith(PREFIX) for name in own)
+
+
+def known_unit(event_names: Iterable[str], declared: TimeUnit | None) -> TimeUnit | None:
+    """Return the unit in which a run with these events counted, or ``None`` if it is unknown."""
+    return declared or (None if is_simpy_model(event_names) else "seconds")
