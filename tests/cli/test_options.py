@@ -35,11 +35,11 @@ def typed(tmp_path_factory):
 @pytest.mark.parametrize(
     ("line", "verb", "expected"),
     [
-        ("sweep shop.yaml --warm-up 2s", "sweep", {"warm_up": 2}),
+        ("sweep shop.yaml --warm-up 2s", "sweep", {"warm_up": "2s"}),
         ("sweep shop.yaml --page page.html", "sweep", {"keep": "events"}),
-        (f"find {SHOP} tills=1..2 --at-most p99=1 --warm-up 2s", "find", {"warm_up": 2}),
-        (f"sensitivity {SHOP} tills=1..2 --warm-up 2s", "sensitivity", {"warm_up": 2}),
-        ("gate shop.yaml --at-most p99=1 --warm-up 2s", "gate", {"warm_up": 2}),
+        (f"find {SHOP} tills=1..2 --at-most p99=1 --warm-up 2s", "find", {"warm_up": "2s"}),
+        (f"sensitivity {SHOP} tills=1..2 --warm-up 2s", "sensitivity", {"warm_up": "2s"}),
+        ("gate shop.yaml --at-most p99=1 --warm-up 2s", "gate", {"warm_up": "2s"}),
         ("compare shop.yaml", "sweep", {"keep": "events", "out": None}),
         ("compare shop.yaml --set keep=aggregates", "sweep", {"keep": "aggregates"}),
         (
