@@ -427,7 +427,7 @@ def _report_rules(chosen: Scenario, recording: Recording) -> None:
 
 
 def _warn_of_lost_waits(facts: Facts) -> None:
-    for caution in facts.cautions:
+    for caution in facts._all_cautions:
         if not caution.is_about_a_fault:
             say(f"warning: {caution.note}")
 
@@ -473,7 +473,7 @@ def _aggregate(make_run: Callable[..., Any], name: str, saving: _Saving) -> None
     elif not quiet:
         from foundation_lab.cli.printing.terminal import render_aggregates
 
-        notes = [each.note for each in aggregates.facts.cautions if each._is_about_coverage]
+        notes = [each.note for each in aggregates.facts._all_cautions if each._is_about_coverage]
         print_table(render_aggregates(summary, notes))
         if saved.path is not None:
             show(f"aggregates  {saved.path}")

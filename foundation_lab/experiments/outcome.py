@@ -415,7 +415,7 @@ def _outcome_of(result: Any, model: Model, measure: Callable[[Any], Any] | None)
     _add(outcome, result)
     if isinstance(result, Aggregates | Recording):
         outcome.defects, outcome.estimates = result.facts.defects, result.facts.estimates
-        outcome.cautions = result.facts.cautions
+        outcome.cautions = result.facts._all_cautions
         if not is_simpy_model(result.counts):
             kinds = _counted_kinds(result) if isinstance(result, Aggregates) else _kinds(result)
         elif isinstance(result, Recording):

@@ -46,7 +46,7 @@ def record(
     All other `telemetry.emit` and `telemetry.span` calls, from any thread or task in this process,
     go to ``runs.application``, timed in seconds from the start of the block. If there is no model,
     that is also the only item. An invalid event never raises in the application. It warns at once,
-    and is counted in ``facts.cautions``.
+    and the recording's summary counts it in a caution.
 
     Args:
         seed: Seed for `random`, `numpy.random` and any of their generators created without a seed

@@ -44,7 +44,7 @@ def cautions_on_run(facts: Facts) -> tuple[str, ...]:
     return (
         *cautions_on_missing_events(facts),
         *(defect.text for defect in facts.defects),
-        *(caution.note for caution in facts.cautions),
+        *(caution.note for caution in facts._all_cautions),
     )
 
 
@@ -101,7 +101,7 @@ def page(
     )
     about = [f"seed {facts.seed}", f"{events:,} events", f"{facts.until:g} virtual seconds"]
     about.append(facts.status)
-    cautions = "".join(f"<p>{html.escape(plain(each.note))}</p>" for each in facts.cautions)
+    cautions = "".join(f"<p>{html.escape(plain(each.note))}</p>" for each in facts._all_cautions)
     return (
         f"<div><b>{kind}</b> {' &middot; '.join(map(html.escape, [facts.name, *about]))}"
         f"{cautions}<table><thead><tr><th style='text-align:left'>event</th>{headings}</tr></thead>"

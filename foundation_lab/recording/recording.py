@@ -1019,7 +1019,7 @@ class Recording:
 
     def describe(self) -> str:
         """Return the text that `print` shows, with a run's arguments or an import's summary."""
-        cautions = (each.note for each in self.facts.cautions)
+        cautions = (each.note for each in self.facts._all_cautions)
         return "\n".join((repr(self), *overview.understood(self.facts), *cautions))
 
     if not TYPE_CHECKING:  # a type checker would then accept any attribute

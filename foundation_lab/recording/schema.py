@@ -132,9 +132,8 @@ class Caution(msgspec.Struct, frozen=True):
     """A sign that a run is not what its author meant. Unlike a defect, it fails nothing.
 
     Attributes:
-        kind: ``late_fault``, ``ineffective_fault``, ``real_sleep``, ``unused_timeout``,
-            ``keyless_cache``, ``dropped_events``, ``null_values`` or, in an experiment,
-            ``hidden_fault``.
+        kind: In `Facts.cautions`, one of ``late_fault``, ``ineffective_fault``, ``real_sleep`` and
+            ``unused_timeout``. Results also show cautions of other kinds.
         text: What was found.
         advice: What to do about it.
     """
@@ -163,6 +162,9 @@ class Caution(msgspec.Struct, frozen=True):
         """The caution as results show it."""
         return Note(self.text, self.advice)
 
+
+_ASSERTED_KINDS: Final = {"late_fault", "ineffective_fault", "real_sleep", "unused_timeout"}
+"""The kinds in `Facts.cautions`. Tests assert that it is empty, so a new kind would fail them."""
 
 _UNDECLARED: Final = Caution(
     "lost_declaration",
@@ -298,7 +300,7 @@ class Facts(msgspec.Struct, frozen=True):
             of version 0.6.0 and earlier.
         is_of_application: Whether `lab.record` took the events from a real application.
         objectives: The SLOs that were added in Python. Those of a scenario are in `scenario`.
-        cautions: Implausible behaviour and lost data, at most one of each kind.
+        cautions: The faults that never acted and the waits that took no time, one entry per kind.
         failures: The outcomes that the user declared, which replace the recorded ones.
     """
 
@@ -338,6 +340,21 @@ class Facts(msgspec.Struct, frozen=True):
     cautions: tuple[Caution, ...] = ()
     objectives: tuple[Objective, ...] = ()
     failures: DeclaredFailures | None = None
+    _further_cautions: tuple[Caution, ...] = msgspec.field(default=(), name="further_cautions")
+
+    @property
+    def _all_cautions(self) -> tuple[Caution, ...]:
+        """The cautions that results show."""
+        return self.cautions + self._further_cautions
+
+    def _with_cautions(self, *added: Caution) -> Facts:
+        """Return the facts with more cautions, each in the field for its kind."""
+        every = (*self._all_cautions, *added)
+        return msgspec.structs.replace(
+            self,
+            cautions=tuple(each for each in every if each.kind in _ASSERTED_KINDS),
+            _further_cautions=tuple(each for each in every if each.kind not in _ASSERTED_KINDS),
+        )
 
     @property
     def is_simulated(self) -> bool:
@@ -371,7 +388,7 @@ class Facts(msgspec.Struct, frozen=True):
             replace(each, spans=b"", capacities=b"", busy=b"") for each in self.resources
         )
         return replace(
-            self,
+            self if self.failures is None else self._with_cautions(_UNDECLARED),
             resources=resources,
             requesters=b"",
             stores=(),
@@ -379,7 +396,6 @@ class Facts(msgspec.Struct, frozen=True):
             entities=None,
             busy_ids=(),
             failures=None,
-            cautions=self.cautions if self.failures is None else (*self.cautions, _UNDECLARED),
         )
 
     @property

@@ -181,7 +181,7 @@ def _quick_findings(recording: Recording) -> list[str]:
     """Return the defects, the request metrics, and a pointer to the full analysis."""
     parts = [_verdicts(recording)]
     parts += [_answer(Card(found.text), RED) for found in recording.facts.defects]
-    parts += [Card("", cautions=[each.note]).html() for each in recording.facts.cautions]
+    parts += [Card("", cautions=[each.note]).html() for each in recording.facts._all_cautions]
     if recording.counts.get("foundation.request.finished", 0) <= MOST_REQUESTS:
         if not parts[0]:  # the verdicts have this caution
             parts += [Card("", cautions=[each]).html() for each in cautions_on_failures(recording)]

@@ -180,7 +180,7 @@ def _by_folder(
     """Return the recordings by subfolder, in the order in which they must be written."""
     # The first model takes over the main folder, so the application's events move out first.
     recordings = {}
-    if application is not None and (len(application) or application.facts.cautions):
+    if application is not None and (len(application) or application.facts._all_cautions):
         recordings[APPLICATION_FOLDER] = application
     for number, model in enumerate(models, start=1):
         if model is not None:

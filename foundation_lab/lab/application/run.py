@@ -81,8 +81,8 @@ class ApplicationRun:
         with self.telemetry:
             until = self.telemetry.now if self._until is None else self._until
             self.recorder.flush()  # so that the cautions count every lost value
-            cautions = cautions_on(self.recorder.losses)
-            return Recording.of(self.recorder, replace(self._facts, until=until, cautions=cautions))
+            facts = self._facts._with_cautions(*cautions_on(self.recorder.losses))
+            return Recording.of(self.recorder, replace(facts, until=until))
 
     def adopted(self, recording: Recording, sim: Simulation) -> Recording:
         """Attribute a simulation's recording to the application, if it only supplied time."""

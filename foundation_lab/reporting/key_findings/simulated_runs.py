@@ -96,7 +96,7 @@ def answer(evidence: Evidence, summary: Summary) -> Answer:
         lines = [*defects, *trouble, *remarks] or [card.headline]
     cautions = [caution for caution in card.cautions if caution not in defects]
     # An analysis may repeat a plausibility check, but without the advice.
-    checks = [each.note for each in run.facts.cautions]
+    checks = [each.note for each in run.facts._all_cautions]
     stated = statements_of(checks)
     cautions = [*checks, *(each for each in cautions if statement_of(each) not in stated)]
     findings = [*lines[1:], *card.findings]

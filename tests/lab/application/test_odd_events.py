@@ -49,7 +49,8 @@ def format_of(folder):
 
 
 def kinds(run):
-    return [each.kind for each in run.facts.cautions]
+    assert run.facts.cautions == ()
+    return [each.kind for each in run.facts._all_cautions]
 
 
 @pytest.mark.parametrize(
@@ -159,7 +160,7 @@ def test_null_warns_at_once_and_is_in_every_checkpoint(usual, odd, checkpoint, t
         telemetry.emit("job", value=usual)
         run = checkpoint()
     assert run.frame("job")["value"].is_null().to_list() == [False, True, True, False]
-    assert [(each.kind, each.text[0]) for each in run.facts.cautions] == [("null_values", "2")]
+    assert [(each.kind, each.text[0]) for each in run.facts._all_cautions] == [("null_values", "2")]
 
 
 def test_span_ends_with_an_unprintable_exception():
@@ -177,7 +178,7 @@ def test_ids_in_names_cannot_create_unlimited_tables(limit, most, monkeypatch):
             with telemetry.span(f"GET /{number}"):
                 pass
     assert list(runs[0].counts.values()) == [2, 2, 1, 1]
-    assert runs[0].facts.cautions[0].note in lab.percentiles(runs).cautions[0]
+    assert runs[0].facts._all_cautions[0].note in lab.percentiles(runs).cautions[0]
 
 
 def test_plain_model_discloses_its_losses_in_the_same_way():

@@ -109,7 +109,7 @@ def test_model_function_may_declare_its_own_failures():
 
 
 def test_aggregates_disclose_that_they_lack_the_declaration():
-    assert [each.kind for each in simulated().facts.for_aggregates().cautions] == [
+    assert [each.kind for each in simulated().facts.for_aggregates()._all_cautions] == [
         "lost_declaration"
     ]
 

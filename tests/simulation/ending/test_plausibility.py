@@ -38,7 +38,7 @@ def warned(call, *args, **options):
 
 
 def kinds(run):
-    return [caution.kind for caution in run.facts.cautions]
+    return [caution.kind for caution in run.facts._all_cautions]
 
 
 def shop(seed=1, step=None, when=None):
@@ -234,6 +234,14 @@ def cached(seed=1, keys=({},), ttl=60):
 def test_cache_that_is_never_given_a_key_gets_a_caution(values, expected):
     run, seen = warned(lab.run, cached, until=5, overrides=values)
     assert (kinds(run), seen) == (expected, [])
+
+
+def test_cache_without_keys_is_shown_but_leaves_the_cautions_of_the_facts_empty(tmp_path):
+    lab.run(cached, until=5).save(tmp_path / "run")
+    run = lab.load(tmp_path / "run")
+    assert run.facts.cautions == lab.aggregate(cached, until=5).facts.cautions == ()
+    shown = str(run), run._repr_html_(), *lab.percentiles(run).cautions
+    assert ["has a key" in text for text in shown] == [True] * 3
 
 
 def test_passing_gate_warns_of_a_cache_without_keys():
