@@ -73,7 +73,7 @@ from foundation_lab.summary import aggregate_summary, objectives, requests, span
 from foundation_lab.summary.indicators.subjects import main_work_without_clients
 from foundation_lab.summary.judge import Reading
 from foundation_lab.summary.measures import Latency
-from foundation_lab.telemetry.events import fault
+from foundation_lab.telemetry.events import fault, queue
 from foundation_lab.telemetry.events.simpy import is_simpy_model
 
 if TYPE_CHECKING:
@@ -178,8 +178,8 @@ class Outcome(msgspec.Struct, omit_defaults=True):
         passing_backlogs: In outcomes without `stream_backlogs`, the work that ended high although
             its backlog did not grow.
         lost_journeys: In outcomes without `traced`, an upper bound on the lost work of agents.
-        stream_backlogs: If it kept events, the state of the unfinished work by prefix of metrics,
-            for the streams that left enough for a backlog.
+        stream_backlogs: The state of the unfinished work by prefix of metrics, for the streams that
+            left enough for a backlog. Without events, only for those that await their next batch.
         unread_queues: The dead-letter queues that no consumer read.
         traced: The downstream work that did not succeed, by client, if the run is judged.
         callers: Likewise, the clients of each of the `crowded_services`, if there are several.
@@ -239,12 +239,12 @@ class Outcome(msgspec.Struct, omit_defaults=True):
 
     def backlog_of(self, work: requests.Client) -> backlogs.Backlog:
         """Return the state of a stream's unfinished work, from its events if they were kept."""
-        if work.name in self.passing_backlogs:
+        # Until something has finished, a backlog looks like open connections or messages that are
+        # not yet due. The caution on unfinished work covers all three.
+        if work.name in self.passing_backlogs or not work.finished:
             return backlogs.Backlog.NONE
-        # Open connections and messages that are not yet due also accumulate. Their totals show
-        # that the work just takes that long, so a longer run would not make it slower.
-        estimate = backlogs.estimate_backlog(work)
-        return min(self.stream_backlogs.get(work.name, estimate), estimate)
+        known = self.stream_backlogs.get(work.name)
+        return backlogs.estimate_backlog(work) if known is None else known
 
     @property
     def crowded_services(self) -> dict[str, tuple[float, float]]:
@@ -320,6 +320,9 @@ def run_once(
                 if metrics or outcome.verdicts or outcome.journeys:
                     _add_traces(outcome, result)
                     outcome.freezes = tuple(freezes_in(result))
+            elif isinstance(result, Aggregates):
+                batched = _awaiting_batches(outcome, result)
+                outcome.stream_backlogs = dict.fromkeys(batched, backlogs.Backlog.NONE)
     except SimulationFailed as error:
         outcome = Outcome(str(error), line=line_of(error))
     except UnusableModel as error:
@@ -783,12 +786,36 @@ def _stream_backlogs(outcome: Outcome, run: Recording) -> Iterator[tuple[str, ba
                 yield figures.name, backlogs.backlog_of(own, *run.horizon)
 
 
+def _awaiting_batches(outcome: Outcome, run: Aggregates) -> Iterator[str]:
+    """Yield the queues that ended between two batches, and all messages if no others are left."""
+    clients, left = [each.name for each in outcome.clients], 0
+    last_ends = {
+        consumer_name(str(each.service), clients): each.last
+        for each in run.groups(queue.Acknowledged.event_name)
+    }
+    for work in outcome.consumers:
+        idle = run.facts.until - last_ends.get(work.name, run.facts.until)
+        if work.in_flight >= backlogs.SMALLEST_BACKLOG and backlogs.may_await_batch(work, idle):
+            left += work.in_flight
+            yield work.name
+    for kind, work in outcome.kinds:
+        if kind == MESSAGES and left and work.in_flight - left < backlogs.SMALLEST_BACKLOG:
+            yield work.name
+
+
 def _is_unsettled(
     durations: Floats, figures: requests.Client, work: Work, group: str | None = None
 ) -> bool:
     """Return whether work needs a longer run, given the durations of its successes."""
     within_the_run = durations[: len(durations) - figures.late]  # the late ones come last
-    return has_not_settled(within_the_run) and not comes_in_batches(work, group)
+    if not has_not_settled(within_the_run) or comes_in_batches(work, group):
+        return False
+    pieces, horizon = pieces_of(work), work.recording.horizon
+    streams = [pieces.of_group(name) for name in (pieces.groups if group is None else [group])]
+    others = [own for own in streams if not backlogs.is_served_in_batches(own, *horizon)]
+    return len(others) == len(streams) or any(
+        has_not_settled(own.begun_in(*horizon).latencies) for own in others
+    )
 
 
 def _windows(

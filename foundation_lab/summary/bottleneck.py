@@ -19,7 +19,7 @@ from foundation_lab.telemetry.resource_facts import CUSTOM_SERVICE
 from foundation_lab.telemetry.store_facts import POOL, QUEUE, STOCK
 
 if TYPE_CHECKING:
-    from collections.abc import Mapping
+    from collections.abc import Container, Mapping
 
     from foundation_lab.analytics.usage.simpy_models.store_workers import Staff
     from foundation_lab.summary.summary import Summary
@@ -32,8 +32,13 @@ _MOST_STORES: Final = 4
 """The stores whose roles a sentence gives; a model may have one for each customer."""
 
 
-def finding(summary: Summary, staff: Mapping[str, Staff] = _NO_STAFF) -> tuple[str, bool]:
-    """Return the opening sentence for a SimPy model, and whether it reports trouble."""
+def finding(
+    summary: Summary, staff: Mapping[str, Staff] = _NO_STAFF, batched: Container[str] = ()
+) -> tuple[str, bool]:
+    """Return the opening sentence for a SimPy model, and whether it reports trouble.
+
+    The work that is left at the `batched` resources only waits for the next batch.
+    """
     run, resources = summary.run, summary.model_resources
     if run.warm_up is not None and run.warm_up >= run.end:
         end, warm_up = number_text(run.end), number_text(run.warm_up)
@@ -58,11 +63,13 @@ def finding(summary: Summary, staff: Mapping[str, Staff] = _NO_STAFF) -> tuple[s
         among = "among SimPy's resources, " if reservation else "among the resources, "
         parts.append((among if parts or reservation else "") + _of_slots(summary, staff))
     parts = parts or ["no get or put had to wait"]
-    is_trouble = any(map(_has_backlog, served))
-    return "; ".join(parts + _other_backlogs(summary) + reservation), is_trouble
+    is_trouble = any(_has_backlog(each, batched) for each in served)
+    return "; ".join(parts + _other_backlogs(summary, batched) + reservation), is_trouble
 
 
-def evidence(summary: Summary, staff: Mapping[str, Staff] = _NO_STAFF) -> list[tuple[str, str]]:
+def evidence(
+    summary: Summary, staff: Mapping[str, Staff] = _NO_STAFF, batched: Container[str] = ()
+) -> list[tuple[str, str]]:
     """Return what the opening sentence rests on, as headings and sentences."""
     lines = []
     served = _served(summary)
@@ -80,7 +87,7 @@ def evidence(summary: Summary, staff: Mapping[str, Staff] = _NO_STAFF) -> list[t
         busiest = max(served, key=lambda each: each.utilisation or 0)
         if busiest is not first and first.utilisation is not None:  # otherwise it may be busier
             lines.append(("Busiest", f"{_use(busiest, staff)}."))
-    if backlogs := [each.resource for each in served if _has_backlog(each)]:
+    if backlogs := [each.resource for each in served if _has_backlog(each, batched)]:
         text = (
             f"Wait times at {', '.join(backlogs[:3])} exclude many requests that are still waiting"
         )
@@ -186,12 +193,12 @@ def _unseen_blocking(summary: Summary) -> list[str]:
     return [clause] if crowded else []
 
 
-def _other_backlogs(summary: Summary) -> list[str]:
+def _other_backlogs(summary: Summary, batched: Container[str]) -> list[str]:
     """Return a clause on the longest queue of items with a backlog, unless it is the bottleneck."""
     return [
         f"{count_text(queue.waiters.still_waiting, 'item')} are left in {queue.resource}"
         for queue in summary.model_resources
-        if queue.role == QUEUE and _has_backlog(queue)
+        if queue.role == QUEUE and _has_backlog(queue, batched)
         if queue.resource != summary.bottleneck.resource
     ][:1]
 
@@ -266,5 +273,6 @@ def _waits(resource: ModelResource) -> str:
     return ", ".join(parts)
 
 
-def _has_backlog(resource: ModelResource) -> bool:
-    return is_backlog_in_queue(resource.waiters.still_waiting, resource.waiters.total)
+def _has_backlog(resource: ModelResource, batched: Container[str]) -> bool:
+    is_long = is_backlog_in_queue(resource.waiters.still_waiting, resource.waiters.total)
+    return is_long and resource.resource not in batched

@@ -2,7 +2,8 @@
 
 `backlog_of` makes that decision for gates, sweeps, comparisons, analyses and reports. If only a
 stream's totals are known, `estimate_backlog` applies the one step of it that needs no events. The
-queue of a service is not a stream, and has `is_backlog_in_queue`.
+queue of a service is not a stream, and has `is_backlog_in_queue`. A long queue is no backlog if its
+stream `is_served_in_batches`.
 """
 
 from __future__ import annotations
@@ -32,6 +33,13 @@ all the work beyond the true p95, which the figures on latency leave out."""
 _HELD_UP: Final = 3
 """Work is held up if it has waited for this multiple of the p95 latency. Of exponential durations,
 one in 8,000 is that long."""
+
+_PAUSE: Final = 1 / 3
+"""A batch consumer is idle for this share of the time at least. A gap between two completions is
+one of its pauses if it lasts for this share of the longest gap."""
+
+_FIRST_JOB: Final = 0.2
+"""A batch begins before its first completion, by up to this share of the pause."""
 
 _SAMPLES: Final = 400
 """The number of times at which the work in flight is counted."""
@@ -92,8 +100,13 @@ def backlog_of(work: Pieces, start: float, end: float) -> Backlog:
     ages, durations = work.wait[work.is_open], work.wait[~work.is_open]
     mean_age, mean_duration = float(ages.mean()), float(durations.mean()) if len(durations) else 0
     ends_high = _ends_high(len(ages), mean_age, len(durations), mean_duration, end - start)
+    is_early = work.start < (start + end) / 2
     has_risen = (ends_high and _tops_first_half(work, start, end)) or _stays_high(work, start, end)
-    if has_risen and _outgrows_traffic(work, start, end):
+    # Open connections and messages that are not yet due also accumulate, and then level off. The
+    # early ones that are still open show how long such work takes, unless it ends high: under a
+    # heavy overload, the early work is still open too.
+    usual = work[is_early & ~work.is_open] if ends_high else work[is_early]
+    if has_risen and _outgrows_traffic(work, usual, end):
         return Backlog.GROWING
     # A consumer that runs every 10 s also ends high just before it runs. But its messages are then
     # 5 s old on average, which is no more than they usually wait.
@@ -109,6 +122,38 @@ def estimate_backlog(work: Totals) -> Backlog:
     seconds = work.finished / work.throughput
     ends_high = _ends_high(work.in_flight, work.mean_age, work.finished, work.latency.mean, seconds)
     return Backlog.GROWING if ends_high else Backlog.NONE
+
+
+def is_served_in_batches(work: Pieces, start: float, end: float) -> bool:
+    """Return whether a stream is worked off completely at regular intervals, up to the end.
+
+    Its latency and its queue then follow a sawtooth, which a longer run would only repeat.
+    """
+    times = np.concatenate([[start], work.sorted_ends[work.sorted_ends >= start], [end]])
+    gaps = np.diff(times)
+    pauses = np.flatnonzero(gaps > _PAUSE * gaps.max())
+    if len(pauses) <= 1 or gaps[pauses].sum() < _PAUSE * (end - start):
+        return False
+    # A batch lasts from the end of one pause to the start of the next, and must finish all that
+    # was waiting when it began. One that is limited in size, and falls behind, does not.
+    waiting = work.start.searchsorted((times[1:] - _FIRST_JOB * gaps)[pauses[:-1]])
+    last_ends = np.maximum.accumulate(np.append(start, np.where(work.is_open, np.inf, work.end)))
+    if (last_ends[waiting] > times[pauses[1:]]).any():
+        return False
+    # A few long jobs also cause pauses, but at random times. A consumer that died misses its turn.
+    cycles = np.diff([start, *times[pauses[pauses < len(gaps) - 1] + 1], end])
+    is_regular = cycles.max() <= _GROWTH * np.median(cycles[1:-1] if len(cycles) > 2 else cycles[0])
+    return bool(is_regular) and not backlog_of(work, start, end).has_built_up
+
+
+def may_await_batch(work: Totals, idle: float) -> bool:
+    """Estimate `is_served_in_batches`, given the seconds since any of the work last finished."""
+    if not work.throughput or work.latency.mean is None:
+        return False
+    # Only what arrived since is left, give or take chance, and it has waited no longer than usual.
+    arrived = idle * work.throughput * (1 + work.in_flight / work.finished)
+    is_recent = work.in_flight <= arrived + 3 * math.sqrt(arrived)
+    return is_recent and work.mean_age <= _GROWTH * work.latency.mean
 
 
 def is_backlog(left: float, built_up: float, usual: float = 0) -> bool:
@@ -157,12 +202,12 @@ def _stays_high(work: Pieces, start: float, end: float) -> bool:
     return bool(is_backlog(lowest, lowest / len(work), usual))
 
 
-def _outgrows_traffic(work: Pieces, start: float, end: float) -> bool:
+def _outgrows_traffic(work: Pieces, usual: Pieces, end: float) -> bool:
     """Return whether more work is left than rising traffic explains."""
     # If calls last 10 s and traffic rises from 1/s to 5/s, the work in flight grows from 10 to 50
-    # although nothing waits. So predict it from the durations in the first half: an item should
+    # although nothing waits. So predict it from the durations of the `usual` work: an item should
     # still be in flight with the probability that such a duration exceeds the time since its start.
-    early = np.sort(work.wait[~work.is_open & (work.start < (start + end) / 2)])
+    early = np.sort(np.where(usual.is_open, np.inf, usual.wait))
     expected = np.sum(len(early) - early.searchsorted(end - work.start)) / max(len(early), 1)
     # The standard deviation of such a count is at most its square root.
     return bool(work.is_open.sum() > expected + 2 * math.sqrt(expected))

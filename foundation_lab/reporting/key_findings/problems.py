@@ -7,9 +7,14 @@ from typing import TYPE_CHECKING, Final, Literal, NamedTuple, TypeAlias
 
 import numpy as np
 
-from foundation_lab.analytics.metrics.backlog import backlog_of, is_backlog_in_queue
+from foundation_lab.analytics.metrics.backlog import (
+    SMALLEST_BACKLOG,
+    backlog_of,
+    is_backlog_in_queue,
+    is_served_in_batches,
+)
 from foundation_lab.analytics.metrics.definitions import Metrics, measure
-from foundation_lab.analytics.metrics.ledger import ROUNDING
+from foundation_lab.analytics.metrics.ledger import ROUNDING, pieces_of
 from foundation_lab.analytics.metrics.streams import streams_of
 from foundation_lab.recording.work.custom_events import outermost_work
 from foundation_lab.recording.work.kinds import (
@@ -31,6 +36,7 @@ if TYPE_CHECKING:
     from collections.abc import Container, Iterator
 
     from foundation_lab.analytics.metrics.streams import Stream
+    from foundation_lab.recording.recording import Recording
     from foundation_lab.recording.work.kinds import Work
     from foundation_lab.reporting.views.evidence import Evidence
     from foundation_lab.summary.summary import Summary
@@ -85,7 +91,20 @@ def problems_of(evidence: Evidence, summary: Summary) -> list[Problem]:
     )
     if is_counted or not may_end_with_backlog(evidence.recording):
         return found
-    return [*found, *_backlog(summary, unread_queues(evidence.recording))]
+    # Unread dead letters have failed, and wait for nothing.
+    left_out = {*unread_queues(evidence.recording), *batch_queues(evidence.recording)}
+    return [*found, *_backlog(summary, left_out)]
+
+
+def batch_queues(run: Recording) -> set[str]:
+    """Return the queues, stores and resources at which work only waits for the next batch."""
+    queued = (pieces_of(work) for work in work_of(run) if work.kind in (MESSAGES, *OF_SIMPY_MODELS))
+    return {
+        pieces.groups[group]
+        for pieces in queued
+        for group in np.flatnonzero(np.bincount(pieces.group[pieces.is_open]) >= SMALLEST_BACKLOG)
+        if is_served_in_batches(pieces[pieces.group == group], *run.horizon)
+    }
 
 
 def timed_work(evidence: Evidence) -> list[Work]:
@@ -183,12 +202,12 @@ def _backlogs_of_rerun(evidence: Evidence) -> Iterator[Problem]:
             yield Problem("backlog", kinds[name], None, waiting, len(work), scope="rerun")
 
 
-def _backlog(summary: Summary, dead_letters: Container[str]) -> list[Problem]:
+def _backlog(summary: Summary, left_out: Container[str]) -> list[Problem]:
     """Return the service with the most work still waiting at the end, if that is a backlog."""
     crowded = [
         Problem("backlog", _CALLS, usage.resource, usage.still_waiting, usage.requests)
         for usage in summary.usage
-        if usage.resource not in dead_letters  # they have failed, and wait for nothing
+        if usage.resource not in left_out
         and usage.still_waiting
         and is_backlog_in_queue(usage.still_waiting, usage.requests)
     ]

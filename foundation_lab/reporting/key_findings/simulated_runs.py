@@ -27,6 +27,7 @@ from foundation_lab.reporting.impact.wording import noun_of
 from foundation_lab.reporting.key_findings.component_issues import other_trouble
 from foundation_lab.reporting.key_findings.problems import (
     Problem,
+    batch_queues,
     kinds_in_fault_table,
     problems_of,
 )
@@ -72,7 +73,7 @@ def answer(evidence: Evidence, summary: Summary) -> Answer:
     remarks, on_spans = _patterns(evidence), span_lines(evidence)
     remarks = [*on_spans, *remarks] if slowdowns(evidence) else [*remarks, *on_spans]
     if _is_about_a_model(summary):
-        finding, has_backlog = bottleneck.finding(summary, staff_of(run))
+        finding, has_backlog = bottleneck.finding(summary, staff_of(run), batch_queues(run))
         trouble += [finding] if has_backlog else []
         remarks = [*([] if has_backlog else [finding]), *_unserved(evidence), *remarks]
 
@@ -112,7 +113,8 @@ def reasons(evidence: Evidence, summary: Summary) -> list[Line]:
     if reactions := reaction_lines(evidence.faults.findings, formatter_of(evidence.recording)):
         lines.append(("Reactions", "\n".join(map(sentence, reactions))))
     if _is_about_a_model(summary):
-        return [*lines, *bottleneck.evidence(summary, staff_of(evidence.recording))]
+        run = evidence.recording
+        return [*lines, *bottleneck.evidence(summary, staff_of(run), batch_queues(run))]
     lines += errors(evidence, evidence.requests) if len(evidence.requests) else []
     for slowest in evidence.examples[:1]:
         # Drained requests count towards the percentiles, but their calls are not recorded.

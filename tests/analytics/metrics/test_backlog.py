@@ -1,8 +1,14 @@
 """When the work that is left at the end is a backlog."""
 
+import numpy as np
 import pytest
 
-from foundation_lab.analytics.metrics.backlog import Backlog, backlog_of, is_backlog_in_queue
+from foundation_lab.analytics.metrics.backlog import (
+    Backlog,
+    backlog_of,
+    is_backlog_in_queue,
+    is_served_in_batches,
+)
 from tests.analytics.replays.by_hand import pieces_of
 
 
@@ -53,3 +59,30 @@ def test_work_that_waits_for_the_next_batch_is_no_backlog():
 def test_a_brief_stop_holds_work_up_but_a_straggler_does_not(ages, expected):
     pieces = pieces_of([1] * 100 + ages, waiting=range(100, 100 + len(ages)))
     assert backlog_of(pieces, 0, 104) is expected
+
+
+@pytest.mark.parametrize(
+    ("waits", "left", "expected"),
+    [
+        pytest.param([*range(30, 0, -1)] * 4, 30, True, id="every 30 s"),
+        pytest.param([*range(30, 0, -1)] * 2 + [*range(60, 0, -1)], 60, False, id="then died"),
+        pytest.param(
+            [30 * (at // 20 + 1) - at for at in range(60)] + [*range(60, 0, -1)],
+            60,
+            False,
+            id="only 20 each time",
+        ),
+        pytest.param([1] * 90 + [*range(30, 0, -1)], 30, False, id="one outage"),
+    ],
+)
+def test_batches_are_regular_and_leave_nothing_behind(waits, left, expected):
+    pieces = pieces_of(waits, starts=range(120), waiting=range(120 - left, 120))
+    assert is_served_in_batches(pieces, 0, 120) == expected
+
+
+def test_connections_that_level_off_are_no_backlog():
+    starts = np.arange(1200) / 10
+    durations = np.random.default_rng(1).exponential(45, len(starts))
+    waits, is_open = np.minimum(durations, 120 - starts), starts + durations > 120
+    pieces = pieces_of(waits, starts=starts, waiting=np.flatnonzero(is_open))
+    assert backlog_of(pieces, 0, 120) is Backlog.NONE
