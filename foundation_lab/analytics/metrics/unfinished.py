@@ -41,6 +41,7 @@ class Unfinished(NamedTuple):
         stuck: The number of items that count as failed.
         late: The number of slow items whose latency was measured in the drain phase.
         is_growing: Whether the work is part of a growing backlog.
+        runs: The number of runs over which the counts are summed.
     """
 
     total: int = 0
@@ -48,12 +49,13 @@ class Unfinished(NamedTuple):
     stuck: int = 0
     late: int = 0
     is_growing: bool = False
+    runs: int = 1
 
     @classmethod
     def pooled(cls, seeds: Sequence[Unfinished]) -> Unfinished:
         """Add up the seeds of one stream. Its backlog is growing if it is in most of them."""
-        total, cut_off, stuck, late, growing = map(sum, zip(*seeds, strict=True))
-        return cls(total, cut_off, stuck, late, 2 * growing > len(seeds))
+        total, cut_off, stuck, late, growing, runs = map(sum, zip(*seeds, strict=True))
+        return cls(total, cut_off, stuck, late, 2 * growing > len(seeds), runs)
 
     @property
     def is_mostly_stuck(self) -> bool:

@@ -320,7 +320,7 @@ class _StreamCheck:
         lost = sum(_lost(work) for _, work in self._runs)
         statement = (
             f"{lost:,} of {total:,} {self.stream.subject} failed or got stuck "
-            f"({share_text(lost / total)})"
+            f"({share_text(lost / total)}){self._summed}"
         )
         if self._callers and uncovered < lost:
             statement += f", including {uncovered:,} in failed work that no limit covers"
@@ -376,7 +376,8 @@ class _StreamCheck:
         )
         if is_expected or not (stuck and self.stream.is_client):
             return None
-        return self._note(f"{stuck:,} of the {self.stream.subject} never finished", "stuck")
+        statement = f"{stuck:,} of the {self.stream.subject} never finished{self._summed}"
+        return self._note(statement, "stuck")
 
     def _backlog(self) -> str | None:
         upstream = [
@@ -439,6 +440,10 @@ class _StreamCheck:
         for stream, work in _journeys_of(run) if self.stream.is_downstream else ():
             if self.may_belong_to(stream.client):
                 yield work, self._cover.on(stream.name, *stream.aliases)
+
+    @property
+    def _summed(self) -> str:
+        return f", summed over {len(self._runs)} runs" if self._runs[1:] else ""
 
     def _of_runs(self, count: int) -> str:
         return f"{count} of {count_text(len(self._runs), 'run')}"

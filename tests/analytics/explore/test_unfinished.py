@@ -99,7 +99,7 @@ def test_an_excerpt_has_the_caution_of_its_interval():
 def test_a_sweep_adds_up_the_backlogs_of_its_seeds():
     results = lab.sweep(overload, seeds=[1, 2], until=20, workers=0, progress=False)
     expected = sum(in_flight(lab.run(overload, seed=seed, until=20)) for seed in (1, 2))
-    assert [counts(analyse(results)) for analyse in ALL] == [[expected]] * len(ALL)
+    assert [counts(analyse(results)) for analyse in ALL] == [[expected, 2]] * len(ALL)  # and runs
     assert "`web` 5/s" in lab.percentiles(results, start=10).footer
 
 

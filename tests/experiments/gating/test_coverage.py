@@ -337,3 +337,10 @@ def test_limit_on_journeys_covers_only_the_losses_that_they_show(errors, expecte
     run = Outcome(kinds=((MESSAGES, client("messages", error=200)),), journeys=journeys)
     limits = limits_of(None, USUAL | {"journeys.web.success": 0.5})
     assert advised(uncovered_losses([run], limits)) == expected
+
+
+@pytest.mark.parametrize("runs", [1, 3])
+def test_count_of_lost_work_says_if_it_is_a_sum(runs):
+    run = Outcome(clients=(client(in_flight=500, overdue=500),))
+    (caution,) = uncovered_losses([run] * runs, [])
+    assert ("summed over 3 runs" in caution) == (runs == 3)

@@ -69,4 +69,6 @@ def _counted(statement: str, counts: Sequence[tuple[Leftover, int]]) -> list[str
         if count:
             item = noun.removeprefix(f"{name} ")  # a custom event's noun includes its name
             phrases.append(f"{count_text(count, f'{code(name)} {item}')} {variant}".rstrip())
-    return [f"{statement}: {first_few(phrases, _MOST_NAMED)}"] if phrases else []
+    runs = {one.work.runs for one, count in counts if count}
+    summed = f" (summed over {max(runs) if len(runs) == 1 else 'all'} runs)" if runs - {1} else ""
+    return [f"{statement}: {first_few(phrases, _MOST_NAMED)}{summed}"] if phrases else []
