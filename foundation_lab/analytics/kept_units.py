@@ -8,13 +8,14 @@ never with a wrong unit.
 from __future__ import annotations
 
 import os
+from dataclasses import replace
 from typing import TYPE_CHECKING, Final, NamedTuple
 
 import polars as pl
 
 from foundation_lab.presentation.card import Card
 from foundation_lab.presentation.cells import FORMATS, MOST_ROWS, with_frame
-from foundation_lab.presentation.prose import Note
+from foundation_lab.presentation.prose import Note, statements_of
 
 if TYPE_CHECKING:
     from collections.abc import Mapping, Sequence
@@ -59,8 +60,8 @@ class Units(NamedTuple):
         ]
         configured = int(os.environ.get("POLARS_FMT_MAX_ROWS") or 0)  # set by `pl.Config`
         most_rows = most_rows or (frame.height if configured < 0 else configured) or MOST_ROWS
-        card = Card("", footer=[_STORED_AS] if mixed else [])
-        return with_frame(card, frame.with_columns(mixed), uniform, most_rows=most_rows)
+        card = with_frame(Card(""), frame.with_columns(mixed), uniform, most_rows=most_rows)
+        return replace(card, footer=[*statements_of(card.footer), _STORED_AS]) if mixed else card
 
 
 def _kinds_of_cells(frame: pl.DataFrame, name: str, units: Units) -> list[str] | None:

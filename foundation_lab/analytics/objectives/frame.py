@@ -8,8 +8,10 @@ from typing import TYPE_CHECKING, Final
 import polars as pl
 
 from foundation_lab.analytics.kept_units import Units
+from foundation_lab.analytics.objectives.display import headline_of
 from foundation_lab.analytics.objectives.table import ObjectiveTable
 from foundation_lab.analytics.result_frame import result_frame, units_of
+from foundation_lab.presentation.prose import code
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
@@ -27,6 +29,12 @@ SCHEMA: Final = {
 }
 _IN_UNIT_OF_METRIC: Final = ("at_least", "at_most", "worst", "lowest", "highest")
 
+_DETAILS: Final = ("metric", "at_least", "at_most", "start", "until", "lowest", "highest")
+"""Columns that would push the verdict off the page. Most only repeat `objective`."""
+
+_IF_ANY: Final = ("runs_inconclusive", "budget_used")
+"""Columns that are shown only if they have a value above 0."""
+
 
 class _Origin(Units):
     """The units of a frame, with the table that holds its single runs. Selections keep both."""
@@ -34,11 +42,22 @@ class _Origin(Units):
     table: ObjectiveTable
 
     def card_of(self, frame: pl.DataFrame, most_rows: int | None = None) -> Card | None:
-        """Return the frame with its units, and align values of mixed units as numbers."""
+        """Return the frame with its units, and a headline if it still has all rows."""
         if (card := super().card_of(frame, most_rows)) is None:
             return None
-        numeric = {*card.table.numeric, *_IN_UNIT_OF_METRIC}
-        return replace(card, table=replace(card.table, numeric=numeric))
+        table = replace(card.table, numeric={*card.table.numeric, *_IN_UNIT_OF_METRIC})
+        if frame.schema != self.rows.schema or frame.is_empty():  # these columns were asked for
+            return replace(card, table=table)
+        hidden = [*_DETAILS, *(name for name in _IF_ANY if not frame[name].sum())]
+        shown = [at for at, name in enumerate(table.headings) if name not in hidden]
+        headings, *rows = ([row[at] for at in shown] for row in (table.headings, *table.rows))
+        behind = table_behind(frame)
+        return replace(
+            card,
+            headline=headline_of(self.table) if behind and behind[1] else "",
+            table=replace(table, headings=headings, rows=rows),
+            footer=[f"columns not shown: {', '.join(map(code, hidden))}", *card.footer],
+        )
 
 
 def frame_of(table: ObjectiveTable, parameters: Sequence[pl.Series] = ()) -> pl.DataFrame:

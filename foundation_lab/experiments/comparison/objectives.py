@@ -56,8 +56,8 @@ def table_of(results: Results) -> ObjectiveTable:
     return ObjectiveTable(settings, limits)
 
 
-def targets_on(metric: Metric, results: Results) -> list[Target]:
-    """Return the objectives and limits on a metric, except those for only a part of the run."""
+def targets_on(metric: Metric, results: Results, *, with_windows: bool = False) -> list[Target]:
+    """Return the objectives and limits on a metric, by default only those for the whole run."""
     whose, key = names.split(metric.name)
     # With a single client, ``p99`` and ``web.p99`` are one metric, unless it is the user's own.
     total = {"", *results.clients} if len(results.clients) == 1 and not metric.is_measured else {""}
@@ -67,7 +67,7 @@ def targets_on(metric: Metric, results: Results) -> list[Target]:
         for target in results._objectives.targets
         if names.split(target.metric)[0] in owners
         and names.is_same_key(names.split(target.metric)[1], key)
-        and not target.scope
+        and (with_windows or not target.scope)
     ]
 
 

@@ -36,6 +36,7 @@ from foundation_lab.reporting.palette import BLACK, SERIES_COLOURS, translucent
 if TYPE_CHECKING:
     from collections.abc import Iterable, Iterator, Mapping, Sequence
 
+    from foundation_lab.analytics.objectives.table import Target
     from foundation_lab.experiments.metrics import Metric
     from foundation_lab.experiments.results import Results
     from foundation_lab.recording.aggregates.intervals import Interval
@@ -332,12 +333,12 @@ class Estimates:
         every = self.ends + self._on_axis(single)
         leave_room = bool(self.ends) and self._span(self.ends) >= _LEAST_HEIGHT * self._span(every)
         self.shows_runs = add_information and are_few and leave_room
-        targets = targets_on(metric, results) if options.limits else []
-        self.limits = {
-            limit: target.limit_text(limit) for target in targets for limit in target.limits
-        }
+        targets = targets_on(metric, results, with_windows=True) if options.limits else []
+        self.limits = _labels_of_limits(targets)
         self.drawn = [*(every if self.shows_runs else self.ends), *self.limits]
-        remarks = ["no whole-run limit"] if options.limits and not targets else []
+        remarks = ["no limit"] if options.limits and not targets else []
+        if any(target.scope for target in targets):
+            remarks.append("points cover the whole run, not a limit's window")
         if self.is_log and min(self.limits, default=1) <= 0:
             self.limits = {limit: text for limit, text in self.limits.items() if limit > 0}
             remarks.append("a limit of 0 or less is not drawn")
@@ -352,6 +353,16 @@ class Estimates:
 
     def _span(self, values: Sequence[float]) -> float:
         return math.log(max(values) / min(values)) if self.is_log else max(values) - min(values)
+
+
+def _labels_of_limits(targets: Sequence[Target]) -> dict[float, str]:
+    """Return a label for each limit, with its windows unless it also holds for the whole run."""
+    labels = {}
+    for target in targets:
+        for limit in target.limits:
+            scopes = dict.fromkeys(each.scope for each in targets if limit in each.limits)
+            labels[limit] = target.limit_text(limit) + ("" if "" in scopes else " and".join(scopes))
+    return labels
 
 
 class _Panel:

@@ -45,6 +45,11 @@ _COLUMNS: Final = {
     "work": pl.String,
 }
 
+_NOT_MEASURED: Final = (
+    "This result was saved by a version that did not measure each fault's share. Call `lab.impact` "
+    "again."
+)
+
 
 @dataclass(frozen=True, eq=False)
 class Impact(Tabular):
@@ -133,6 +138,14 @@ class Impact(Tabular):
         - `budget_used`: their ratio, which is above 1 if the objective was missed.
         """
         table = table_of_splits(self.recording, self._splits or {})
+        if self._splits is None and self.effects:
+            # Totals alone would suggest that no fault used any of a budget.
+            rows = (
+                row
+                for total in table.rows
+                for row in (total, (total[0], "not measured", None, total[3], None, None))
+            )
+            table = table._replace(rows=tuple(rows), note=_NOT_MEASURED)
         table = table._replace(note=" ".join(filter(None, [self.caution, table.note])))
         return frame_of_table(self.recording, "error_budget", table)
 

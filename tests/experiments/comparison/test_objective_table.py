@@ -13,6 +13,7 @@ from polars.testing import assert_frame_equal
 
 from foundation_lab import Backend, Simulation, Workload, lab, poisson
 from foundation_lab.analytics.objectives.frame import SCHEMA
+from foundation_lab.analytics.result_frame import units_of
 from foundation_lab.cli.printing.sweep_tables import render_tables
 from foundation_lab.experiments.comparison.tables import of_summary
 from foundation_lab.experiments.metrics import Limit
@@ -312,11 +313,27 @@ def test_limits_add_a_line_to_a_forest_and_widen_its_axis():
     assert figure.layout.xaxis.range[1] > 50
 
 
-def test_limit_of_another_metric_or_of_a_window_is_not_drawn(results):
-    assert not lab.plot(results, "web.p99", limits=True).layout.shapes
+def test_limit_with_a_window_is_labelled_with_it():
     run = served()
     run.verdicts = (Verdict("", "p99", None, 1, 0.5, met=True, start=5),)
-    assert not lab.plot(over_n(run, run, run), "p99", limits=True).layout.shapes
+    layout = lab.plot(over_n(run, run, run), "p99", limits=True).layout
+    assert len(layout.shapes) == 1
+    assert any("from 5 s" in each.text for each in layout.annotations)
+
+
+def test_cell_of_the_frame_has_a_headline_and_hides_details_unless_they_are_selected(results):
+    table = results.objective_table()
+    whole, part, chosen = (
+        units_of(table).card_of(frame)
+        for frame in (table, table.head(1), table.select("lowest", "worst"))
+    )
+    assert [bool(card.headline) for card in (whole, part, chosen)] == [True, False, False]
+    assert "verdict" in whole.table.headings
+    assert ["lowest" in card.table.headings for card in (whole, chosen)] == [False, True]
+
+
+def test_limit_of_another_metric_is_not_drawn(results):
+    assert not lab.plot(results, "web.p99", limits=True).layout.shapes
     with pytest.raises(TypeError, match="at_most"):
         lab.plot(results, "web.p95", limits={"web.p95": 1})
 
