@@ -27,13 +27,18 @@ def line(kind: str, facts: Facts, counts: Mapping[str, int]) -> str:
         sample = f", {sample_text(facts)}" if facts.sample_rate else ""
         status = "" if facts.status == "complete" else f", {facts.status}"
         return f"<{kind} {facts.name!r}: {events:,} events {period_text(facts)}{sample}{status}>"
-    since, until = (from_seconds(time, facts.time_unit) for time in (facts.since, facts.until))
-    unit = known_unit(counts, facts.time_unit)
-    units = "units of model time" if unit is None else f"virtual {unit}"
-    length = f"{until - since:g} {units}" + f" from t={since:g}" * bool(since)
+    length = _length(facts, counts)
     return (
         f"<{kind} {facts.name!r} seed={facts.seed}: {events:,} events in {length}, {facts.status}>"
     )
+
+
+def _length(facts: Facts, counts: Mapping[str, int]) -> str:
+    """Return the length of a simulation on its own clock, and its start unless that is 0."""
+    since, until = (from_seconds(time, facts.time_unit) for time in (facts.since, facts.until))
+    unit = known_unit(counts, facts.time_unit)
+    units = "units of model time" if unit is None else f"virtual {unit}"
+    return f"{until - since:g} {units}" + f" from t={since:g}" * bool(since)
 
 
 def cautions_on_missing_events(facts: Facts) -> tuple[str, ...]:
@@ -88,7 +93,7 @@ def understood(facts: Facts, most: int = 10) -> list[str]:
 def page(
     kind: str,
     facts: Facts,
-    events: int,
+    counts: Mapping[str, int],
     numbers: Sequence[str],
     rows: Iterable[tuple[str, Sequence[int]]],
 ) -> str:
@@ -105,7 +110,7 @@ def page(
         + "</tr>"
         for name, counted in rows
     )
-    about = [f"seed {facts.seed}", f"{events:,} events", f"{facts.until:g} virtual seconds"]
+    about = [f"seed {facts.seed}", f"{sum(counts.values()):,} events", _length(facts, counts)]
     about.append(facts.status)
     cautions = "".join(f"<p>{html.escape(plain(each.note))}</p>" for each in facts._all_cautions)
     return (

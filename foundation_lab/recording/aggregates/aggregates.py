@@ -283,7 +283,7 @@ class Aggregates:
 
     def _repr_html_(self) -> str:
         rows = ((name, (event.count, len(event.services))) for name, event in self._events.items())
-        return overview.page("Aggregates", self.facts, len(self), ("count", "services"), rows)
+        return overview.page("Aggregates", self.facts, self.counts, ("count", "services"), rows)
 
     # -- Private -------------------------------------------------------------------------------
 
