@@ -32,6 +32,11 @@ class EntityFacts(msgspec.Struct, frozen=True):
         span_ends: Pairs of the sequence number of a span's end event and the process that ran the
             whole span.
         is_plain: Whether the model ran on a plain SimPy environment and emitted its own events.
+        lost_races: Triples for the processes that gave up work when a timer fired, or were given
+            up. If the process went on to other work, the second number is the item that it had
+            taken, and the third, if it waited for a reply, the last request before that. Else 0.
+        lost_spans: Triples of such a process, the sequence number of the first event after the
+            timer, and that of the end event of a span that the process then left.
     """
 
     starters: bytes = b""
@@ -47,3 +52,5 @@ class EntityFacts(msgspec.Struct, frozen=True):
     looks: bytes = b""
     span_ends: bytes = b""
     is_plain: bool = False
+    lost_races: bytes = b""
+    lost_spans: bytes = b""

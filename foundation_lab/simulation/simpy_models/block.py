@@ -16,10 +16,12 @@ from typing import TYPE_CHECKING, Any, Final
 
 import simpy
 from simpy.resources.base import BaseResource
+from simpy.resources.resource import Preempted
 
 from foundation_lab.errors import doubtful, warn_without_failing
 from foundation_lab.simulation.engine import Simulation
 from foundation_lab.simulation.kernel.instant_hooks import next_instant
+from foundation_lab.simulation.kernel.process import Process
 from foundation_lab.simulation.simpy_models.model_bus import is_cleaning_up, running_environment
 from foundation_lab.simulation.simpy_models.plain_events import Waiters, is_plain_event
 from foundation_lab.simulation.simpy_models.run import NotRecorded, Run
@@ -196,6 +198,9 @@ def _wrap_classes() -> None:
         *((cls, "__init__", partial(_watching, kind=kind)) for cls, kind in KINDS.items()),
         (BaseResource, "__init__", partial(_watching, kind="other")),
         (simpy.Event, "__init__", _noting_waits),
+        (simpy.events.Condition, "__init__", _noting_races),
+        (simpy.Process, "interrupt", _interrupting),
+        (Process, "interrupt", _interrupting),
         (simpy.Process, "__init__", _starting),
         (Simulation, "process", _starting_in_simulation),
         (simpy.Environment, "run", _running),
@@ -233,6 +238,24 @@ def _noting_waits(construct: Callable[..., None]) -> Callable[..., None]:
             event.callbacks = Waiters(env, _RUNS.get)
 
     return constructor
+
+
+def _noting_races(construct: Callable[..., None]) -> Callable[..., None]:
+    def constructor(condition: Any, *arguments: Any, **options: Any) -> None:
+        construct(condition, *arguments, **options)
+        if run := _RUNS.get(id(condition.env)):
+            run.races.condition_created(condition)
+
+    return constructor
+
+
+def _interrupting(interrupt: Callable[..., None]) -> Callable[..., None]:
+    def method(process: Any, cause: object = None) -> None:
+        interrupt(process, cause)
+        if not isinstance(cause, Preempted) and (run := _RUNS.get(id(process.env))):
+            run.races.interrupted(process)
+
+    return method
 
 
 def _starting(construct: Callable[..., None]) -> Callable[..., None]:

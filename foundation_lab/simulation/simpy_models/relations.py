@@ -176,7 +176,16 @@ class Relations:
             if hands:
                 hand.passed = each
 
-    def facts(self, awaited_now: Iterable[int], *, is_plain: bool) -> EntityFacts:
+    def items_in_hand(self) -> Iterator[Any]:
+        """Yield the items that processes have taken, and their parts."""
+        for hands in self.hands.values():
+            for hand in hands.values():
+                for _, memory, _ in hand.objects.values():
+                    yield memory() if type(memory) is _Reference else memory
+
+    def facts(
+        self, awaited_now: Iterable[int], races: dict[str, bytes], *, is_plain: bool
+    ) -> EntityFacts:
         """Return the relations so far, given the living processes that their starter waits for."""
         return EntityFacts(
             starters=self.starters.tobytes(),
@@ -192,6 +201,7 @@ class Relations:
             looks=self.looks.tobytes(),
             span_ends=self.span_ends.tobytes(),
             is_plain=is_plain,
+            **races,
         )
 
 

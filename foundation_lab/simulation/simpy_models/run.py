@@ -20,6 +20,7 @@ from foundation_lab.simulation.simpy_models.assigned_items import AssignedItems
 from foundation_lab.simulation.simpy_models.lineage import Lineage
 from foundation_lab.simulation.simpy_models.model_bus import ModelBus
 from foundation_lab.simulation.simpy_models.plain_events import Waiters
+from foundation_lab.simulation.simpy_models.races import Races
 from foundation_lab.simulation.simpy_models.relations import Relations
 from foundation_lab.simulation.simpy_models.stores import Ledger
 from foundation_lab.simulation.watching.names import Names, Origin
@@ -39,7 +40,7 @@ from foundation_lab.telemetry.events.simpy import (
 )
 
 if TYPE_CHECKING:
-    from collections.abc import Callable
+    from collections.abc import Callable, Iterator
 
     from foundation_lab.recording.recording import Recording
 
@@ -77,7 +78,7 @@ class Run:
         living: The name, number, start and callbacks of each process that has not ended.
         ends: By the number of a process, the time at which it ended; infinite if it has not.
         lineage: How work has passed to these processes.
-        relations: See `Facts.entities`.
+        relations, races: See `Facts.entities`.
     """
 
     def __init__(
@@ -97,6 +98,7 @@ class Run:
         self.sim._facts_of_simpy_model = self._facts
         self.requesters = array("I")
         self.relations = Relations()
+        self.races = Races(self, self._queued_items)
         self.lineage = Lineage(self.relations.starters)
         self.ends = array("d", [math.inf])
         self._handovers = array("i")
@@ -194,6 +196,12 @@ class Run:
         """Record the priority of a request, if it is a number."""
         if isinstance(priority, Real):
             self._emit_priority(request, float(priority))
+
+    def _queued_items(self) -> Iterator[Any]:
+        for watch in self._watches.values():
+            if isinstance(watch, StoreWatch):
+                yield from watch.resource.items
+                yield from (getattr(put, "item", None) for put in watch.resource.put_queue)
 
     # -- Processes -----------------------------------------------------------------------------
 
@@ -321,6 +329,8 @@ class Run:
         relations = self.relations
         if len(callbacks) > 1 and self._is_awaited(number, callbacks):
             relations.joined.append(number)
+        if number in self.races.latest:
+            self.races.process_ended(process, number, callbacks)
         if relations.has_takers:
             relations.hands.pop(number, None)
             relations.inherited.pop(number, None)
@@ -355,6 +365,7 @@ class Run:
         """Note that the active process has run the span that ended with this event."""
         if number := self.own_number(self.env._active_proc):
             self.relations.span_ends.extend((sequence, number))
+            self.races.span_ended(sequence, number)
 
     # -- The run -------------------------------------------------------------------------------
 
@@ -446,7 +457,9 @@ class Run:
             "requesters": self.requesters.tobytes(),
             "stores": tuple(ledger.facts(name, at_work) for name, ledger in stores),
             "handovers": self._handovers.tobytes(),
-            "entities": self.relations.facts(awaited_now, is_plain=self._bus is not None),
+            "entities": self.relations.facts(
+                awaited_now, self.races.facts(), is_plain=self._bus is not None
+            ),
         }
 
     def _end_open_waits(self) -> None:

@@ -9,5 +9,6 @@ The other modules are for the entities of a SimPy model:
 - `entities`: finds the declared work, and decides whether it leads the results.
 - `span_steps`: breaks down the time of a span.
 - `span_outcomes`: flags the successful spans whose process gave up.
+- `lost_races`: flags the successful journeys and spans that timed out.
 - `doubts`: flags the inferred journeys that need such a declaration.
 """

@@ -33,6 +33,7 @@ from foundation_lab.recording.entities.tables import (
 from foundation_lab.recording.entities.waits import waits_of
 from foundation_lab.recording.work.custom_events import own_rows, own_work_of
 from foundation_lab.recording.work.declared.entities import declared_work, leading_work
+from foundation_lab.recording.work.declared.lost_races import timed_out_journeys
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -64,9 +65,10 @@ def doubts_of(run: Recording) -> dict[str, Note]:
     checks = _contradicted, _unserved, _mere_steps, _polled, _branches, _early_ends
     doubts = dict(chain.from_iterable(check(run) for check in checks))
     if not (declared := first_few(map(code, declared_work(run)), _MOST_NAMED)):
-        return doubts
+        return doubts | timed_out_journeys(run)
     advice = f"see the declared stream {declared}"
-    return {name: Note(doubt.statement, advice) for name, doubt in doubts.items()}
+    doubts = {name: Note(doubt.statement, advice) for name, doubt in doubts.items()}
+    return doubts | timed_out_journeys(run)
 
 
 def _contradicted(run: Recording) -> Iterator[tuple[str, Note]]:

@@ -28,6 +28,7 @@ from foundation_lab.recording.entities.tables import (
 from foundation_lab.recording.entities.waits import waits_of
 from foundation_lab.recording.work.custom_events import own_rows, own_work_of
 from foundation_lab.recording.work.declared.entities import declared_work, spans_of
+from foundation_lab.recording.work.declared.lost_races import timed_out_work
 
 if TYPE_CHECKING:
     from foundation_lab.recording.recording import Recording
@@ -52,7 +53,7 @@ def doubtful_successes(run: Recording) -> dict[str, Note]:
                 f'to count them as failures, write `with telemetry.span("{name}") as span:` and '
                 'call `span.set(outcome="cancelled")` there',
             )
-    return found
+    return found | timed_out_work(run)
 
 
 def _ends_unserved(run: Recording, process: Array, start: Array, end: Array) -> Array:

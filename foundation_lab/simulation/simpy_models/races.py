@@ -1,0 +1,387 @@
+"""Notices the processes that give up unfinished work because a timer fires.
+
+A timer that wins proves nothing: healthy models wake up, poll, retry and repair that way. What
+counts is what the process does next. A race is *lost* in two cases::
+
+    def request():                          def user():
+        yield work() | env.timeout(1)           while True:
+        # ends                                      yield work() | env.timeout(1)
+                                                    yield env.timeout(think)  # as after a win
+
+The process ends, at most one pause later (the backoff of a last attempt). Or it *moves on*: its
+next wait is a pause or a get at which it also waits after a win. Anything else may make up for the
+timeout. A process that ends passes its result to its caller, which is then judged in the same way.
+
+Nothing here changes an event or an outcome; see `recording.work.declared.lost_races`.
+"""
+
+from __future__ import annotations
+
+import sys
+from array import array
+from dataclasses import dataclass, field
+from functools import partial
+from typing import TYPE_CHECKING, Any, Final
+from weakref import WeakKeyDictionary
+
+import simpy
+from simpy.events import Condition
+from simpy.resources.resource import Request
+from simpy.resources.store import StoreGet
+
+from foundation_lab.simulation.simpy_models import contestants
+from foundation_lab.simulation.simpy_models.contestants import Role
+
+if TYPE_CHECKING:
+    from collections.abc import Callable, Iterable, Iterator
+    from types import FrameType
+
+    from foundation_lab.simulation.simpy_models.run import Run
+
+_Place = tuple[object, ...]
+"""A place in a process's code: the id of the code and the offset in it, for each frame."""
+
+_WORK: Final = (Role.WORK, Role.REPLY)
+_MAY_TIME: Final = (simpy.Timeout, simpy.Process, Condition)
+
+
+@dataclass(slots=True)
+class _Site:
+    """What the races at one place in the code have in common.
+
+    Attributes:
+        roles: The role of each event, by `_keys_of`; empty if the condition is no race.
+        after_a_win: The pauses and gets at which processes have waited next after a win.
+        goes_on: Whether a process has raced again after a win, so that doing so is no retry.
+        is_shared: Whether several processes waited for one timer or reply, such as closing time.
+        polls: Whether a process waited for the same work twice.
+        loops: Whether the first work that lost was in a loop.
+    """
+
+    roles: dict[object, Role] = field(default_factory=dict)
+    after_a_win: set[_Place] = field(default_factory=set)
+    has_won: bool = False
+    goes_on: bool = False
+    is_shared: bool = False
+    polls: bool = False
+    loops: bool | None = None
+
+
+@dataclass(slots=True)
+class _Entry:
+    """A race that is under way, with the last request before it and its condition's callbacks."""
+
+    site: _Site
+    process: Any
+    roles: dict[Any, Role]
+    request: int
+    waiters: list[Any] = field(default_factory=list)
+
+
+@dataclass(slots=True)
+class _Race:
+    """A race that has been decided.
+
+    Attributes:
+        sequence: The number of the first event after the decision.
+        due: When the pause that followed it ends; `time` if there is none.
+        work: The processes that were unfinished.
+        item, request: See `EntityFacts.lost_races`.
+        inner: The race of a sub-process from which this one has its result.
+        next_wait: The pause or get that followed it.
+        spans: The end events of the spans that the process ended next, each with its time.
+        is_cut: Whether the process interrupted the work.
+        is_followed: Whether the process has raced again.
+        is_last: Whether the process ended in time, and no caller took over the result.
+    """
+
+    site: _Site
+    process: int
+    is_lost: bool
+    time: float
+    due: float
+    sequence: int
+    work: tuple[int, ...] = ()
+    item: int = 0
+    request: int = 0
+    inner: _Race | None = None
+    next_wait: _Place | None = None
+    spans: tuple[tuple[int, float], ...] = ()
+    is_cut: bool = False
+    is_followed: bool = False
+    is_last: bool = False
+
+    def is_over_at(self, time: float) -> bool:
+        """Return whether something that ends at this time ends with the race."""
+        return time <= (self.time if self.site.polls else self.due)
+
+    @property
+    def has_moved_on(self) -> bool:
+        site = self.site
+        is_retried = site.polls or (self.is_followed and not site.goes_on)
+        return self.next_wait in site.after_a_win and not is_retried
+
+
+class Races:
+    """The races of one environment. It keeps no event alive, since that would change `sleeps`.
+
+    Args:
+        run: The recording.
+        queued: Returns the items that are in its stores.
+
+    Attributes:
+        latest: The last race of each living process that has had one.
+    """
+
+    def __init__(self, run: Run, queued: Callable[[], Iterable[Any]]) -> None:
+        self._run, self._env, self._queued = run, run.env, queued
+        self.latest: dict[int, _Race] = {}
+        self._sites: dict[_Place, _Site] = {}
+        self._watchdogs: dict[tuple[str, str], bool] = {}
+        self._owners: WeakKeyDictionary[Any, int] = WeakKeyDictionary()
+        self._lost_inside: WeakKeyDictionary[Any, _Race] = WeakKeyDictionary()
+        self._losses: list[_Race] = []
+
+    def condition_created(self, condition: Any) -> None:
+        """Follow a new condition, if it races work against a timer."""
+        run, process = self._run, self._env._active_proc
+        if process not in run.living or not _may_be_a_race(condition):
+            return
+        events, frames = _leaves(condition), _frames_of(process)
+        keys = _keys_of(events)
+        place = (*[(id(each.f_code), each.f_lasti) for each in frames], frozenset(keys))
+        if (site := self._sites.get(place)) is None:
+            site = self._sites[place] = _Site()
+            if all(isinstance(each, simpy.Event) and type(each).__hash__ for each in events):
+                roles = contestants.roles_in(events, frames, self._messages_of(process))
+                if Role.TIMER in roles and any(role in _WORK for role in roles):
+                    site.roles = dict(zip(keys, roles, strict=True))
+        if site.roles:
+            roles = [site.roles[key] for key in keys]
+            entry = _Entry(
+                site, process, dict(zip(events, roles, strict=True)), len(run.requesters)
+            )
+            entry.waiters = condition.callbacks
+            entry.waiters.append(partial(self._decided, entry))
+
+    def interrupted(self, victim: Any) -> None:
+        """Note that the active process interrupts another, perhaps as its watchdog."""
+        run, interrupter = self._run, self._env._active_proc
+        if interrupter not in run.living or victim not in run.living:
+            return
+        name, own, began, _ = run.living[interrupter]
+        kind, other, start, _ = run.living[victim]
+        is_starter = run.relations.starters[other - 1] == own
+        if (race := self.latest.get(own)) and other in race.work:
+            race.is_cut = True
+            if is_starter:
+                return
+        # A watchdog is started for one piece of work, unlike a process that breaks machines.
+        elif not isinstance(interrupter._target, simpy.Timeout | int):
+            return
+        if not (is_starter or began == start or run.relations.starters[own - 1] == other):
+            return
+        if (name, kind) not in self._watchdogs:
+            self._watchdogs[name, kind] = contestants.is_watchdog(interrupter, victim)
+        if self._watchdogs[name, kind]:
+            self._add(_Site(), own if is_starter else other, is_lost=True)
+
+    def span_ended(self, sequence: int, number: int) -> None:
+        """Note the end of a span that a process ran."""
+        if (race := self.latest.get(number)) and race.is_lost:
+            race.spans += ((sequence, self._env._now),)
+
+    def process_ended(self, process: Any, number: int, waiters: list[Any]) -> None:
+        """Pass the result of a process's `latest` race to its caller, which has yet to resume."""
+        race = self.latest.pop(number)
+        is_lost = race.is_lost and race.is_over_at(self._env._now)
+        for waiter in [getattr(callback, "__self__", None) for callback in waiters]:
+            if isinstance(waiter, Condition) and not _is_all_of(waiter):
+                if is_lost:
+                    self._lost_inside[process] = race
+                return
+            if isinstance(waiter, simpy.Process) and waiter in self._run.living:
+                site = self._sites.setdefault(_place_of(waiter), _Site())
+                outer = self._add(site, self._run.own_number(waiter), is_lost=is_lost)
+                outer.inner = race if is_lost else None
+                waiters.append(partial(self._resumed, outer, waiter))
+                return
+        race.is_last = is_lost
+
+    def facts(self) -> dict[str, bytes]:
+        """Return the fields of `EntityFacts` that describe the lost races."""
+        races, spans = array("i"), array("i")
+        starters = self._run.relations.starters
+        joined = set(self._run.relations.joined) if self._losses else set()
+        for race in self._losses:
+            chain = list(_chain(race))
+            if any(self._is_harmless(each, joined) for each in chain):
+                continue
+            has_moved_on = race.has_moved_on
+            for sequence, time in race.spans:
+                if has_moved_on or race.is_over_at(time):
+                    spans.extend((race.process, race.sequence, sequence))
+            if has_moved_on:
+                races.extend((race.process, race.item, race.request))
+                for work in race.work:
+                    if starters[work - 1] == race.process:
+                        races.extend((work, 0, 0))
+            if has_moved_on or race.is_last:
+                for each in chain[has_moved_on:]:
+                    races.extend((each.process, 0, 0))
+        return {"lost_races": races.tobytes(), "lost_spans": spans.tobytes()}
+
+    def _is_harmless(self, race: _Race, joined: set[int]) -> bool:
+        site, ends = race.site, [self._run.ends[work] for work in race.work]
+        if site.is_shared or (site.loops and not site.has_won):  # the end of a shift
+            return True
+        is_tie = not race.is_cut and all(end == race.time for end in ends)
+        is_awaited = joined.issuperset(race.work) and all(end > race.time for end in ends)
+        return bool(ends) and (is_tie or is_awaited)
+
+    def _decided(self, entry: _Entry, condition: Any) -> None:
+        """Note the result of a condition, just before its process resumes."""
+        run, site, process, roles = self._run, entry.site, entry.process, entry.roles
+        waiters, entry.waiters = entry.waiters, []  # ends the reference cycle
+        if process._target is not condition or process not in run.living or not condition._ok:
+            return  # it is part of a larger condition, or the process was interrupted
+        work = [event for event, role in roles.items() if role in _WORK]
+        self._note_owners(site, roles, run.number_of(process))
+        unfinished = [event for event in work if not _is_done(event)]
+        is_lost = bool(unfinished) and not _holds_without_timers(condition, roles)
+        # Work may also win only because it has given up itself.
+        inner = self._lost_inside.pop(work[0], None) if len(work) == 1 else None
+        race = self._add(site, run.own_number(process), is_lost=is_lost or inner is not None)
+        if is_lost:
+            race.work = tuple(filter(None, map(run.own_number, unfinished)))
+            if site.loops is None and race.work:
+                site.loops = any(e in run.living and contestants.is_in_a_loop(e) for e in work)
+            if Role.REPLY in roles.values():
+                race.item, race.request = 0, entry.request
+        else:
+            race.inner = inner
+        waiters.append(partial(self._resumed, race, process))
+
+    def _note_owners(self, site: _Site, roles: dict[Any, Role], principal: int) -> None:
+        for event, role in roles.items():
+            owner = self._owners.get(event)
+            if owner is None:
+                self._owners[event] = principal
+            elif owner != principal:
+                site.is_shared |= role in (Role.TIMER, Role.REPLY)
+            else:
+                site.polls |= role in _WORK
+
+    def _add(self, site: _Site, number: int, *, is_lost: bool) -> _Race:
+        if earlier := self.latest.get(number):
+            earlier.is_followed = True
+            earlier.site.goes_on |= not earlier.is_lost
+        now, run = self._env._now, self._run
+        race = _Race(site, number, is_lost, now, now, run.sim.telemetry.sequence)
+        self.latest[number] = race
+        if is_lost:
+            self._losses.append(race)
+            if hands := run.relations.hands.get(number):
+                race.item = next(reversed(hands.values())).latest
+        else:
+            site.has_won = True
+        return race
+
+    def _resumed(self, race: _Race, process: Any, _event: Any) -> None:
+        """Note what a process waits for after a race."""
+        target = None if process.triggered else process._target
+        if not isinstance(target, simpy.Timeout | StoreGet | int):  # `int`: it yielded a number
+            return
+        if race.is_lost:
+            race.next_wait = _place_of(process)
+            race.due = race.time + getattr(target, "_delay", 0)
+        else:
+            race.site.after_a_win.add(_place_of(process))
+
+    def _messages_of(self, process: Any) -> Iterator[Any]:
+        """Yield all items, and the arguments of the processes that one has started."""
+        run, number = self._run, self._run.own_number(process)
+        yield from self._queued()
+        yield from run.relations.items_in_hand()
+        for other, (_, child, _, _) in run.living.items():
+            if run.relations.starters[child - 1] == number:
+                yield from contestants.arguments_of(other)
+
+
+def _may_be_a_race(condition: Any) -> bool:
+    """Rule out the commonest conditions quickly: waiting for everything, and reneging."""
+    events = condition._events
+    if _is_all_of(condition):
+        return any(isinstance(each, Condition) and not _is_all_of(each) for each in events)
+    if len(events) == 2 and Request in (*type(events[0]).__mro__, *type(events[1]).__mro__):
+        return False
+    return any(isinstance(each, _MAY_TIME) for each in events)
+
+
+def _is_all_of(condition: Any) -> bool:
+    return condition._evaluate is Condition.all_events
+
+
+def _leaves(condition: Any) -> list[Any]:
+    leaves, pending = [], [condition]
+    for event in pending:
+        if isinstance(event, Condition):
+            pending += event._events  # noqa: B909  (breadth first)
+        else:
+            leaves.append(event)
+    return leaves
+
+
+def _keys_of(events: list[Any]) -> list[object]:
+    """Identify each event across races: a process by its code, any other by class and order."""
+    keys: list[object] = []
+    seen: dict[type, int] = {}
+    for event in events:
+        if isinstance(event, simpy.Process):
+            keys.append(id(getattr(event._generator, "gi_code", None)))
+        else:
+            order = seen[type(event)] = seen.get(type(event), 0) + 1
+            keys.append((type(event), order))
+    return keys
+
+
+def _chain(race: _Race | None) -> Iterator[_Race]:
+    while race is not None:
+        yield race
+        race = race.inner
+
+
+def _is_done(event: Any) -> bool:
+    """Return whether an event has occurred. A timeout is triggered from its creation."""
+    return bool(event.processed if isinstance(event, simpy.Timeout) else event.triggered)
+
+
+def _holds_without_timers(event: Any, roles: dict[Any, Role]) -> bool:
+    if not isinstance(event, Condition):
+        return _is_done(event)
+    # A timer is no alternative to the work, and in ``work & timer`` it is only a minimum duration.
+    parts = [each for each in event._events if roles.get(each) is not Role.TIMER]
+    done = sum(map(partial(_holds_without_timers, roles=roles), parts))
+    return bool(parts) and bool(event._evaluate(tuple(parts), done))
+
+
+def _frames_of(process: Any) -> list[FrameType]:
+    """Return the frames of the running process, from the caller of a condition's constructor."""
+    outermost = getattr(process._generator, "gi_frame", None)
+    frames: list[FrameType] = []
+    frame: FrameType | None = sys._getframe(3)
+    while frame is not None and outermost is not None:
+        frames.append(frame)
+        if frame is outermost:
+            return frames
+        frame = frame.f_back
+    return []
+
+
+def _place_of(process: Any) -> _Place:
+    """Return where a process is suspended."""
+    place, generator = [], process._generator
+    while (frame := getattr(generator, "gi_frame", None)) is not None:
+        place.append((id(frame.f_code), frame.f_lasti))
+        generator = generator.gi_yieldfrom
+    return tuple(place)
