@@ -33,11 +33,15 @@ def _words(*names: str) -> frozenset[str]:
 
 
 _DEADLINES: Final = _words("deadline expire expiry impatience limit patience renege ttl watchdog")
-_TIMERS: Final = _words("alarm timeout timer")
+_TIMERS: Final = _words("alarm countdown cutoff timeout timer")
 _PAUSES: Final = _words("after clock delay sleep wait")
 _REPLIES: Final = _words(
     "ack acks answer answers completed done finished replies reply response responses result served"
 )
+_REPLIERS: Final = _REPLIES | _words("backend handle handler respond serve server service work")
+_SCHEDULES: Final = _words("day robin scheduler shift")
+"""The words for a process whose timers divide time, rather than limit a request."""
+
 _ROUTINE: Final = _words(
     "break breakdown crash fail fails failure fault mtbf mttf outage ttf",
     "heartbeat interval period poll quantum slice tick timeslice",
@@ -71,6 +75,8 @@ def roles_in(
         frames: The frames of the process that creates the condition.
         messages: The objects in which that process may have sent an event or a store to another.
     """
+    if _words(*(frame.f_code.co_name for frame in frames)) & _SCHEDULES:
+        return [Role.OTHER] * len(events)
     variables = [each for frame in frames for each in _variables(frame)]
     sent = cache(partial(_contents, messages))
     roles = [_role_of(event, variables, sent) for event in events]
@@ -98,7 +104,7 @@ def is_watchdog(interrupter: Any, victim: Any) -> bool:
     words = _name_of(interrupter)
     if (frame := getattr(interrupter._generator, "gi_frame", None)) is not None:
         words |= _names_of(interrupter._target, list(_variables(frame)))
-    if words & _ROUTINE or is_in_a_loop(victim):
+    if words & (_ROUTINE | _SCHEDULES) or is_in_a_loop(victim):
         return False
     return bool(words & (_DEADLINES | _TIMERS)) or not _is_delay(victim)
 
@@ -113,10 +119,15 @@ def is_in_a_loop(process: Any) -> bool:
     )
 
 
-def arguments_of(process: Any) -> list[Any]:
-    """Return what a process was given, except for the object whose method it runs."""
+def messages_to(process: Any) -> list[Any]:
+    """Return the arguments through which a process may reply.
+
+    A mere delay that triggers an event is as likely to cancel the work as to finish it.
+    """
     frame = getattr(process._generator, "gi_frame", None)
-    return [] if frame is None else [v for name, v in _locals(frame).items() if name != "self"]
+    if frame is None or (_is_delay(process) and not _name_of(process) & _REPLIERS):
+        return []
+    return [value for name, value in _locals(frame).items() if name != "self"]
 
 
 def _contents(messages: Iterable[Any]) -> set[int]:

@@ -8,9 +8,10 @@ counts is what the process does next. A race is *lost* in two cases::
         # ends                                      yield work() | env.timeout(1)
                                                     yield env.timeout(think)  # as after a win
 
-The process ends, at most one pause later (the backoff of a last attempt). Or it *moves on*: its
-next wait is a pause or a get at which it also waits after a win. Anything else may make up for the
-timeout. A process that ends passes its result to its caller, which is then judged in the same way.
+The process ends, at most one pause later (the backoff of a last attempt). Or it *moves on*: it
+next waits where it also waits after a win, and either rests there or never races again. Anything
+else may make up for the timeout. A process that ends passes its result to its caller, which is then
+judged in the same way.
 
 Nothing here changes an event or an outcome; see `recording.work.declared.lost_races`.
 """
@@ -42,7 +43,6 @@ _Place = tuple[object, ...]
 """A place in a process's code: the id of the code and the offset in it, for each frame."""
 
 _WORK: Final = (Role.WORK, Role.REPLY)
-_MAY_TIME: Final = (simpy.Timeout, simpy.Process, Condition)
 
 
 @dataclass(slots=True)
@@ -51,8 +51,9 @@ class _Site:
 
     Attributes:
         roles: The role of each event, by `_keys_of`; empty if the condition is no race.
-        after_a_win: The pauses and gets at which processes have waited next after a win.
+        after_a_win: Where processes have waited next after a win.
         goes_on: Whether a process has raced again after a win, so that doing so is no retry.
+        ends_with_a_win: Whether a win has been the last race of a process.
         is_shared: Whether several processes waited for one timer or reply, such as closing time.
         polls: Whether a process waited for the same work twice.
         loops: Whether the first work that lost was in a loop.
@@ -62,6 +63,7 @@ class _Site:
     after_a_win: set[_Place] = field(default_factory=set)
     has_won: bool = False
     goes_on: bool = False
+    ends_with_a_win: bool = False
     is_shared: bool = False
     polls: bool = False
     loops: bool | None = None
@@ -75,7 +77,7 @@ class _Entry:
     process: Any
     roles: dict[Any, Role]
     request: int
-    waiters: list[Any] = field(default_factory=list)
+    waiters: list[Any]
 
 
 @dataclass(slots=True)
@@ -88,11 +90,13 @@ class _Race:
         work: The processes that were unfinished.
         item, request: See `EntityFacts.lost_races`.
         inner: The race of a sub-process from which this one has its result.
-        next_wait: The pause or get that followed it.
+        next_wait: Where the process waited next.
+        rests: Whether that wait was a pause or a get, such as come between two jobs.
+        end: When the process ended, if this was its last race.
         spans: The end events of the spans that the process ended next, each with its time.
         is_cut: Whether the process interrupted the work.
         is_followed: Whether the process has raced again.
-        is_last: Whether the process ended in time, and no caller took over the result.
+        has_caller: Whether another process took over the result at that end.
     """
 
     site: _Site
@@ -106,10 +110,12 @@ class _Race:
     request: int = 0
     inner: _Race | None = None
     next_wait: _Place | None = None
+    rests: bool = False
+    end: float | None = None
     spans: tuple[tuple[int, float], ...] = ()
     is_cut: bool = False
     is_followed: bool = False
-    is_last: bool = False
+    has_caller: bool = False
 
     def is_over_at(self, time: float) -> bool:
         """Return whether something that ends at this time ends with the race."""
@@ -117,9 +123,15 @@ class _Race:
 
     @property
     def has_moved_on(self) -> bool:
+        """Whether the process went on as it does after a win."""
         site = self.site
-        is_retried = site.polls or (self.is_followed and not site.goes_on)
-        return self.next_wait in site.after_a_win and not is_retried
+        is_final = self.end is not None or (self.rests and (site.goes_on or not self.is_followed))
+        return is_final and self.next_wait in site.after_a_win and not site.polls
+
+    @property
+    def has_ended_lost(self) -> bool:
+        """Whether the process ended without making up for the race."""
+        return self.end is not None and (self.is_over_at(self.end) or self.has_moved_on)
 
 
 class Races:
@@ -137,6 +149,7 @@ class Races:
         self._run, self._env, self._queued = run, run.env, queued
         self.latest: dict[int, _Race] = {}
         self._sites: dict[_Place, _Site] = {}
+        self._no_races: set[_Place] = set()
         self._watchdogs: dict[tuple[str, str], bool] = {}
         self._owners: WeakKeyDictionary[Any, int] = WeakKeyDictionary()
         self._lost_inside: WeakKeyDictionary[Any, _Race] = WeakKeyDictionary()
@@ -147,9 +160,14 @@ class Races:
         run, process = self._run, self._env._active_proc
         if process not in run.living or not _may_be_a_race(condition):
             return
-        events, frames = _leaves(condition), _frames_of(process)
+        frames, place = _callers(process)
+        # Most conditions are no races, such as a periodic wake-up, and should cost little.
+        shape = (*place, *map(type, condition._events))
+        if shape in self._no_races:
+            return
+        events = _leaves(condition)
         keys = _keys_of(events)
-        place = (*[(id(each.f_code), each.f_lasti) for each in frames], frozenset(keys))
+        place = (*place, frozenset(keys))
         if (site := self._sites.get(place)) is None:
             site = self._sites[place] = _Site()
             if all(isinstance(each, simpy.Event) and type(each).__hash__ for each in events):
@@ -157,12 +175,11 @@ class Races:
                 if Role.TIMER in roles and any(role in _WORK for role in roles):
                     site.roles = dict(zip(keys, roles, strict=True))
         if site.roles:
-            roles = [site.roles[key] for key in keys]
-            entry = _Entry(
-                site, process, dict(zip(events, roles, strict=True)), len(run.requesters)
-            )
-            entry.waiters = condition.callbacks
+            by_event = dict(zip(events, map(site.roles.__getitem__, keys), strict=True))
+            entry = _Entry(site, process, by_event, len(run.requesters), condition.callbacks)
             entry.waiters.append(partial(self._decided, entry))
+        elif not any(isinstance(each, simpy.Process | Condition) for each in condition._events):
+            self._no_races.add(shape)
 
     def interrupted(self, victim: Any) -> None:
         """Note that the active process interrupts another, perhaps as its watchdog."""
@@ -194,47 +211,58 @@ class Races:
     def process_ended(self, process: Any, number: int, waiters: list[Any]) -> None:
         """Pass the result of a process's `latest` race to its caller, which has yet to resume."""
         race = self.latest.pop(number)
-        is_lost = race.is_lost and race.is_over_at(self._env._now)
+        race.end = self._env._now
+        race.site.ends_with_a_win |= not race.is_lost
+        # Whether it moved on is known only after a win, so `facts` checks this again.
+        is_lost = race.is_lost and (race.is_over_at(race.end) or race.next_wait is not None)
         for waiter in [getattr(callback, "__self__", None) for callback in waiters]:
             if isinstance(waiter, Condition) and not _is_all_of(waiter):
+                race.has_caller = True
                 if is_lost:
                     self._lost_inside[process] = race
                 return
             if isinstance(waiter, simpy.Process) and waiter in self._run.living:
+                race.has_caller = True
                 site = self._sites.setdefault(_place_of(waiter), _Site())
                 outer = self._add(site, self._run.own_number(waiter), is_lost=is_lost)
                 outer.inner = race if is_lost else None
                 waiters.append(partial(self._resumed, outer, waiter))
                 return
-        race.is_last = is_lost
 
     def facts(self) -> dict[str, bytes]:
         """Return the fields of `EntityFacts` that describe the lost races."""
         races, spans = array("i"), array("i")
-        starters = self._run.relations.starters
         joined = set(self._run.relations.joined) if self._losses else set()
         for race in self._losses:
-            chain = list(_chain(race))
-            if any(self._is_harmless(each, joined) for each in chain):
+            inner = list(_chain(race.inner))
+            is_void = any(self._is_harmless(each, joined) for each in (race, *inner))
+            if is_void or not all(each.has_ended_lost for each in inner):
                 continue
-            has_moved_on = race.has_moved_on
             for sequence, time in race.spans:
-                if has_moved_on or race.is_over_at(time):
+                if race.has_moved_on or race.is_over_at(time):
                     spans.extend((race.process, race.sequence, sequence))
-            if has_moved_on:
-                races.extend((race.process, race.item, race.request))
-                for work in race.work:
-                    if starters[work - 1] == race.process:
-                        races.extend((work, 0, 0))
-            if has_moved_on or race.is_last:
-                for each in chain[has_moved_on:]:
-                    races.extend((each.process, 0, 0))
+            if not race.has_caller and (race.has_moved_on or race.has_ended_lost):
+                races.extend(self._concerned(race))
         return {"lost_races": races.tobytes(), "lost_spans": spans.tobytes()}
+
+    def _concerned(self, race: _Race) -> Iterator[int]:
+        """Yield the triples of `EntityFacts.lost_races` for a race."""
+        others = [each.process for each in _chain(race.inner)]
+        if race.has_moved_on:
+            starters = self._run.relations.starters
+            others += [work for work in race.work if starters[work - 1] == race.process]
+            yield from (race.process, race.item, race.request)
+        else:  # its work may be other entities, if it only decides when the run stops
+            others.append(race.process)
+        for process in others:
+            yield from (process, 0, 0)
 
     def _is_harmless(self, race: _Race, joined: set[int]) -> bool:
         site, ends = race.site, [self._run.ends[work] for work in race.work]
         if site.is_shared or (site.loops and not site.has_won):  # the end of a shift
             return True
+        if site.goes_on and not site.ends_with_a_win and not race.has_moved_on:
+            return True  # the timer is the only way out: it is the work, or an idle timeout
         is_tie = not race.is_cut and all(end == race.time for end in ends)
         is_awaited = joined.issuperset(race.work) and all(end > race.time for end in ends)
         return bool(ends) and (is_tie or is_awaited)
@@ -290,9 +318,10 @@ class Races:
     def _resumed(self, race: _Race, process: Any, _event: Any) -> None:
         """Note what a process waits for after a race."""
         target = None if process.triggered else process._target
-        if not isinstance(target, simpy.Timeout | StoreGet | int):  # `int`: it yielded a number
+        if target is None or isinstance(target, Condition):
             return
         if race.is_lost:
+            race.rests = isinstance(target, (simpy.Timeout, int, StoreGet))  # as in `yield 1.5`
             race.next_wait = _place_of(process)
             race.due = race.time + getattr(target, "_delay", 0)
         else:
@@ -305,7 +334,7 @@ class Races:
         yield from run.relations.items_in_hand()
         for other, (_, child, _, _) in run.living.items():
             if run.relations.starters[child - 1] == number:
-                yield from contestants.arguments_of(other)
+                yield from contestants.messages_to(other)
 
 
 def _may_be_a_race(condition: Any) -> bool:
@@ -313,9 +342,10 @@ def _may_be_a_race(condition: Any) -> bool:
     events = condition._events
     if _is_all_of(condition):
         return any(isinstance(each, Condition) and not _is_all_of(each) for each in events)
-    if len(events) == 2 and Request in (*type(events[0]).__mro__, *type(events[1]).__mro__):
-        return False
-    return any(isinstance(each, _MAY_TIME) for each in events)
+    # `isinstance` is slow for an abstract class such as `Request`.
+    return len(events) != 2 or not (
+        Request in type(events[0]).__mro__ or Request in type(events[1]).__mro__
+    )
 
 
 def _is_all_of(condition: Any) -> bool:
@@ -326,7 +356,7 @@ def _leaves(condition: Any) -> list[Any]:
     leaves, pending = [], [condition]
     for event in pending:
         if isinstance(event, Condition):
-            pending += event._events  # noqa: B909  (breadth first)
+            pending += event._events
         else:
             leaves.append(event)
     return leaves
@@ -365,17 +395,19 @@ def _holds_without_timers(event: Any, roles: dict[Any, Role]) -> bool:
     return bool(parts) and bool(event._evaluate(tuple(parts), done))
 
 
-def _frames_of(process: Any) -> list[FrameType]:
-    """Return the frames of the running process, from the caller of a condition's constructor."""
+def _callers(process: Any) -> tuple[list[FrameType], _Place]:
+    """Return the frames of the running process that create a condition, and their place."""
     outermost = getattr(process._generator, "gi_frame", None)
     frames: list[FrameType] = []
-    frame: FrameType | None = sys._getframe(3)
-    while frame is not None and outermost is not None:
+    place: _Place = ()
+    frame: FrameType | None = sys._getframe(3)  # beyond `Races` and the constructor's wrapper
+    while frame is not None:
         frames.append(frame)
+        place += id(frame.f_code), frame.f_lasti
         if frame is outermost:
-            return frames
+            return frames, place
         frame = frame.f_back
-    return []
+    return [], ()
 
 
 def _place_of(process: Any) -> _Place:

@@ -71,9 +71,9 @@ def timed_out_work(run: Recording) -> dict[str, Note]:
         rows = own_rows(run, work)
         successes = rows.filter(outcome="ok")
         if work.start is None:
-            # An event names no process, so all that is known is that none of them reports one.
-            if name in leading_work(run) and len(successes) == len(rows):
-                found |= {name: doubt for doubt in timed_out_journeys(run).values()}
+            # An event names no process, so it shares the caveat until any reports a failure.
+            if name in leading_work(run) and (doubts := timed_out_journeys(run)):
+                found[name] = next(iter(doubts.values()))
             continue
         successes = successes.filter(pl.col("start") >= (run.facts.warm_up or -np.inf))
         own = lost.filter(name=name)

@@ -116,8 +116,7 @@ def interrupt_the_loser(env, time):
 
 def leave_afterwards(env, time):
     yield from plain(env, time)
-    yield env.timeout(1)
-    yield env.timeout(1)
+    yield from work(env, 1)
 
 
 def in_a_sub_process(env, time):
@@ -250,6 +249,23 @@ def outlast_a_failure(env, time):
     yield env.timeout(time) | env.process(failure())
 
 
+def outlast_the_wear(env, time):
+    while True:
+        service = env.timeout(1.5)
+        if service in (yield service | env.process(compute(env, time))):
+            return
+        time = 9
+
+
+def be_left_alone(env, time):
+    def upset(event):
+        yield env.timeout(time)
+        event.succeed()
+
+    env.process(upset(event := env.event()))
+    yield event | env.timeout(2)
+
+
 def two_unnamed_timeouts(env, time):
     yield env.timeout(time) | env.timeout(2)
 
@@ -284,6 +300,16 @@ def retry_in_sub_processes(env, time):
         yield env.timeout(0.5)
 
 
+def retry_after_a_slow_answer(env, time):
+    def call(time):
+        is_in_time = yield from attempt(env, time)
+        yield from work(env, 0.5)
+        return is_in_time
+
+    if not (yield env.process(call(time))):
+        yield env.process(call(1))
+
+
 def hedge(env, time):
     first = start(env, time)
     if first not in (yield first | env.timeout(2)):
@@ -314,7 +340,9 @@ def end_of_a_shift(env, _time):
     "behave",
     [
         *(never_late, tie, tie_of_timeouts, wake_up, break_down, break_down_once),
-        *(outlast_a_failure, two_unnamed_timeouts, poll, warn_and_wait, retry),
+        *(outlast_a_failure, outlast_the_wear, be_left_alone, two_unnamed_timeouts),
+        *(poll, warn_and_wait, retry),
+        retry_after_a_slow_answer,
         *(retry_in_sub_processes, hedge, minimum_duration, cancel_the_timer, end_of_a_shift),
     ],
 )
@@ -429,7 +457,8 @@ def test_the_suggested_lines_count_the_timeouts(make):
     run = recorded(names["pasted"], make)
     result = lab.percentiles(run, stream="entity")
     assert result.frame["error_rate"].to_list() == [pytest.approx(4 / 12)]
-    assert not (timed_out_journeys(run) or timed_out_work(run) or lab.percentiles(run).cautions)
+    assert timed_out_journeys(run) == timed_out_work(run) == {}
+    assert not lab.percentiles(run).cautions
 
 
 @pytest.mark.parametrize("outcome", ["ok", "timeout"])
