@@ -39,6 +39,7 @@ _REPLIES: Final = _words(
     "ack acks answer answers completed done finished replies reply response responses result served"
 )
 _REPLIERS: Final = _REPLIES | _words("backend handle handler respond serve server service work")
+_REMAINDERS: Final = _words("left remainder remaining")
 _SCHEDULES: Final = _words("day robin scheduler shift")
 """The words for a process whose timers divide time, rather than limit a request."""
 
@@ -152,15 +153,19 @@ def _role_of(
             return Role.TIMER
         return Role.OTHER if words & _ROUTINE else None
     is_get = isinstance(event, StoreGet)
-    if words & _ROUTINE or not (is_get or is_plain_event(type(event))):
+    if words & _ROUTINE or not (is_get or is_plain_event(event.__class__)):
         return Role.OTHER  # giving up a request for a resource is an outcome already
     is_reply = words & _REPLIES or id(event.resource if is_get else event) in sent()
     return Role.REPLY if is_reply else Role.OTHER
 
 
 def _role_of_process(process: Any) -> Role | None:
-    words = _name_of(process) if _is_delay(process) else frozenset()
-    if words & _ROUTINE:
+    if not _is_delay(process):
+        return Role.WORK
+    words, code = _name_of(process), process._generator.gi_code
+    keys = [each for each in code.co_consts if isinstance(each, str) and each.isidentifier()]
+    # Work that keeps track of its remaining time is meant to be resumed, as after a time slice.
+    if words & _ROUTINE or _words(*code.co_names, *keys) & _REMAINDERS:
         return Role.OTHER
     if words & (_DEADLINES | _TIMERS):
         return Role.TIMER

@@ -431,6 +431,24 @@ def test_a_worker(behave, lost):
     assert list(counts(timed_out_journeys(env.result)).values()) == lost
 
 
+def test_a_time_slice_from_a_plain_list():
+    def run(job):
+        with suppress(simpy.Interrupt):
+            yield env.timeout(job["remaining"])
+
+    def cpu(ready):
+        for job in ready:
+            task = env.process(run(job))
+            if task not in (yield task | env.timeout(2)):
+                task.interrupt()
+                ready.append({"remaining": job["remaining"] - 2})
+            yield env.timeout(0.1)
+
+    with model() as env:
+        env.process(cpu([{"remaining": time} for time in (1, 5, 1, 3)]))
+    assert not timed_out_journeys(env.result)
+
+
 # -- Declarations and results ----------------------------------------------------------------------
 
 
