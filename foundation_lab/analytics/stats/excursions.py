@@ -84,6 +84,8 @@ _FEWEST_BLOCKS: Final = 10
 _PREFERENCE: Final = 0.75
 """A step can choose its place, so it must leave at most this share of the deviations of a line."""
 
+_DRIFT_PARTS: Final = 15
+
 _LARGEST_LOGARITHM: Final = 700.0
 """`math.exp` overflows a little above 709."""
 
@@ -218,7 +220,7 @@ def fit_drift(values: Numbers) -> Numbers:
     """
     if len(values) < FEWEST_VALUES:
         return np.zeros(len(values))
-    medians = np.array([np.median(part) for part in np.array_split(values, 15)])
+    medians = np.array([np.median(part) for part in np.array_split(values, _DRIFT_PARTS)])
     places = np.arange(len(medians))
     first, second = np.triu_indices(len(medians), 1)
     slope = np.median((medians[second] - medians[first]) / (second - first))
@@ -228,6 +230,23 @@ def fit_drift(values: Numbers) -> Numbers:
     if beside_step <= _PREFERENCE * beside_line:
         return np.zeros(len(values))
     return np.linspace(0, slope * len(medians), len(values))
+
+
+def without_drift(values: Numbers, drift: Numbers, level: Callable[[Numbers], float]) -> Numbers:
+    """Subtract the drift of the medians, unless that makes another `level` less steady.
+
+    If half of the calls hit a cache, the median may fall from a miss to a hit while p99 remains a
+    miss. Subtracting that fall would make p99 climb to the end of the run. NaN values are ignored.
+    """
+    is_known, residuals = ~np.isnan(values), values - drift
+    if is_known.sum() < FEWEST_VALUES or np.ptp(drift) < OF_LOGARITHMS.least_rise:
+        return np.asarray(residuals)
+
+    def unsteadiness(series: Numbers) -> float:
+        parts = np.array_split(series[is_known], _DRIFT_PARTS)
+        return _deviation(np.array([level(part) for part in parts]))
+
+    return min(residuals, values, key=unsteadiness)
 
 
 def find_candidates(blocks: Numbers, bounds: Numbers, usual: float, scale: Scale) -> list[slice]:

@@ -329,7 +329,7 @@ def _ranked(entries: Sequence[Entry]) -> list[Entry]:
     ranked = []
     for _, group in groupby(by_size, _tier):
         tier = list(group)
-        main = max((each.anomaly for each in tier), key=_weight)
+        main = max(tier, key=_weight).anomaly
         place = next(place for place, each in enumerate(tier, 1) if each.anomaly is main)
         tier = [*sorted(tier[:place], key=partial(_is_blip, beside=main)), *tier[place:]]
         first = _with_most_failures(tier)
@@ -357,18 +357,32 @@ def _tier(entry: Entry) -> tuple[int, bool]:
     return list(Outcome).index(anomaly.outcome), not subject.variant.scope.leads(subject.label)
 
 
-def _weight(anomaly: Anomaly) -> float:
+def _weight(entry: Entry) -> float:
     """Weight a large anomaly's size by the square root of its duration, as the search does.
 
     A tenfold latency for 100 s (2.3 * 10) outweighs a twentyfold one for 4 s (3.0 * 2).
     """
+    anomaly = entry.anomaly
     duration = anomaly.end - anomaly.start
-    return anomaly.size * math.sqrt(duration) if anomaly.is_large and duration > 0 else 0.0
+    counts = anomaly.is_large and duration > 0 and not _is_cold_start(entry)
+    return anomaly.size * math.sqrt(duration) if counts else 0.0
+
+
+def _is_cold_start(entry: Entry) -> bool:
+    """Return whether latency is briefly high as the run begins, as with an empty cache.
+
+    A miss may take a hundred times as long as a hit, so by size this would outrank any incident.
+    """
+    subject, anomaly = entry
+    edges = subject.seeds[0].profile.edges
+    is_opening = anomaly.start < edges[1] and anomaly.end - edges[0] < LASTING * np.ptp(edges)
+    return bool(is_opening) and anomaly.kind == RISE and not anomaly.is_of_series
 
 
 def _is_blip(entry: Entry, beside: Anomaly) -> bool:
     anomaly = entry.anomaly
-    is_brief = anomaly.end - anomaly.start < LASTING * (beside.end - beside.start)
+    share = 1 if _is_cold_start(entry) else LASTING
+    is_brief = anomaly.end - anomaly.start < share * (beside.end - beside.start)
     # Errors during the main anomaly belong to the same incident, and keep their rank by size.
     is_during = beside.start < anomaly.end and anomaly.start < beside.end
     return is_brief and not anomaly.is_of_series and not (is_during and anomaly.kind == ERROR_RATE)

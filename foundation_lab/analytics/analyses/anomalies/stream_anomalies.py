@@ -52,6 +52,7 @@ from foundation_lab.analytics.stats.excursions import (
     MOST_BLOCKS,
     OF_LOGARITHMS,
     find_undecided,
+    without_drift,
 )
 from foundation_lab.analytics.stats.slopes import trend_of
 
@@ -145,8 +146,8 @@ def search_work(
     judged = drained[: has_outcome.sum()]
 
     search = find_periods(judged, blocks)
-    residuals = search.slowness - search.drift
-    candidates = _candidates(_all_periods(judged, search.periods, residuals), judged.start)
+    residuals = without_drift(search.slowness, search.drift, np.mean)
+    candidates = _candidates(_all_periods(judged, search, residuals), judged.start)
     blockage = _blockage(calls, horizon)
     if blockage and not any(
         each.kind == ERROR_RATE and each.period.end > blockage.begin for each in candidates
@@ -216,10 +217,10 @@ def _with_completions(findings: Findings, calls: Calls, period: Interval) -> Fin
     return findings._replace(anomalies=anomalies, timeline=timeline)
 
 
-def _all_periods(calls: Calls, found: list[Period], slowness: Numbers) -> list[Period]:
+def _all_periods(calls: Calls, search: Search, slowness: Numbers) -> list[Period]:
     """Add slow tails, load peaks and growing error rates to the sharply delimited periods."""
-    is_usual = outside(found, len(calls))
-    periods = [*found, *find_slow_tails(calls, np.where(is_usual, slowness, np.nan))]
+    rest = np.where(outside(search.periods, len(calls)), search.slowness, np.nan)
+    periods = [*search.periods, *find_slow_tails(calls, rest, search.drift)]
     is_usual = outside(periods, len(calls))
     peaks = find_slow_peaks(calls.start, np.where(is_usual, slowness, np.nan))
     periods += [peak for peak in peaks if is_usual[peak.calls].all()]

@@ -16,7 +16,12 @@ import numpy as np
 from foundation_lab.analytics.analyses.anomalies.backlogs import share_a_queue, slow_ones
 from foundation_lab.analytics.analyses.anomalies.unusual_periods import SLOW, Calls, Period, outside
 from foundation_lab.analytics.metrics.definitions import percentiles_of
-from foundation_lab.analytics.stats.excursions import FEWEST_AFFECTED, FEWEST_VALUES, USUAL_SHARE
+from foundation_lab.analytics.stats.excursions import (
+    FEWEST_AFFECTED,
+    FEWEST_VALUES,
+    USUAL_SHARE,
+    without_drift,
+)
 
 if TYPE_CHECKING:
     from foundation_lab.analytics.stats.floats import Numbers
@@ -43,8 +48,9 @@ _LONG_SUSTAINED: Final = 30
 """The longest backlog after one slow call, and in a busy queue, as multiples of the wait."""
 
 
-def find_slow_tails(calls: Calls, slowness: Numbers) -> list[Period]:
+def find_slow_tails(calls: Calls, slowness: Numbers, drift: Numbers) -> list[Period]:
     """Return the periods with a far higher p99, among the calls whose `slowness` is not NaN."""
+    slowness = without_drift(slowness, drift, _p99)
     candidates: list[Period] = []
     rest = np.flatnonzero(~np.isnan(slowness))
     for _ in range(_MOST_SCANS):

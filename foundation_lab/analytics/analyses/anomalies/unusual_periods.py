@@ -21,6 +21,7 @@ from foundation_lab.analytics.stats.excursions import (
     Scale,
     find_excursions,
     fit_drift,
+    without_drift,
 )
 from foundation_lab.analytics.stats.floats import Numbers
 
@@ -222,7 +223,7 @@ def find_periods(calls: Calls, most_blocks: int = MOST_BLOCKS) -> Search:
     drift[timed] = fit_drift(slowness[timed])
     if np.ptp(drift) >= OF_LOGARITHMS.huge_rise:  # an overload, which is not usual
         drift[:] = 0
-    residuals = (slowness - drift)[timed]
+    residuals = without_drift(slowness, drift, np.mean)[timed]
     for begin, end, score in find_excursions(residuals, OF_LOGARITHMS, most_blocks):
         periods.append(
             Period(np.arange(timed[begin], timed[end - 1] + 1), score, frozenset({SLOW}))

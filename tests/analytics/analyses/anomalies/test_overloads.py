@@ -1,17 +1,20 @@
-"""An overload leads the result, rather than a few seconds of it or a few of its seeds."""
+"""An overload or incident leads the result, rather than a scrap of it or a cold start."""
 
 import pytest
 
 from foundation_lab import (
     Backend,
+    Cache,
     ErrorRate,
     Simulation,
+    SlowDown,
     Window,
     Workload,
     analytics,
     exponential,
     inject,
     lab,
+    lognormal,
     poisson,
 )
 
@@ -37,3 +40,36 @@ def test_the_headline_of_a_sweep_names_an_overload(load, is_overloaded):
     older = analytics.conclusion(analytics.anomalies(results)).caption
     for text in (lab.anomalies(results).headline, lab.trends(results).headline, older):
         assert ("backlog" in text) is is_overloaded
+
+
+def library(seed=1, titles=20, size=None):
+    """Loans go through a cache that starts empty, and returns do not."""
+    sim = Simulation(seed)
+    desk, shelf, chute = (
+        Backend(sim, name, service_time=lognormal(time, 0.2), concurrency=50)
+        for name, time in (("desk", 0.002), ("shelf", 0.2), ("chute", 0.05))
+    )
+    cache, choices = Cache(sim, "cart", ttl=1000, max_size=size), sim.stream("titles")
+
+    def loan():
+        yield from desk.request()
+        yield from cache.call(shelf.request, key=choices.randrange(titles))
+
+    Workload(sim, "loans", poisson(15), loan)
+    Workload(sim, "returns", poisson(5), chute.request)
+    for service in (shelf, chute):
+        inject(sim, service, SlowDown(factor=4), when=Window(start=40, duration=25))
+    return sim
+
+
+def test_a_median_between_hits_and_misses_does_not_prolong_an_incident():
+    run = lab.run(library, until=120, seed=4, overrides={"titles": 100, "size": 52})
+    rows = lab.anomalies(run, stream="loans").frame
+    assert (rows["start"][0], rows["end"].max()) == pytest.approx((40, 65), abs=4)
+
+
+def test_a_cold_start_ranks_below_a_longer_incident():
+    for data in (lab.run(library, until=100), lab.sweep(library, seeds=3, until=100, workers=0)):
+        rows = lab.anomalies(data).frame
+        assert rows["stream"].to_list() == ["returns", "loans"]
+        assert rows["start"].to_list() == pytest.approx([40, 0], abs=1)

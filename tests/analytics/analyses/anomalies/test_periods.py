@@ -58,7 +58,8 @@ def slow_tails(slow, factor=3, usual=0.1):
     durations = np.full(5000, usual)
     durations[slow] *= factor
     calls = calls_of(as_pieces(np.arange(5000.0), durations, np.zeros(5000, bool)))
-    return [(one.calls[0], one.calls[-1]) for one in find_slow_tails(calls, np.log(durations))]
+    found = find_slow_tails(calls, np.log(durations), np.zeros(5000))
+    return [(one.calls[0], one.calls[-1]) for one in found]
 
 
 @pytest.mark.parametrize(
