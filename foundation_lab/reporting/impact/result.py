@@ -71,7 +71,7 @@ class Impact(Tabular):
 
     @property
     def headline(self) -> str:
-        """A one-sentence summary of the first row of `table`."""
+        """A one-sentence summary of the first row of `table`, naming the faults that caused it."""
         return self._card.headline
 
     @property

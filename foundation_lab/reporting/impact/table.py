@@ -21,6 +21,7 @@ from foundation_lab.presentation.prose import plain, sentence
 from foundation_lab.presentation.table import Strong, TextTable
 from foundation_lab.presentation.values import COUNT, Formatter
 from foundation_lab.reporting.impact import wording
+from foundation_lab.reporting.impact.culprits import without_bystanders
 from foundation_lab.telemetry.events.simpy import is_simpy_model
 
 if TYPE_CHECKING:
@@ -74,14 +75,17 @@ def fault_card(run: Recording, findings: Sequence[Finding], rows: Sequence[Fault
     )
     # These rows would look harmless, since the table has no column for the mean.
     unseen = [row for row in joint if row.degraded[:1] == ["mean"] and row is not rows[0]]
-    lines = [wording.headline(row, findings, write) for row in unseen]
+    headline, *lines = (
+        wording.headline(without_bystanders(row, rows), findings, write)
+        for row in (rows[0], *unseen)
+    )
     if new := new_streams([finding.episode for finding in findings]):
         lines.append(wording.on_new_streams(new))
     lines += on_ignored_failures(_ignored_failures(run, findings))
     shown = _without_repetitions(rows)
     completions = _completions(shown, write) if _shows_throughput(shown) else []
     return Card(
-        sentence(wording.headline(rows[0], findings, write)),
+        sentence(headline),
         text_table(shown, write),
         [*wording.scope(shown, len(rows) - len(shown)), *completions, f"seed {run.facts.seed}"],
         cautions,
