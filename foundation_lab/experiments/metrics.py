@@ -175,6 +175,8 @@ class Metric(NamedTuple):
             size = duration_text(abs(value))
         elif self.kind in {"share", "flag"}:
             size = share_text(abs(value))
+            if size.startswith("<") and (signed or value < 0):  # a bound cannot take a sign
+                size = f"{number_text(100 * abs(value))} %"
         else:
             size = number_text(abs(value))
         if value < 0:

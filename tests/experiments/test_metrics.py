@@ -87,6 +87,8 @@ def test_percentile_of_a_run_is_its_exact_figure_if_it_has_one():
     [
         ("mean", True, 0.25, ("250 ms", "+250 ms")),
         ("share", False, -0.25, ("-25 %", "-25 %")),
+        ("share", False, -4e-5, ("-0.004 %", "-0.004 %")),
+        ("share", False, 4e-5, ("<0.01 %", "+0.004 %")),
         ("flag", False, 1, ("100 %", "+100 %")),
         ("mean", False, 0, ("0", "0")),
     ],

@@ -428,9 +428,8 @@ class Verdicts(Result, Redirecting):
         if self.errors:
             reasons.append(f"{planned - complete} of {count_text(planned, 'run')} did not complete")
         if unmet := sum(each.verdict != "met" for each in self.objectives):
-            reasons.append(
-                f"{unmet} of {objectives} not met{'' if self._is_recorded else ' in every run'}"
-            )
+            where = "" if self._is_recorded else " in at least one run"
+            reasons.append(f"{unmet} of {objectives} not met{where}")
         return f"failed: {'; '.join(reasons)}."
 
     @property

@@ -55,7 +55,7 @@ def test_gate_passes_only_if_every_run_is_within_the_limits():
     failed = gate(waiting, seeds=4, at_most={"wait": 2}, at_least={"wait": 0})
     assert not failed
     assert str(failed).splitlines() == [
-        "waiting failed: 1 of 2 objectives not met in every run.",
+        "waiting failed: 1 of 2 objectives not met in at least one run.",
         "wait at most 2: missed, 0 to 3 (not met with seed 3)",
         "wait at least 0: met, 0 to 3",
     ]
