@@ -11,6 +11,7 @@ Comparisons of simulations use:
 
 - `replicates`: measures each stream per seed, or per section of a run.
 - `effects`: tests each metric for a change.
+- `skip_rule`: the threshold and the wording for skipped work.
 - `skipped_steps`: tells journeys that leave out a step from those that became faster.
 - `changed_metrics`, `ranking`: select the changes to display, and the one for the headline.
 - `findings`: converts them to `Change` records.

@@ -183,7 +183,7 @@ class Overview:
         biased: Latency changes that may be due to survivorship bias, largest first.
         is_inconclusive: Whether any of the `doubts` is too large to report "no significant change".
         write: The formatter for values.
-        edits: A phrase that describes what was changed for a replay.
+        edits: A phrase that describes what was changed for a replay or a second sweep.
         scope: A phrase that describes which runs were compared.
         declared: The streams that a SimPy model declares as its entities.
         ignored_failures: The second run's failed calls by service, if no stream shows their rise.

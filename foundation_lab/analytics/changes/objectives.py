@@ -9,12 +9,13 @@ from typing import TYPE_CHECKING, Final, NamedTuple
 import polars as pl
 
 from foundation_lab.analytics.changes.populations import NAMES
+from foundation_lab.analytics.changes.settings import phrase_for
 from foundation_lab.analytics.explore.wording.phrases import with_variant
 from foundation_lab.analytics.objectives import display
 from foundation_lab.analytics.objectives.frame import frame_of
 from foundation_lab.analytics.objectives.table import Cell, ObjectiveTable, Setting
 from foundation_lab.formatting import count_text, first_few
-from foundation_lab.presentation.prose import code, sentence
+from foundation_lab.presentation.prose import sentence
 from foundation_lab.recording.objectives.stored import objectives_in
 from foundation_lab.recording.recording import Recording
 
@@ -41,9 +42,9 @@ class Step(NamedTuple):
     phrase: str = ""
 
     @classmethod
-    def to(cls, before: int, after: int, setting: str) -> Step:
+    def to(cls, before: int, after: int, setting: str, edits: str = "") -> Step:
         """Return the step to a setting of a sweep, which has no name if it is the only one."""
-        return cls(before, after, setting, setting and f"with {code(setting)}")
+        return cls(before, after, setting, phrase_for(setting, edits))
 
 
 class Flip(NamedTuple):

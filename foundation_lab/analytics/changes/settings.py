@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterator, Mapping, Sequence
 from typing import Any, Final, NamedTuple
 
 from foundation_lab.formatting import first_few
@@ -55,12 +55,25 @@ def changed_settings(run: Recording, replay: Recording) -> str:
         if "until" not in after.function.arguments and run.horizon != replay.horizon:
             changes += _differences(before.function.until, after.function.until, ("until",))
     elif before.scenario and after.scenario:
-        old, new = (
-            {key: value for key, value in each.items() if key not in _IGNORED_KEYS}
-            for each in (before.scenario, after.scenario)
-        )
-        changes += _differences(old, new)
+        changes += _differences(of_scenario(before.scenario), of_scenario(after.scenario))
     return first_few(changes, _MOST_NAMED)
+
+
+def common_changes(pairs: Sequence[tuple[Mapping[str, Any], Mapping[str, Any]]]) -> str:
+    """Return a phrase for the changes that all pairs of old and new settings have in common."""
+    first, *others = ([*_differences(old, new)] for old, new in pairs)
+    return first_few([each for each in first if all(each in own for own in others)], _MOST_NAMED)
+
+
+def phrase_for(setting: str, edits: str = "") -> str:
+    """Return a phrase that names a sweep's setting and what else was changed; it may be empty."""
+    changes = " and ".join(filter(None, [setting and code(setting), edits]))
+    return changes and f"with {changes}"
+
+
+def of_scenario(scenario: Mapping[str, Any]) -> dict[str, Any]:
+    """Return the settings of a scenario that affect its work."""
+    return {key: value for key, value in scenario.items() if key not in _IGNORED_KEYS}
 
 
 def _edits_between(run: Recording, replay: Recording) -> list[str]:

@@ -1,4 +1,4 @@
-"""Finds the queues, protocols and resources that fewer of a client's journeys reach after a change.
+"""Finds the steps, such as queues, that fewer of a client's journeys reach after a change.
 
 A queue's lower throughput may be less load or lost work, and only the journeys tell which: if the
 client sends half as many requests, each still reaches the queue.
@@ -8,19 +8,22 @@ from __future__ import annotations
 
 import math
 from collections import Counter
-from typing import TYPE_CHECKING, Final, NamedTuple
+from typing import TYPE_CHECKING, NamedTuple
 
+from foundation_lab.analytics.changes.skip_rule import is_skipped
 from foundation_lab.analytics.metrics.end_to_end import derived_name
 from foundation_lab.recording.work import kinds
-from foundation_lab.recording.work.journeys.members import Reach, reach_of, reach_of_entities
+from foundation_lab.recording.work.journeys.members import (
+    BACKGROUND,
+    Reach,
+    reach_of,
+    reach_of_entities,
+)
 
 if TYPE_CHECKING:
     from collections.abc import Iterator, Mapping, Sequence
 
     from foundation_lab.recording.recording import Recording
-
-_DEVIATIONS: Final = 3
-"""A skip only explains changes that are already significant, so it needs no stricter test."""
 
 
 class Skip(NamedTuple):
@@ -28,7 +31,7 @@ class Skip(NamedTuple):
 
     Attributes:
         client: Where the journeys start.
-        step: The queue, protocol or SimPy resource.
+        step: The queue, protocol, SimPy resource, or service that is called in the background.
         shares: The fraction of the successful journeys that reach it, before and after.
         shortened: The streams whose latency includes the step.
         setting: As in `Change`.
@@ -39,6 +42,12 @@ class Skip(NamedTuple):
     shares: tuple[float, float]
     shortened: Sequence[str]
     setting: str = ""
+
+    @property
+    def share(self) -> float:
+        """The fraction of the step's work that is skipped."""
+        before, after = self.shares
+        return 1 - after / before
 
 
 def reach_in(run: Recording) -> dict[str, Reach]:
@@ -74,6 +83,8 @@ def _pooled(seeds: Sequence[Mapping[str, Reach]]) -> dict[str, Reach]:
                 known.started + own.started,
                 known.succeeded + own.succeeded,
                 known.reached + own.reached,
+                known.calls + own.calls,
+                known.hits + own.hits,
             )
     return pooled
 
@@ -86,7 +97,8 @@ def _skips(client: str, before: Reach, after: Reach) -> Iterator[tuple[float, Sk
         lost = _lost(before, after, step) - added
         share = (before.reached[step] + after.reached[step]) / (before.succeeded + after.succeeded)
         noise = math.sqrt(share * (1 - share) * (1 / before.succeeded + 1 / after.succeeded))
-        if lost > _DEVIATIONS * noise:
+        # A skip only explains changes that are already significant, so it counts as a single try.
+        if is_skipped(lost, before.reached[step] / before.started, noise):
             kind, name = step
             shares = before.reached[step] / before.succeeded, after.reached[step] / after.succeeded
             shortened = [kinds.end_to_end_name(client)]
@@ -103,4 +115,15 @@ def _lost(before: Reach, after: Reach, step: tuple[str, str]) -> float:
     """
     with_step = [side.reached[step] / side.started for side in (before, after)]
     without = [(side.succeeded - side.reached[step]) / side.started for side in (before, after)]
-    return min(with_step[0] - with_step[1], without[1] - without[0])
+    lost = min(with_step[0] - with_step[1], without[1] - without[0])
+    kind, name = step
+    return 0.0 if kind == BACKGROUND and 2 * _missing_calls(before, after, name) < lost else lost
+
+
+def _missing_calls(before: Reach, after: Reach, service: str) -> float:
+    """Return how many fewer calls a service gets per journey, apart from further cache hits.
+
+    A call also leaves the background if it is now awaited, or so fast that it ends first.
+    """
+    fewer = before.calls[service] / before.succeeded - after.calls[service] / after.succeeded
+    return fewer - max(after.hits / after.succeeded - before.hits / before.succeeded, 0)

@@ -7,6 +7,8 @@ from dataclasses import replace
 from typing import TYPE_CHECKING, Final
 
 from foundation_lab.analytics.changes.ranking import Concern, concern_of
+from foundation_lab.analytics.changes.settings import phrase_for
+from foundation_lab.analytics.changes.skip_rule import skip_clause
 from foundation_lab.analytics.explore.wording import phrases
 from foundation_lab.analytics.explore.wording.unfinished import Leftover, on_cut_off_work
 from foundation_lab.analytics.metrics.definitions import UNITS
@@ -44,7 +46,7 @@ def headline(found: Overview, *, is_identical: bool) -> str:
     if skip := found.leading_skip:
         named = [move for move in named[:1] if move.is_harm and move.row.setting == skip.setting]
         harms = (clause(move, found.write) for move in named)
-        text = ", and ".join([_on_skip(skip, found.write), *harms])
+        text = ", and ".join([_on_skip(skip), *harms])
     elif named:
         first, *others = named
         text = clause(first, found.write)
@@ -66,8 +68,8 @@ def headline(found: Overview, *, is_identical: bool) -> str:
     setting = skip.setting if skip else setting
     if named or skip or len({row.setting for row in found.rows}) == 1:
         text = "; ".join([text, *_new_and_gone(found, setting, named)])
-    text = phrases.with_variant(found.edits and f"with {found.edits}", text)
-    return sentence(_with_setting(setting, text) if named or skip else text)
+    phrase = phrase_for(setting if named or skip else "", found.edits)
+    return sentence(phrases.with_variant(phrase, text))
 
 
 def harm_in(found: Overview, setting: str) -> str:
@@ -78,7 +80,7 @@ def harm_in(found: Overview, setting: str) -> str:
         skips=[skip for skip in found.skips if skip.setting == setting],
     )
     if skip := own.leading_skip:
-        return _on_skip(skip, found.write)
+        return _on_skip(skip)
     harms = [move for move in own.ranked[:1] if concern_of(move) >= Concern.HARM]
     return clause(harms[0], found.write) if harms and harms[0].exceeds_tolerance else ""
 
@@ -175,7 +177,7 @@ def cautions(found: Overview, *, is_sweep: bool) -> list[str]:
         text = f"{clause(move, found.write)}, but that {reason}"
         notes.append(_with_setting(move.row.setting, text))
     for move, skip in list(found.shortened.items())[:1]:
-        text = f"{clause(move, found.write)}, but {_on_skip(skip, found.write)}"
+        text = f"{clause(move, found.write)}, but {_on_skip(skip)}"
         notes.append(_with_setting(skip.setting, text))
     for move in found.doubts[:1]:
         advice = "run more seeds" if is_sweep else "compare several seeds with `lab.sweep`"
@@ -212,13 +214,12 @@ def _doubt(move: Move, write: Formatter) -> str:
     return f"{clause(move, write)}, which is not statistically significant"
 
 
-def _on_skip(skip: Skip, write: Formatter) -> str:
-    journeys = f"{code(skip.client)} journeys that reach {code(skip.step)}"
-    return f"the share of {journeys} {phrases.moved(*skip.shares, SHARE, write)}"
+def _on_skip(skip: Skip) -> str:
+    return skip_clause(skip.step, skip.share, skip.share, skip.client)
 
 
 def _with_setting(setting: str, text: str) -> str:
-    return phrases.with_variant(setting and f"with {code(setting)}", text)
+    return phrases.with_variant(phrase_for(setting), text)
 
 
 def unit_of(metric: str) -> str:

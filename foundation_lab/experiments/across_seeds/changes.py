@@ -6,6 +6,7 @@ has far less noise than either of them.
 
 from __future__ import annotations
 
+import json
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from dataclasses import replace
 from functools import partial
@@ -21,6 +22,7 @@ from foundation_lab.analytics.changes.objectives import SIDE, Objectives, Step
 from foundation_lab.analytics.changes.populations import NAMES
 from foundation_lab.analytics.changes.replicates import Contrast, Profile
 from foundation_lab.analytics.changes.result import Changes
+from foundation_lab.analytics.changes.settings import common_changes, of_scenario
 from foundation_lab.analytics.changes.skipped_steps import Skip, reach_in, skips_between
 from foundation_lab.analytics.display import About
 from foundation_lab.analytics.metrics.end_to_end import derived_name, derived_work
@@ -33,6 +35,7 @@ from foundation_lab.analytics.replays.end_to_end import Account, Topic, addition
 from foundation_lab.experiments.across_seeds import result_frames
 from foundation_lab.experiments.across_seeds.reruns import Repeats, Run, repeat
 from foundation_lab.experiments.across_seeds.work import STREAM, Part, Subject, work_in
+from foundation_lab.experiments.models.scenario import ScenarioModel
 from foundation_lab.presentation.prose import code, plain, prefixed
 from foundation_lab.presentation.values import Formatter
 from foundation_lab.recording.aggregates import intervals
@@ -40,7 +43,7 @@ from foundation_lab.recording.recording import Recording
 from foundation_lab.recording.work.kinds import Kind, words_for
 
 if TYPE_CHECKING:
-    from foundation_lab.experiments.results import Results
+    from foundation_lab.experiments.results import Results, Runs
     from foundation_lab.recording.work.journeys.members import Reach
 
 
@@ -135,15 +138,41 @@ def what_changed(
         tested = effects_of([*ordinary, *end_to_end, *one_sided], measures, confidence)
         further = [each for each in tested if each.stream in one_sided and each.metric == "rate"]
         further += _revealing(tested, end_to_end, _accounts(ordinary, effects))
-    basis = _basis(earlier, later, seeds)
+    old_values, edits = _differing_values(before, after, places)
+    basis = _basis(earlier, later, seeds, old_values)
     found = _result(
         list(ordinary), subject, basis, cautions, effects=effects, further=further, skips=skips
     )
-    steps = [Step.to(first, second, result_frames.label(later, second)) for first, second in places]
-    return replace(found, _objectives=_objectives(before, after, steps))
+    steps = [Step.to(old, new, result_frames.label(later, new), edits) for old, new in places]
+    return replace(
+        found,
+        _overview=found._overview and replace(found._overview, edits=edits),
+        _objectives=_objectives(before, after, steps, (old_values, edits)),
+    )
 
 
-def _objectives(before: Results, after: Results | None, steps: Sequence[Step]) -> Objectives | None:
+def _differing_values(
+    before: Results, after: Results | None, places: Sequence[tuple[int, int]]
+) -> tuple[str, str]:
+    """Return for each of two sweeps a phrase on the values that set it apart; it may be empty."""
+    if after is None:
+        return "", ""
+    pairs = [(before.runs[old], after.runs[new]) for old, new in places]
+    if len({runs.call and runs.call.name for runs in pairs[0]}) > 1:  # nothing is comparable
+        return ("", "") if before.name == after.name else (code(before.name), code(after.name))
+    values = [(_values_of(old), _values_of(new)) for old, new in pairs]
+    return common_changes([(new, old) for old, new in values]), common_changes(values)
+
+
+def _values_of(runs: Runs) -> Mapping[str, Any]:
+    if isinstance(runs.model, ScenarioModel):
+        return of_scenario(json.loads(runs.model.json)) | {"seed": None}
+    return runs.call.arguments if runs.call else {}
+
+
+def _objectives(
+    before: Results, after: Results | None, steps: Sequence[Step], values: tuple[str, str]
+) -> Objectives | None:
     """Return the table of a single sweep, or those of two sweeps one below the other."""
     if not any(side._objectives.targets for side in (before, after) if side is not None):
         return None
@@ -151,9 +180,10 @@ def _objectives(before: Results, after: Results | None, steps: Sequence[Step]) -
         keys = before._varied_columns(list(range(len(before.runs))), SCHEMA)
         return Objectives(before._objectives, steps, keys)
     settings, sides, labels = [], [], []
-    for name, side in zip(NAMES, (before, after), strict=True):
+    for name, side, differing in zip(NAMES, (before, after), values, strict=True):
+        title = f"{name} ({plain(differing)})" if differing else name
         for own in side._objectives.settings:
-            label = f"{name}, {own.label}" if len(side.runs) > 1 else name
+            label = f"{title}, {own.label}" if len(side.runs) > 1 else title
             settings.append(own._replace(label=label, values={}))
             sides.append(name)
             labels.append(own.label)
@@ -306,12 +336,14 @@ def _contrast(
     )
 
 
-def _basis(earlier: Repeats[_OfRun], later: Repeats[_OfRun], pairs: Collection[int]) -> str:
+def _basis(
+    earlier: Repeats[_OfRun], later: Repeats[_OfRun], pairs: Collection[int], old_values: str
+) -> str:
     fewest, most = min(pairs), max(pairs)
     count = f"{most:,}" if fewest == most else f"{fewest:,} to {most:,}"
     runs = f"{count} {'pair' if most == 1 else 'pairs'} of runs"
     if earlier is not later:
-        return runs
+        return f"{runs}, against {old_values}" if old_values else runs
     return f"{runs} per setting, against {code(result_frames.label(earlier, 0))}"
 
 

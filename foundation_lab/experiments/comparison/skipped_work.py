@@ -1,4 +1,4 @@
-"""Finds the settings in which the same requests lead to far less background work.
+"""Finds the settings in which the same requests lead to less background work.
 
 No metric gets worse if most invoices are never sent: queues drain, and journeys get shorter. A
 sweep keeps only totals, so each setting's jobs are compared with those of the setting that sends
@@ -12,7 +12,10 @@ import math
 from collections import Counter
 from typing import TYPE_CHECKING, Final, NamedTuple
 
-from foundation_lab.formatting import first_few, joined, share_text
+import numpy as np
+
+from foundation_lab.analytics.changes.skip_rule import LEAST_SHARE, is_skipped, skip_clause
+from foundation_lab.formatting import first_few, joined
 from foundation_lab.presentation.prose import code
 
 if TYPE_CHECKING:
@@ -21,22 +24,20 @@ if TYPE_CHECKING:
     from foundation_lab.experiments.outcome import Outcome
     from foundation_lab.experiments.results import Results
 
-_MOST_KEPT: Final = 0.8
-"""A drop is worth a headline from a fifth of the jobs per request."""
-
-_DEVIATIONS: Final = 4
-"""The standard deviations of a count by which it must fall; a sweep tries many pairs."""
-
 _MOST_NAMED: Final = 4
 
 
 class Shortfall(NamedTuple):
-    """The share of a consumer's jobs that the setting at `place` lacks, compared with another."""
+    """The share of a consumer's jobs that the setting at `place` lacks, compared with another.
+
+    It is a range if the clients' loads differ by unequal factors.
+    """
 
     place: int
     reference: int
     consumer: str
-    share: float
+    least: float
+    most: float
 
 
 class _Totals(NamedTuple):
@@ -60,15 +61,27 @@ class _Totals(NamedTuple):
 
 def shortfalls(results: Results) -> list[Shortfall]:
     """Return each setting that skips the jobs of a consumer, in the order of the settings."""
-    totals = {at: _Totals.of(runs.finished) for at, runs in enumerate(results.runs)}
-    totals = {at: each for at, each in totals.items() if each.requests}
-    found = []
-    for name in dict.fromkeys(name for each in totals.values() for name in each.jobs):
-        per_request = {at: each.jobs[name] / each.requests.total() for at, each in totals.items()}
-        reference = max(per_request, key=per_request.__getitem__)
-        for place, own in totals.items():
-            if share := _missing_share(name, totals[reference], own):
-                found.append(Shortfall(place, reference, name, share))
+    every = (_Totals.of(runs.finished) for runs in results.runs)
+    places = {place: each for place, each in enumerate(every) if each.requests}
+    totals, clients = list(places.values()), results.clients
+    names = list(dict.fromkeys(name for each in totals for name in each.jobs))
+    requests = np.array([[each.requests[client] for client in clients] for each in totals], float)
+    jobs = np.array([[each.jobs[name] for name in names] for each in totals])
+    found, tries = [], len(totals) * (len(totals) - 1) * len(names)
+    for row, (place, own) in enumerate(places.items() if tries else ()):
+        # Totals do not say who publishes. Assume that it is the client whose load is lowest,
+        # relative to the other setting, or a timer if all loads are higher.
+        ratios = np.full(requests.shape, np.nan)
+        np.divide(requests[row], requests, out=ratios, where=requests > 0)
+        loads = np.nanmin(ratios, axis=1).clip(max=1)
+        unlikeness = np.nanmax(ratios, axis=1) - loads
+        for name, expected in zip(names, jobs.T * loads, strict=True):
+            # Of the settings that show the most jobs to be due, take the most similar in load.
+            is_telling = expected >= (1 - LEAST_SHARE) * expected.max()
+            best = int(np.where(is_telling, unlikeness, np.inf).argmin())
+            if _is_short(name, totals[best], own, float(loads[best]), tries):
+                shares = _missing_shares(name, totals[best], own)
+                found.append(Shortfall(place, list(places)[best], name, *shares))
     return sorted(found)
 
 
@@ -77,25 +90,35 @@ def on_skipped_work(results: Results, among: Collection[int] | None = None) -> s
     found = [each for each in shortfalls(results) if among is None or each.place in among]
     if not found:
         return ""
-    worst = max(found, key=lambda each: each.share)
-    names = [code(results.labels[each.place]) for each in found if each.consumer == worst.consumer]
+    worst = max(found, key=lambda each: each.least)
+    found = [each for each in found if each.consumer == worst.consumer]
+    names = [code(results.labels[each.place]) for each in found]
     settings = joined(names) if len(names) <= _MOST_NAMED else first_few(names, _MOST_NAMED)
-    return (
-        f"with {settings}, {code(worst.consumer)} received {'up to ' * (len(names) > 1)}"
-        f"{share_text(worst.share)} fewer jobs per request than with "
-        f"{code(results.labels[worst.reference])}"
-    )
+    shares = min(each.least for each in found), max(each.most for each in found)
+    reference = code(results.labels[worst.reference])
+    return f"with {settings}, {skip_clause(worst.consumer, *shares)}, compared with {reference}"
 
 
-def _missing_share(name: str, reference: _Totals, own: _Totals) -> float:
-    """Return the share of the expected jobs that is missing; 0 if that may have a good reason."""
-    # Any client may be the publisher, so assume that it is the one whose load fell most.
-    load = min(own.requests[client] / count for client, count in reference.requests.items())
+def _is_short(name: str, reference: _Totals, own: _Totals, load: float, tries: int) -> bool:
+    """Return whether jobs are missing without a good reason, at `load` times the requests."""
     expected = load * reference.jobs[name]
     # Jobs may have gone to another consumer, or be held up at an earlier one. Failures go both
     # ways: they stop work from reaching the next stage, and feed a dead-letter queue.
     moved = sum(max(count - load * reference.jobs[each], 0) for each, count in own.jobs.items())
     held_up = max(own.waiting - load * reference.waiting, 0)
     seen = own.jobs[name] + moved + held_up + abs(own.failed - load * reference.failed)
-    least = min(_MOST_KEPT * expected, expected - _DEVIATIONS * math.sqrt(expected + seen))
-    return 1 - own.jobs[name] / expected if seen < least else 0.0
+    # The variance of a Poisson count is its mean, and scaling the count squares the factor.
+    return is_skipped(expected - seen, expected, math.sqrt(load * expected + seen), tries)
+
+
+def _missing_shares(name: str, reference: _Totals, own: _Totals) -> tuple[float, float]:
+    """Return the least and the most that is missing, depending on which client publishes."""
+
+    def at(load: float) -> float:
+        return 1 - own.jobs[name] / (load * reference.jobs[name])
+
+    counts = np.array([(own.requests[each], n) for each, n in reference.requests.items()])
+    shares = [at(float(new / old)) for new, old in counts]
+    if max(shares) - min(shares) < LEAST_SHARE:  # random arrivals never match exactly
+        shares = [at(float(counts[:, 0].sum() / counts[:, 1].sum()))]
+    return min(shares), max(shares)

@@ -1,11 +1,24 @@
 """A model whose steps, load and speed can be changed one at a time."""
 
 import random
+from contextlib import suppress
 from functools import cache
 
 import simpy
 
-from foundation_lab import Backend, Consumer, Queue, Simulation, Workload, lab, lognormal, poisson
+from foundation_lab import (
+    Backend,
+    Bulkhead,
+    Cache,
+    Consumer,
+    Queue,
+    ServiceError,
+    Simulation,
+    Workload,
+    lab,
+    lognormal,
+    poisson,
+)
 
 
 def bakery(
@@ -64,3 +77,41 @@ def salon(seed=1, *, washed=1.0):
 
     env.process(arrive())
     return env
+
+
+def gallery(seed=1, *, sent=1.0, slots=0, resize=0.5, sizes=0, is_awaited=False, is_shared=False):
+    """An upload is stored, and resized in the background, perhaps behind a limit or a cache."""
+    sim = Simulation(seed)
+    store, resizer = (
+        Backend(sim, name, service_time=lognormal(time, 0.1), concurrency=20)
+        for name, time in (("store", 0.05), ("resizer", resize))
+    )
+    limit, known = (
+        Bulkhead(sim, "limit", max_concurrent=slots or 1),
+        Cache(sim, "thumbnails", ttl=100),
+    )
+    choices = sim.stream("choices")
+
+    def thumbnail():
+        if slots:
+            with suppress(ServiceError):
+                yield from limit.call(resizer.request)
+        elif sizes:
+            yield from known.call(resizer.request, key=choices.randrange(sizes))
+        else:
+            yield from resizer.request()
+
+    def upload():
+        yield from (resizer if is_shared else store).request()
+        if is_awaited:
+            yield from thumbnail()
+        elif choices.random() < sent:
+            sim.process(thumbnail())
+
+    Workload(sim, "uploads", poisson(4), upload)
+    return sim
+
+
+@cache
+def gallery_run(**options):
+    return lab.run(gallery, until=60, overrides=options)

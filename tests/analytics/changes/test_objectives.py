@@ -90,3 +90,16 @@ def test_imported_requests_have_verdicts_too(tmp_path, seconds, changed):
     page = changes.report(tmp_path / "changes.md").read_text("utf-8")
     for text in (repr(changes), changes._repr_html_(), page):
         assert text.index("≤") < text.index("60 requests")
+
+
+@pytest.mark.parametrize("vary", [None, {"ovens": [4, 8]}])
+def test_two_sweeps_are_named_by_the_values_that_differ(vary):
+    before, after = (
+        bakery_sweep(vary, overrides={"till": till}, at_most={"orders.p99": 0.1})
+        for till in (0.05, 0.2)
+    )
+    changes = lab.compare(before, after)
+    assert "`till=0.2`" in changes.headline
+    assert "`till=0.2`" in changes._card.headline
+    assert "till=0.05" in changes._cards[0].text()
+    assert set(changes.objective_table()["run"]) == {"before", "after"}

@@ -11,7 +11,7 @@ from foundation_lab.analytics.changes.skipped_steps import skips_between
 from foundation_lab.analytics.metrics.unfinished import Unfinished
 from foundation_lab.presentation.values import Formatter
 from foundation_lab.recording.work.journeys.members import Reach
-from tests.analytics.changes.models import bakery_run, bakery_sweep, salon
+from tests.analytics.changes.models import bakery_run, bakery_sweep, gallery, gallery_run, salon
 
 
 class Stream(SimpleNamespace):
@@ -115,3 +115,38 @@ def test_a_skip_exceeds_chance_and_is_not_a_failure(succeeded, reached, is_skip)
     )
     assert bool(skips_between(before, after)) is is_skip
     assert not skips_between(after, before)
+
+
+@pytest.mark.parametrize(
+    ("both", "change"),
+    [
+        ({}, {"sent": 0}),
+        ({}, {"sent": 0.4}),
+        ({}, {"slots": 1}),
+        ({"is_shared": True}, {"sent": 0.4}),
+    ],
+)
+def test_a_dropped_or_rejected_background_call_is_a_skip(both, change):
+    changes = lab.compare(gallery_run(**both), gallery_run(**both, **change))
+    assert changes._overview.leading_skip.step == "resizer"
+    assert "`resizer`" in changes.headline
+
+
+def test_a_background_call_is_skipped_in_a_sweep():
+    results = lab.sweep(gallery, {"sent": [1, 0.3]}, seeds=3, until=20, workers=0)
+    assert lab.compare(results)._overview.leading_skip.share == pytest.approx(0.7, abs=0.1)
+
+
+@pytest.mark.parametrize(
+    ("before", "after"),
+    [
+        ({}, {"resize": 0.1}),
+        ({}, {"sizes": 20}),
+        ({"sizes": 10_000}, {"sizes": 20}),
+        ({}, {"is_awaited": True, "resize": 0.1}),
+    ],
+)
+def test_a_background_call_that_is_faster_cached_or_awaited_is_a_gain(before, after):
+    found = lab.compare(gallery_run(**before), gallery_run(**after))._overview
+    assert not found.skips
+    assert any(move.topic == "latency" and not move.is_harm for move in found.leading)

@@ -5,8 +5,10 @@ import pytest
 from foundation_lab import Backend, Consumer, Queue, Simulation, Workload, constant_rate, lab
 from foundation_lab.experiments.comparison.skipped_work import shortfalls
 
+THREE_QUARTERS = pytest.approx(0.75, abs=0.01)
 
-def shop(seed=1, every=1, rate=5, lane="mail"):
+
+def shop(seed=1, every=1, rate=5, lane="mail", pings=2):
     sim = Simulation(seed)
     queues = {name: Queue(sim, name) for name in ("mail", "express")}
     for name, queue in queues.items():
@@ -19,7 +21,7 @@ def shop(seed=1, every=1, rate=5, lane="mail"):
             yield from queues[lane].publish("receipt")
 
     Workload(sim, "web", constant_rate(rate), order)
-    Workload(sim, "ping", constant_rate(2), lambda: sim.sleep(0.01))
+    Workload(sim, "ping", constant_rate(pings), lambda: sim.sleep(0.01))
     return sim
 
 
@@ -30,8 +32,20 @@ def swept(change, **options):
 @pytest.mark.parametrize("journeys", [False, True])
 def test_skipped_jobs_lead(journeys):
     results = swept({"every": 4}, journeys=journeys)
-    assert shortfalls(results) == [(1, 0, "mail", pytest.approx(0.75, abs=0.01))]
+    assert shortfalls(results) == [(1, 0, "mail", THREE_QUARTERS, THREE_QUARTERS)]
     assert "`mail`" in results.headline
+
+
+@pytest.mark.parametrize("change", [{"pings": 1}, {"pings": 40}, {"rate": 10}])
+def test_unequal_loads_give_a_range_that_includes_the_share(change):
+    (found,) = shortfalls(swept({"every": 4} | change))
+    assert found.least < found.most
+    assert THREE_QUARTERS in (found.least, found.most)
+
+
+def test_a_setting_is_compared_with_one_that_has_the_same_load():
+    results = lab.sweep(shop, {"every": [1, 4], "pings": [1, 20]}, seeds=2, until=20.1, workers=0)
+    assert [each[3:] for each in shortfalls(results)] == [(THREE_QUARTERS, THREE_QUARTERS)] * 2
 
 
 def test_every_setting_that_skips_jobs_is_named_beside_its_verdict():
@@ -39,7 +53,7 @@ def test_every_setting_that_skips_jobs_is_named_beside_its_verdict():
         shop, {"every": [4, 1, 10]}, seeds=3, until=20.1, workers=0, at_most={"mail.p99": 1}
     )
     assert [each[:2] for each in shortfalls(results)] == [(0, 1), (2, 1)]
-    assert "`every=4` and `every=10`, `mail`" in results.headline
+    assert all(name in results.headline for name in ("`every=4` and `every=10`", "`mail`"))
     assert "`mail`" in results.best("web.p99").headline
 
 
@@ -72,3 +86,21 @@ def pipeline(seed=1, printing=0.05, failing=0.0, auditors=0):
 def test_backlog_or_failures_at_an_earlier_stage_skip_nothing(change):
     results = lab.sweep(pipeline, [{}, change], seeds=3, until=20.1, workers=0)
     assert shortfalls(results) == []
+
+
+def test_jobs_that_no_request_causes_need_not_grow_with_the_load():
+    def with_timer(seed=1, rate=5):
+        sim = Simulation(seed)
+        ticks = Queue(sim, "ticks")
+        Consumer(sim, "sweeper", ticks, lambda _: sim.sleep(0.01))
+
+        def tick():
+            while True:
+                yield sim.timeout(0.1)
+                yield from ticks.publish("tick")
+
+        sim.process(tick())
+        Workload(sim, "web", constant_rate(rate), lambda: sim.sleep(0.01))
+        return sim
+
+    assert shortfalls(lab.sweep(with_timer, {"rate": [2, 8]}, seeds=2, until=20, workers=0)) == []

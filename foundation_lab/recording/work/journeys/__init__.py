@@ -5,6 +5,6 @@ Start with `rows`, which assembles the journeys. For SimPy models, see `recordin
 - `parts`: the requests, messages and sessions that make up a journey.
 - `origins`: assigns each event to a journey.
 - `background`: finds the calls that outlive their callers.
-- `members`: finds the queues and protocols that each client's journeys reach.
+- `members`: finds the queues, protocols and background calls that each client's journeys reach.
 - `verdicts`: propagates drain results from parts to journeys.
 """

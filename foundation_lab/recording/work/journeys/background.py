@@ -18,6 +18,7 @@ from foundation_lab.recording.storage.columnwise import empty
 from foundation_lab.recording.traces.trees import NO_ROW, Trees, find_parents
 from foundation_lab.recording.work.journeys import parts
 from foundation_lab.recording.work.journeys.origins import origins_of, sequences
+from foundation_lab.telemetry.events import cache
 
 if TYPE_CHECKING:
     from foundation_lab.recording.recording import Recording
@@ -35,16 +36,29 @@ def background_calls(recording: Recording, awaited: pl.DataFrame) -> pl.DataFram
     if not len(origins):  # the usual case, which needs no call trees
         return empty(parts.SCHEMA)
     calls = calls_in(recording, origins)
-    parents = find_parents(calls)
-    sequence = calls["sequence"].to_numpy()
-    gave_up = calls["outcome"].is_in(["timeout", "cancelled"]).to_numpy()
-    outlives_caller = (parents != NO_ROW) & (sequence > sequence[parents])
-    is_abandoned = outlives_caller & gave_up[parents]
-    for level in Trees(parents).levels[1:]:
-        is_abandoned[level] |= is_abandoned[parents[level]]
-    is_of_message = has_role("queue", recording) | has_role("consumer", recording)
-    found = calls.filter(outlives_caller & ~is_abandoned, ~is_of_message)
+    found = calls.filter(_is_detached(recording, calls, find_parents(calls)))
     return found.with_columns(name="service", opened="sequence").select(*parts.SCHEMA)
+
+
+def served_calls(recording: Recording) -> pl.DataFrame:
+    """Return the successful calls of journeys that did work, rather than pass it on.
+
+    The columns are `origin`, `name`, `is_background` (also for calls within a background call) and
+    `is_hit`, for a cache that answered by itself.
+    """
+    calls = calls_of(recording) if recording._calls is None else recording._calls
+    parents = find_parents(calls)
+    is_leaf = pl.lit(pl.Series(~np.isin(np.arange(len(calls)), parents)))
+    rows = calls.with_columns(
+        name=pl.col("service").cast(pl.String),
+        is_background=_with_descendants(_is_detached(recording, calls, parents), parents),
+        is_hit=is_leaf & (pl.col("kind") == cache.CALLS.name),
+    )
+    does_work = has_role("server", recording) | (is_leaf & has_role("task", recording))
+    rows = rows.filter(does_work | pl.col("is_hit"), outcome="ok")
+    return parts.with_origins(
+        recording, rows["sequence", "name", "is_background", "is_hit"], "sequence"
+    )
 
 
 def calls_in(recording: Recording, origins: Numbers) -> pl.DataFrame:
@@ -61,6 +75,24 @@ def calls_in(recording: Recording, origins: Numbers) -> pl.DataFrame:
             numbers.gather(calls[name]).alias(name) for name in ("sequence", "parent")
         )
     return parts.with_origins(recording, calls, "sequence")
+
+
+def _is_detached(recording: Recording, calls: pl.DataFrame, parents: Numbers) -> Numbers:
+    """Return which calls outlive their caller, although it did not give up on them."""
+    sequence = calls["sequence"].to_numpy()
+    gave_up = calls["outcome"].is_in(["timeout", "cancelled"]).to_numpy()
+    outlives_caller = (parents != NO_ROW) & (sequence > sequence[parents])
+    is_abandoned = _with_descendants(outlives_caller & gave_up[parents], parents)
+    of_message = has_role("queue", recording) | has_role("consumer", recording)
+    is_of_message = calls.select(of_message).to_series().to_numpy()
+    return np.asarray(outlives_caller & ~is_abandoned & ~is_of_message)
+
+
+def _with_descendants(is_marked: Numbers, parents: Numbers) -> Numbers:
+    is_marked = is_marked.copy()
+    for level in Trees(parents).levels[1:] if is_marked.any() else ():
+        is_marked[level] |= is_marked[parents[level]]
+    return is_marked
 
 
 def _with_later_calls(recording: Recording, awaited: pl.DataFrame) -> Numbers:

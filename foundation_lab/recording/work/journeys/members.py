@@ -1,4 +1,4 @@
-"""Finds the queues and protocols that each client's journeys pass through."""
+"""Finds the queues, protocols and background calls that each client's journeys pass through."""
 
 from __future__ import annotations
 
@@ -10,21 +10,31 @@ import polars as pl
 from foundation_lab.recording.entities import processes
 from foundation_lab.recording.entities.tables import requests_of
 from foundation_lab.recording.work.journeys import parts
+from foundation_lab.recording.work.journeys.background import served_calls
 
 if TYPE_CHECKING:
     from collections.abc import Mapping
 
     from foundation_lab.recording.recording import Recording
 
+BACKGROUND: Final = "background calls"
+"""The kind of step for a service that a journey calls without waiting, and without a queue."""
+
 _STEPS: Final = {"messages": parts.message_starts, "sessions": parts.sessions}
 
 
 class Reach(NamedTuple):
-    """The number of a client's journeys, and how many successful ones reach each kind and name."""
+    """The number of a client's journeys, and how many successful ones reach each kind and name.
+
+    `calls` counts their successful calls by service, whether in the background or not, and `hits`
+    those that a cache answered.
+    """
 
     started: int
     succeeded: int
     reached: Counter[tuple[str, str]]
+    calls: Counter[str] = Counter()  # noqa: RUF012  (never changed in place)
+    hits: int = 0
 
 
 def reach_of(
@@ -32,7 +42,14 @@ def reach_of(
 ) -> dict[str, Reach]:
     """Count the steps of each client's journeys, given the rows of those journeys."""
     journeys = pl.concat([rows["origin", "client", "outcome"] for rows in (ended, unfinished)])
-    return _counted(journeys, {kind: read(recording) for kind, read in _STEPS.items()})
+    calls = served_calls(recording).join(journeys.filter(outcome="ok"), on="origin")
+    steps = {kind: read(recording) for kind, read in _STEPS.items()}
+    steps[BACKGROUND] = calls.filter(is_background=True, is_hit=False)
+    found = _counted(journeys, steps)
+    for (client,), own in calls.partition_by("client", as_dict=True).items():
+        by_service = Counter(dict(own["name"].value_counts().rows()))
+        found[client] = found[client]._replace(calls=by_service, hits=int(own["is_hit"].sum()))
+    return found
 
 
 def reach_of_entities(recording: Recording) -> dict[str, Reach]:
