@@ -1,9 +1,12 @@
 """Only a separate blip ranks below a long anomaly; the errors of that incident keep their place."""
 
+from types import SimpleNamespace
+
 import pytest
 
 from foundation_lab.analytics.analyses.anomalies.analysis import Entry, _is_blip
 from foundation_lab.analytics.analyses.anomalies.findings import ERROR_RATE, RISE, Anomaly
+from tests.analytics.analyses.anomalies.by_hand import findings
 
 
 @pytest.mark.parametrize(
@@ -12,4 +15,5 @@ from foundation_lab.analytics.analyses.anomalies.findings import ERROR_RATE, RIS
 )
 def test_errors_during_an_overload_are_not_demoted(kind, start, is_demoted):
     brief, overload = Anomaly(kind, start, start + 2, [], []), Anomaly(RISE, 100, 200, [], [])
-    assert _is_blip(Entry(None, brief), beside=overload) == is_demoted
+    subject = SimpleNamespace(seeds=[findings()])
+    assert _is_blip(Entry(subject, brief), beside=overload) == is_demoted
