@@ -73,8 +73,9 @@ from foundation_lab.summary import aggregate_summary, objectives, requests, span
 from foundation_lab.summary.indicators.subjects import main_work_without_clients
 from foundation_lab.summary.judge import Reading
 from foundation_lab.summary.measures import Latency
-from foundation_lab.telemetry.events import fault
-from foundation_lab.telemetry.events.simpy import is_simpy_model
+from foundation_lab.telemetry.events import fault, queue
+from foundation_lab.telemetry.events.simpy import is_simpy_model, known_unit
+from foundation_lab.time_units import TimeUnit, from_seconds, in_seconds
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator, Sequence
@@ -178,12 +179,14 @@ class Outcome(msgspec.Struct, omit_defaults=True):
         passing_backlogs: In outcomes without `stream_backlogs`, the work that ended high although
             its backlog did not grow.
         lost_journeys: In outcomes without `traced`, an upper bound on the lost work of agents.
-        stream_backlogs: If it kept events, the state of the unfinished work by prefix of metrics,
-            for the streams that left enough for a backlog.
+        stream_backlogs: The state of the unfinished work by prefix of metrics, for the streams that
+            left enough for a backlog. Without events, only for those that await their next batch.
         unread_queues: The dead-letter queues that no consumer read.
         traced: The downstream work that did not succeed, by client, if the run is judged.
         callers: Likewise, the clients of each of the `crowded_services`, if there are several.
         freezes: The closed-loop clients whose users were frozen, if the run is judged.
+        time_unit: The unit that a SimPy model declared. Built-in figures are then in seconds.
+        since: The time at which its clock started.
     """
 
     error: str | None = None
@@ -236,15 +239,27 @@ class Outcome(msgspec.Struct, omit_defaults=True):
     traced: tuple[Traced, ...] = ()
     callers: dict[str, tuple[str, ...]] = {}
     freezes: tuple[Freeze, ...] = ()
+    time_unit: TimeUnit | None = None
+    since: float = 0.0
+
+    @property
+    def unit_of_clock(self) -> TimeUnit | None:
+        """The unit in which the model counted, or ``None`` if it is unknown."""
+        return known_unit(self.events, self.time_unit)
+
+    @property
+    def has_unknown_unit(self) -> bool:
+        """Whether the figures are in a SimPy model's own numbers, and not in seconds."""
+        return self.unit_of_clock is None
 
     def backlog_of(self, work: requests.Client) -> backlogs.Backlog:
         """Return the state of a stream's unfinished work, from its events if they were kept."""
-        if work.name in self.passing_backlogs:
+        # Until something has finished, a backlog looks like open connections or messages that are
+        # not yet due. The caution on unfinished work covers all three.
+        if work.name in self.passing_backlogs or not work.finished:
             return backlogs.Backlog.NONE
-        # Open connections and messages that are not yet due also accumulate. Their totals show
-        # that the work just takes that long, so a longer run would not make it slower.
-        estimate = backlogs.estimate_backlog(work)
-        return min(self.stream_backlogs.get(work.name, estimate), estimate)
+        known = self.stream_backlogs.get(work.name)
+        return backlogs.estimate_backlog(work) if known is None else known
 
     @property
     def crowded_services(self) -> dict[str, tuple[float, float]]:
@@ -295,7 +310,7 @@ def run_once(
     model: Model,
     measure: Callable[[Any], Any] | None,
     seed: int,
-    warm_up: float | None = None,
+    warm_up: float | str | timedelta | None = None,
     journeys: Wanted = None,
     *,
     metrics: Sequence[str] = (),
@@ -308,9 +323,12 @@ def run_once(
     try:
         with whole_or_interrupted():
             result = model.run(seed)
+            is_run = isinstance(result, Recording | Aggregates)
+            time_unit = result.facts.time_unit if is_run else getattr(model, "time_unit", None)
             if warm_up is not None:
-                result = with_warm_up(result, warm_up)
+                result = with_warm_up(result, in_seconds(warm_up, "warm_up", time_unit))
             outcome = _outcome_of(result, model, measure)
+            outcome.time_unit, outcome.since = time_unit, result.facts.since if is_run else 0.0
             if journeys == "always" or (journeys and _may_mean_journeys(outcome, result)):
                 _add_journeys(outcome, result)
             add_requested(outcome, result, metrics)
@@ -320,6 +338,9 @@ def run_once(
                 if metrics or outcome.verdicts or outcome.journeys:
                     _add_traces(outcome, result)
                     outcome.freezes = tuple(freezes_in(result))
+            elif isinstance(result, Aggregates):
+                batched = _awaiting_batches(outcome, result)
+                outcome.stream_backlogs = dict.fromkeys(batched, backlogs.Backlog.NONE)
     except SimulationFailed as error:
         outcome = Outcome(str(error), line=line_of(error))
     except UnusableModel as error:
@@ -396,13 +417,15 @@ def with_warm_up(result: Any, warm_up: float) -> Recording:
             "drop the early values inside the function."
         )
     if warm_up >= result.facts.until:
-        end = f"{result.facts.until:g}"
+        given, end = (
+            from_seconds(t, result.facts.time_unit) for t in (warm_up, result.facts.until)
+        )
         raise UnusableModel(
-            f"warm_up={warm_up:g} covers the entire run, which ends at {end}. Use a shorter "
+            f"warm_up={given:g} covers the entire run, which ends at {end:g}. Use a shorter "
             "warm-up or a longer run."
         )
     warmed = copy(result)
-    warmed.facts = msgspec.structs.replace(result.facts, warm_up=warm_up)
+    warmed.facts = msgspec.structs.replace(result.facts, warm_up=max(warm_up, result.facts.since))
     return warmed
 
 
@@ -415,7 +438,7 @@ def _outcome_of(result: Any, model: Model, measure: Callable[[Any], Any] | None)
     _add(outcome, result)
     if isinstance(result, Aggregates | Recording):
         outcome.defects, outcome.estimates = result.facts.defects, result.facts.estimates
-        outcome.cautions = result.facts.cautions
+        outcome.cautions = result.facts._all_cautions
         if not is_simpy_model(result.counts):
             kinds = _counted_kinds(result) if isinstance(result, Aggregates) else _kinds(result)
         elif isinstance(result, Recording):
@@ -548,7 +571,7 @@ def _add_aggregates(outcome: Outcome, aggregates: Aggregates) -> None:
 
 
 def _add_recording(outcome: Outcome, recording: Recording) -> None:
-    if is_simpy_model(recording.counts):  # it has no requests, and its times are not seconds
+    if is_simpy_model(recording.counts):  # it has no requests
         outcome.digest, outcome.events = recording.digest, recording.counts
         _add_verdicts(outcome, objectives.objectives(recording))
         return
@@ -783,12 +806,36 @@ def _stream_backlogs(outcome: Outcome, run: Recording) -> Iterator[tuple[str, ba
                 yield figures.name, backlogs.backlog_of(own, *run.horizon)
 
 
+def _awaiting_batches(outcome: Outcome, run: Aggregates) -> Iterator[str]:
+    """Yield the queues that ended between two batches, and all messages if no others are left."""
+    clients, left = [each.name for each in outcome.clients], 0
+    last_ends = {
+        consumer_name(str(each.service), clients): each.last
+        for each in run.groups(queue.Acknowledged.event_name)
+    }
+    for work in outcome.consumers:
+        idle = run.facts.until - last_ends.get(work.name, run.facts.until)
+        if work.in_flight >= backlogs.SMALLEST_BACKLOG and backlogs.may_await_batch(work, idle):
+            left += work.in_flight
+            yield work.name
+    for kind, work in outcome.kinds:
+        if kind == MESSAGES and left and work.in_flight - left < backlogs.SMALLEST_BACKLOG:
+            yield work.name
+
+
 def _is_unsettled(
     durations: Floats, figures: requests.Client, work: Work, group: str | None = None
 ) -> bool:
     """Return whether work needs a longer run, given the durations of its successes."""
     within_the_run = durations[: len(durations) - figures.late]  # the late ones come last
-    return has_not_settled(within_the_run) and not comes_in_batches(work, group)
+    if not has_not_settled(within_the_run) or comes_in_batches(work, group):
+        return False
+    pieces, horizon = pieces_of(work), work.recording.horizon
+    streams = [pieces.of_group(name) for name in (pieces.groups if group is None else [group])]
+    others = [own for own in streams if not backlogs.is_served_in_batches(own, *horizon)]
+    return len(others) == len(streams) or any(
+        has_not_settled(own.begun_in(*horizon).latencies) for own in others
+    )
 
 
 def _windows(

@@ -11,23 +11,34 @@ from foundation_lab.errors import doubtful
 from foundation_lab.formatting import printable
 from foundation_lab.presentation.prose import plain
 from foundation_lab.recording.schema import INCOMPLETE
+from foundation_lab.telemetry.events.simpy import known_unit
+from foundation_lab.time_units import from_seconds
 
 if TYPE_CHECKING:
-    from collections.abc import Iterable, Sequence
+    from collections.abc import Iterable, Mapping, Sequence
 
     from foundation_lab.recording.schema import Facts
 
 
-def line(kind: str, facts: Facts, events: int, unit: str = "virtual seconds") -> str:
+def line(kind: str, facts: Facts, counts: Mapping[str, int]) -> str:
     """Return one line: name, seed, number of events, duration and status; or the real period."""
+    events = sum(counts.values())
     if not facts.is_simulated:
         sample = f", {sample_text(facts)}" if facts.sample_rate else ""
         status = "" if facts.status == "complete" else f", {facts.status}"
         return f"<{kind} {facts.name!r}: {events:,} events {period_text(facts)}{sample}{status}>"
+    length = _length(facts, counts)
     return (
-        f"<{kind} {facts.name!r} seed={facts.seed}: {events:,} events in "
-        f"{facts.until:g} {unit}, {facts.status}>"
+        f"<{kind} {facts.name!r} seed={facts.seed}: {events:,} events in {length}, {facts.status}>"
     )
+
+
+def _length(facts: Facts, counts: Mapping[str, int]) -> str:
+    """Return the length of a simulation on its own clock, and its start unless that is 0."""
+    since, until = (from_seconds(time, facts.time_unit) for time in (facts.since, facts.until))
+    unit = known_unit(counts, facts.time_unit)
+    units = "units of model time" if unit is None else f"virtual {unit}"
+    return f"{until - since:g} {units}" + f" from t={since:g}" * bool(since)
 
 
 def cautions_on_missing_events(facts: Facts) -> tuple[str, ...]:
@@ -44,7 +55,7 @@ def cautions_on_run(facts: Facts) -> tuple[str, ...]:
     return (
         *cautions_on_missing_events(facts),
         *(defect.text for defect in facts.defects),
-        *(caution.note for caution in facts.cautions),
+        *(caution.note for caution in facts._all_cautions),
     )
 
 
@@ -82,7 +93,7 @@ def understood(facts: Facts, most: int = 10) -> list[str]:
 def page(
     kind: str,
     facts: Facts,
-    events: int,
+    counts: Mapping[str, int],
     numbers: Sequence[str],
     rows: Iterable[tuple[str, Sequence[int]]],
 ) -> str:
@@ -99,9 +110,9 @@ def page(
         + "</tr>"
         for name, counted in rows
     )
-    about = [f"seed {facts.seed}", f"{events:,} events", f"{facts.until:g} virtual seconds"]
+    about = [f"seed {facts.seed}", f"{sum(counts.values()):,} events", _length(facts, counts)]
     about.append(facts.status)
-    cautions = "".join(f"<p>{html.escape(plain(each.note))}</p>" for each in facts.cautions)
+    cautions = "".join(f"<p>{html.escape(plain(each.note))}</p>" for each in facts._all_cautions)
     return (
         f"<div><b>{kind}</b> {' &middot; '.join(map(html.escape, [facts.name, *about]))}"
         f"{cautions}<table><thead><tr><th style='text-align:left'>event</th>{headings}</tr></thead>"

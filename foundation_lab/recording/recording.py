@@ -16,6 +16,7 @@ from foundation_lab.clock import Clock
 from foundation_lab.errors import InvalidRecording, UnknownName, warn_without_failing
 from foundation_lab.output.ownership import RECORDING
 from foundation_lab.output.reservation import expanded, reserved
+from foundation_lab.quantities import Seconds, seconds
 from foundation_lab.recording import dataframes, overview
 from foundation_lab.recording.absent_events import NoRows, absent_columns, warn_if_misnamed
 from foundation_lab.recording.calls import (
@@ -44,13 +45,13 @@ from foundation_lab.recording.storage.parquet_folder import (
     write_folder,
 )
 from foundation_lab.recording.storage.parts import FolderPart, MemoryPart, parts_of
+from foundation_lab.recording.time_arguments import reads_times, seconds_for
 from foundation_lab.recording.traces.attributes import with_attributes
 from foundation_lab.recording.traces.failures import with_root_errors
 from foundation_lab.recording.work.declared.open_spans import open_requests_or_spans
 from foundation_lab.recording.work.kinds import REQUESTS, SESSIONS, Work, main_work, stream_named
 from foundation_lab.recording.work.period import period_between
 from foundation_lab.telemetry.event import catalogue, fields_of, is_dotted
-from foundation_lab.telemetry.events.simpy import is_simpy_model
 from foundation_lab.telemetry.pattern import (
     class_of_table,
     dotted,
@@ -515,8 +516,8 @@ class Recording:
           message lasts from the end of the producer span to the end of the consumer span. Its
           `service` is the consumer, and `wait` is the time until the consumer started.
         - ``resource_uses``: uses of a SimPy resource from request to release, with `wait` and
-          `hold` in the model's time unit. A store used as a pool counts as a resource, but if the
-          model has only pools, custom events take precedence.
+          `hold`. A store used as a pool counts as a resource, but if the model has only pools,
+          custom events take precedence.
         - The name of a custom event or span with a `duration`. It counts as failed if its `error`
           field is set or its `outcome` field indicates a failure; see also `with_failures`.
         - ``queued_items``: items in SimPy stores that are used as queues, from put to get.
@@ -574,6 +575,7 @@ class Recording:
         """
         return lazy_calls_of(self) if self._calls is None else self._calls.lazy()
 
+    @reads_times
     def between(self, start: Moment | None = None, end: Moment | None = None) -> Recording:
         """Return a new recording for a time range, loading only that range.
 
@@ -583,9 +585,9 @@ class Recording:
         are renumbered.
 
         Args:
-            start: Start of the range, in seconds or as a string such as ``"5m"``. If the recording
-                has a wall clock, ``"12:05"`` and `datetime` values also work. Defaults to the start
-                of the recording.
+            start: Start of the range, as a string such as ``"5m"``, or as a number of seconds or of
+                a SimPy model's own time units. If the recording has a wall clock, ``"12:05"`` and
+                `datetime` values also work. Defaults to the start of the recording.
             end: End of the range, in the same formats. Defaults to the end of the recording.
 
         Raises:
@@ -626,7 +628,7 @@ class Recording:
 
         Args:
             at_most: Upper limits by metric, as for `lab.gate`, such as ``{"web.p99": "200ms"}``.
-                For a SimPy model, write times as plain numbers in the model's unit.
+                For a SimPy model, a plain number is in the model's time unit.
             at_least: Lower limits, such as ``{"agents.started_within_20": "80%"}``.
             start: Count only work that finishes at or after this time; see `between` for formats.
             until: Count only work that finishes before this time.
@@ -739,7 +741,8 @@ class Recording:
             return NoRows(schema={"event": pl.String(), **{c: SPINE[c] for c in STAMPS}})
         return merged(frames)
 
-    def series(self, metric: Metric | str, every: float = 15.0) -> pl.DataFrame:
+    @reads_times
+    def series(self, metric: Metric | str, every: Seconds = 15.0) -> pl.DataFrame:
         """Return a metric as a time series, sampled at multiples of `every` seconds.
 
         The samples match those that `Simulation.observe` collects during a run. See `Samples.frame`
@@ -751,13 +754,14 @@ class Recording:
             ['time', 'client', 'outcome', 'error', 'value']
         """
         overview.warn_of_sample(self.facts.sample_rate)
-        return self.samples(every).frame(metric)
+        return self.samples(seconds_for(self, every)).frame(metric)
 
-    def samples(self, every: float = 15.0) -> RecordedSamples:
+    @reads_times
+    def samples(self, every: Seconds = 15.0) -> RecordedSamples:
         """Return all metrics, sampled at multiples of `every` seconds."""
         from foundation_lab.recording.metrics.recorded import RecordedSamples  # noqa: PLC0415
 
-        return RecordedSamples(self, every)
+        return RecordedSamples(self, seconds(every, "every"))
 
     def dated(self, frame: Frame, *columns: str) -> Frame:
         """Convert the time columns of a frame from seconds to wall-clock timestamps.
@@ -1019,7 +1023,7 @@ class Recording:
 
     def describe(self) -> str:
         """Return the text that `print` shows, with a run's arguments or an import's summary."""
-        cautions = (each.note for each in self.facts.cautions)
+        cautions = (each.note for each in self.facts._all_cautions)
         return "\n".join((repr(self), *overview.understood(self.facts), *cautions))
 
     if not TYPE_CHECKING:  # a type checker would then accept any attribute
@@ -1044,8 +1048,7 @@ class Recording:
         return self.describe()
 
     def __repr__(self) -> str:
-        unit = "units of model time" if is_simpy_model(self.counts) else "virtual seconds"
-        return overview.line("Recording", self.facts, len(self), unit)
+        return overview.line("Recording", self.facts, self.counts)
 
     def _repr_html_(self) -> str:
         from foundation_lab.reporting.notebook_html import recording_cell  # noqa: PLC0415  (a higher layer)

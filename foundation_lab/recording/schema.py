@@ -16,6 +16,7 @@ from foundation_lab.telemetry.call_parts import CallPart
 from foundation_lab.telemetry.entity_facts import EntityFacts
 from foundation_lab.telemetry.resource_facts import ResourceFacts
 from foundation_lab.telemetry.store_facts import StoreFacts
+from foundation_lab.time_units import TimeUnit
 
 FORMAT_VERSION = 1
 """Incremented when an older version of the package could misread a new recording."""
@@ -71,11 +72,12 @@ class FunctionCall(msgspec.Struct, frozen=True):
         arguments: All its arguments but the seed, as Python text without secrets. Most objects
             appear as their type, such as ``<Client>``. Version 0.4.0 left out the defaults.
         seed: The seed that was asked for, if any.
-        until: The end that was asked for, if any.
+        until: The end that was asked for, if any, on the model's own clock.
         defaults: The names of the arguments that had their default values.
         literals: The arguments that can be restored, as Python literals; ``None`` in recordings
             of version 0.4.0.
         default_seed: The seed that the function had, if none was asked for.
+        time_unit: The unit of that clock, if it was passed along with the function.
     """
 
     name: str
@@ -85,6 +87,7 @@ class FunctionCall(msgspec.Struct, frozen=True):
     defaults: tuple[str, ...] = ()
     literals: dict[str, str] | None = None
     default_seed: int | None = None
+    time_unit: TimeUnit | None = None
 
     @property
     def values(self) -> dict[str, Any]:
@@ -132,9 +135,8 @@ class Caution(msgspec.Struct, frozen=True):
     """A sign that a run is not what its author meant. Unlike a defect, it fails nothing.
 
     Attributes:
-        kind: ``late_fault``, ``ineffective_fault``, ``real_sleep``, ``unused_timeout``,
-            ``keyless_cache``, ``dropped_events``, ``null_values`` or, in an experiment,
-            ``hidden_fault``.
+        kind: In `Facts.cautions`, one of ``late_fault``, ``ineffective_fault``, ``real_sleep`` and
+            ``unused_timeout``. Results also show cautions of other kinds.
         text: What was found.
         advice: What to do about it.
     """
@@ -163,6 +165,9 @@ class Caution(msgspec.Struct, frozen=True):
         """The caution as results show it."""
         return Note(self.text, self.advice)
 
+
+_ASSERTED_KINDS: Final = {"late_fault", "ineffective_fault", "real_sleep", "unused_timeout"}
+"""The kinds in `Facts.cautions`. Tests assert that it is empty, so a new kind would fail them."""
 
 _UNDECLARED: Final = Caution(
     "lost_declaration",
@@ -275,7 +280,7 @@ class Facts(msgspec.Struct, frozen=True):
         notes: What was understood of the files: totals, formats, columns and assumptions.
         sample_rate: The share of all traces that the recording has, if it is known to be below 1.
         revision: The `REVISION` of the events of a run; 0 if the recording does not state it.
-        since: The time at which a result of `Recording.between` begins, in seconds.
+        since: The time at which the clock started, or a result of `Recording.between` begins.
         whole_run: The run from which such a result was taken.
         warm_up: The time from which the figures of SimPy resources or of an experiment count.
         keep_fields: The fields that an import was told to keep; pages show their values.
@@ -298,8 +303,9 @@ class Facts(msgspec.Struct, frozen=True):
             of version 0.6.0 and earlier.
         is_of_application: Whether `lab.record` took the events from a real application.
         objectives: The SLOs that were added in Python. Those of a scenario are in `scenario`.
-        cautions: Implausible behaviour and lost data, at most one of each kind.
+        cautions: The faults that never acted and the waits that took no time, one entry per kind.
         failures: The outcomes that the user declared, which replace the recorded ones.
+        time_unit: The unit that a SimPy model declared. The recording's own times are then seconds.
     """
 
     name: str = "simulation"
@@ -338,6 +344,22 @@ class Facts(msgspec.Struct, frozen=True):
     cautions: tuple[Caution, ...] = ()
     objectives: tuple[Objective, ...] = ()
     failures: DeclaredFailures | None = None
+    time_unit: TimeUnit | None = None
+    _further_cautions: tuple[Caution, ...] = msgspec.field(default=(), name="further_cautions")
+
+    @property
+    def _all_cautions(self) -> tuple[Caution, ...]:
+        """The cautions that results show."""
+        return self.cautions + self._further_cautions
+
+    def _with_cautions(self, *added: Caution) -> Facts:
+        """Return the facts with more cautions, each in the field for its kind."""
+        every = (*self._all_cautions, *added)
+        return msgspec.structs.replace(
+            self,
+            cautions=tuple(each for each in every if each.kind in _ASSERTED_KINDS),
+            _further_cautions=tuple(each for each in every if each.kind not in _ASSERTED_KINDS),
+        )
 
     @property
     def is_simulated(self) -> bool:
@@ -371,7 +393,7 @@ class Facts(msgspec.Struct, frozen=True):
             replace(each, spans=b"", capacities=b"", busy=b"") for each in self.resources
         )
         return replace(
-            self,
+            self if self.failures is None else self._with_cautions(_UNDECLARED),
             resources=resources,
             requesters=b"",
             stores=(),
@@ -379,7 +401,6 @@ class Facts(msgspec.Struct, frozen=True):
             entities=None,
             busy_ids=(),
             failures=None,
-            cautions=self.cautions if self.failures is None else (*self.cautions, _UNDECLARED),
         )
 
     @property

@@ -15,7 +15,6 @@ from foundation_lab.recording.objectives.declaring import Objective
 from foundation_lab.summary.judge import Judgement
 from foundation_lab.summary.objectives import Verdict
 from foundation_lab.summary.slos.checks import check_of
-from foundation_lab.telemetry.events.simpy import is_simpy_model
 
 if TYPE_CHECKING:
     from foundation_lab.experiments.metrics import Limit, Metric
@@ -31,7 +30,7 @@ _UNITS: Final[dict[str, Unit]] = {"s": "seconds", "%": "share", "": "number"}
 
 def table_of(results: Results) -> ObjectiveTable:
     """Combine the verdicts that the runs already hold with those on the limits."""
-    in_model_time = any(is_simpy_model(run.events) for run in results._outcomes)
+    in_model_time = any(run.has_unknown_unit for run in results._outcomes)
 
     def checks(run: Outcome) -> list[Check]:
         of_limits = (
@@ -56,8 +55,8 @@ def table_of(results: Results) -> ObjectiveTable:
     return ObjectiveTable(settings, limits)
 
 
-def targets_on(metric: Metric, results: Results) -> list[Target]:
-    """Return the objectives and limits on a metric, except those for only a part of the run."""
+def targets_on(metric: Metric, results: Results, *, with_windows: bool = False) -> list[Target]:
+    """Return the objectives and limits on a metric, by default only those for the whole run."""
     whose, key = names.split(metric.name)
     # With a single client, ``p99`` and ``web.p99`` are one metric, unless it is the user's own.
     total = {"", *results.clients} if len(results.clients) == 1 and not metric.is_measured else {""}
@@ -67,7 +66,7 @@ def targets_on(metric: Metric, results: Results) -> list[Target]:
         for target in results._objectives.targets
         if names.split(target.metric)[0] in owners
         and names.is_same_key(names.split(target.metric)[1], key)
-        and not target.scope
+        and (with_windows or not target.scope)
     ]
 
 

@@ -37,11 +37,13 @@ from foundation_lab.telemetry.events.simpy import (
     ProcessWaited,
     ResourceChanged,
 )
+from foundation_lab.time_units import warn_if_warm_up_is_idle
 
 if TYPE_CHECKING:
     from collections.abc import Callable
 
     from foundation_lab.recording.recording import Recording
+    from foundation_lab.time_units import TimeUnit
 
 _WATCHES: Final[dict[str, type[Watch]]] = {"resource": SlotWatch, "store": StoreWatch}
 
@@ -81,9 +83,17 @@ class Run:
     """
 
     def __init__(
-        self, env: Any, name: str, seed: int, warm_up: float | None, row_limit: int | None
+        self,
+        env: Any,
+        name: str,
+        seed: int,
+        warm_up: float | None,
+        row_limit: int | None,
+        *,
+        time_unit: TimeUnit | None,
     ) -> None:
         self.env = env
+        self._time_unit = time_unit
         self._start = float(env._now)
         is_simulation = isinstance(env, Simulation)
         self.sim: Simulation = (
@@ -91,6 +101,9 @@ class Run:
             if is_simulation
             else Simulation(seed, name=name, initial_time=self._start, row_limit=row_limit)
         )
+        if warm_up is not None:  # rates must not count the time before the start
+            warn_if_warm_up_is_idle(warm_up, self.sim._initial_time)
+            warm_up = max(warm_up, self.sim._initial_time)
         self.sim.warm_up = warm_up
         self.sim._ending.plausibility.watch(env)
         self.request_numbers, self.event_numbers = count(1), count(1)
@@ -383,10 +396,14 @@ class Run:
         recording = self.sim.recording
         if self.sim is not self.env:
             has_run = self._has_begun or self.env.now != self._start
-            recording.facts = msgspec.structs.replace(
-                recording.facts, since=self._start, has_run=has_run
-            )
-        return recording
+            recording.facts = msgspec.structs.replace(recording.facts, has_run=has_run)
+        return self.in_seconds(recording)
+
+    def in_seconds(self, recording: Recording) -> Recording:
+        """Convert a recording of `sim` from the model's time unit, if it has declared one."""
+        from foundation_lab.recording.time_units import with_time_unit  # noqa: PLC0415  (polars is heavy)
+
+        return with_time_unit(recording, self._time_unit)
 
     def fail(self, error: BaseException) -> None:
         """Mark the recording as partial, because an exception ended the model."""

@@ -1,12 +1,12 @@
 """Events of SimPy models; they are emitted only within `foundation_lab.lab.record`.
 
-A SimPy model does not state its unit of time, so times and durations are the model's own numbers.
+Times and durations are the model's own numbers, or seconds if it declares its `time_unit`.
 """
 
 from __future__ import annotations
 
 from collections.abc import Iterable
-from typing import Annotated, ClassVar, Final
+from typing import TYPE_CHECKING, Annotated, ClassVar, Final
 
 from foundation_lab.telemetry.event import (
     NAMESPACE,
@@ -17,6 +17,9 @@ from foundation_lab.telemetry.event import (
     OptionalLabel,
     Ratio,
 )
+
+if TYPE_CHECKING:
+    from foundation_lab.time_units import TimeUnit
 
 PREFIX: Final = "foundation.simpy."
 """The beginning of the names of these events."""
@@ -99,9 +102,14 @@ class ProcessWaited(Event, frozen=True):
 
 
 def is_simpy_model(event_names: Iterable[str]) -> bool:
-    """Return whether a run with these events is a SimPy model, whose unit of time is unknown.
+    """Return whether a run with these events is a SimPy model.
 
     A run that also has services or workloads of this package counts in seconds.
     """
     own = [name for name in event_names if name.startswith(f"{NAMESPACE}.")]
     return bool(own) and all(name.startswith(PREFIX) for name in own)
+
+
+def known_unit(event_names: Iterable[str], declared: TimeUnit | None) -> TimeUnit | None:
+    """Return the unit in which a run with these events counted, or ``None`` if it is unknown."""
+    return declared or (None if is_simpy_model(event_names) else "seconds")
