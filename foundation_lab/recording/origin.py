@@ -10,6 +10,7 @@ from typing import TYPE_CHECKING, Any, Final, Protocol, runtime_checkable
 from weakref import WeakKeyDictionary
 
 from foundation_lab.recording.excerpt import whole_run
+from foundation_lab.time_units import from_seconds
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -84,7 +85,7 @@ def obstacle_to_other_seeds(recording: Recording) -> str | None:
     if model_of(recording) is None and facts.scenario is None:
         return (
             "has no model function. Pass the function that builds the simulation to lab.run, as "
-            f"in lab.run(model, until={facts.until:g})"
+            f"in lab.run(model, until={from_seconds(facts.until, facts.time_unit):g})"
         )
     if facts.status != "complete":
         return "did not run to completion. Omit seeds=, or run the model again"

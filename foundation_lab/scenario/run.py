@@ -24,6 +24,7 @@ from foundation_lab.scenario.model import Scenario
 from foundation_lab.scenario.what_if.changes import before_what_ifs, remembering, with_what_ifs
 from foundation_lab.simulation.completion import complete
 from foundation_lab.simulation.ending.drain import drained
+from foundation_lab.time_units import from_seconds
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Sequence
@@ -163,8 +164,8 @@ def require_scenario(facts: Facts) -> None:
         raise InvalidRecording(
             f"Recording {facts.name!r} has no scenario to rerun. For a model written in Python, "
             "pass its function without calling it, as in lab.run(model, "
-            f"until={facts.until:g}), or rerun the model with seed {facts.seed} and compare the "
-            "runs with first_difference()."
+            f"until={from_seconds(facts.until, facts.time_unit):g}), or rerun the model with seed "
+            f"{facts.seed} and compare the runs with first_difference()."
         )
 
 

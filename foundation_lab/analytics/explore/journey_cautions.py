@@ -91,13 +91,7 @@ def _unfollowed_stores(run: Recording) -> list[str]:
 
 
 def _on_processes(stream: Stream) -> Iterator[str]:
-    name, starts = code(stream.group), stream.pieces.start
-    if starts[0] == starts[-1]:
-        yield (
-            f"all {name} processes start together, so their durations include any delay before "
-            "they arrive"
-        )
-    successes = stream.ended.filter(outcome="ok")
+    name, successes = code(stream.group), stream.ended.filter(outcome="ok")
     unserved = len(successes.filter(served=False))
     if 0 < unserved < len(successes):
         total = count_text(len(successes), f"successful {name} process")

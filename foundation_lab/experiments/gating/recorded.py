@@ -6,6 +6,7 @@ from copy import copy
 from os import PathLike
 from typing import TYPE_CHECKING, Final, TypeGuard
 
+from foundation_lab.errors import InvalidRecording
 from foundation_lab.experiments.models.function import FunctionSource
 from foundation_lab.experiments.models.source import Runnable, resolved
 from foundation_lab.experiments.settings import SEEDS
@@ -26,6 +27,11 @@ _OF_LOGS: Final = (".csv", ".tsv", ".jsonl", ".ndjson", ".log", ".parquet", ".xl
 def model_or_recording(given: Runnable) -> Runnable:
     """Like `resolved`, but also read a log, and take the recording of a simulation that has run."""
     given = resolved(given)
+    if isinstance(given, Recording) and given.facts.whole_run and given.facts.is_simulated:
+        raise InvalidRecording(
+            "A gate needs the whole run. To judge a period, use "
+            "lab.gate(run.with_objectives(at_most=..., start=..., until=...))."
+        )
     if isinstance(given, Simulation) and (given._runs or given.now) and given.keep == "events":
         return given.recording
     is_path = isinstance(given, str | PathLike) and not is_inline(given)

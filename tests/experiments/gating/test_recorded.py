@@ -75,3 +75,10 @@ def test_asserting_the_recording_itself_warns_if_that_hides_a_miss(runs, recwarn
     assert (has_events, len(recwarn)) == (True, 0)
     with pytest.warns(DoubtfulResult):
         assert missed
+
+
+def test_a_period_of_a_simulation_is_refused_with_the_call_that_judges_it():
+    run, limits = lab.run("first_run", until=4), {"p99": "1ms"}
+    with pytest.raises(InvalidRecording, match="with_objectives"):
+        lab.gate(run.between(1, 3), at_most=limits)
+    assert not lab.gate(run.with_objectives(at_most=limits, start=1, until=3), seeds=1, workers=0)

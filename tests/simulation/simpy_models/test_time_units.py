@@ -13,6 +13,7 @@ import simpy
 from polars.testing import assert_frame_equal
 
 from foundation_lab import Backend, Simulation, analytics, lab, telemetry
+from foundation_lab.errors import InvalidRecording
 from foundation_lab.reporting import charts
 from foundation_lab.telemetry import Event, Measurement
 from foundation_lab.telemetry.metrics import Counter
@@ -214,6 +215,12 @@ def test_a_replay_inherits_the_unit(first, until, end):
 def test_a_saved_run_is_reproduced(first, tmp_path):
     loaded = lab.load(first().save(tmp_path / "run"), model=clinic)
     assert lab.run(loaded).digest == declared().digest
+
+
+@pytest.mark.parametrize("rerun", [lab.run, partial(lab.impact, seeds=2)])
+def test_advice_gives_the_end_on_the_models_clock(rerun):
+    with pytest.raises(InvalidRecording, match=r"until=60\)"):
+        rerun(declares_itself(until=60))
 
 
 def test_objectives_keep_their_meaning_when_a_rerun_declares_the_unit():

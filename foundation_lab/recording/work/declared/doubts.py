@@ -14,7 +14,14 @@ import polars as pl
 
 from foundation_lab.formatting import first_few, share_text
 from foundation_lab.presentation.prose import Note, code
-from foundation_lab.recording.entities.arrays import Array, Timeline, marked, pairs, spread
+from foundation_lab.recording.entities.arrays import (
+    Array,
+    Timeline,
+    marked,
+    pairs,
+    smallest,
+    spread,
+)
 from foundation_lab.recording.entities.frames import OK
 from foundation_lab.recording.entities.handling import handling_of
 from foundation_lab.recording.entities.items import ends_of_items
@@ -62,13 +69,34 @@ def doubts_of(run: Recording) -> dict[str, Note]:
     """Return a caveat for each process kind or store whose journeys are in doubt."""
     if run.facts.entities is None:
         return {}
-    checks = _contradicted, _unserved, _mere_steps, _polled, _branches, _early_ends
+    checks = _started_ahead, _contradicted, _unserved, _mere_steps, _polled, _branches, _early_ends
     doubts = dict(chain.from_iterable(check(run) for check in checks))
     if not (declared := first_few(map(code, declared_work(run)), _MOST_NAMED)):
         return doubts | timed_out_journeys(run)
     advice = f"see the declared stream {declared}"
     doubts = {name: Note(doubt.statement, advice) for name, doubt in doubts.items()}
     return doubts | timed_out_journeys(run)
+
+
+def _started_ahead(run: Recording) -> Iterator[tuple[str, Note]]:
+    """Yield the kinds whose processes all start together, but make their first request apart.
+
+    That is how a timetable is often modelled: each process first sleeps until its arrival.
+    """
+    processes, requests, roots = processes_of(run), requests_of(run), roots_of(run)
+    is_made = requests.action >= 0
+    first = smallest(len(processes.kind), requests.principal[is_made], requests.asked[is_made])
+    roots = roots[roots < len(processes.kind)]
+    roots = roots[np.isfinite(first[roots])]
+    for kind in np.unique(processes.kind[roots]):
+        own = roots[processes.kind[roots] == kind]
+        if not np.ptp(processes.start[own]) and np.ptp(first[own]):
+            name = processes.names[kind]
+            statement = (
+                f"all {code(name)} processes start together, so their durations include any delay "
+                "before they arrive"
+            )
+            yield name, Note(statement, 'wrap what follows it in `with telemetry.span("entity"):`')
 
 
 def _contradicted(run: Recording) -> Iterator[tuple[str, Note]]:

@@ -425,3 +425,30 @@ def test_scrap_is_traced_back_to_the_process_that_began_the_journey():
         env.process(router(env, first, [second, None]))
         env.process(worker(env, second, 1))
     assert list(doubts_of(env.result)) == ["order"]
+
+
+@pytest.mark.parametrize(
+    ("gap", "in_advance", "is_doubted"), [(10, True, True), (0, True, False), (10, False, False)]
+)
+def test_processes_that_sleep_until_their_arrival(gap, in_advance, is_doubted):
+    def timetable(seed):
+        env = simpy.Environment()
+        desk = simpy.Resource(env)
+
+        def visitor(delay):
+            yield env.timeout(delay)
+            yield from use(env, desk, 5)
+
+        def door():
+            for number in range(20):
+                env.process(visitor(gap * number if in_advance else 0))
+                yield env.timeout(0 if in_advance else gap)
+
+        env.process(door())
+        return env
+
+    assert bool(lab.percentiles(lab.run(timetable, until=500)).cautions) == is_doubted
+    with warnings.catch_warnings(record=True) as caught:
+        warnings.simplefilter("always")
+        assert lab.gate(timetable, at_most={"journeys.p95": 400}, **IN_PROCESS | {"seeds": 1})
+    assert bool(caught) == is_doubted
