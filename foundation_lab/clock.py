@@ -20,6 +20,7 @@ from dataclasses import dataclass
 from datetime import UTC, date, datetime, time, timedelta, timezone, tzinfo
 from typing import Final, TypeAlias
 
+from foundation_lab.formatting import SECOND, Unit
 from foundation_lab.quantities import as_seconds
 
 Moment: TypeAlias = float | str | timedelta | date | time
@@ -30,7 +31,7 @@ _SHORT: Final = 60.0
 """The length of a recording, in seconds, below which its times are shown with milliseconds."""
 
 _WEEKDAY: Final = r"^(Mon|Tue|Wed|Thu|Fri|Sat|Sun) (?=\d{4}-)"
-_GROUPED_SECONDS: Final = r"-?\d{1,3}(,\d{3})+(\.\d+)? s"
+_GROUPED: Final = r"-?\d{1,3}(,\d{3})+(\.\d+)? (s|min|h|d)"
 
 
 @dataclass(frozen=True, slots=True)
@@ -62,6 +63,11 @@ class Clock:
     def zone(self) -> str:
         """The time zone, such as ``UTC`` or ``UTC+01:00``; empty if there is none."""
         return "" if self.start is None else self.start.tzname() or ""
+
+    @property
+    def _unit(self) -> Unit | None:
+        """The unit of a `ModelClock`."""
+        return None
 
     def instant(self, seconds: float) -> datetime:
         """Return the date and time some seconds after the start.
@@ -133,6 +139,37 @@ class Clock:
         return self.start
 
 
+@dataclass(frozen=True, slots=True)
+class ModelClock(Clock):
+    """The clock of a SimPy model with a declared time unit, which may run for hours or years.
+
+    Its times are written and drawn in `unit`. That suits the length of the run, whichever unit the
+    model counts in. Other runs keep seconds, in which their users write times.
+
+    >>> from foundation_lab.formatting import unit_of
+    >>> clock = clock_in(unit_of(86_400), None, 86_400)
+    >>> clock.text(45_000), clock.seconds("12.5 h")
+    ('12.5 h', 45000.0)
+    """
+
+    unit: Unit = SECOND
+
+    @property
+    def _unit(self) -> Unit:
+        return self.unit
+
+    def text(self, seconds: float, *, date: bool = False) -> str:  # noqa: ARG002
+        """Return a time for readers, such as ``12.5 h``."""
+        # Significant digits would not tell the times of a clock that starts late from each other.
+        time = seconds / self.unit.seconds
+        return f"{round(time, 2 if abs(time) < 10 else 1):z.12g} {self.unit.symbol}"
+
+
+def clock_in(unit: Unit | None, start: datetime | str | None, length: float) -> Clock:
+    """Return `Clock.of`, or a `ModelClock` if there is a unit and no wall-clock time."""
+    return Clock.of(start, length) if unit is None or start else ModelClock(None, length, unit)
+
+
 def clock_time(value: object) -> datetime | time | None:
     """Return the time of day or the date that a value states; ``None`` for any other value.
 
@@ -202,7 +239,7 @@ def elapsed(moment: object, argument: str = "time") -> float:
     Raises:
         ValueError: It is neither; the message lists all forms of a moment.
     """
-    is_grouped = isinstance(moment, str) and re.fullmatch(_GROUPED_SECONDS, moment.strip())
+    is_grouped = isinstance(moment, str) and re.fullmatch(_GROUPED, moment.strip())
     seconds = as_seconds(str(moment).replace(",", "") if is_grouped else moment)
     if seconds is None or math.isnan(seconds):
         raise ValueError(

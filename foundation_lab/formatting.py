@@ -35,6 +35,13 @@ UNITS = (
 )
 """All units, in ascending order."""
 
+SECOND: Final = UNITS[2]
+
+_PERIODS_OF_RATES: Final = {SECOND: "second", UNITS[4]: "hour", UNITS[5]: "day"}
+"""Minutes are left out, so that the rates in one table seldom have different units."""
+
+_LEAST_RATE: Final = 0.1
+
 
 def unit_of(longest: float) -> Unit:
     """Return the unit for values of up to `longest` seconds.
@@ -46,7 +53,7 @@ def unit_of(longest: float) -> Unit:
     ['ms', 'ms', 's', 'min', 'min']
     """
     fitting = [unit for unit in UNITS if longest >= unit.seconds * (3 if unit.seconds > 1 else 1)]
-    smallest = UNITS[2] if longest == 0 else UNITS[0]
+    smallest = SECOND if longest == 0 else UNITS[0]
     return fitting[-1] if fitting else smallest
 
 
@@ -60,6 +67,42 @@ def duration_text(seconds: float | None) -> str:
         return "—"
     unit = unit_of(float(f"{abs(seconds):.3g}"))  # rounded first, to get 1 s instead of 1,000 ms
     return f"{number_text(seconds / unit.seconds)} {unit.symbol}"
+
+
+def period_of_rate(per_second: float) -> Unit:
+    """Return the shortest of second, hour and day in which a rate is at least 0.1."""
+    rate = float(f"{abs(per_second):.3g}")
+    fitting = (each for each in _PERIODS_OF_RATES if not 0 < rate * each.seconds < _LEAST_RATE)
+    return next(fitting, UNITS[-1])
+
+
+def per_text(period: Unit) -> str:
+    """Return the unit of a rate in words, such as ``per hour``."""
+    return f"per {_PERIODS_OF_RATES[period]}"
+
+
+def rate_text(per_second: float | None, *, like: float = 0, in_words: bool = False) -> str:
+    """Return a rate as people say it; a dash for None. With `like`, it has that rate's unit.
+
+    >>> rate_text(2.5), rate_text(15 / 3600), rate_text(1 / 86400, in_words=True)
+    ('2.5/s', '15/h', '1 per day')
+    >>> rate_text(0, like=0.01)
+    '0/h'
+    """
+    if per_second is None:
+        return "—"
+    period = period_of_rate(like or per_second)
+    unit = f" {per_text(period)}" if in_words else f"/{period.symbol}"
+    return number_text(per_second * period.seconds) + unit
+
+
+def model_time_text(length: float | None, *, in_model_time: bool, unit: str = "") -> str:
+    """Return a duration of a SimPy model: a number and `unit`, unless the real unit is known.
+
+    >>> [model_time_text(300, in_model_time=each, unit="units") for each in (True, False)]
+    ['300 units', '5 min']
+    """
+    return f"{number_text(length)} {unit}".rstrip() if in_model_time else duration_text(length)
 
 
 def length_text(length: float, *, is_simpy_model: bool) -> str:
@@ -81,6 +124,8 @@ def window_text(seconds: float, *, in_model_time: bool = False) -> str:
     """
     if in_model_time:
         return f"{number_text(seconds)} unit{'s' * (seconds != 1)}"
+    if seconds >= _FULL and seconds % UNITS[3].seconds:
+        return duration_text(seconds)
     for unit in reversed(UNITS):
         if seconds >= unit.seconds >= 1 and not seconds % unit.seconds:
             return f"{seconds / unit.seconds:,g} {unit.symbol}"

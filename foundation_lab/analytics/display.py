@@ -19,9 +19,15 @@ from foundation_lab._interface.suggestions import explains_keywords, unknown_att
 from foundation_lab.analytics.kept_units import Units
 from foundation_lab.analytics.outcomes import Outcome
 from foundation_lab.analytics.result_frame import result_frame
-from foundation_lab.formatting import printable
+from foundation_lab.formatting import Unit, printable
 from foundation_lab.presentation.card import Card
-from foundation_lab.presentation.cells import MOST_ROWS, sentence_cell, with_frame
+from foundation_lab.presentation.cells import (
+    MOST_ROWS,
+    TIMESTAMPS,
+    kind_of_time,
+    sentence_cell,
+    with_frame,
+)
 from foundation_lab.presentation.prose import sentence, sentences, statement_of, statements_of
 from foundation_lab.recording import dataframes, overview
 
@@ -85,6 +91,7 @@ class About:
         backdrop: The period and the faults of the run that the rows are of, if that is known.
         span: The seconds from the first analysed row to the last.
         in_model_time: Whether its times are those of a SimPy model, which states no unit.
+        clock_unit: The unit of their `ModelClock`, if there is no `backdrop` to tell it.
         lead: The findings. The first is the headline, and the title of the plot.
         notes: What else a reader must know, such as where the data are if the result is empty.
         parts: The result for each stream or series on its own, by name, which a plot draws.
@@ -114,6 +121,7 @@ class About:
     backdrop: dataframes.Backdrop | None = field(default=None, compare=False, repr=False)
     span: float = 0.0
     in_model_time: bool = False
+    clock_unit: Unit | None = None
     lead: tuple[str, ...] = ()
     notes: tuple[str, ...] = ()
     parts: Mapping[str, Any] = field(default_factory=dict, compare=False, repr=False)
@@ -127,6 +135,11 @@ class About:
         if self.in_model_time:
             return _MODEL_UNIT
         return next((each for each in _PERIODS if each.seconds <= self.span), _SECOND)
+
+    @property
+    def shown_unit(self) -> Unit | None:
+        """The unit in which points in time are shown, if it is that of a `ModelClock`."""
+        return self.clock_unit or dataframes.unit_in(self.backdrop)
 
     @property
     def caption(self) -> str:
@@ -153,7 +166,11 @@ class About:
     def kinds(self) -> dict[str, str]:
         """The kind of each column that has a unit."""
         kinds = dict.fromkeys((*_SHARES, *self.shares), "share")
-        return kinds | dict.fromkeys(self.seconds, "seconds") | dict.fromkeys(self.moments, "time")
+        time = "time"
+        if unit := self.shown_unit:
+            time = kind_of_time(unit)
+            kinds |= dict.fromkeys(TIMESTAMPS, time) | {"rate": "rate"}
+        return kinds | dict.fromkeys(self.seconds, "seconds") | dict.fromkeys(self.moments, time)
 
     def without_advice(self) -> About:
         """Return the description for the reader of a plot or a report."""

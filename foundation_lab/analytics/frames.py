@@ -262,6 +262,7 @@ class Timed(Generic[Frame]):
         about = About(
             is_seconds=holds_seconds(given, frame, analysed),
             in_model_time=in_model_time(frame, given),
+            clock_unit=dataframes.unit_in(dataframes.backdrop_of(frame)),
         )
         return cls(rows, values.name, analysed, dtype, first, about, frame, back)
 

@@ -253,6 +253,7 @@ def _merged(abouts: Mapping[Any, About], keys: pl.Series) -> About:
         series=_stack(keys, series) if len(series) == len(every) else None,
         start=first.start if all(each.start == first.start for each in every) else None,
         backdrop=first.backdrop if len({about.backdrop for about in every}) == 1 else None,
+        clock_unit=first.shown_unit,
         span=max(each.span for each in every),
     )
 

@@ -34,7 +34,7 @@ from foundation_lab.recording.failures.cautions import cautions_on_failures
 from foundation_lab.recording.recording import Recording
 from foundation_lab.recording.schema import SAMPLE
 from foundation_lab.recording.sessions.table import are_sessions
-from foundation_lab.recording.time_units import has_unknown_unit
+from foundation_lab.recording.time_units import CLOCK_UNIT, has_unknown_unit
 from foundation_lab.recording.traces.call_table import working_calls
 from foundation_lab.recording.work import kinds
 from foundation_lab.recording.work.declared.doubts import HOW_TO_DECLARE
@@ -350,7 +350,8 @@ def in_model_time(source: object, rows: pl.DataFrame) -> bool:
     if isinstance(source, Recording):
         return has_unknown_unit(source)
     about, names = about_of(source), set(rows.columns)
-    return bool(about and about.in_model_time) or any(each <= names for each in _OF_SIMPY_MODELS)
+    is_recognised = CLOCK_UNIT not in names and any(each <= names for each in _OF_SIMPY_MODELS)
+    return bool(about and about.in_model_time) or is_recognised
 
 
 def are_samples(rows: pl.DataFrame) -> bool:

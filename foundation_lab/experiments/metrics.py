@@ -11,7 +11,7 @@ from foundation_lab.experiments import journeys
 from foundation_lab.experiments.outcome import BUILT_IN, LATENCY, RESULT, Outcome
 from foundation_lab.experiments.requested import REQUESTED
 from foundation_lab.experiments.resources import OF_SERVICES, is_further
-from foundation_lab.formatting import duration_text, number_text, share_text
+from foundation_lab.formatting import duration_text, number_text, rate_text, share_text
 from foundation_lab.instants import equal
 from foundation_lab.recording.aggregates import intervals
 from foundation_lab.recording.aggregates.intervals import Interval
@@ -41,6 +41,11 @@ MET: Final = "met"
 SECONDS: Final = "s"
 """The unit of a length of time, which an axis may replace with a larger or smaller one."""
 
+PER_SECOND: Final = "1/s"
+"""The unit of a rate, which an axis may replace likewise."""
+
+_UNITS: Final[dict[vocabulary.Unit | None, str]] = {"time": SECONDS, "rate": PER_SECOND}
+
 _TITLES: Final = {
     "success": "success rate",
     "throughput": "throughput per second",
@@ -67,6 +72,9 @@ class Metric(NamedTuple):
         is_measured: Whether it comes from the user's function or `measure`.
         is_wait: Whether it is a wait for the slots of a service, in seconds.
         is_read: Whether it is no stored figure, but is read as an objective would read it.
+        declared_unit: `SECONDS` or `PER_SECOND` for a time or a rate of a SimPy model that declares
+            its time unit. It changes only how the metric is shown.
+        highest_rate: The highest value of such a rate, which chooses one unit for all its values.
     """
 
     name: str
@@ -78,6 +86,8 @@ class Metric(NamedTuple):
     is_measured: bool = False
     is_wait: bool = False
     is_read: bool = False
+    declared_unit: str = ""
+    highest_rate: float = 0.0
 
     @property
     def title(self) -> str:
@@ -88,7 +98,7 @@ class Metric(NamedTuple):
         elif self.is_measured or key not in _TITLES:
             return self.name
         else:
-            what = _TITLES[key]
+            what = key if self.declared_unit else _TITLES[key]
         whose = vocabulary.split(self.name.removeprefix(BUILT_IN))[0]
         return f"{what} of {whose}" if whose else what
 
@@ -103,10 +113,10 @@ class Metric(NamedTuple):
 
     @property
     def unit(self) -> str:
-        """The unit in which it is shown: ``s``, ``%``, or an empty text."""
+        """The unit in which it is shown: ``s``, ``1/s``, ``%``, or an empty text."""
         if self.is_latency or self.is_wait:
             return SECONDS
-        return "%" if self.kind in {"share", "flag"} else ""
+        return "%" if self.kind in {"share", "flag"} else self.declared_unit
 
     def value(self, outcome: Outcome) -> Any:
         """Return its value in one run, or ``None``."""
@@ -173,8 +183,10 @@ class Metric(NamedTuple):
         """Return a value with its unit; a dash for ``None``."""
         if value is None:
             return number_text(None)
-        if self.is_latency or self.is_wait:
+        if self.unit == SECONDS:
             size = duration_text(abs(value))
+        elif self.unit == PER_SECOND:
+            size = rate_text(abs(value), like=self.highest_rate)
         elif self.kind in {"share", "flag"}:
             size = share_text(abs(value))
         else:
@@ -221,7 +233,16 @@ def metric_named(name: str, outcomes: Sequence[Outcome]) -> Metric:
     if metric is None:
         error = _unmeasured(name, outcomes) or _unknown_of_service(name, outcomes)
         raise error or _unknown_metric(name, outcomes)
-    return metric
+    return with_declared_unit(metric, outcomes)
+
+
+def with_declared_unit(metric: Metric, outcomes: Sequence[Outcome]) -> Metric:
+    """Return a built-in metric with its unit, if a SimPy model declares one."""
+    if metric.is_measured or metric.kind == "events" or not any(o.time_unit for o in outcomes):
+        return metric
+    unit = _UNITS.get(vocabulary.unit_of(_last_key(metric.name)), "")
+    rates = metric.values(outcomes) if unit == PER_SECOND else []
+    return metric._replace(declared_unit=unit, highest_rate=max(rates, default=0.0))
 
 
 def _unknown_metric(name: str, outcomes: Sequence[Outcome]) -> UnknownName:

@@ -46,6 +46,7 @@ from foundation_lab.experiments.metrics import (
     require_values,
     usual_metrics,
     warn_of_units,
+    with_declared_unit,
 )
 from foundation_lab.experiments.models.source import ModelFunction, function_of
 from foundation_lab.experiments.outcome import LATENCY, RESULT, RUN_COLUMNS, has_digest
@@ -512,6 +513,8 @@ class Results(Result):
         prefix = "" if chosen == LATENCY else f"{chosen}."
         name = f"{prefix}p{100 * q:g}"
         metric = Metric(name, "percentile", samples[chosen], q)
+        if samples[chosen].endswith(LATENCY):  # and not a list that the model returned
+            metric = with_declared_unit(metric, self._outcomes)
         return self._summary([metric], baseline, confidence)
 
     def over_time(self) -> pl.DataFrame:

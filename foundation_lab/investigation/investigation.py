@@ -56,6 +56,7 @@ from foundation_lab.recording.texts.secrets import without_secrets
 from foundation_lab.recording.time_arguments import reads_times
 from foundation_lab.recording.traces.attributes import with_routes
 from foundation_lab.recording.work.kinds import REQUESTS, main_work, work_of
+from foundation_lab.telemetry.events.simpy import is_simpy_model
 from foundation_lab.telemetry.pattern import StoredName
 
 _WINDOWS: Final = 60
@@ -227,7 +228,7 @@ def _on_other_work(recording: Recording) -> str | None:
     if work is None or work.kind == REQUESTS:
         return None
     remedy = "give recording.work()"
-    if not work.in_seconds:
+    if is_simpy_model(recording.counts):
         remedy = "use analytics.anomalies(recording) or analytics.resource_usage(recording)"
     return f"The main work of this recording is its {work.kind.plural}; to examine them, {remedy}."
 

@@ -5,7 +5,16 @@ from __future__ import annotations
 from dataclasses import replace
 from typing import TYPE_CHECKING, Any, Final
 
-from foundation_lab.formatting import duration_text, number_text, share_text
+from foundation_lab.clock import ModelClock
+from foundation_lab.formatting import (
+    UNITS,
+    Unit,
+    duration_text,
+    joined,
+    number_text,
+    rate_text,
+    share_text,
+)
 from foundation_lab.presentation import markup
 from foundation_lab.presentation.prose import Note
 from foundation_lab.presentation.table import TextTable
@@ -21,6 +30,12 @@ if TYPE_CHECKING:
 MOST_ROWS: Final = 24
 """The number of rows that fit on about one screen."""
 
+
+def kind_of_time(unit: Unit) -> str:
+    """Return the kind of a column of seconds that are shown as times on a `ModelClock`."""
+    return f"time in {unit.symbol}"
+
+
 FORMATS: Final[Mapping[str, Callable[[Any], str]]] = {
     "text": str,
     "count": number_text,
@@ -29,15 +44,22 @@ FORMATS: Final[Mapping[str, Callable[[Any], str]]] = {
     "share": share_text,
     "time": "{:,.3f} s".format,
     "timestamp": "{:,.3f}".format,
+    "rate": lambda per_second: rate_text(per_second) if per_second else "0",
+    **{kind_of_time(unit): ModelClock(unit=unit).text for unit in UNITS},
 }
 """The formatter for each kind of column. ``timestamp`` is a time whose unit is unknown."""
 
-_TIMESTAMPS: Final = frozenset(
+TIMESTAMPS: Final = frozenset(
     {"time", "start", "end", "sent", "arrived", "handled", "first_at", "last_at", "peak_at"}
 )
 """Columns that need more than three significant digits, or nearby times would look equal."""
 
-_STORED_AS: Final = {"seconds": "durations in seconds", "share": "shares from 0 to 1"}
+_STORED_AS: Final = {
+    **dict.fromkeys(map(kind_of_time, UNITS), "times in seconds"),
+    "seconds": "durations in seconds",
+    "rate": "rates per second",
+    "share": "shares from 0 to 1",
+}
 _LONGEST_TEXT: Final = 120
 
 
@@ -80,7 +102,7 @@ def with_frame(
     numeric = {name for name, dtype in shown.schema.items() if dtype.is_numeric()}
     size = f"{len(frame):,} × {frame.width} (rows × columns)" if is_cut or hidden else ""
     size += f"; {len(hidden)} columns are not shown" if hidden else ""
-    units = " and ".join(text for kind, text in _STORED_AS.items() if kind in formats)
+    units = joined([text for kind, text in _STORED_AS.items() if kind in formats])
     note = Note(size, units and f"the frame itself holds {units}")
     return replace(card, table=TextTable(shown.columns, rows, numeric), footer=(*card.footer, note))
 
@@ -88,7 +110,7 @@ def with_frame(
 def _kind_of(name: str, dtype: pl.DataType, kinds: Mapping[str, str]) -> str:
     # Other integers may be ids or status codes, so they get no rounding or thousands separators.
     if dtype.is_float() or (dtype.is_integer() and name == "count"):
-        return kinds.get(name, "timestamp" if name in _TIMESTAMPS else "number")
+        return kinds.get(name, "timestamp" if name in TIMESTAMPS else "number")
     return "text"
 
 

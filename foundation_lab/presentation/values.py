@@ -7,7 +7,7 @@ from dataclasses import dataclass, field
 from typing import Any, Final
 
 from foundation_lab.clock import Clock
-from foundation_lab.formatting import duration_text, number_text, share_text
+from foundation_lab.formatting import SECOND, duration_text, number_text, rate_text, share_text
 
 SECONDS: Final = "s"
 PER_SECOND: Final = "1/s"
@@ -56,12 +56,22 @@ class Formatter:
             return share_text(value)
         if unit == SECONDS and not self.in_model_time:
             return duration_text(value)
-        per = ("/unit" if self.in_model_time else "/s") if unit == PER_SECOND else ""
-        return number_text(value) + per
+        return self.rate(value) if unit == PER_SECOND else number_text(value)
+
+    def rate(self, per_second: float, like: float = 0) -> str:
+        """Format a rate, with the unit that suits `like` if that is given."""
+        if self.in_model_time:
+            return f"{number_text(per_second)}/unit"
+        # Zero suits any unit, but "0/s" would be odd among the hours of a long run.
+        once = 1 / self.clock._unit.seconds if self.clock._unit else 0
+        return rate_text(per_second, like=like or per_second or once)
 
     def change(self, before: float | None, after: float | None, unit: str) -> str:
         """Return ``before → after``, or a single value if both are formatted identically."""
-        return " → ".join(dict.fromkeys([self.value(before, unit), self.value(after, unit)]))
+        texts = [self.value(before, unit), self.value(after, unit)]
+        if unit == PER_SECOND and before is not None and after is not None and MISSING not in texts:
+            texts = [self.rate(each, like=max(before, after)) for each in (before, after)]
+        return " → ".join(dict.fromkeys(texts))
 
     def slope(self, per_second: float, unit: str) -> str:
         """Return a slope per second, minute, hour or day, whichever suits the run's length."""
@@ -77,14 +87,17 @@ class Formatter:
         if not self.decimals:
             return self.clock.text(seconds)
         if self.clock.start is None:
-            return f"{self._number(seconds)} s"
+            unit = self.clock._unit or SECOND
+            # A longer unit needs as many more decimals as its seconds have digits.
+            places = self.decimals + math.ceil(math.log10(unit.seconds))
+            return f"{round(seconds / unit.seconds, places):,.15g} {unit.symbol}"
         return self.clock.instant(seconds).time().isoformat("milliseconds")
 
     def span(self, start: float, end: float) -> str:
         """Return a time interval, such as ``120–160 s``."""
         if self.in_model_time:
             return f"{self.time(start)}–{self._number(end)}"
-        first = self.time(start).removesuffix(" s")
+        first = self.time(start).removesuffix(f" {(self.clock._unit or SECOND).symbol}")
         return f"{first}–{self.time(end)} {self.clock.zone}".rstrip()
 
     def _number(self, time: float) -> str:

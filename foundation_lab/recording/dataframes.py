@@ -14,6 +14,7 @@ from weakref import WeakKeyDictionary
 
 import polars as pl
 
+from foundation_lab.recording.time_units import shown_unit
 from foundation_lab.telemetry.events import fault
 from foundation_lab.telemetry.pattern import StoredName
 
@@ -22,6 +23,7 @@ if TYPE_CHECKING:
 
     import pandas as pd
 
+    from foundation_lab.formatting import Unit
     from foundation_lab.recording.recording import Recording
 
 UNNAMED_SERIES: Final = "value"
@@ -81,12 +83,14 @@ class Backdrop(NamedTuple):
         is_imported: Whether the run is of a real system, and so in real time.
         injected: A row of `FAULT_COLUMNS` for each start of a fault.
         cleared: Likewise, for each end.
+        unit: The unit of the run's `ModelClock`, if it has one.
     """
 
     horizon: tuple[float, float]
     is_imported: bool
     injected: tuple[tuple[Any, ...], ...]
     cleared: tuple[tuple[Any, ...], ...]
+    unit: Unit | None = None
 
 
 _BACKDROPS: Final[WeakKeyDictionary[Recording, Backdrop]] = WeakKeyDictionary()
@@ -274,8 +278,14 @@ def backdrop_of(source: Any) -> Backdrop | None:
             not source.facts.is_simulated,
             _rows_of(source, fault.Injected.event_name, FAULT_COLUMNS),
             _rows_of(source, fault.Cleared.event_name, FAULT_COLUMNS[:3]),
+            shown_unit(source.facts),
         )
     return _BACKDROPS[source]
+
+
+def unit_in(backdrop: Backdrop | None) -> Unit | None:
+    """Return the unit in which the times of a run are shown, if it has one of its own."""
+    return None if backdrop is None else backdrop.unit
 
 
 def sample_rate_of(source: Any) -> float | None:

@@ -12,7 +12,7 @@ import polars as pl
 from foundation_lab._interface.former_modules import moved_names
 from foundation_lab._interface.suggestions import explains_keywords, unknown_attribute
 from foundation_lab._upward import verbs
-from foundation_lab.clock import Clock
+from foundation_lab.clock import Clock, clock_in
 from foundation_lab.errors import InvalidRecording, UnknownName, warn_without_failing
 from foundation_lab.output.ownership import RECORDING
 from foundation_lab.output.reservation import expanded, reserved
@@ -46,6 +46,7 @@ from foundation_lab.recording.storage.parquet_folder import (
 )
 from foundation_lab.recording.storage.parts import FolderPart, MemoryPart, parts_of
 from foundation_lab.recording.time_arguments import reads_times
+from foundation_lab.recording.time_units import marked_as_seconds, shown_unit
 from foundation_lab.recording.traces.attributes import with_attributes
 from foundation_lab.recording.traces.failures import with_root_errors
 from foundation_lab.recording.work.declared.open_spans import open_requests_or_spans
@@ -153,6 +154,8 @@ class Recording:
         """
         if self._events is None:
             self._events = self.lazy().collect().rechunk()
+            if self.facts.time_unit:  # so that analyses show its times in the unit of the run
+                self._events = dataframes.with_facts_of(self, self._events)
         return self._events
 
     def lazy(self) -> pl.LazyFrame:
@@ -195,7 +198,11 @@ class Recording:
             return table if columns is None else table.select(columns)
         if self._is_split(event):
             return self.lazy_frame(event, columns).collect()
-        return self._frame_of_event(self._name_of(event), columns)
+        name = self._name_of(event)
+        rows = self._frame_of_event(name, columns)
+        if columns is None and self.facts.time_unit and not rows.is_empty():
+            return dataframes.with_facts_of(self, marked_as_seconds(rows, name, self.facts))
+        return rows
 
     def _frame_of_event(self, name: str, columns: Sequence[str] | None) -> pl.DataFrame:
         parts = [part for part in self._parts if name in part.tables]
@@ -227,7 +234,9 @@ class Recording:
         if "*" in dotted(event):
             return self._matching(dotted(event), columns).lazy()
         if not self._is_split(event):
-            return self._lazy_frame_of_event(self._name_of(event), columns)
+            name = self._name_of(event)
+            rows = self._lazy_frame_of_event(name, columns)
+            return marked_as_seconds(rows, name, self.facts) if columns is None else rows
         tables = self._tables_of(event)
         warn_of_shared_names(self, "The frame", tables, in_model=not self.facts.is_of_application)
         frame = merged([self._lazy_frame_of_event(name) for name in tables])
@@ -937,7 +946,7 @@ class Recording:
     @property
     def clock(self) -> Clock:
         """The wall clock, which converts between seconds and times such as ``"12:05"``."""
-        return Clock.of(self.facts.start, self.horizon[1])
+        return clock_in(shown_unit(self.facts), self.facts.start, self.horizon[1])
 
     @property
     def parameters(self) -> dict[str, Any]:

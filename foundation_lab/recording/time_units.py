@@ -6,15 +6,21 @@ Nothing that reads a recording converts times again. It only asks whether the un
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, Final, Protocol
+from typing import TYPE_CHECKING, Final, Protocol, TypeVar
 
 import numpy as np
 import polars as pl
 from msgspec.structs import replace
 
+from foundation_lab.formatting import Unit, unit_of
 from foundation_lab.telemetry.context import ABANDONED_FOR
 from foundation_lab.telemetry.event import NAMESPACE
-from foundation_lab.telemetry.events.simpy import PREFIX, is_simpy_model
+from foundation_lab.telemetry.events.simpy import (
+    PREFIX,
+    ProcessChanged,
+    ResourceChanged,
+    is_simpy_model,
+)
 from foundation_lab.telemetry.store_facts import STAY_FIELDS
 from foundation_lab.time_units import TimeUnit, is_scaled, to_seconds
 
@@ -28,9 +34,18 @@ if TYPE_CHECKING:
 _DURATIONS: Final = ("duration", "wait", "hold", ABANDONED_FOR)
 """The fields that analyses read as lengths of time. A model's other fields stay as they are."""
 
-_OF_THE_CLOCK: Final = {None, "{time}", "s"}
-"""The units of fields that are measured on the run's clock. Spans and `Seconds` fields state
-``s`` whatever the clock. Any other unit was chosen by the user."""
+_OF_THE_CLOCK: Final = {None, "1", "{time}", "s"}
+"""The units of fields that are measured on the run's clock. `Seconds` fields state ``s``
+whatever the clock, and those of spans and untyped events ``1``. Other units are the user's choice."""
+
+
+CLOCK_UNIT: Final = "clock_unit"
+"""The column that tells analyses that a frame of SimPy events is in seconds, even when filtered."""
+
+_RECOGNISED: Final = {ResourceChanged.event_name, ProcessChanged.event_name}
+"""The events whose frames analyses recognise as those of a SimPy model, by their columns."""
+
+_Rows = TypeVar("_Rows", pl.DataFrame, pl.LazyFrame)
 
 
 class _Run(Protocol):
@@ -56,6 +71,17 @@ def known_unit(event_names: Iterable[str], declared: TimeUnit | None) -> TimeUni
 def has_unknown_unit(run: _Run) -> bool:
     """Return whether a run's times are a SimPy model's own numbers, and not seconds."""
     return unit_of_clock(run) is None
+
+
+def shown_unit(facts: Facts) -> Unit | None:
+    """Return the unit of a run's `ModelClock`; ``None`` if it declares no time unit."""
+    return unit_of(facts.until - facts.since) if facts.time_unit else None
+
+
+def marked_as_seconds(rows: _Rows, event: str, facts: Facts) -> _Rows:
+    """Return the frame of an event, with `CLOCK_UNIT` if it would pass for a model's own numbers."""
+    is_converted = facts.time_unit is not None and event in _RECOGNISED
+    return rows.with_columns(pl.lit("s").alias(CLOCK_UNIT)) if is_converted else rows
 
 
 def has_own_clock(run: _Run) -> bool:

@@ -15,10 +15,10 @@ from foundation_lab.formatting import count_text
 from foundation_lab.recording.dataframes import is_pandas
 from foundation_lab.recording.recording import Recording
 from foundation_lab.recording.work.kinds import REQUESTS, Work
-from foundation_lab.summary.description import Column, Table, cell_text, figures, table_of_entries
+from foundation_lab.summary.description import Column, Table, cell_text, figures
 from foundation_lab.summary.incidents import fault_plans
 from foundation_lab.summary.requests import Client
-from foundation_lab.summary.simpy_models import model_stores
+from foundation_lab.summary.simpy_models import model_stores, table_on_clock
 from foundation_lab.summary.summary import Summary, service_kinds
 from foundation_lab.summary.tables.streams import SUCCESSES_ONLY, periods_table
 
@@ -125,7 +125,7 @@ def chosen_tables(summary: Summary, is_wanted: Callable[[str], bool]) -> tuple[T
         "sessions": fields["protocols"],
     }
     found = [
-        table_of_entries(name, type(rows[0]), rows)
+        table_on_clock(name, type(rows[0]), rows, summary.run)
         for name, entries_of in entries.items()
         if is_wanted(name) and (rows := entries_of(summary))
     ]

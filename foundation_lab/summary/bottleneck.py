@@ -11,7 +11,13 @@ from typing import TYPE_CHECKING, Final
 
 from foundation_lab.analytics.metrics.backlog import is_backlog_in_queue
 from foundation_lab.analytics.usage.bottleneck import Bottleneck
-from foundation_lab.formatting import count_text, duration_text, number_text, share_text
+from foundation_lab.formatting import (
+    count_text,
+    duration_text,
+    model_time_text,
+    number_text,
+    share_text,
+)
 from foundation_lab.summary.simpy_models import OWN_UNIT, ModelResource
 from foundation_lab.summary.usage import ServiceUsage
 from foundation_lab.telemetry.events.simpy import UNKNOWN_FIGURES, ResourceChanged
@@ -36,7 +42,7 @@ def finding(summary: Summary, staff: Mapping[str, Staff] = _NO_STAFF) -> tuple[s
     """Return the opening sentence for a SimPy model, and whether it reports trouble."""
     run, resources = summary.run, summary.model_resources
     if run.warm_up is not None and run.warm_up >= run.end:
-        end, warm_up = number_text(run.end), number_text(run.warm_up)
+        end, warm_up = _time(run.end, summary), _time(run.warm_up, summary)
         return f"the run ended at {end}, within its warm-up of {warm_up}", True
     if unknown := [note for note in summary.imported if note.startswith(UNKNOWN_FIGURES)]:
         return unknown[0], True  # any of these resources may be the bottleneck
@@ -53,7 +59,7 @@ def finding(summary: Summary, staff: Mapping[str, Staff] = _NO_STAFF) -> tuple[s
     longest, served = resources[0], _served(summary)
     parts, reservation = [], _reservation(summary)
     if longest not in served and longest.mean_queue:
-        parts.append(f"the longest queue is at the {_kind(longest)}: {_waits(longest)}")
+        parts.append(f"the longest queue is at the {_kind(longest)}: {_waits(longest, summary)}")
     if served:
         among = "among SimPy's resources, " if reservation else "among the resources, "
         parts.append((among if parts or reservation else "") + _of_slots(summary, staff))
@@ -76,7 +82,9 @@ def evidence(summary: Summary, staff: Mapping[str, Staff] = _NO_STAFF) -> list[t
             text += f", or {share_text(length / total)} of all waiting for slots"
         lines.append(("Evidence", f"{text}."))
         others = [each for each in queued[1:] if each.resource != summary.bottleneck.resource]
-        lines += [("Runner-up", f"{_use(each, staff)}: {_waits(each)}.") for each in others[:1]]
+        lines += [
+            ("Runner-up", f"{_use(each, staff)}: {_waits(each, summary)}.") for each in others[:1]
+        ]
         busiest = max(served, key=lambda each: each.utilisation or 0)
         if busiest is not first and first.utilisation is not None:  # otherwise it may be busier
             lines.append(("Busiest", f"{_use(busiest, staff)}."))
@@ -124,11 +132,12 @@ def among_services(summary: Summary, staff: Mapping[str, Staff] = _NO_STAFF) -> 
 def basis(summary: Summary) -> str:
     """Return the period and the unit of the figures."""
     run = summary.run
-    warm_up = "" if run.warm_up is None else f", after a warm-up until {number_text(run.warm_up)}"
-    return (
-        f"These results come from one run{warm_up}; use lab.sweep for confidence intervals. "
-        f"{OWN_UNIT}"
+    warm_up = (
+        "" if run.warm_up is None else f", after a warm-up until {_time(run.warm_up, summary)}"
     )
+    return (
+        f"These results come from one run{warm_up}; use lab.sweep for confidence intervals."
+    ) + f" {OWN_UNIT}" * (run.declares_time_unit is not True)
 
 
 def _served(summary: Summary) -> list[ModelResource]:
@@ -156,11 +165,11 @@ def _of_slots(summary: Summary, staff: Mapping[str, Staff]) -> str:
         return f"no request had to wait; the busiest resource is {_use(served[0], staff)}"
     for each in served:
         if each.resource == summary.bottleneck.resource:
-            opening = f"the bottleneck is {_use(each, staff)}: {_waits(each)}"
+            opening = f"the bottleneck is {_use(each, staff)}: {_waits(each, summary)}"
             return "; ".join([opening, *_reasons(summary.bottleneck), *_unseen_blocking(summary)])
     longest = served[0]
     parts = [
-        f"there is no bottleneck; the longest queue is at {_use(longest, staff)}: {_waits(longest)}"
+        f"there is no bottleneck; the longest queue is at {_use(longest, staff)}: {_waits(longest, summary)}"
     ]
     if cause := summary.bottleneck.waits_for.get(longest.resource):
         parts.append(f"{longest.resource} is held up by {cause}")
@@ -218,7 +227,7 @@ def _reservation(summary: Summary) -> list[str]:
     most = max(waiting, key=lambda each: each.mean_event_queue or 0)
     clause = (
         f"but processes wait longer for plain events ({most.process}: "
-        f"{number_text(most.mean_event_wait)} time units on average); unless they are idle then, "
+        f"{_time(most.mean_event_wait, summary, 'time units')} on average); unless they are idle then, "
         "a resource of the model's own may be the real bottleneck"
     )
     return [clause]
@@ -249,21 +258,29 @@ def _use(resource: ModelResource | ServiceUsage, staff: Mapping[str, Staff]) -> 
     return f"{resource.resource} ({size}, {share_text(resource.utilisation)} busy)"
 
 
-def _waits(resource: ModelResource) -> str:
+def _waits(resource: ModelResource, summary: Summary) -> str:
     waiters = resource.waiters
     noun = waiters.noun
     parts = [f"no {noun} was {waiters.served}" if resource.requests else f"no new {noun} arrived"]
     if waiters.mean_wait is not None:
-        mean, p95 = number_text(waiters.mean_wait), number_text(waiters.p95_wait)
+        mean, p95 = (
+            _time(waiters.mean_wait, summary, "time units"),
+            _time(waiters.p95_wait, summary),
+        )
         served = f"{waiters.served} " if waiters.withdrawn or waiters.still_waiting else ""
-        parts = [f"{served}{noun}s waited {mean} time units on average (p95 {p95})"]
+        parts = [f"{served}{noun}s waited {mean} on average (p95 {p95})"]
     if resource.mean_put_wait:
-        parts.append(f"puts waited {number_text(resource.mean_put_wait)}")
+        parts.append(f"puts waited {_time(resource.mean_put_wait, summary)}")
     if waiters.withdrawn:
         parts.append(f"{waiters.withdrawn:,} of {count_text(waiters.total, noun)} gave up")
     if waiters.still_waiting:
         parts.append(f"{waiters.still_waiting:,} still waiting at the end")
     return ", ".join(parts)
+
+
+def _time(length: float | None, summary: Summary, unit: str = "") -> str:
+    is_unknown = summary.run.declares_time_unit is not True
+    return model_time_text(length, in_model_time=is_unknown, unit=unit)
 
 
 def _has_backlog(resource: ModelResource) -> bool:

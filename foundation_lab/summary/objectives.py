@@ -10,7 +10,7 @@ import msgspec
 from msgspec.structs import replace
 
 from foundation_lab.errors import UnknownName
-from foundation_lab.formatting import duration_text, moment_text, number_text, share_text
+from foundation_lab.formatting import duration_text, moment_text, number_text, rate_text, share_text
 from foundation_lab.instants import passed, reached
 from foundation_lab.recording.objectives import names
 from foundation_lab.recording.objectives.declaring import Dating, Objective
@@ -111,7 +111,7 @@ class Verdict(msgspec.Struct, frozen=True):
             return share_text(value)
         if unit == "number" or self.in_model_time is True:
             return number_text(value)
-        return duration_text(value) if unit == "time" else f"{number_text(value)}/s"
+        return duration_text(value) if unit == "time" else rate_text(value)
 
 
 def objectives(recording: Recording) -> tuple[Verdict, ...]:
@@ -124,10 +124,9 @@ def objectives(recording: Recording) -> tuple[Verdict, ...]:
         if not (
             has_begun and reached(end if objective.until is None else objective.until, now=end)
         ):
-            in_model_time = has_unknown_unit(recording)
-            raise Unmeasurable(
-                f"the run ended at {(number_text if in_model_time else moment_text)(end)}"
-            )
+            text = recording.clock.text if recording.facts.time_unit else moment_text
+            text = number_text if has_unknown_unit(recording) else text
+            raise Unmeasurable(f"the run ended at {text(end)}")
         return meter.read(objective)
 
     def verdict_on(objective: Objective) -> Verdict:

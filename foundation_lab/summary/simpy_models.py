@@ -1,8 +1,8 @@
-"""The resources and processes of a SimPy model, in the model's own unit of time."""
+"""The resources and processes of a SimPy model."""
 
 from __future__ import annotations
 
-from typing import Any, ClassVar, Final, NamedTuple
+from typing import TYPE_CHECKING, Any, ClassVar, Final, NamedTuple
 
 import msgspec
 import polars as pl
@@ -11,12 +11,21 @@ from msgspec.structs import astuple
 from foundation_lab.analytics.usage.history import OF_SIMPY
 from foundation_lab.recording.excerpt import whole_run
 from foundation_lab.recording.recording import Recording
-from foundation_lab.summary.description import Description, Share
+from foundation_lab.summary.description import Description, Share, Table, table_of_entries
 from foundation_lab.summary.usage import by_queue
 from foundation_lab.telemetry.events.simpy import ProcessChanged, ProcessWaited, ResourceChanged
 from foundation_lab.telemetry.store_facts import POOL, QUEUE
 
+if TYPE_CHECKING:
+    from collections.abc import Sequence
+
+    from foundation_lab.summary.summary import Run
+
 OWN_UNIT: Final = "Times are in the model's own unit."
+
+
+_DURATIONS: Final = ("wait", "hold", "lifetime")
+"""The endings of the headings of the columns that hold lengths of time."""
 
 
 class Waiters(NamedTuple):
@@ -43,7 +52,7 @@ class ModelResource(msgspec.Struct, frozen=True):
         "resource, kind, capacity, requests, utilisation, mean_level, mean_queue, max_queue, "
         "mean_wait, p95_wait, mean_hold, withdrawn, preempted, still_waiting",
         note=(
-            f"{OWN_UNIT} Wait times cover granted requests, or get() calls on a store or "
+            "Wait times cover granted requests, or get() calls on a store or "
             "container. For a store used as a queue, they measure worker idle time."
         ),
     )
@@ -115,7 +124,7 @@ class ModelProcess(msgspec.Struct, frozen=True):
     about: ClassVar = Description(
         "Processes of the model",
         "process, started, ended, failed, running, mean_lifetime, p95_lifetime",
-        note=f"{OWN_UNIT} Processes that started during a warm-up count only as running.",
+        note="Processes that started during a warm-up count only as running.",
     )
 
     process: str
@@ -127,6 +136,22 @@ class ModelProcess(msgspec.Struct, frozen=True):
     p95_lifetime: float | None
     mean_event_wait: float | None = None
     mean_event_queue: float | None = None
+
+
+def table_on_clock(name: str, entry_type: Any, entries: Sequence[Any], run: Run) -> Table:
+    """Return `table_of_entries`. A table of a SimPy model gets its unit, or says that it has none."""
+    table = table_of_entries(name, entry_type, entries)
+    if not issubclass(entry_type, ModelResource | ModelProcess):
+        return table
+    if run.declares_time_unit is not True:
+        return (
+            table if entry_type is ModelStore else table._replace(note=f"{OWN_UNIT} {table.note}")
+        )
+    columns = (
+        each._replace(kind="seconds") if each.name.endswith(_DURATIONS) else each
+        for each in table.columns
+    )
+    return table._replace(columns=tuple(columns))
 
 
 def model_resources(recording: Recording) -> tuple[ModelResource, ...]:

@@ -326,6 +326,7 @@ def run_of(
         defects=tuple(each.text for each in facts.defects),
         call=None if facts.function is None else str(facts.function),
         estimate=caution_on(estimates_in(source)) or None,
+        declares_time_unit=True if facts.time_unit else msgspec.UNSET,
     )
 
 
@@ -376,11 +377,13 @@ class Run(msgspec.Struct, frozen=True):
         digest: The digest of the recording or the aggregates.
         is_imported: Whether the events were read from files or recorded from a real application;
             seed and status then mean nothing.
-        is_simpy_model: Whether times are in the unknown unit of a SimPy model, and not seconds.
+        is_simpy_model: Whether it is a plain SimPy model.
         warm_up: The time from which the figures of a SimPy model count, if one was set.
         defects: The bugs and violated rules that were found at its end, as sentences.
         call: The model function with all its arguments, such as ``shop(tills=3)``, if one made it.
         estimate: A caution if a success rate is estimated, because work was still in flight.
+        declares_time_unit: True if a SimPy model's times were converted to seconds. JSON omits it
+            otherwise.
     """
 
     name: str
@@ -398,11 +401,17 @@ class Run(msgspec.Struct, frozen=True):
     defects: tuple[str, ...] = ()
     call: str | None = None
     estimate: str | None = None
+    declares_time_unit: bool | msgspec.UnsetType = msgspec.UNSET
+
+    @property
+    def in_model_time(self) -> bool:
+        """Whether times are in the unknown unit of a SimPy model, and not seconds."""
+        return self.is_simpy_model and self.declares_time_unit is not True
 
     @property
     def length(self) -> str:
         """The virtual time that it covers, as text."""
-        return length_text(self.end - self.begin, is_simpy_model=self.is_simpy_model)
+        return length_text(self.end - self.begin, is_simpy_model=self.in_model_time)
 
 
 # -- Sessions of agents, per protocol --------------------------------------------------------------

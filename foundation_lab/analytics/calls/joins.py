@@ -26,7 +26,7 @@ from foundation_lab.analytics.subjects import in_model_time, lack_of_calls
 from foundation_lab.errors import UnknownName, nearest, warn
 from foundation_lab.formatting import count_text
 from foundation_lab.recording.calls import IMPORTED
-from foundation_lab.recording.dataframes import is_frame
+from foundation_lab.recording.dataframes import backdrop_of, is_frame, unit_in
 from foundation_lab.recording.inputs import opens_paths, opens_two_paths
 from foundation_lab.recording.recording import Recording
 from foundation_lab.recording.sessions.table import sessions_of
@@ -171,7 +171,11 @@ def journeys(events: Rows[Frame]) -> Frame:
     rows = count_text(len(found), "correlation id")
     about = About("journeys", "Time from the first to the last event", rows, column="span")
     about = replace(
-        about, is_seconds=True, seconds=["span"], in_model_time=in_model_time(events, timed.rows)
+        about,
+        is_seconds=True,
+        seconds=["span"],
+        in_model_time=in_model_time(events, timed.rows),
+        clock_unit=timed.about.clock_unit,
     )
     return described(timed.converted(found, "start", "end"), about)
 
@@ -234,7 +238,7 @@ def causes(
         chain.append(now)
         now = cause_of[now]
     found = rows.filter(pl.col("sequence").is_in(chain)).sort("sequence")
-    about = _about_events(f"Events that led to event {request}", found)
+    about = _about_events(f"Events that led to event {request}", found, events)
     of_session = _notes_on_session(events, found)
     about = replace(about, lead=_notes_on_request(events, request))
     return described(back(found), replace(about, notes=of_session or about.notes))
@@ -267,10 +271,12 @@ def effects(events: Rows[Frame], sequence: int) -> Frame:
         if cause in reached:
             reached.add(event)
     found = rows.filter(pl.col("sequence").is_in(list(reached - {sequence}))).sort("sequence")
-    return described(back(found), _about_events(f"Events that followed event {sequence}", found))
+    return described(
+        back(found), _about_events(f"Events that followed event {sequence}", found, events)
+    )
 
 
-def _about_events(title: str, events: pl.DataFrame) -> About:
+def _about_events(title: str, events: pl.DataFrame, source: object) -> About:
     note = (
         "an event's recorded cause is usually the previous step in the same process, which may "
         "not be the root cause"
@@ -278,7 +284,9 @@ def _about_events(title: str, events: pl.DataFrame) -> About:
     notes = (note,) if len(events) > 1 else ()
     about = About("causes", title, count_text(len(events), "event"), notes=notes)
     names = events["event"].drop_nulls().unique() if "event" in events.columns else ()
-    return replace(about, in_model_time=is_simpy_model(map(str, names)))
+    unit = unit_in(backdrop_of(source))
+    is_unknown = unit is None and is_simpy_model(map(str, names))
+    return replace(about, in_model_time=is_unknown, clock_unit=unit)
 
 
 def _causes_of_work(recording: Any, name: str) -> pl.DataFrame:

@@ -19,7 +19,13 @@ from foundation_lab.analytics.changes.verdict import verdict
 from foundation_lab.analytics.display import About
 from foundation_lab.analytics.objectives.display import for_stdout
 from foundation_lab.analytics.tabular import Tabular
-from foundation_lab.formatting import count_text, duration_text, printable, share_text
+from foundation_lab.formatting import (
+    count_text,
+    duration_text,
+    period_of_rate,
+    printable,
+    share_text,
+)
 from foundation_lab.presentation.card import Card, html_of
 from foundation_lab.presentation.values import COUNT, PER_SECOND, SECONDS, SHARE, TEXT, Formatter
 
@@ -156,7 +162,10 @@ class Change:
     def _text(self, value: float) -> str:
         """Return a value of the measure with its unit."""
         if self.measure in {"rate", "begun"}:
-            return _number(value) + (" per unit of model time" if self.in_model_time else "/s")
+            if self.in_model_time:
+                return f"{_number(value)} per unit of model time"
+            period = period_of_rate(max(self.before, self.after))
+            return f"{_number(value * period.seconds)}/{period.symbol}"
         if self.measure not in {"latency", "wait"}:
             return share_text(value)
         return f"{_number(value)} units" if self.in_model_time else duration_text(value)

@@ -4,7 +4,13 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Final
 
-from foundation_lab.formatting import count_text, value_text
+from foundation_lab.formatting import (
+    SECOND,
+    count_text,
+    number_text,
+    per_text,
+    period_of_rate,
+)
 
 if TYPE_CHECKING:
     from foundation_lab.analytics.changes.result import Change, Changes
@@ -70,6 +76,8 @@ def _figures(change: Change) -> str:
 def _values(change: Change) -> tuple[str, str]:
     if change.measure == "rate":
         rates = change.before, change.after
-        before, after = (value_text(each, is_seconds=False) for each in rates)
-        return before, f"{after} per {'unit of model time' if change.in_model_time else 'second'}"
+        period = SECOND if change.in_model_time else period_of_rate(max(rates))
+        before, after = (number_text(each * period.seconds) for each in rates)
+        per = "per unit of model time" if change.in_model_time else per_text(period)
+        return before, f"{after} {per}"
     return change._text(change.before), change._text(change.after)

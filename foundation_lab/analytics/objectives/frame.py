@@ -47,7 +47,7 @@ def frame_of(table: ObjectiveTable, parameters: Sequence[pl.Series] = ()) -> pl.
     cells = [cell for row in table.rows for cell in row.values()]
     own = pl.DataFrame(list(map(_row, cells)), SCHEMA, orient="row")
     rows = pl.DataFrame([*(values[places] for values in parameters), *own])
-    kinds = ["number" if cell.target.unit == "rate" else cell.target.unit for cell in cells]
+    kinds = [cell.target.unit for cell in cells]
     units = dict.fromkeys(_IN_UNIT_OF_METRIC, kinds) | {"budget_used": "share"}
     origin = _Origin(rows.clone(), units, key="metric")
     origin.table = table

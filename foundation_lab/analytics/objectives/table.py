@@ -13,7 +13,7 @@ from dataclasses import dataclass
 from functools import cached_property
 from typing import Literal, NamedTuple, TypeAlias
 
-from foundation_lab.formatting import duration_text, number_text, share_text
+from foundation_lab.formatting import duration_text, number_text, rate_text, share_text
 
 Unit: TypeAlias = Literal["seconds", "share", "rate", "number"]
 
@@ -63,7 +63,7 @@ class Target(NamedTuple):
     def text(self, value: float) -> str:
         """Return a rounded value with its unit."""
         if self.unit == "rate":
-            return f"{number_text(value)}/s"
+            return rate_text(value, like=self.at_least or self.at_most or 0)
         formats = {"seconds": duration_text, "share": share_text, "number": number_text}
         return formats[self.unit](value)
 

@@ -34,14 +34,14 @@ from foundation_lab.analytics.usage.statistics import (
     in_windows,
     with_figures_of_roles,
 )
-from foundation_lab.clock import Moment
-from foundation_lab.formatting import count_text
+from foundation_lab.clock import ModelClock, Moment
+from foundation_lab.formatting import count_text, unit_of
 from foundation_lab.presentation.prose import Note
 from foundation_lab.recording.dataframes import backdrop_of, in_seconds
 from foundation_lab.recording.excerpt import whole_run
 from foundation_lab.recording.inputs import opens_paths
 from foundation_lab.recording.recording import Recording
-from foundation_lab.recording.time_units import has_unknown_unit
+from foundation_lab.recording.time_units import CLOCK_UNIT, has_unknown_unit
 from foundation_lab.telemetry.pattern import StoredName
 from foundation_lab.telemetry.store_facts import POOL, QUEUE
 from foundation_lab.time_units import HOW_TO_DECLARE_A_UNIT
@@ -198,7 +198,7 @@ def resource_usage(
             "of a run. Pass the whole recording, and select the period with start= and end=."
         )
     usage = _in_period(recording, changes, start, end)
-    about = _about(usage, groups)
+    about = _about(usage, groups, recording)
     if groups and (window is not None or (changes.is_empty() and usage.history.resources)):
         raise ValueError(
             f"by={by!r} is supported only for SimPy resources, and cannot be combined with "
@@ -318,7 +318,7 @@ def _groups(by: str | Sequence[str]) -> list[str]:
     return groups
 
 
-def _about(usage: Usage, groups: list[str]) -> About:
+def _about(usage: Usage, groups: list[str], source: object) -> About:
     title = "Utilisation, queues and waits" + (f" by {' and '.join(groups)}" if groups else "")
     about, resources = About("resource_usage", title, groups=tuple(groups)), usage.history.resources
     recording, count = usage.recording, count_text(len(resources), "resource")
@@ -332,6 +332,10 @@ def _about(usage: Usage, groups: list[str]) -> About:
                 "imported calls contain no capacity or queue data; use lab.learn to estimate them"
             )
         return replace(about, notes=(note,))
+    if recording is None and not _is_in_model_time(source):
+        unit = unit_of(usage.last - usage.first)
+        rows = f"{count}, {ModelClock(unit=unit).period(usage.first, usage.last)}"
+        return replace(about, rows=rows, seconds=TIMES, clock_unit=unit, notes=_on_stores(usage))
     if recording is None or _is_in_model_time(recording):
         rows = f"{count} from time {usage.first:,g} to {usage.last:,g}"
         return replace(about, rows=rows, in_model_time=True, notes=_on_stores(usage))
@@ -346,7 +350,7 @@ def _about(usage: Usage, groups: list[str]) -> About:
         rows=f"{count}, {recording.clock.period(usage.first, usage.last)}",
         seconds=TIMES,
         backdrop=backdrop_of(recording),
-        main_columns=_OF_SERVICES,
+        main_columns=() if recording.facts.time_unit else _OF_SERVICES,
         notes=tuple(notes),
     )
 
@@ -392,7 +396,10 @@ def _on_bottleneck(usage: Usage) -> list[str]:
 
 
 def _is_in_model_time(source: object) -> bool:
-    return not isinstance(source, Recording) or has_unknown_unit(source)
+    if isinstance(source, Recording):
+        return has_unknown_unit(source)
+    names = source.collect_schema() if isinstance(source, pl.LazyFrame) else None
+    return CLOCK_UNIT not in (names or getattr(source, "columns", ()))
 
 
 def _require_number(name: str, value: object) -> float:
@@ -414,7 +421,11 @@ def _in_period(
     """
 
     def time_of(name: str, moment: Moment) -> float:
-        if _is_in_model_time(source) or isinstance(moment, Real):
+        if (
+            not isinstance(source, Recording)
+            or has_unknown_unit(source)
+            or isinstance(moment, Real)
+        ):
             return _require_number(name, moment)
         return float(source.clock.seconds(moment, name))
 

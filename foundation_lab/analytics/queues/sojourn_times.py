@@ -14,7 +14,7 @@ from foundation_lab.analytics.arguments import require_columns, require_numbers
 from foundation_lab.analytics.display import as_sentence
 from foundation_lab.analytics.frames import Timed, as_polars
 from foundation_lab.analytics.subjects import messages_instead, require_calls, warn_of_rows
-from foundation_lab.formatting import duration_text, value_text
+from foundation_lab.formatting import duration_text, rate_text, value_text
 from foundation_lab.recording.dataframes import column_name, sample_rate_of
 from foundation_lab.recording.inputs import opens_paths
 from foundation_lab.recording.overview import warn_of_sample
@@ -41,7 +41,7 @@ class LittlesLaw(NamedTuple):
     def _repr_html_(self) -> str:
         return as_sentence(
             f"On average, {value_text(self.mean_number, is_seconds=False)} were in the system: "
-            f"{value_text(self.arrival_rate, is_seconds=False)} arrived per second, and each "
+            f"{rate_text(self.arrival_rate, in_words=True)} arrived, and each "
             f"stayed for {duration_text(self.mean_time)}."
         )
 

@@ -33,11 +33,10 @@ from foundation_lab.analytics.explore.subjects import Label, Subject
 from foundation_lab.analytics.frames_api.detection.anomalies import selects_values
 from foundation_lab.analytics.outcomes import Outcome
 from foundation_lab.analytics.runs import AcrossSeeds
-from foundation_lab.clock import Clock
 from foundation_lab.experiments.across_seeds import detections, mean_curves, result_frames, work
 from foundation_lab.experiments.across_seeds.reruns import Run, repeat
 from foundation_lab.presentation.prose import code, plain
-from foundation_lab.presentation.values import NUMBER, SECONDS, Formatter
+from foundation_lab.presentation.values import NUMBER, SECONDS
 from foundation_lab.recording.recording import Recording
 
 if TYPE_CHECKING:
@@ -110,7 +109,7 @@ def _examine(run: Run, by: str | Sequence[str], time: str) -> _Examined:
             )
             pieces = as_pieces(part.times - is_work * part.values, part.values, ~part.is_ok)
             subjects.append(Subject(label, pieces, pl.DataFrame))
-        write = Formatter(Clock.of(None, period[1]), measured.in_model_time)
+        write = measured.formatter(period[1])
         source = Source(run, Query(), Scope(measured.groups, period, write), subjects)
     return _Examined(measured, source.scope, examine(source))
 

@@ -210,7 +210,7 @@ def _result(
     findings = without_repeats(map(record, found))
     shown = dict.fromkeys([*streams, *(effect.stream for effect in further)])
     rows = [Row.of(stream) for stream in shown]
-    write = Formatter(in_model_time=not subject.is_seconds)
+    write = Formatter(subject.formatter().clock, in_model_time=not subject.is_seconds)
     moves = (move_of(effect, rows) for effect in found)
     overview = Overview.of(rows, effects, moves, write, subject.declared, skips=skips)
     runs = [pair for stream in streams for pair in stream.wholes]

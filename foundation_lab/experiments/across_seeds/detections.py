@@ -29,7 +29,6 @@ from foundation_lab.analytics.frames_api.series.levels import find_levels
 from foundation_lab.analytics.outcomes import Outcome, is_large_change, is_large_change_of_share
 from foundation_lab.analytics.runs import AcrossSeeds
 from foundation_lab.analytics.stats.excursions import FEWEST_AFFECTED
-from foundation_lab.clock import Clock
 from foundation_lab.experiments.across_seeds import mean_curves, result_frames
 from foundation_lab.experiments.across_seeds.reruns import Repeats, Run, repeat
 from foundation_lab.experiments.across_seeds.work import Part, Subject, Work, work_in
@@ -170,6 +169,7 @@ def as_frame(
         groups=subject.groups,
         main_columns=(*subject.groups, *(name for name in columns if name not in _ENDS), *_COUNTS),
         in_model_time=subject.in_model_time,
+        clock_unit=subject.clock_unit,
     )
     keys = [tuple(row[name] for name in subject.groups) for row in rows]
     schema = result_frames.key_schema(subject.groups, keys) | columns | _COUNTS
@@ -339,7 +339,7 @@ def _when(row: _Row, subject: Subject, length: float) -> str:
     start, end = row["time"], row.get("end")
     if subject.in_model_time:
         return f"at time {start:,.4g}" if end is None else f"from time {start:,.4g} to {end:,.4g}"
-    clock = Clock.of(None, length)
+    clock = subject.formatter(length).clock
     return f"at {clock.text(start)}" if end is None else f"from {clock.period(start, end)}"
 
 

@@ -15,7 +15,7 @@ from foundation_lab.analytics.runs import AcrossSeeds
 from foundation_lab.experiments.across_seeds import result_frames
 from foundation_lab.experiments.across_seeds.mean_curves import mean_of
 from foundation_lab.experiments.across_seeds.reruns import Run, repeat
-from foundation_lab.formatting import window_text
+from foundation_lab.formatting import Unit, window_text
 from foundation_lab.presentation.values import NUMBER, SHARE
 
 if TYPE_CHECKING:
@@ -28,6 +28,7 @@ class _OfRun(NamedTuple):
     rows: pl.DataFrame
     window: float
     in_model_time: bool
+    clock_unit: Unit | None
 
 
 def time_series(results: Results, **options: Any) -> pl.DataFrame:
@@ -51,6 +52,7 @@ def time_series(results: Results, **options: Any) -> pl.DataFrame:
         groups=("series",),
         main_columns=("time", "series", "unit", "value", "low", "high", "seeds"),
         in_model_time=in_model_time,
+        clock_unit=repeats.every[0].clock_unit,
         notes=("each value is a mean across seeds, with its 95 % interval",),
     )
     return result_frames.answer(repeats, places, rows, _SCHEMA, about)
@@ -60,7 +62,8 @@ def _of_run(run: Run, **options: Any) -> _OfRun:
     table = series_of(run, **options)
     # A filtered frame no longer refers to its recording.
     rows = table.rows.filter(pl.col("time").is_not_null())
-    return _OfRun(rows, table.window, table.timed.about.in_model_time)
+    about = table.timed.about
+    return _OfRun(rows, table.window, about.in_model_time, about.shown_unit)
 
 
 def _combined(tables: list[pl.DataFrame], window: float) -> list[dict[str, Any]]:

@@ -32,12 +32,11 @@ from foundation_lab.analytics.frames_api.detection.trend_shapes import concluded
 from foundation_lab.analytics.metrics.definitions import LATENCY
 from foundation_lab.analytics.runs import AcrossSeeds
 from foundation_lab.analytics.stats.slopes import Trend, can_be_tested, trend_of
-from foundation_lab.clock import Clock
 from foundation_lab.experiments.across_seeds import result_frames
 from foundation_lab.experiments.across_seeds.reruns import Run, repeat
 from foundation_lab.experiments.across_seeds.work import STREAM, Part, Subject, Work, work_in
 from foundation_lab.presentation.prose import code, plain
-from foundation_lab.presentation.values import NUMBER, SECONDS, Formatter
+from foundation_lab.presentation.values import NUMBER, SECONDS
 from foundation_lab.recording.aggregates import intervals
 from foundation_lab.recording.recording import Recording
 
@@ -95,6 +94,7 @@ def trends(
         main_columns=(*subject.groups, "direction", *_SLOPES, "rising", "falling", "seeds"),
         span=max((np.ptp(found.windows.edges) for found in shapes.rows), default=0.0),
         in_model_time=subject.in_model_time,
+        clock_unit=subject.clock_unit,
         lines=pl.concat(lines) if lines else None,
     )
     about = cast("AcrossSeeds", concluded(about, shapes, [row["direction"] for row in rows]))
@@ -120,7 +120,7 @@ def _points(part: Part) -> Pieces:
 
 def _history(part: Part, work: Work) -> History:
     """Return the history of values that are no stream, such as calls or a returned list."""
-    write = Formatter(Clock(None, work.period[1]), work.subject.in_model_time)
+    write = work.subject.formatter(work.period[1])
     unit = SECONDS if work.subject.is_seconds else NUMBER
     quantity = LATENCY if work.subject.column == "duration" else ""
     topic = Topic(" ".join(map(str, part.key)), quantity, unit, write)

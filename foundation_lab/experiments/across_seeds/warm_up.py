@@ -127,6 +127,7 @@ def warm_up(results: Results, batch: int) -> pl.DataFrame:
         groups=(STREAM,),
         moments=("warm_up",),
         in_model_time=subject.in_model_time or is_list,
+        clock_unit=subject.clock_unit,
         outcome=outcome,
         lead=lead,
         cautions=tuple(map(printable_note, cautions)),
@@ -371,9 +372,13 @@ def _conclusion(
         return (outcome, problems) if problems else (Outcome.FOUND, no_transient)
 
     unit = "s" if subject.is_seconds else "time units" if subject.has_times else "values"
-    advice = f"pass `warm_up={slowest.warm_up:g}` to the sweep"
+    length, argument = f"{number_text(slowest.warm_up)} {unit}", f"{slowest.warm_up:g}"
+    if subject.clock_unit:  # a plain number would be read in the model's unit
+        length = subject.formatter().time(slowest.warm_up)
+        argument = repr(length)
+    advice = f"pass `warm_up={argument}` to the sweep"
     settles = Note(
-        clause(place, slowest, f"settles after a warm-up of {number_text(slowest.warm_up)} {unit}"),
+        clause(place, slowest, f"settles after a warm-up of {length}"),
         "drop the earlier values in the model function" if is_list else advice,
     )
     return outcome if problems else Outcome.FOUND, (*problems, settles)

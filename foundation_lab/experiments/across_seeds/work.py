@@ -14,7 +14,10 @@ from foundation_lab.analytics.metrics.end_to_end import leading_streams
 from foundation_lab.analytics.metrics.streams import Stream, streams_of
 from foundation_lab.analytics.stats.floats import Numbers
 from foundation_lab.analytics.subjects import require_calls, unmixed
+from foundation_lab.clock import clock_in
 from foundation_lab.experiments.across_seeds.reruns import Run
+from foundation_lab.formatting import Unit
+from foundation_lab.presentation.values import Formatter
 from foundation_lab.recording.recording import Recording
 from foundation_lab.recording.time_units import has_unknown_unit
 
@@ -40,6 +43,7 @@ class Subject(NamedTuple):
         in_model_time: Whether times are those of a SimPy model.
         has_times: Whether the values have times, and not only an order.
         declared: The streams that a SimPy model declares as its entities.
+        clock_unit: The unit of the run's `ModelClock`, if it has one.
     """
 
     groups: tuple[str, ...]
@@ -48,6 +52,11 @@ class Subject(NamedTuple):
     in_model_time: bool = False
     has_times: bool = True
     declared: tuple[str, ...] = ()
+    clock_unit: Unit | None = None
+
+    def formatter(self, length: float = 0.0) -> Formatter:
+        """Return the formatter for a run of this length."""
+        return Formatter(clock_in(self.clock_unit, None, length), self.in_model_time)
 
 
 class Part(NamedTuple):
@@ -131,7 +140,14 @@ def work_in(
     if np.isinf(end):  # a SimPy model ran until an infinite timeout ended
         end = max(part.times[np.isfinite(part.times)].max(initial=begin) for part in parts)
     declared = tuple(stream.name for stream in leading_streams(run))
-    subject = Subject(tuple(groups), column, is_seconds, in_model_time, declared=declared)
+    subject = Subject(
+        tuple(groups),
+        column,
+        is_seconds,
+        in_model_time,
+        declared=declared,
+        clock_unit=run.clock._unit,
+    )
     return Work(subject, parts, (begin, end))
 
 

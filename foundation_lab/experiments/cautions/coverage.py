@@ -18,7 +18,7 @@ from foundation_lab.experiments.journeys import uses_name
 from foundation_lab.experiments.metrics import Limit
 from foundation_lab.experiments.outcome import Outcome
 from foundation_lab.experiments.resources import on_idle_workers, overload_cautions
-from foundation_lab.formatting import count_text, number_text, share_text
+from foundation_lab.formatting import count_text, duration_text, number_text, share_text
 from foundation_lab.presentation.prose import Note, code
 from foundation_lab.recording.aggregates.intervals import wilson
 from foundation_lab.recording.objectives import names
@@ -298,8 +298,10 @@ class _StreamCheck:
         is_noticed = any(not (each.has_period or uses_name([each.whose])) for each in self._own)
         if is_noticed or not times:
             return None
-        unit = "" if self._runs[0][0].has_unknown_unit else " s"
-        statement = f"{self.stream.subject} stalled at {number_text(min(times))}{unit}"
+        run, first = self._runs[0][0], min(times)
+        unit = "" if run.has_unknown_unit else " s"
+        when = duration_text(first) if run.time_unit else f"{number_text(first)}{unit}"
+        statement = f"{self.stream.subject} stalled at {when}"
         return self._note(f"{statement} in {self._of_runs(len(times))}", "success")
 
     def _failures(self) -> str | None:

@@ -24,7 +24,7 @@ if TYPE_CHECKING:
 _SKETCH_ERROR: Final = 0.016
 """The relative error of a percentile in a run that kept only aggregates."""
 
-_UNITS: Final[dict[str, Unit]] = {"s": "seconds", "%": "share", "": "number"}
+_UNITS: Final[dict[str, Unit]] = {"s": "seconds", "1/s": "rate", "%": "share", "": "number"}
 """The unit of a target, by `Metric.unit`."""
 
 

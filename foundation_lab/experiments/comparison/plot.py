@@ -16,8 +16,8 @@ from foundation_lab.experiments.comparison.parameters import (
     unit_of_parameter,
 )
 from foundation_lab.experiments.comparison.verdicts import title_of
-from foundation_lab.experiments.metrics import SECONDS
-from foundation_lab.formatting import count_text, unit_of
+from foundation_lab.experiments.metrics import PER_SECOND, SECONDS
+from foundation_lab.formatting import count_text, per_text, period_of_rate, unit_of
 from foundation_lab.reporting.drawing.canvas import Canvas
 from foundation_lab.reporting.drawing.chart import Axis, Margins
 from foundation_lab.reporting.drawing.marks import (
@@ -260,10 +260,13 @@ def scaled_title(
     """Return the factor from values to the unit of their axis, and the title of the axis."""
     factor = 100.0 if unit == "%" else 1.0
     stem, _, ending = name.rpartition("_")
+    largest = max((abs(each) for each in values if math.isfinite(each)), default=0)
     if unit == SECONDS:
-        longest = max((abs(each) for each in values if math.isfinite(each)), default=0)
-        unit, seconds = unit_of(longest)
+        unit, seconds = unit_of(largest)
         factor = 1 / seconds
+    elif unit == PER_SECOND:
+        period = period_of_rate(largest)
+        unit, factor = per_text(period), period.seconds
     elif not unit and not label and stem and ending in _UNITS_IN_NAMES:
         is_rate = stem.endswith("_per")
         name, unit = (name, "") if is_rate else (stem, _UNITS_IN_NAMES[ending])

@@ -36,7 +36,7 @@ if TYPE_CHECKING:
     from foundation_lab.experiments.results import Results
     from foundation_lab.experiments.search import Found
 
-KIND_OF_UNIT: Final = {"s": "seconds", "%": "share", "": "number"}
+KIND_OF_UNIT: Final = {"s": "seconds", "1/s": "rate", "%": "share", "": "number"}
 """How a frame displays the values of a metric, by `Metric.unit`."""
 
 _BRACKETS: Final = "Brackets show 95 % confidence intervals."

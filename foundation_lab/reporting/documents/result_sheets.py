@@ -121,7 +121,7 @@ def runs_sheet(results: Any) -> Sheet:
 def _unit_of_metric(results: Any, name: str) -> str:
     metric = results._metric(name)
     if metric.unit:
-        return SECONDS if metric.unit == SECONDS else SHARE
+        return SHARE if metric.unit == "%" else str(metric.unit)
     if metric.is_measured or metric.kind == "events":  # a user's name says nothing about the unit
         return NUMBER
     in_model_time = any(outcome.has_unknown_unit for outcome in results._outcomes)

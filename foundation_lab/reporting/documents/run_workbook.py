@@ -114,7 +114,7 @@ def objectives_sheet(verdicts: Sequence[Verdict]) -> Sheet:
 def _key_metrics(found: Sequence[Tile], summary: Summary) -> Table:
     rows = [(tile.name, tile.number, tile.detail) for tile in found]
     frame = pl.DataFrame(rows, _KEY_METRICS, orient="row")
-    sheet = Sheet(frame, {"value": [tile.unit for tile in found]}, summary.run.is_simpy_model)
+    sheet = Sheet(frame, {"value": [tile.unit for tile in found]}, summary.run.in_model_time)
     return sheet.table("key metrics", numbers=True)
 
 
@@ -123,7 +123,7 @@ def _numeric(table: Table, summary: Summary) -> Table:
     if table.name == "objectives":
         return objectives_sheet(summary.objectives).table(table.name, numbers=True)
     units = {column.name: _unit(column) for column in table.columns}
-    return with_units(table, units, in_model_time=summary.run.is_simpy_model)
+    return with_units(table, units, in_model_time=summary.run.in_model_time)
 
 
 def _unit(column: Column) -> str:

@@ -173,7 +173,7 @@ def _run_sheet(run: Recording) -> Sheet:
         "status": about.status,
         "digest": run.digest,
     }
-    return Sheet(pl.DataFrame([row]), {"start": TIME, "end": TIME}, about.is_simpy_model)
+    return Sheet(pl.DataFrame([row]), {"start": TIME, "end": TIME}, about.in_model_time)
 
 
 def _verdicts_sheet(run: Recording) -> Sheet:

@@ -33,6 +33,7 @@ from foundation_lab.reporting.drawing.marks import (
 )
 from foundation_lab.reporting.drawing.texts import LONGEST_TITLE, shortened
 from foundation_lab.reporting.drawing.thinning import thinned
+from foundation_lab.reporting.drawing.time_units import in_own_units
 from foundation_lab.reporting.drawing.timeline import TimeColumn, Timeline
 from foundation_lab.reporting.palette import SOFT
 
@@ -160,6 +161,7 @@ class Canvas:
             height=self._height,
             margins=margins,
         )
+        chart = in_own_units(chart)
         if self._time is None or not incidents:
             return chart
         faults, fault_notes = faults_of(self._time)

@@ -15,6 +15,7 @@ from foundation_lab.reporting.palette import GRID
 if TYPE_CHECKING:
     from collections.abc import Sequence
 
+    from foundation_lab.formatting import Unit
     from foundation_lab.reporting.drawing.marks import Guide, Mark, Value
 
 ScaleName: TypeAlias = Literal["linear", "log", "date", "category"]
@@ -41,6 +42,8 @@ class Axis:
         is_labelled: Whether its ticks have labels.
         is_fixed: Whether zooming leaves the axis as it is.
         is_timeline: Whether it spans the time of a recording, which a report labels by its clock.
+        drawn_in: The unit of time in the title of a horizontal axis, if its values are still
+            seconds. `Canvas.finish` converts them.
     """
 
     title: str = ""
@@ -58,6 +61,7 @@ class Axis:
     is_labelled: bool = True
     is_fixed: bool = False
     is_timeline: bool = False
+    drawn_in: Unit | None = None
 
 
 @dataclass(frozen=True)

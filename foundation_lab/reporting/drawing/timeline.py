@@ -1,6 +1,6 @@
 """Time axes: that of a recording with its windows, and that of a column of times.
 
-Both show the wall clock, or else seconds, because `Clock.text` writes every moment in that way.
+Both show what `Clock.text` writes: the wall clock, or else seconds or the unit of a `ModelClock`.
 """
 
 from __future__ import annotations
@@ -12,14 +12,16 @@ from typing import TYPE_CHECKING, Any
 import numpy as np
 import polars as pl
 
-from foundation_lab.clock import Clock
+from foundation_lab.clock import Clock, clock_in
 from foundation_lab.formatting import nice_width
 from foundation_lab.quantities import seconds as in_seconds
-from foundation_lab.recording.dataframes import Backdrop, backdrop_of
+from foundation_lab.recording.dataframes import Backdrop, backdrop_of, unit_in
 from foundation_lab.recording.dates import dates
 from foundation_lab.reporting.drawing.chart import Axis
+from foundation_lab.reporting.drawing.scales import round_step
 
 if TYPE_CHECKING:
+    from foundation_lab.formatting import Unit
     from foundation_lab.recording.recording import Recording
     from foundation_lab.reporting.drawing.marks import Values
 
@@ -54,17 +56,16 @@ class Timeline:
     @property
     def title(self) -> str:
         """The title of the axis, with its unit."""
-        if self._start is None:
-            return _title_in_seconds(self.backdrop)
-        return f"wall clock ({self._start.tzname()})" if self._start.tzinfo else "wall clock"
+        return self.axis.title
 
     @property
     def axis(self) -> Axis:
         """The axis, which spans the whole recording."""
         first, last = self.at([self.begin, self.begin + self.span])
         if self._start is None:
-            return Axis(self.title, range=(first, last), is_timeline=True)
-        return Axis(self.title, "date", range=(first, last), is_timeline=True)
+            return replace(time_axis(self.backdrop), range=(first, last), is_timeline=True)
+        title = f"wall clock ({self._start.tzname()})" if self._start.tzinfo else "wall clock"
+        return Axis(title, "date", range=(first, last), is_timeline=True)
 
     def at(self, seconds: Values | pl.Series) -> Any:
         """Return the positions of virtual times on the axis."""
@@ -80,7 +81,7 @@ class Timeline:
 
     def text(self, seconds: float) -> str:
         """Return a time as it is found on the axis."""
-        return Clock.of(self._start, self.span).text(seconds)
+        return clock_in(unit_in(self.backdrop), self._start, self.span).text(seconds)
 
     def length(self, seconds: Values | pl.Series) -> Any:
         """Return the lengths of durations on the axis."""
@@ -94,7 +95,7 @@ class Timeline:
             ValueError: `width` is not above 0, or makes more than 1 500 windows.
         """
         if width is None:
-            return nice_width(self.span)
+            return round_step(self.span, 120) if unit_in(self.backdrop) else nice_width(self.span)
         width = in_seconds(width, "window")
         if not width > 0 or self.span / width > MAX_WINDOWS:
             least = nice_width(self.span, MAX_WINDOWS)
@@ -113,6 +114,7 @@ class TimeColumn:
         in_model_time: Whether its numbers are those of a SimPy model, which states no unit.
         backdrop: That of the run which the times are of.
         start: The date of second 0 of that run, in ISO 8601.
+        unit: That of the run's `ModelClock`, if `backdrop` does not tell it.
 
     Attributes:
         axis: The axis, with the unit or the time zone in its title.
@@ -126,16 +128,16 @@ class TimeColumn:
         in_model_time: bool = False,
         backdrop: Backdrop | None = None,
         start: str | None = None,
+        unit: Unit | None = None,
     ) -> None:
         has_dates = times.dtype.is_temporal() and times.dtype != pl.Duration
         self._clock = Clock.of(start if has_dates else None)
         if has_dates:
             zone, name = _zone(times), "time" if backdrop is None or start is None else "wall clock"
             self.axis = Axis(f"{name} ({zone})" if zone else name, "date")
-        elif in_model_time and not times.dtype.is_temporal():
-            self.axis = Axis("time (model units)")
         else:
-            self.axis = Axis(_title_in_seconds(backdrop))
+            has_no_unit = in_model_time and not times.dtype.is_temporal()
+            self.axis = time_axis(backdrop, unit, in_model_time=has_no_unit)
         has_place = not in_model_time and (start is not None or not has_dates)
         self.backdrop = backdrop if has_place and times.count() else None
         if self.backdrop is not None:
@@ -164,8 +166,15 @@ class TimeColumn:
         return (first, last) if first < last else (None, None)
 
 
-def _title_in_seconds(backdrop: Backdrop | None) -> str:
-    return "time (s)" if backdrop is None or backdrop.is_imported else "virtual time (s)"
+def time_axis(
+    backdrop: Backdrop | None, unit: Unit | None = None, *, in_model_time: bool = False
+) -> Axis:
+    """Return the axis for the times in the frames of a run, of which a backdrop may be known."""
+    if in_model_time:
+        return Axis("time (model units)")
+    if unit := unit or unit_in(backdrop):
+        return Axis(f"time ({unit.symbol})", drawn_in=unit)
+    return Axis("time (s)" if backdrop is None or backdrop.is_imported else "virtual time (s)")
 
 
 def _zone(dates: pl.Series) -> str | None:

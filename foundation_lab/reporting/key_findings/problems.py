@@ -89,9 +89,9 @@ def problems_of(evidence: Evidence, summary: Summary) -> list[Problem]:
 
 
 def timed_work(evidence: Evidence) -> list[Work]:
-    """Return the work in seconds; `agent_sections` covers messages that agents left unread."""
-    every = work_of(evidence.recording)
-    return [each for each in every if each.in_seconds and each.kind != AGENT_MESSAGES]
+    """Return the work of services. SimPy models and the messages of agents have own sections."""
+    every = () if evidence.is_simpy_model else work_of(evidence.recording)
+    return [each for each in every if each.kind != AGENT_MESSAGES]
 
 
 def kinds_in_fault_table(evidence: Evidence) -> set[str]:

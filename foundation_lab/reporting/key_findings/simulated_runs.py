@@ -218,6 +218,6 @@ def _nothing_ended(evidence: Evidence) -> str:
     work = evidence.main_work
     if work is None:
         return "this recording has no requests, messages, sessions or other timed work"
-    if len(work.ended):  # a SimPy model does not state its unit of time
+    if len(work.ended):  # the work of a SimPy model
         return f"this recording has {work.kind.counted(len(work.ended))}"
     return f"no {work.kind.noun} ended in this recording"

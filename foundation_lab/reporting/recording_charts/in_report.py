@@ -40,7 +40,7 @@ CHARTS: dict[str, ChartOfRecording] = {
 
 def charts_in_report(recording: Recording, metrics: Sequence[Metric]) -> dict[str, Chart]:
     """Return the usual charts that have data, then those of declared and of imported metrics."""
-    usual = {} if is_simpy_model(recording.counts) else dict(CHARTS)  # their axes are in seconds
+    usual = {} if is_simpy_model(recording.counts) else dict(CHARTS)  # it has its own view
     if len(recording) > MOST_SORTED_EVENTS:
         usual.pop("utilisation", None)
     if Published.event_name not in recording.counts:  # it would repeat the utilisation

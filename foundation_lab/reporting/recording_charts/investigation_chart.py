@@ -73,7 +73,7 @@ def investigation(found: analytics.Investigation) -> Chart:
     if found.start is not None:
         headings.append("own time per request and own errors")
     moments = dates(requests["time"], found.clock)
-    time = TimeColumn(moments)
+    time = TimeColumn(moments, unit=found.clock._unit)
     title = _title(found)
     canvas = Canvas(
         title, time.axis, Axis(from_zero=True), headings=headings, panel_height=210, gap=125

@@ -74,7 +74,11 @@ def add_texts(canvas: Canvas, rows: Sequence[RowText]) -> Margins:
 
 def moment_of(time: float, clock: Clock) -> str:
     """Return a time of day if the recording has a wall clock, and otherwise the seconds."""
-    return f"{clock.text(time)} {clock.zone}".rstrip() if clock.start else moment_text(time)
+    return (
+        f"{clock.text(time)} {clock.zone}".rstrip()
+        if clock.start or clock._unit
+        else moment_text(time)
+    )
 
 
 def _panel_height(rows: int) -> int:

@@ -24,7 +24,7 @@ from foundation_lab.reporting.drawing.chart import Axis
 from foundation_lab.reporting.drawing.incidents import faults_of
 from foundation_lab.reporting.drawing.marks import Line, Marker, period
 from foundation_lab.reporting.drawing.texts import shortened
-from foundation_lab.reporting.drawing.timeline import TimeColumn
+from foundation_lab.reporting.drawing.timeline import TimeColumn, time_axis
 from foundation_lab.reporting.palette import BLACK, BLUE, GREY, RED, translucent
 from foundation_lab.reporting.result_plots.parts import floats
 from foundation_lab.reporting.result_plots.seed_plots import BANDS, add_with_band
@@ -80,7 +80,9 @@ def _of_findings(result: Changes) -> Chart:
     )
     has_one_clock = all(each.blocks["time"].count() for each in shown)
     if has_one_clock:
-        time = Axis("time (model units)" if shown[0].in_model_time else "time (s)", from_zero=True)
+        unit_of_clock = result._overview.write.clock._unit
+        time = time_axis(None, unit_of_clock, in_model_time=shown[0].in_model_time)
+        time = replace(time, from_zero=True)
     panels = [
         (
             change,

@@ -67,6 +67,7 @@ def canvas_for(data: PlotData, headings: Sequence[str]) -> tuple[Canvas, TimeCol
         about=About(
             in_model_time=scope.write.in_model_time,
             backdrop=scope.backdrop,
+            clock_unit=scope.write.clock._unit,
             start=None if start is None else start.isoformat(),
         ),
         headings=headings,

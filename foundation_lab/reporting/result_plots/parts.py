@@ -151,7 +151,11 @@ def over_time(
     If the times are those of a run, the canvas shows its faults.
     """
     time = TimeColumn(
-        times, in_model_time=about.in_model_time, backdrop=about.backdrop, start=about.start
+        times,
+        in_model_time=about.in_model_time,
+        backdrop=about.backdrop,
+        start=about.start,
+        unit=about.shown_unit,
     )
     return Canvas(title, time, y, headings=headings, panel_height=panel_height), time
 

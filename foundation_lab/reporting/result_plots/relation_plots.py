@@ -87,6 +87,9 @@ def correlations(pairs: pl.DataFrame, about: About) -> Chart:
 def lags(rows: pl.DataFrame, about: About) -> Chart:
     """Return the correlation at each lag; of several runs, only Pearson's."""
     x, y = Axis(f"lag ({_unit(about)})"), Axis("correlation", range=(-1.05, 1.05))
+    if about.shown_unit:
+        unit = unit_of(float(np.abs(floats(rows["lag"])).max(initial=0)))
+        x = Axis(f"lag ({unit.symbol})", drawn_in=unit)
     canvas = Canvas("Correlation by lag", x, y, panel_height=PANEL_HEIGHT)
     if RUN in rows.columns:
         for name, own, colour in groups_of(canvas, rows, [RUN]):
@@ -128,7 +131,7 @@ def events(rows: pl.DataFrame, about: About) -> Chart:
     """Return events over time, in the rows of their services."""
     shown = rows.head(MAX_POINTS)
     names = row_labels(shown["service"].fill_null("-").to_list())
-    time = TimeColumn(shown["time"], in_model_time=about.in_model_time)
+    time = TimeColumn(shown["time"], in_model_time=about.in_model_time, unit=about.shown_unit)
     canvas = in_rows("Events", time.axis, list(dict.fromkeys(names)), row_height=30)
     if len(shown) < len(rows):
         canvas.notes.append(f"the first {len(shown):,} of {len(rows):,} events")
@@ -234,7 +237,8 @@ def _pair_labels(pairs: Sequence[Sequence[str]]) -> list[str]:
 def _cell(pair: dict[str, Any], about: About) -> _Cell:
     value, lag = pair["correlation"], pair["lag"] or 0
     order = f"{shortened(pair['second'])} follows {shortened(pair['first'])}"
-    tooltip = f"{order} by {lag:.3g} {_unit(about)}: {value:.2f}"
+    length = duration_text(lag) if about.shown_unit else f"{lag:.3g} {_unit(about)}"
+    tooltip = f"{order} by {length}: {value:.2f}"
     if not lag:
         tooltip = f"{shortened(pair['second'])} with {shortened(pair['first'])}: {value:.2f}"
     if pair["p_value"] < SIGNIFICANT:

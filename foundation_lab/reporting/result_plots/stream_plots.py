@@ -90,7 +90,14 @@ def field_of_runs(
         f"in run {code(key)}, {text}" for key, (_, own) in fields.items() for text in own.cautions
     ]
     _, first = next(iter(fields.values()))
-    about = replace(first, groups=(RUN, *by), start=None, backdrop=None, cautions=tuple(cautions))
+    about = replace(
+        first,
+        groups=(RUN, *by),
+        start=None,
+        backdrop=None,
+        clock_unit=first.shown_unit,
+        cautions=tuple(cautions),
+    )
     return pl.concat(parts, how="vertical_relaxed"), about
 
 

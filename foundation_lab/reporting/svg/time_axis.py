@@ -19,7 +19,9 @@ if TYPE_CHECKING:
     from collections.abc import Iterable
 
     from foundation_lab.clock import Clock
+    from foundation_lab.formatting import Unit
     from foundation_lab.recording.recording import Recording
+    from foundation_lab.reporting.drawing.scales import Tick
 
 Row: TypeAlias = dict[str, Any]
 
@@ -71,6 +73,8 @@ class Windows:
             first, last = (self.clock.instant(end).replace(tzinfo=None) for end in ends)
             dates = Scale.between(np.datetime64(first), np.datetime64(last), "date")
             return x_axis(dates.ticks(most))
+        if unit := self.clock._unit:
+            return x_axis(ticks_in(unit, *ends, most + 1))
         if self.span >= _HOUR:
             step = nice_width(self.span, most + 1)  # such labels are plain numbers of seconds
         late = 0 if start is None else start.microsecond / 1e6  # the start after a full second
@@ -103,6 +107,12 @@ class Windows:
         """Return the bands of `faults`."""
         bands = [self.band(each["start"], each["end"], each["text"]) for each in faults]
         return "".join(bands)
+
+
+def ticks_in(unit: Unit, begin: float, end: float, most: int) -> list[Tick]:
+    """Return labels such as ``10 h`` for round times between two seconds."""
+    scale = Scale.between(begin / unit.seconds, end / unit.seconds)
+    return scale.ticks(most, lambda time: f"{time:,.10g} {unit.symbol}")
 
 
 def fault_legend(faults: list[Row]) -> list[tuple[str, str]]:

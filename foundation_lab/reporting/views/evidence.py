@@ -42,6 +42,7 @@ from foundation_lab.recording.work.kinds import (
 )
 from foundation_lab.reporting.impact.report_data import Faults, faults_of
 from foundation_lab.reporting.views.examples import EXAMPLES, Example, chosen, examples, windows_of
+from foundation_lab.telemetry.events.simpy import is_simpy_model
 from foundation_lab.telemetry.pattern import StoredName
 
 MOST_EVENTS = 1_000_000
@@ -131,10 +132,15 @@ class Evidence:
         return run._requests if has_clients else analytics.requests(run.calls)
 
     @property
+    def is_simpy_model(self) -> bool:
+        """Whether it is a plain SimPy model, whose report is about resources and entities."""
+        return is_simpy_model(self.recording.counts)
+
+    @property
     def has_latencies(self) -> bool:
         """Whether `work` has rows, without the cost of loading them."""
         main = self.main_work
-        if main is None or not (main.in_seconds or main.kind == REQUESTS):
+        if main is None or (self.is_simpy_model and main.kind != REQUESTS):
             return False
         return not pieces_of(main).is_open.all()
 
@@ -191,13 +197,13 @@ class Evidence:
 
     @cached_property
     def work(self) -> tuple[Kind, pl.DataFrame] | None:
-        """The main kind of work and its ended rows; ``None`` without rows or a unit of time."""
+        """The main kind of work and its ended rows; ``None`` without rows, or for a SimPy model."""
         main = self.main_work
         if main is None:
             return None
         if main.kind == REQUESTS:
             return (REQUESTS, self.requests) if len(self.requests) else None
-        return (main.kind, main.ended) if main.in_seconds and len(main.ended) else None
+        return (main.kind, main.ended) if len(main.ended) and not self.is_simpy_model else None
 
     @property
     def imported_messages(self) -> pl.DataFrame:

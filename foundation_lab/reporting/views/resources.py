@@ -3,15 +3,17 @@
 from __future__ import annotations
 
 import math
+from functools import partial
 from typing import TYPE_CHECKING, Final
 
 import numpy as np
 
 from foundation_lab.analytics.usage.reading import Usage
-from foundation_lab.formatting import count_text, number_text, share_text
+from foundation_lab.formatting import count_text, model_time_text, number_text, share_text
 from foundation_lab.reporting.drawing.scales import Scale
 from foundation_lab.reporting.svg.elements import safe, stretched
 from foundation_lab.reporting.svg.panels import area, stripe, x_axis
+from foundation_lab.reporting.svg.time_axis import ticks_in
 from foundation_lab.reporting.views.view import View
 from foundation_lab.summary.simpy_models import OWN_UNIT
 from foundation_lab.telemetry.store_facts import QUEUE
@@ -57,7 +59,7 @@ def resources_of(recording: Recording, summary: Summary, most: int = MOST_RESOUR
         for name in ("mean_level", "mean_queue")
     )
     longest = max(math.ceil(max(queue.max() for queue in queues)), 1)
-    time = Scale.between(run.begin, run.end)
+    time, unit = Scale.between(run.begin, run.end), recording.clock._unit
     warm_up = 0 if run.warm_up is None else time.share(run.warm_up)
     band = stripe(0, warm_up, "warm-up") if warm_up > 0 else ""
 
@@ -76,11 +78,12 @@ def resources_of(recording: Recording, summary: Summary, most: int = MOST_RESOUR
             f"<div><b>{name}</b><small>{_level_text(resource, top, staff)}</small></div>",
             _panel(band, area(level / top, "busy", _HEIGHTS), no_level),
             _panel(band, area(queue / longest, "wait", _HEIGHTS), "nothing waited"),
-            _wait_text(resource),
+            _wait_text(resource, in_model_time=unit is None),
         ]
-    axis = x_axis(tick for tick in time.ticks(_TICKS) if tick.share < 1)  # the next axis follows
+    ticks = ticks_in(unit, run.begin, run.end, _TICKS) if unit else time.ticks(_TICKS)
+    axis = x_axis(tick for tick in ticks if tick.share < 1)  # the next axis follows
     grid = "grid-template-columns:fit-content(22%) 1fr 1fr fit-content(24%);margin-top:0"
-    notes = [OWN_UNIT, f"All queues have the scale 0 to {longest:,}."]
+    notes = [OWN_UNIT] * (unit is None) + [f"All queues have the scale 0 to {longest:,}."]
     if band:
         notes.append("Statistics exclude the shaded warm-up.")
     if hidden := len(summary.model_resources) - len(shown):
@@ -118,11 +121,12 @@ def _level_text(resource: ModelResource, top: float, staff: Staff | None) -> str
     return f"mean level {number_text(resource.mean_level)} of {number_text(top)}"
 
 
-def _wait_text(resource: ModelResource) -> str:
+def _wait_text(resource: ModelResource, *, in_model_time: bool) -> str:
     waiters = resource.waiters
     waits = f"none {waiters.served}"
     if waiters.mean_wait is not None:
-        waits = f"mean {number_text(waiters.mean_wait)}, p95 {number_text(waiters.p95_wait)}"
+        text = partial(model_time_text, in_model_time=in_model_time)
+        waits = f"mean {text(waiters.mean_wait)}, p95 {text(waiters.p95_wait)}"
     counts = [count_text(waiters.total, waiters.noun)]
     left_out = {"still waiting": waiters.still_waiting, "gave up": waiters.withdrawn}
     counts += [f"{count:,} {text}" for text, count in left_out.items() if count]

@@ -23,6 +23,7 @@ from foundation_lab.recording.traces.failures import with_roots_of_messages
 from foundation_lab.recording.work.kinds import MESSAGES, Work, work_named
 from foundation_lab.summary.description import Column, Table, columns_of, table_of_entries
 from foundation_lab.summary.incidents import FaultPlan, fault_plans
+from foundation_lab.summary.simpy_models import table_on_clock
 from foundation_lab.summary.summary import Summary, lazy_summary, service_kinds
 from foundation_lab.summary.tables.streams import periods_for_frame
 
@@ -118,10 +119,11 @@ def table_named(recording: Recording, name: str) -> Table:
         from foundation_lab.summary.slos.budget_table import budget_table  # noqa: PLC0415  (loads the comparisons)
 
         return budget_table(recording)
-    entries = getattr(lazy_summary(recording), name)
+    summary = lazy_summary(recording)
+    entries = getattr(summary, name)
     if name == "faults":
         return table_of_entries(name, FaultPlan, fault_plans(entries))
-    return table_of_entries(name, _entry_types()[name], entries)
+    return table_on_clock(name, _entry_types()[name], entries, summary.run)
 
 
 def _column_name(heading: str) -> str:

@@ -5,8 +5,8 @@ from __future__ import annotations
 from typing import Any, Final
 
 from foundation_lab.analytics.frames import Timed
-from foundation_lab.clock import Clock
-from foundation_lab.formatting import share_text, value_text
+from foundation_lab.clock import clock_in
+from foundation_lab.formatting import rate_text, share_text, value_text
 from foundation_lab.presentation.values import PER_SECOND, SECONDS, SHARE, Formatter
 
 MOST_SENTENCES: Final = 4
@@ -16,9 +16,8 @@ MOST_SENTENCES: Final = 4
 def formatter_of(timed: Timed[Any]) -> Formatter:
     """Return the formatter for the times and values of some rows."""
     last = timed.rows["time"].cast(float).to_numpy().max(initial=0)
-    return Formatter(
-        Clock.of(timed.origin or timed.about.start, float(last)), timed.about.in_model_time
-    )
+    clock = clock_in(timed.about.shown_unit, timed.origin or timed.about.start, float(last))
+    return Formatter(clock, timed.about.in_model_time)
 
 
 def when(timed: Timed[Any], time: float, end: float | None = None) -> str:
@@ -39,4 +38,6 @@ def in_unit(value: float, unit: str) -> str:
     """
     if unit == SHARE:
         return share_text(value)
-    return value_text(value, is_seconds=unit == SECONDS) + " per second" * (unit == PER_SECOND)
+    if unit == PER_SECOND:
+        return rate_text(value, in_words=True)
+    return value_text(value, is_seconds=unit == SECONDS)

@@ -17,7 +17,7 @@ from foundation_lab.analytics.metrics.definitions import LATENCY, started_in
 from foundation_lab.analytics.metrics.streams import streams_of
 from foundation_lab.analytics.outcomes import Outcome
 from foundation_lab.analytics.usage.reading import period_of
-from foundation_lab.clock import Clock
+from foundation_lab.clock import clock_in
 from foundation_lab.presentation.values import NUMBER, SECONDS, Formatter
 from foundation_lab.recording.dataframes import backdrop_of
 
@@ -73,7 +73,10 @@ def of_part(part: Part, timed: Timed[Any], about: About) -> History:
     every = timed.rows.select(time).to_series().cast(pl.Float64).to_numpy()
     every = np.append(every[np.isfinite(every)], work.start)
     period = (every.min(), every.max()) if len(every) else (0.0, 0.0)
-    write = Formatter(Clock.of(timed.origin or about.start, about.span), about.in_model_time)
+    write = Formatter(
+        clock_in(about.shown_unit, timed.origin or about.start, about.span),
+        about.in_model_time,
+    )
     quantity = LATENCY if part.column == "duration" else part.column if is_work else ""
     unit = SECONDS if part.is_seconds else NUMBER
     backdrop = about.backdrop if timed.origin is None else None

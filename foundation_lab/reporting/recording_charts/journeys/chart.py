@@ -7,6 +7,7 @@ from typing import TYPE_CHECKING, Final
 
 from foundation_lab.formatting import duration_text, number_text, unit_of
 from foundation_lab.recording.excerpt import whole_run
+from foundation_lab.recording.time_units import has_unknown_unit
 from foundation_lab.reporting.drawing.canvas import empty_chart
 from foundation_lab.reporting.drawing.marks import Bars, Marker, Points
 from foundation_lab.reporting.drawing.texts import shortened
@@ -21,7 +22,6 @@ from foundation_lab.reporting.recording_charts.journeys.legs import (
     Leg,
     arranged,
 )
-from foundation_lab.telemetry.events.simpy import is_simpy_model
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator
@@ -85,7 +85,7 @@ class _Times:
         self.begin = min(leg.start for leg in legs)
         self.length = max(leg.start + self.duration(leg) for leg in legs) - self.begin
         self.text: Callable[[float], str]
-        if is_simpy_model(recording.counts):
+        if has_unknown_unit(recording):
             self.symbol, self.unit, self.text = "model time", 1.0, number_text
             self.beginning = number_text(self.begin)
         else:
