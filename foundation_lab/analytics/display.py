@@ -38,6 +38,9 @@ _STATISTIC: Final = re.compile(
 )
 """The columns of results that have the unit of the analysed column."""
 
+_IN_UNIT_OF_ROW: Final = frozenset({"value", "low", "high", "before", "after"})
+"""The columns that a column `unit` describes. In a slow model, their numbers are hard to read."""
+
 _MOST_COLUMNS: Final = 9
 """With more columns, those that an analysis adds lie beyond the edge of a notebook."""
 
@@ -194,7 +197,8 @@ class About:
             footer.append(f"the table shows {len(main):,} of the {len(rows):,} rows")
             rows = main
         card = replace(card, footer=footer)
-        return with_frame(card, rows, self.kinds, most_rows=most_rows, hidden=hidden)
+        by_row = _IN_UNIT_OF_ROW - self.kinds.keys() if self.shown_unit else ()
+        return with_frame(card, rows, self.kinds, most_rows=most_rows, hidden=hidden, by_row=by_row)
 
     def around(self, table: str) -> str:
         """Return the text of a result between its headline and its cautions."""

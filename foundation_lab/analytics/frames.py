@@ -20,6 +20,7 @@ from foundation_lab.analytics.arguments import (
 from foundation_lab.analytics.display import About, about_of, described, statistics_of
 from foundation_lab.analytics.subjects import (
     are_samples,
+    clock_unit_of,
     counts_of,
     failures,
     in_model_time,
@@ -35,6 +36,7 @@ from foundation_lab.presentation.prose import Note
 from foundation_lab.quantities import seconds
 from foundation_lab.recording import dataframes
 from foundation_lab.recording.recording import Recording
+from foundation_lab.recording.time_units import CLOCK_UNIT
 from foundation_lab.tables.frame_table import parse_dates
 
 if TYPE_CHECKING:
@@ -172,6 +174,7 @@ def describe(
         start=dataframes.start_of(given),
         backdrop=dataframes.backdrop_of(given),
         in_model_time=in_model_time(given, rows),
+        clock_unit=clock_unit_of(given, rows),
         notes=tuple(notes),
     )
 
@@ -262,7 +265,7 @@ class Timed(Generic[Frame]):
         about = About(
             is_seconds=holds_seconds(given, frame, analysed),
             in_model_time=in_model_time(frame, given),
-            clock_unit=dataframes.unit_in(dataframes.backdrop_of(frame)),
+            clock_unit=clock_unit_of(frame, given),
         )
         return cls(rows, values.name, analysed, dtype, first, about, frame, back)
 
@@ -688,6 +691,8 @@ def holds_seconds(rows: pl.DataFrame, given: object, column: str) -> bool:
     if in_model_time(given, rows):
         return False
     if (about := about_of(given)) is not None and column in about.seconds:
+        return True
+    if column == "duration" and CLOCK_UNIT in rows.columns:
         return True
     is_call = {"start", "time", "duration"} <= set(rows.columns)
     return column == "duration" and is_call and durations_fit(rows)

@@ -18,8 +18,9 @@ import polars as pl
 from foundation_lab.analytics.display import Result, about_of, described
 from foundation_lab.analytics.tabular import Tabular, frame_hint
 from foundation_lab.errors import warn
-from foundation_lab.formatting import count_text
+from foundation_lab.formatting import Unit, count_text, unit_of
 from foundation_lab.presentation.prose import Note, code
+from foundation_lab.recording import dataframes
 from foundation_lab.recording.calls import has_consumers, incoming_among, requests_among
 from foundation_lab.recording.dataframes import (
     beside_overdue,
@@ -352,6 +353,15 @@ def in_model_time(source: object, rows: pl.DataFrame) -> bool:
     about, names = about_of(source), set(rows.columns)
     is_recognised = CLOCK_UNIT not in names and any(each <= names for each in _OF_SIMPY_MODELS)
     return bool(about and about.in_model_time) or is_recognised
+
+
+def clock_unit_of(source: object, rows: pl.DataFrame) -> Unit | None:
+    """Return the unit of the `ModelClock` of the run that some rows are of, if that is known."""
+    if unit := dataframes.unit_in(dataframes.backdrop_of(source)):
+        return unit
+    if CLOCK_UNIT in rows.columns and rows.schema.get("time") == pl.Float64 and len(rows):
+        return unit_of(rows.select(pl.max("time") - pl.min("time")).item() or 0.0)
+    return None
 
 
 def are_samples(rows: pl.DataFrame) -> bool:

@@ -18,7 +18,7 @@ from foundation_lab.formatting import (
 from foundation_lab.presentation import markup
 from foundation_lab.presentation.prose import Note
 from foundation_lab.presentation.table import TextTable
-from foundation_lab.presentation.values import MISSING
+from foundation_lab.presentation.values import MISSING, PER_SECOND, SECONDS, SHARE
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Collection, Mapping
@@ -60,6 +60,7 @@ _STORED_AS: Final = {
     "rate": "rates per second",
     "share": "shares from 0 to 1",
 }
+_KIND_OF_UNIT: Final = {SECONDS: "seconds", PER_SECOND: "rate", SHARE: "share"}
 _LONGEST_TEXT: Final = 120
 
 
@@ -75,6 +76,7 @@ def with_frame(
     *,
     most_rows: int = MOST_ROWS,
     hidden: Collection[str] = (),
+    by_row: Collection[str] = (),
 ) -> Card:
     """Return a card with a dataframe as its table, and the frame's size and units in its footer.
 
@@ -84,25 +86,33 @@ def with_frame(
         kinds: A key of `FORMATS` for each column whose unit is known.
         most_rows: Longer frames are truncated to their first and last rows.
         hidden: Columns that are counted but not displayed.
+        by_row: Columns that are shown with the unit in the frame's column `unit`, in place of it.
     """
     if frame.is_empty():
         return replace(card, footer=(*card.footer, "no rows"))
-    shown = frame.drop(hidden)
+    by_row = {*by_row} & {*frame.columns} if "unit" in frame.columns else ()
+    shown = frame.drop({*hidden, "unit"} if by_row else hidden)
     formats = [_kind_of(name, dtype, kinds) for name, dtype in shown.schema.items()]
 
     def texts(part: pl.DataFrame) -> list[list[str]]:
-        return [list(map(_text, row, formats)) for row in part.iter_rows()]
+        rows = []
+        for row in part.iter_rows(named=True):
+            own = dict.fromkeys(by_row, _KIND_OF_UNIT.get(row["unit"], "number")) if by_row else {}
+            cells = zip(shown.columns, formats, strict=True)
+            rows.append([_text(row[name], own.get(name, kind)) for name, kind in cells])
+        return rows
 
     is_cut = len(shown) > most_rows + 1  # the ellipsis also takes up a row
     if is_cut:
         half = most_rows // 2
-        rows = [*texts(shown.head(half)), ["…"] * shown.width, *texts(shown.tail(half))]
+        rows = [*texts(frame.head(half)), ["…"] * shown.width, *texts(frame.tail(half))]
     else:
-        rows = texts(shown)
+        rows = texts(frame)
     numeric = {name for name, dtype in shown.schema.items() if dtype.is_numeric()}
     size = f"{len(frame):,} × {frame.width} (rows × columns)" if is_cut or hidden else ""
     size += f"; {len(hidden)} columns are not shown" if hidden else ""
-    units = joined([text for kind, text in _STORED_AS.items() if kind in formats])
+    used = {*formats, *(map(_KIND_OF_UNIT.get, frame["unit"].unique()) if by_row else ())}
+    units = joined([text for kind, text in _STORED_AS.items() if kind in used])
     note = Note(size, units and f"the frame itself holds {units}")
     return replace(card, table=TextTable(shown.columns, rows, numeric), footer=(*card.footer, note))
 

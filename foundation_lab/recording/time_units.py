@@ -36,7 +36,7 @@ _DURATIONS: Final = ("duration", "wait", "hold", ABANDONED_FOR)
 
 _OF_THE_CLOCK: Final = {None, "1", "{time}", "s"}
 """The units of fields that are measured on the run's clock. `Seconds` fields state ``s``
-whatever the clock, and those of spans and untyped events ``1``. Other units are the user's choice."""
+whatever the clock, and spans and untyped events ``1``. Any other unit was chosen by the user."""
 
 
 CLOCK_UNIT: Final = "clock_unit"
@@ -79,7 +79,7 @@ def shown_unit(facts: Facts) -> Unit | None:
 
 
 def marked_as_seconds(rows: _Rows, event: str, facts: Facts) -> _Rows:
-    """Return the frame of an event, with `CLOCK_UNIT` if it would pass for a model's own numbers."""
+    """Return an event's frame, with `CLOCK_UNIT` if it would pass for a model's own numbers."""
     is_converted = facts.time_unit is not None and event in _RECOGNISED
     return rows.with_columns(pl.lit("s").alias(CLOCK_UNIT)) if is_converted else rows
 

@@ -169,7 +169,8 @@ def _of_slots(summary: Summary, staff: Mapping[str, Staff]) -> str:
             return "; ".join([opening, *_reasons(summary.bottleneck), *_unseen_blocking(summary)])
     longest = served[0]
     parts = [
-        f"there is no bottleneck; the longest queue is at {_use(longest, staff)}: {_waits(longest, summary)}"
+        "there is no bottleneck; the longest queue is at "
+        f"{_use(longest, staff)}: {_waits(longest, summary)}"
     ]
     if cause := summary.bottleneck.waits_for.get(longest.resource):
         parts.append(f"{longest.resource} is held up by {cause}")
@@ -227,8 +228,8 @@ def _reservation(summary: Summary) -> list[str]:
     most = max(waiting, key=lambda each: each.mean_event_queue or 0)
     clause = (
         f"but processes wait longer for plain events ({most.process}: "
-        f"{_time(most.mean_event_wait, summary, 'time units')} on average); unless they are idle then, "
-        "a resource of the model's own may be the real bottleneck"
+        f"{_time(most.mean_event_wait, summary, 'time units')} on average); "
+        "unless they are idle then, a resource of the model's own may be the real bottleneck"
     )
     return [clause]
 

@@ -139,7 +139,7 @@ class ModelProcess(msgspec.Struct, frozen=True):
 
 
 def table_on_clock(name: str, entry_type: Any, entries: Sequence[Any], run: Run) -> Table:
-    """Return `table_of_entries`. A table of a SimPy model gets its unit, or says that it has none."""
+    """Return `table_of_entries`. That of a SimPy model gets its unit, or says that it has none."""
     table = table_of_entries(name, entry_type, entries)
     if not issubclass(entry_type, ModelResource | ModelProcess):
         return table

@@ -286,7 +286,9 @@ def _about_events(title: str, events: pl.DataFrame, source: object) -> About:
     names = events["event"].drop_nulls().unique() if "event" in events.columns else ()
     unit = unit_in(backdrop_of(source))
     is_unknown = unit is None and is_simpy_model(map(str, names))
-    return replace(about, in_model_time=is_unknown, clock_unit=unit)
+    return replace(
+        about, in_model_time=is_unknown, clock_unit=unit, seconds=["duration"] if unit else ()
+    )
 
 
 def _causes_of_work(recording: Any, name: str) -> pl.DataFrame:

@@ -166,6 +166,7 @@ def as_frame(
         column=subject.column,
         is_seconds=subject.is_seconds,
         seconds=[name for name in times if name in columns],
+        moments=("low", "high") if subject.clock_unit else about.moments,
         groups=subject.groups,
         main_columns=(*subject.groups, *(name for name in columns if name not in _ENDS), *_COUNTS),
         in_model_time=subject.in_model_time,

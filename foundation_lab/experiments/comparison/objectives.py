@@ -7,8 +7,9 @@ from typing import TYPE_CHECKING, Final
 import msgspec
 
 from foundation_lab.analytics.objectives.table import Check, ObjectiveTable, Setting, Target, Unit
+from foundation_lab.clock import Clock, clock_in
 from foundation_lab.experiments.comparison.parameters import varied
-from foundation_lab.formatting import joined
+from foundation_lab.formatting import joined, unit_of
 from foundation_lab.presentation.prose import Note, code
 from foundation_lab.recording.objectives import names
 from foundation_lab.recording.objectives.declaring import Objective
@@ -37,7 +38,7 @@ def table_of(results: Results) -> ObjectiveTable:
             _check(limit, metric, limit.judge(metric, run), in_model_time=in_model_time)
             for limit, metric in results._limited
         )
-        return [*map(check_of, run.verdicts), *of_limits]
+        return [*(check_of(each, _clock_for(each, run)) for each in run.verdicts), *of_limits]
 
     parameters = varied(results.runs)
     settings = [
@@ -53,6 +54,12 @@ def table_of(results: Results) -> ObjectiveTable:
         for limit, metric in results._limited
     ]
     return ObjectiveTable(settings, limits)
+
+
+def _clock_for(verdict: Verdict, run: Outcome) -> Clock:
+    """Return the clock for the period of an objective. An outcome does not know its length."""
+    latest = max(verdict.start or 0.0, verdict.until or 0.0)
+    return clock_in(unit_of(latest) if run.time_unit else None, None, latest)
 
 
 def targets_on(metric: Metric, results: Results) -> list[Target]:

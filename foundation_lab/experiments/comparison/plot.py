@@ -363,7 +363,10 @@ class _Panel:
     def __init__(self, metric: Metric, values: Estimates, latency: float, options: Options) -> None:
         self._values = values
         label = options.label(metric.name)
-        self._factor, title = scaled_title(title_of(metric), label, metric.unit, [latency])
+        sizes = (
+            _finite(each.estimate for each in values.found) if metric.declared_unit else [latency]
+        )
+        self._factor, title = scaled_title(title_of(metric), label, metric.unit, sizes)
         is_flat = len(set(_finite(each.estimate for each in values.found))) == 1
         # An SLO metric is a whole phrase. Other titles stay in one line, and their panels grow.
         title = _wrapped(title) if metric.is_read else shortened(title)

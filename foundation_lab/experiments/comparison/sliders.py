@@ -13,6 +13,7 @@ from typing import TYPE_CHECKING, Any, Final, NamedTuple
 from foundation_lab.experiments.comparison.tables import difference_text, estimate_text
 from foundation_lab.experiments.comparison.time_series import WIDTH, charts_of
 from foundation_lab.experiments.comparison.verdicts import NEEDS_SEEDS, excludes_zero
+from foundation_lab.experiments.metrics import SECONDS
 from foundation_lab.formatting import count_text
 from foundation_lab.reporting.drawing.scales import Tick
 from foundation_lab.reporting.drawing.texts import shortened
@@ -179,7 +180,12 @@ class _Tile:
         metric = column.metric
         estimates = (row["estimate"] for row in column.rows)
         is_share = metric.kind in {"share", "flag"}
-        self._paths = Paths(estimates, metric.text, "shares" if is_share else "any")
+        self._paths = Paths(
+            estimates,
+            metric.text,
+            "shares" if is_share else "any",
+            is_time=metric.declared_unit == SECONDS,
+        )
 
     def texts(self, place: int) -> list[_Text]:
         """Return the estimate, its mark, its interval, and its difference from the baseline."""

@@ -8,7 +8,7 @@ import numpy as np
 
 from foundation_lab.clock import Clock
 from foundation_lab.experiments.comparison.verdicts import TimeSeries
-from foundation_lab.experiments.metrics import Metric
+from foundation_lab.experiments.metrics import Metric, with_declared_unit
 from foundation_lab.experiments.outcome import LATENCY, WINDOWS
 from foundation_lab.formatting import number_text, share_text
 from foundation_lab.reporting.drawing.scales import Tick
@@ -66,6 +66,8 @@ def _percentiles(results: Results, client: str | None) -> list[Chart]:
         return []
     is_latency = bool(results.clients)
     metrics = [Metric(f"p{p}", "percentile", sample, p / 100, is_latency) for p in _PERCENTILES]
+    if sample.endswith(LATENCY):  # and not a list that the model returned
+        metrics = [with_declared_unit(each, results._outcomes) for each in metrics]
     xs = [WIDTH * (number + 0.5) / len(metrics) for number in range(len(metrics))]
     curves: list[list[Point]] = [
         [(x, each.estimate(runs.finished).estimate) for x, each in zip(xs, metrics, strict=True)]

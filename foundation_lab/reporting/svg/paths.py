@@ -10,7 +10,7 @@ from typing import Final, Literal, TypeAlias
 import numpy as np
 
 from foundation_lab.formatting import nice_width
-from foundation_lab.reporting.drawing.scales import Scale, Tick, multiples
+from foundation_lab.reporting.drawing.scales import Scale, Tick, multiples, round_step
 from foundation_lab.reporting.svg.panels import y_axis
 
 Point: TypeAlias = tuple[float, float | None]
@@ -42,13 +42,19 @@ class Paths:
         text: Returns a value with its unit.
         kind: ``shares`` need not begin at 0; ``rates`` do; ``any`` is logarithmic if the values
             differ greatly and none is negative. Then 0 has a step of its own below the others.
+        is_time: Whether a linear scale of seconds is labelled at round minutes, hours or days.
 
     Attributes:
         axis: The HTML of the labels.
     """
 
     def __init__(
-        self, values: Iterable[float | None], text: Callable[[float], str], kind: Kind = "any"
+        self,
+        values: Iterable[float | None],
+        text: Callable[[float], str],
+        kind: Kind = "any",
+        *,
+        is_time: bool = False,
     ) -> None:
         known = [value for value in values if value is not None and _is_known(value)]
         low, high = min(known, default=0.0), max(known, default=0.0)
@@ -60,7 +66,7 @@ class Paths:
             bottom = max(min(low, high - _LEAST_SHARES), 0)
             self._scale, labelled = _linear(bottom, max(high, _LEAST_SHARES))
         else:
-            self._scale, labelled = _linear(min(low, 0), max(high, 0))
+            self._scale, labelled = _linear(min(low, 0), max(high, 0), is_time=is_time)
         heights = zip(self._heights(labelled), labelled, strict=True)
         self.axis = y_axis([Tick(height / 100, text(value)) for height, value in heights])
 
@@ -95,9 +101,10 @@ class Paths:
         return [round(100 * share) for share in in_panel.clip(0, 1).tolist()]
 
 
-def _linear(low: float, high: float) -> tuple[Scale, list[float]]:
+def _linear(low: float, high: float, *, is_time: bool = False) -> tuple[Scale, list[float]]:
     """Return a linear scale and its labelled values."""
-    step = nice_width(high - low, _MOST_STEPS - 1)  # round ends may add a step
+    step_for = round_step if is_time else nice_width
+    step = step_for(high - low, _MOST_STEPS - 1)  # round ends may add a step
     labelled = multiples(low, max(high, low + step), step, outward=True)
     return Scale.between(labelled[0], labelled[-1]), labelled
 

@@ -39,7 +39,6 @@ from foundation_lab.formatting import count_text, joined
 from foundation_lab.presentation.prose import Note, code, sentence
 from foundation_lab.presentation.values import NUMBER, SECONDS, Formatter
 from foundation_lab.recording import dataframes
-from foundation_lab.recording.dataframes import unit_in
 from foundation_lab.recording.recording import Recording
 from foundation_lab.recording.schema import SAMPLE
 from foundation_lab.recording.work.kinds import REQUESTS, kind_of_rows
@@ -135,7 +134,7 @@ class _Reader:
         starts = timed.rows["start" if has_starts else "time"].fill_null(timed.rows["time"])
         period = float(starts.to_numpy().min()), float(starts.to_numpy().max())
         start = timed.origin or dataframes.start_of(self.frame)
-        clock = clock_in(unit_in(dataframes.backdrop_of(self.frame)), start, period[1])
+        clock = clock_in(timed.about.shown_unit, start, period[1])
         scope = Scope(
             keys,
             period,
