@@ -692,7 +692,10 @@ def holds_seconds(rows: pl.DataFrame, given: object, column: str) -> bool:
         return False
     if (about := about_of(given)) is not None and column in about.seconds:
         return True
-    if column == "duration" and CLOCK_UNIT in rows.columns:
+    is_converted = CLOCK_UNIT in rows.columns or (
+        "span_id" in rows.columns and clock_unit_of(given, rows) is not None
+    )
+    if column == "duration" and is_converted:
         return True
     is_call = {"start", "time", "duration"} <= set(rows.columns)
     return column == "duration" and is_call and durations_fit(rows)

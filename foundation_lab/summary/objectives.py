@@ -43,6 +43,7 @@ class Verdict(msgspec.Struct, frozen=True):
         until: The end of the period, or ``None``.
         undecided: The reason why there is no verdict, or ``None``.
         in_model_time: True if times are in the unit of a SimPy model. JSON omits it otherwise.
+        declares_time_unit: Likewise, true if they were converted from that unit to seconds.
         dated_by: ``start`` if the objective dates work by its start. JSON omits it otherwise.
         by_start: The verdict with ``dated_by="start"``, if the objective chose no dating and that
             verdict differs. JSON omits it otherwise.
@@ -64,6 +65,7 @@ class Verdict(msgspec.Struct, frozen=True):
     in_model_time: bool | msgspec.UnsetType = msgspec.UNSET
     dated_by: Dating | msgspec.UnsetType = msgspec.UNSET
     by_start: Verdict | msgspec.UnsetType = msgspec.UNSET
+    declares_time_unit: bool | msgspec.UnsetType = msgspec.UNSET
 
     @property
     def name(self) -> str:
@@ -78,8 +80,10 @@ class Verdict(msgspec.Struct, frozen=True):
             for word, limit in (("at least", self.at_least), ("at most", self.at_most))
             if limit is not None
         )
+        text = duration_text if self.declares_time_unit is True else moment_text
+        text = number_text if self.in_model_time is True else text
         period = "".join(
-            f" {word} {number_text(time) if self.in_model_time is True else moment_text(time)}"
+            f" {word} {text(time)}"
             for word, time in (("from", self.start), ("until", self.until))
             if time is not None
         )
@@ -133,6 +137,8 @@ def objectives(recording: Recording) -> tuple[Verdict, ...]:
         verdict = _verdict(objective, read)
         if has_unknown_unit(recording):
             verdict = replace(verdict, in_model_time=True)
+        elif recording.facts.time_unit:
+            verdict = replace(verdict, declares_time_unit=True)
         if not _leaves_dating_open(objective, recording.facts):
             return verdict
         other = verdict_on(replace(objective, dated_by="start"))
