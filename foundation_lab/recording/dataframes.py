@@ -14,7 +14,7 @@ from weakref import WeakKeyDictionary
 
 import polars as pl
 
-from foundation_lab.recording.time_units import shown_unit
+from foundation_lab.formatting import Unit, unit_of
 from foundation_lab.telemetry.events import fault
 from foundation_lab.telemetry.pattern import StoredName
 
@@ -23,8 +23,8 @@ if TYPE_CHECKING:
 
     import pandas as pd
 
-    from foundation_lab.formatting import Unit
     from foundation_lab.recording.recording import Recording
+    from foundation_lab.recording.schema import Facts
 
 UNNAMED_SERIES: Final = "value"
 """The column of a series without a name."""
@@ -281,6 +281,11 @@ def backdrop_of(source: Any) -> Backdrop | None:
             shown_unit(source.facts),
         )
     return _BACKDROPS[source]
+
+
+def shown_unit(facts: Facts) -> Unit | None:
+    """Return the unit of a run's `ModelClock`; ``None`` if it declares no time unit."""
+    return unit_of(facts.until - facts.since) if facts.time_unit else None
 
 
 def unit_in(backdrop: Backdrop | None) -> Unit | None:

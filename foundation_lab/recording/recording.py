@@ -45,15 +45,14 @@ from foundation_lab.recording.storage.parquet_folder import (
     write_folder,
 )
 from foundation_lab.recording.storage.parts import FolderPart, MemoryPart, parts_of
-from foundation_lab.recording.time_arguments import reads_times
-from foundation_lab.recording.time_units import marked_as_seconds, shown_unit
+from foundation_lab.recording.time_arguments import reads_times, seconds_for
+from foundation_lab.recording.time_units import marked_as_seconds
 from foundation_lab.recording.traces.attributes import with_attributes
 from foundation_lab.recording.traces.failures import with_root_errors
 from foundation_lab.recording.work.declared.open_spans import open_requests_or_spans
 from foundation_lab.recording.work.kinds import REQUESTS, SESSIONS, Work, main_work, stream_named
 from foundation_lab.recording.work.period import period_between
 from foundation_lab.telemetry.event import catalogue, fields_of, is_dotted
-from foundation_lab.telemetry.events.simpy import is_simpy_model
 from foundation_lab.telemetry.pattern import (
     class_of_table,
     dotted,
@@ -526,8 +525,8 @@ class Recording:
           message lasts from the end of the producer span to the end of the consumer span. Its
           `service` is the consumer, and `wait` is the time until the consumer started.
         - ``resource_uses``: uses of a SimPy resource from request to release, with `wait` and
-          `hold` in the model's time unit. A store used as a pool counts as a resource, but if the
-          model has only pools, custom events take precedence.
+          `hold`. A store used as a pool counts as a resource, but if the model has only pools,
+          custom events take precedence.
         - The name of a custom event or span with a `duration`. It counts as failed if its `error`
           field is set or its `outcome` field indicates a failure; see also `with_failures`.
         - ``queued_items``: items in SimPy stores that are used as queues, from put to get.
@@ -751,6 +750,7 @@ class Recording:
             return NoRows(schema={"event": pl.String(), **{c: SPINE[c] for c in STAMPS}})
         return merged(frames)
 
+    @reads_times
     def series(self, metric: Metric | str, every: Seconds = 15.0) -> pl.DataFrame:
         """Return a metric as a time series, sampled at multiples of `every` seconds.
 
@@ -763,7 +763,7 @@ class Recording:
             ['time', 'client', 'outcome', 'error', 'value']
         """
         overview.warn_of_sample(self.facts.sample_rate)
-        return self.samples(every).frame(metric)
+        return self.samples(seconds_for(self, every)).frame(metric)
 
     @reads_times
     def samples(self, every: Seconds = 15.0) -> RecordedSamples:
@@ -946,7 +946,7 @@ class Recording:
     @property
     def clock(self) -> Clock:
         """The wall clock, which converts between seconds and times such as ``"12:05"``."""
-        return clock_in(shown_unit(self.facts), self.facts.start, self.horizon[1])
+        return clock_in(dataframes.shown_unit(self.facts), self.facts.start, self.horizon[1])
 
     @property
     def parameters(self) -> dict[str, Any]:
@@ -1032,7 +1032,7 @@ class Recording:
 
     def describe(self) -> str:
         """Return the text that `print` shows, with a run's arguments or an import's summary."""
-        cautions = (each.note for each in self.facts.cautions)
+        cautions = (each.note for each in self.facts._all_cautions)
         return "\n".join((repr(self), *overview.understood(self.facts), *cautions))
 
     if not TYPE_CHECKING:  # a type checker would then accept any attribute
@@ -1057,8 +1057,7 @@ class Recording:
         return self.describe()
 
     def __repr__(self) -> str:
-        unit = "units of model time" if is_simpy_model(self.counts) else "virtual seconds"
-        return overview.line("Recording", self.facts, len(self), unit)
+        return overview.line("Recording", self.facts, self.counts)
 
     def _repr_html_(self) -> str:
         from foundation_lab.reporting.notebook_html import recording_cell  # noqa: PLC0415  (a higher layer)

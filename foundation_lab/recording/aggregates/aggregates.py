@@ -279,11 +279,11 @@ class Aggregates:
     # -- Display -------------------------------------------------------------------------------
 
     def __repr__(self) -> str:
-        return overview.line("Aggregates", self.facts, len(self))
+        return overview.line("Aggregates", self.facts, self.counts)
 
     def _repr_html_(self) -> str:
         rows = ((name, (event.count, len(event.services))) for name, event in self._events.items())
-        return overview.page("Aggregates", self.facts, len(self), ("count", "services"), rows)
+        return overview.page("Aggregates", self.facts, self.counts, ("count", "services"), rows)
 
     # -- Private -------------------------------------------------------------------------------
 
