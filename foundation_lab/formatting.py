@@ -124,8 +124,6 @@ def window_text(seconds: float, *, in_model_time: bool = False) -> str:
     """
     if in_model_time:
         return f"{number_text(seconds)} unit{'s' * (seconds != 1)}"
-    if seconds >= _FULL and seconds % UNITS[3].seconds:
-        return duration_text(seconds)
     for unit in reversed(UNITS):
         if seconds >= unit.seconds >= 1 and not seconds % unit.seconds:
             return f"{seconds / unit.seconds:,g} {unit.symbol}"

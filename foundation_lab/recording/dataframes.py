@@ -24,7 +24,6 @@ if TYPE_CHECKING:
     import pandas as pd
 
     from foundation_lab.recording.recording import Recording
-    from foundation_lab.recording.schema import Facts
 
 UNNAMED_SERIES: Final = "value"
 """The column of a series without a name."""
@@ -83,14 +82,18 @@ class Backdrop(NamedTuple):
         is_imported: Whether the run is of a real system, and so in real time.
         injected: A row of `FAULT_COLUMNS` for each start of a fault.
         cleared: Likewise, for each end.
-        unit: The unit of the run's `ModelClock`, if it has one.
     """
 
     horizon: tuple[float, float]
     is_imported: bool
     injected: tuple[tuple[Any, ...], ...]
     cleared: tuple[tuple[Any, ...], ...]
-    unit: Unit | None = None
+
+
+class _OfDeclaredModel(Backdrop):
+    """The backdrop of a SimPy model that declares its time unit."""
+
+    __slots__ = ()
 
 
 _BACKDROPS: Final[WeakKeyDictionary[Recording, Backdrop]] = WeakKeyDictionary()
@@ -273,24 +276,21 @@ def backdrop_of(source: Any) -> Backdrop | None:
     if not hasattr(type(source), "horizon"):
         return None
     if source not in _BACKDROPS:
-        _BACKDROPS[source] = Backdrop(
+        kind = _OfDeclaredModel if source.facts.time_unit else Backdrop
+        _BACKDROPS[source] = kind(
             source._extent,
             not source.facts.is_simulated,
             _rows_of(source, fault.Injected.event_name, FAULT_COLUMNS),
             _rows_of(source, fault.Cleared.event_name, FAULT_COLUMNS[:3]),
-            shown_unit(source.facts),
         )
     return _BACKDROPS[source]
 
 
-def shown_unit(facts: Facts) -> Unit | None:
-    """Return the unit of a run's `ModelClock`; ``None`` if it declares no time unit."""
-    return unit_of(facts.until - facts.since) if facts.time_unit else None
-
-
 def unit_in(backdrop: Backdrop | None) -> Unit | None:
-    """Return the unit in which the times of a run are shown, if it has one of its own."""
-    return None if backdrop is None else backdrop.unit
+    """Return the unit of a run's `ModelClock`; ``None`` if it declares no time unit."""
+    if not isinstance(backdrop, _OfDeclaredModel):
+        return None
+    return unit_of(backdrop.horizon[1] - backdrop.horizon[0])
 
 
 def sample_rate_of(source: Any) -> float | None:

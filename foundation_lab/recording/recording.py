@@ -946,7 +946,8 @@ class Recording:
     @property
     def clock(self) -> Clock:
         """The wall clock, which converts between seconds and times such as ``"12:05"``."""
-        return clock_in(dataframes.shown_unit(self.facts), self.facts.start, self.horizon[1])
+        backdrop = dataframes.backdrop_of(self) if self.facts.time_unit else None
+        return clock_in(dataframes.unit_in(backdrop), self.facts.start, self.horizon[1])
 
     @property
     def parameters(self) -> dict[str, Any]:

@@ -175,10 +175,8 @@ def _of_slots(summary: Summary, staff: Mapping[str, Staff]) -> str:
             opening = f"the bottleneck is {_use(each, staff)}: {_waits(each, summary)}"
             return "; ".join([opening, *_reasons(summary.bottleneck), *_unseen_blocking(summary)])
     longest = served[0]
-    parts = [
-        "there is no bottleneck; the longest queue is at "
-        f"{_use(longest, staff)}: {_waits(longest, summary)}"
-    ]
+    where = f"{_use(longest, staff)}: {_waits(longest, summary)}"
+    parts = [f"there is no bottleneck; the longest queue is at {where}"]
     if cause := summary.bottleneck.waits_for.get(longest.resource):
         parts.append(f"{longest.resource} is held up by {cause}")
     return "; ".join(parts)

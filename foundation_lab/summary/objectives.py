@@ -80,6 +80,7 @@ class Verdict(msgspec.Struct, frozen=True):
             for word, limit in (("at least", self.at_least), ("at most", self.at_most))
             if limit is not None
         )
+        text: Callable[[float], str]
         text = duration_text if self.declares_time_unit is True else moment_text
         text = number_text if self.in_model_time is True else text
         period = "".join(
@@ -128,6 +129,7 @@ def objectives(recording: Recording) -> tuple[Verdict, ...]:
         if not (
             has_begun and reached(end if objective.until is None else objective.until, now=end)
         ):
+            text: Callable[[float], str]
             text = recording.clock.text if recording.facts.time_unit else moment_text
             text = number_text if has_unknown_unit(recording) else text
             raise Unmeasurable(f"the run ended at {text(end)}")

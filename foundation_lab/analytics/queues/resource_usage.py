@@ -398,8 +398,9 @@ def _on_bottleneck(usage: Usage) -> list[str]:
 def _is_in_model_time(source: object) -> bool:
     if isinstance(source, Recording):
         return has_unknown_unit(source)
-    names = source.collect_schema() if isinstance(source, pl.LazyFrame) else None
-    return CLOCK_UNIT not in (names or getattr(source, "columns", ()))
+    if isinstance(source, pl.LazyFrame):
+        return CLOCK_UNIT not in source.collect_schema()
+    return CLOCK_UNIT not in getattr(source, "columns", ())
 
 
 def _require_number(name: str, value: object) -> float:

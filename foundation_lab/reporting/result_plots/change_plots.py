@@ -80,7 +80,7 @@ def _of_findings(result: Changes) -> Chart:
     )
     has_one_clock = all(each.blocks["time"].count() for each in shown)
     if has_one_clock:
-        unit_of_clock = result._overview.write.clock._unit
+        unit_of_clock = result._overview.write.clock._unit if result._overview else None
         time = time_axis(None, unit_of_clock, in_model_time=shown[0].in_model_time)
         time = replace(time, from_zero=True)
     panels = [
