@@ -189,6 +189,8 @@ class Metric(NamedTuple):
             size = rate_text(abs(value), like=self.highest_rate)
         elif self.kind in {"share", "flag"}:
             size = share_text(abs(value))
+            if size.startswith("<") and (signed or value < 0):  # a bound cannot take a sign
+                size = f"{number_text(100 * abs(value))} %"
         else:
             size = number_text(abs(value))
         if value < 0:
