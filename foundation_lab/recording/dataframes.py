@@ -14,6 +14,7 @@ from weakref import WeakKeyDictionary
 
 import polars as pl
 
+from foundation_lab.formatting import Unit, unit_of
 from foundation_lab.telemetry.events import fault
 from foundation_lab.telemetry.pattern import StoredName
 
@@ -87,6 +88,12 @@ class Backdrop(NamedTuple):
     is_imported: bool
     injected: tuple[tuple[Any, ...], ...]
     cleared: tuple[tuple[Any, ...], ...]
+
+
+class _OfDeclaredModel(Backdrop):
+    """The backdrop of a SimPy model that declares its time unit."""
+
+    __slots__ = ()
 
 
 _BACKDROPS: Final[WeakKeyDictionary[Recording, Backdrop]] = WeakKeyDictionary()
@@ -269,13 +276,21 @@ def backdrop_of(source: Any) -> Backdrop | None:
     if not hasattr(type(source), "horizon"):
         return None
     if source not in _BACKDROPS:
-        _BACKDROPS[source] = Backdrop(
+        kind = _OfDeclaredModel if source.facts.time_unit else Backdrop
+        _BACKDROPS[source] = kind(
             source._extent,
             not source.facts.is_simulated,
             _rows_of(source, fault.Injected.event_name, FAULT_COLUMNS),
             _rows_of(source, fault.Cleared.event_name, FAULT_COLUMNS[:3]),
         )
     return _BACKDROPS[source]
+
+
+def unit_in(backdrop: Backdrop | None) -> Unit | None:
+    """Return the unit of a run's `ModelClock`; ``None`` if it declares no time unit."""
+    if not isinstance(backdrop, _OfDeclaredModel):
+        return None
+    return unit_of(backdrop.horizon[1] - backdrop.horizon[0])
 
 
 def sample_rate_of(source: Any) -> float | None:

@@ -6,7 +6,7 @@ Nothing that reads a recording converts times again. It only asks whether the un
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, Final, Protocol
+from typing import TYPE_CHECKING, Final, Protocol, TypeVar
 
 import numpy as np
 import polars as pl
@@ -15,7 +15,12 @@ from msgspec.structs import replace
 from foundation_lab.recording.work.custom_events import SECONDS_IN
 from foundation_lab.telemetry.context import ABANDONED_FOR
 from foundation_lab.telemetry.event import NAMESPACE
-from foundation_lab.telemetry.events.simpy import PREFIX, known_unit
+from foundation_lab.telemetry.events.simpy import (
+    PREFIX,
+    ProcessChanged,
+    ResourceChanged,
+    known_unit,
+)
 from foundation_lab.telemetry.store_facts import STAY_FIELDS
 from foundation_lab.time_units import TimeUnit, is_scaled, to_seconds
 
@@ -28,6 +33,14 @@ if TYPE_CHECKING:
 
 _DURATIONS: Final = ("duration", "wait", "hold", ABANDONED_FOR)
 """The fields that analyses read as lengths of time. A model's other fields stay as they are."""
+
+CLOCK_UNIT: Final = "clock_unit"
+"""The column that tells analyses that a frame of SimPy events is in seconds, even when filtered."""
+
+_RECOGNISED: Final = {ResourceChanged.event_name, ProcessChanged.event_name}
+"""The events whose frames analyses recognise as those of a SimPy model, by their columns."""
+
+_Rows = TypeVar("_Rows", pl.DataFrame, pl.LazyFrame)
 
 
 class _Run(Protocol):
@@ -48,6 +61,12 @@ def unit_of_clock(run: _Run) -> TimeUnit | None:
 def has_unknown_unit(run: _Run) -> bool:
     """Return whether a run's times are a SimPy model's own numbers, and not seconds."""
     return unit_of_clock(run) is None
+
+
+def marked_as_seconds(rows: _Rows, event: str, facts: Facts) -> _Rows:
+    """Return an event's frame, with `CLOCK_UNIT` if it would pass for a model's own numbers."""
+    is_converted = facts.time_unit is not None and event in _RECOGNISED
+    return rows.with_columns(pl.lit("s").alias(CLOCK_UNIT)) if is_converted else rows
 
 
 def has_own_clock(run: _Run) -> bool:
