@@ -20,13 +20,16 @@ from foundation_lab.quantities import as_seconds, seconds
 
 TimeUnit: TypeAlias = Literal["milliseconds", "seconds", "minutes", "hours", "days"]
 
-_SECONDS_IN: Final[dict[TimeUnit, float]] = {
+_LENGTHS: Final[dict[TimeUnit, float]] = {
     "milliseconds": 0.001,
     "seconds": 1,
     "minutes": 60,
     "hours": 3_600,
     "days": 86_400,
 }
+
+SECONDS_IN: Final = {"ns": 1e-9, "us": 1e-6, "µs": 1e-6, "ms": 1e-3, "min": 60.0, "h": 3600.0}
+"""Seconds per unit, for the units that an event class may declare. Others use the run's unit."""
 
 HOW_TO_DECLARE_A_UNIT: Final = (
     'pass time_unit="minutes" (or milliseconds, seconds, hours, days) where you record or run the '
@@ -49,11 +52,11 @@ def checked_unit(given: object) -> TimeUnit | None:
     # Durations take no capitals, because "M" may mean months. A whole word is unambiguous.
     word = str(given).lower() if len(str(given)) > len("ms") else given
     length = as_seconds(f"1{word}") if is_a_word else None
-    for unit, own_length in _SECONDS_IN.items():
+    for unit, own_length in _LENGTHS.items():
         if length == own_length:
             return unit
     raise ValueError(
-        f"time_unit={given!r} is invalid. Expected one of {', '.join(map(repr, _SECONDS_IN))}."
+        f"time_unit={given!r} is invalid. Expected one of {', '.join(map(repr, _LENGTHS))}."
     )
 
 
@@ -136,4 +139,4 @@ def warn_if_warm_up_is_idle(end: float, start: float) -> None:
 
 
 def _length_of(unit: TimeUnit | None) -> float:
-    return _SECONDS_IN[unit or "seconds"]
+    return _LENGTHS[unit or "seconds"]

@@ -12,7 +12,6 @@ import numpy as np
 import polars as pl
 from msgspec.structs import replace
 
-from foundation_lab.recording.work.custom_events import SECONDS_IN
 from foundation_lab.telemetry.context import ABANDONED_FOR
 from foundation_lab.telemetry.event import NAMESPACE
 from foundation_lab.telemetry.events.simpy import (
@@ -22,7 +21,7 @@ from foundation_lab.telemetry.events.simpy import (
     known_unit,
 )
 from foundation_lab.telemetry.store_facts import STAY_FIELDS
-from foundation_lab.time_units import TimeUnit, is_scaled, to_seconds
+from foundation_lab.time_units import SECONDS_IN, TimeUnit, is_scaled, to_seconds
 
 if TYPE_CHECKING:
     from collections.abc import Sequence

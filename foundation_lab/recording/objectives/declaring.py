@@ -96,9 +96,9 @@ class Objective(msgspec.Struct, frozen=True, omit_defaults=True):
         """Return the objective for a model that declares the unit of its plain numbers."""
         if self.has_units or time_unit is None:
             return self
-        units = dict.fromkeys(("at_least", "at_most"), names.unit_of(self.key))
-        units |= {"start": "time", "until": "time"}
-        converted = {
+        units: dict[str, names.Unit | None] = {"start": "time", "until": "time"}
+        units |= dict.fromkeys(("at_least", "at_most"), names.unit_of(self.key))
+        converted: dict[str, Any] = {
             field: limit_in_seconds(value, unit, time_unit)
             for field, unit in units.items()
             if (value := getattr(self, field)) is not None

@@ -19,14 +19,12 @@ from foundation_lab.telemetry.call_parts import OUTCOMES
 from foundation_lab.telemetry.context import ABANDONED_FOR, OUTCOME_OF_EXCEPTION
 from foundation_lab.telemetry.event import NAMESPACE, SUBJECT_FIELDS
 from foundation_lab.telemetry.pattern import StoredName
+from foundation_lab.time_units import SECONDS_IN
 
 if TYPE_CHECKING:
     from collections.abc import Collection, Iterable, Mapping
 
     from foundation_lab.recording.recording import Recording
-
-SECONDS_IN: Final = {"ns": 1e-9, "us": 1e-6, "µs": 1e-6, "ms": 1e-3, "min": 60.0, "h": 3600.0}
-"""Seconds per unit, for the units that an event class may declare. Others use the run's unit."""
 
 _TAKEN: Final = ("start", "outcome", "error", "work", TIME_UNIT)
 """Fields with these names get the prefix ``event.``, to avoid clashing with the work columns."""
