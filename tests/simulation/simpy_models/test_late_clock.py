@@ -34,12 +34,12 @@ def throughput_of_sweep(warm_up, **options):
 
 @pytest.mark.parametrize("options", [{}, {"time_unit": "minutes"}])
 @pytest.mark.parametrize("throughput", [throughput_of_run, throughput_of_sweep])
-@pytest.mark.parametrize(("warm_up", "warns"), [(200, True), (0, False), (480, False)])
+@pytest.mark.parametrize(("warm_up", "warns"), [(200, True), (0.5, True), (0, False), (480, False)])
 def test_a_warm_up_before_the_start_changes_no_rate(throughput, options, warm_up, warns):
     with warnings.catch_warnings(record=True) as caught:
         warnings.simplefilter("always")
         found = throughput(warm_up, **options)
-    assert sum("warm_up=680" in str(each.message) for each in caught) == warns
+    assert sum(f"warm_up={480 + warm_up}" in str(each.message) for each in caught) == warns
     expected = lab.run(clinic, until=300, **options).summary().filter(stream="visit")["throughput"]
     assert found == pytest.approx(expected.item())
 

@@ -151,6 +151,12 @@ def test_other_units_are_refused(invalid):
         lab.run(clinic, until=5, time_unit=invalid)
 
 
+def test_aggregates():
+    counted = lab.aggregate(clinic, seed=2, until="2h", time_unit="minutes")
+    assert counted.counts == lab.run(clinic, seed=2, until=120).counts
+    assert (counted.facts.time_unit, counted.facts.until) == ("minutes", 7200)
+
+
 def test_a_script(tmp_path):
     script = tmp_path / "model.py"
     script.write_text(f"from {clinic.__module__} import clinic\nclinic().run(until={LENGTH})")
@@ -217,7 +223,7 @@ def test_a_saved_run_is_reproduced(first, tmp_path):
     assert lab.run(loaded).digest == declared().digest
 
 
-@pytest.mark.parametrize("rerun", [lab.run, partial(lab.impact, seeds=2)])
+@pytest.mark.parametrize("rerun", [lab.run, partial(lab.anomalies, seeds=3)])
 def test_advice_gives_the_end_on_the_models_clock(rerun):
     with pytest.raises(InvalidRecording, match=r"until=60\)"):
         rerun(declares_itself(until=60))
@@ -423,6 +429,13 @@ def test_a_duration_with_a_unit_warns_and_a_plain_number_never(call):
 def test_a_sweep_warns_once_for_each_argument():
     options = {"until": "1m", "warm_up": "10s", "at_most": {"nurse.mean_wait": "1m"}}
     assert len(warnings_of(lambda: sweep_of_clinic(**options))) == 3
+
+
+def test_limits_that_are_read_like_objectives_need_the_unit():
+    with pytest.raises(ValueError, match="time_unit="):
+        sweep_of_clinic(at_most={"patient.p90": "2m"})
+    with pytest.raises(ValueError, match="time_unit="):
+        undeclared().with_objectives(at_most={"visit.max": "2m"})
 
 
 def test_the_warning_fails_no_test():

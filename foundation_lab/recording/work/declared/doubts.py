@@ -96,7 +96,7 @@ def _started_ahead(run: Recording) -> Iterator[tuple[str, Note]]:
                 f"all {code(name)} processes start together, so their durations include any delay "
                 "before they arrive"
             )
-            yield name, Note(statement, 'wrap what follows it in `with telemetry.span("entity"):`')
+            yield name, Note(statement, "start each process on arrival instead")
 
 
 def _contradicted(run: Recording) -> Iterator[tuple[str, Note]]:

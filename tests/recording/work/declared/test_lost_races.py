@@ -466,6 +466,16 @@ def test_a_span_without_an_outcome(behave, expected, make):
     assert counts(timed_out_work(recorded(partial(in_a_span, behave), make))) == expected
 
 
+def test_an_outcome_on_an_inner_span_leaves_the_outer_one_in_doubt():
+    def declares_inside(env, time):
+        with telemetry.span("attempt") as span:
+            if not (yield from attempt(env, time)):
+                span.set(outcome="timeout")
+
+    run = recorded(partial(in_a_span, declares_inside))
+    assert counts(timed_out_work(run)) == {"call": [4, 12]}
+
+
 @ENGINES
 def test_the_suggested_lines_count_the_timeouts(make):
     opening, setting = re.findall("`(.+?)`", timed_out_journeys(recorded(plain))["request"].advice)
