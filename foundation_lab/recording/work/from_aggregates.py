@@ -21,6 +21,7 @@ from foundation_lab.recording.sessions.labels import noun_for
 from foundation_lab.recording.work import custom_events, kinds, overdue
 from foundation_lab.telemetry.event import catalogue
 from foundation_lab.telemetry.events import coordination, model, queue, request, server
+from foundation_lab.time_units import SECONDS_IN
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator, Mapping, Sequence
@@ -325,7 +326,7 @@ def _own_work(run: Aggregates, name: str, work: custom_events.OwnWork) -> Counte
     finished = count + run.counts.get(work.failure or "", 0)
     started = run.counts.get(work.start or "", finished)
     # Aggregates cannot separate the durations of failures, nor convert them from another unit.
-    is_timed = not failed and run._units(work.end).get("duration") not in custom_events.SECONDS_IN
+    is_timed = not failed and run._units(work.end).get("duration") not in SECONDS_IN
     ok = max(0, count - failed) if has_outcomes else None
     durations = _times(ends) + late_durations(run.facts, name) if is_timed else []
     is_span = work.start is not None
