@@ -6,6 +6,7 @@ import atexit
 import errno
 import gc
 import io
+import math
 import os
 import re
 import signal
@@ -289,13 +290,15 @@ def _options(
 def parse_time(text: str) -> float | str:
     """Check a duration. One with a unit stays text, since a plain number is in the model's unit."""
     from foundation_lab.quantities import seconds
-    from foundation_lab.time_units import has_unit
 
+    with suppress(ValueError):
+        if math.isfinite(number := float(text)):
+            return number
     try:
-        number = seconds(text)
+        seconds(text)
     except ValueError as error:
         raise typer.BadParameter(str(error)) from None
-    return text if has_unit(text) else number
+    return text
 
 
 def _time_unit(text: str) -> str | None:

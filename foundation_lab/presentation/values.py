@@ -62,9 +62,10 @@ class Formatter:
         """Format a rate, with the unit that suits `like` if that is given."""
         if self.in_model_time:
             return f"{number_text(per_second)}/unit"
+        if self.clock._unit is None:  # programs read these cells from workbooks
+            return f"{number_text(per_second)}/s"
         # Zero suits any unit, but "0/s" would be odd among the hours of a long run.
-        once = 1 / self.clock._unit.seconds if self.clock._unit else 0
-        return rate_text(per_second, like=like or per_second or once)
+        return rate_text(per_second, like=like or per_second or 1 / self.clock._unit.seconds)
 
     def change(self, before: float | None, after: float | None, unit: str) -> str:
         """Return ``before → after``, or a single value if both are formatted identically."""

@@ -9,6 +9,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 from functools import wraps
 from inspect import signature
+from operator import is_
 from typing import TYPE_CHECKING, Any, Final, cast
 
 from foundation_lab.quantities import as_seconds
@@ -71,7 +72,8 @@ def require_comparable(*runs: object) -> None:
 
 def _read(name: str, time: Any, units: set[TimeUnit | None]) -> Any:
     if isinstance(time, tuple | list):
-        return type(time)(_read(name, each, units) for each in time)
+        read = [_read(name, each, units) for each in time]
+        return time if all(map(is_, read, time)) else read
     if as_seconds(time) is None:  # a time of day, a column, or a mistake that the function reports
         return time
     if has_unit(time):

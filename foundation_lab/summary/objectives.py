@@ -116,7 +116,10 @@ class Verdict(msgspec.Struct, frozen=True):
             return share_text(value)
         if unit == "number" or self.in_model_time is True:
             return number_text(value)
-        return duration_text(value) if unit == "time" else rate_text(value)
+        if unit == "time":
+            return duration_text(value)
+        is_converted = self.declares_time_unit is True or value is None
+        return rate_text(value) if is_converted else f"{number_text(value)}/s"
 
 
 def objectives(recording: Recording) -> tuple[Verdict, ...]:

@@ -51,6 +51,7 @@ _ROUTINE: Final = _words(
 """The words for what ends a wait in a healthy model."""
 
 _CLAIMS: Final = frozenset({"request", "get", "put", "process"})
+_READERS_OF_LOCALS: Final = frozenset({"locals", "vars", "exec", "eval"})
 _OPAQUE: Final = (simpy.Environment, simpy.Event, type, ModuleType, FunctionType)
 
 _WRAPPINGS: Final = 3
@@ -207,6 +208,8 @@ def _variables(frame: FrameType) -> Iterator[tuple[str, Any]]:
 
 
 def _locals(frame: FrameType) -> dict[str, Any]:
+    if not _READERS_OF_LOCALS.isdisjoint(frame.f_code.co_names):
+        return {}  # the model may hold the very dict that is changed below
     snapshot = frame.f_locals
     variables = dict(snapshot)
     # Before Python 3.13, the frame keeps the snapshot, and with it objects that the model drops.

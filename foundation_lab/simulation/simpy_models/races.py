@@ -165,6 +165,8 @@ class Races:
         shape = (*place, *map(type, condition._events))
         if shape in self._no_races:
             return
+        if not _is_standard(condition):
+            return
         events = _leaves(condition)
         keys = _keys_of(events)
         place = (*place, frozenset(keys))
@@ -350,6 +352,13 @@ def _may_be_a_race(condition: Any) -> bool:
 
 def _is_all_of(condition: Any) -> bool:
     return condition._evaluate is Condition.all_events
+
+
+def _is_standard(condition: Any) -> bool:
+    """Return whether a condition is built from ``&`` and ``|``, and so runs none of the model."""
+    nested = (each for each in condition._events if isinstance(each, Condition))
+    is_known = condition._evaluate in (Condition.all_events, Condition.any_events)
+    return is_known and all(map(_is_standard, nested))
 
 
 def _leaves(condition: Any) -> list[Any]:

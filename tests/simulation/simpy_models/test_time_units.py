@@ -2,6 +2,7 @@
 
 import pickle
 import warnings
+from collections import namedtuple
 from datetime import timedelta
 from functools import cache, partial
 from typing import Annotated
@@ -263,6 +264,8 @@ def test_until_with_a_unit_needs_the_declaration_in_advance():
     assert lab.run(declares_itself, until="2h", time_unit="minutes").facts.until == 7200
 
 
+Period = namedtuple("Period", "start end")  # noqa: PYI024
+
 WITH_TIMES = {
     "between": lambda run, time: run.between(time(100), time(300)).work(),
     "percentiles": lambda run, time: lab.percentiles(run, start=time(100), window=time(200)).frame,
@@ -273,7 +276,7 @@ WITH_TIMES = {
     "older": lambda run, time: analytics.percentiles(run, start=time(100), end=time(300)),
     "ewma": lambda run, time: analytics.ewma(run, half_life=time(30)),
     "horizon": lambda run, time: pl.DataFrame(
-        [analytics.littles_law(run.between(), horizon=(time(10), time(90))).arrival_rate]
+        [analytics.littles_law(run.between(), horizon=Period(time(10), time(90))).arrival_rate]
     ),
     "chart": lambda run, time: pl.DataFrame(
         {"y": list(charts.event_rates(run, window=time(100)).data[0].y)}

@@ -161,9 +161,11 @@ class Verdict(NamedTuple):
 
     @property
     def main(self) -> Entry | None:
-        """The anomaly for the headline: the first row, or else an undecided backlog."""
+        """The anomaly for the headline: usually the first row, or else an undecided backlog."""
+        if self.entries:
+            return _past_cold_start(self.entries)
         backlogs = [each for each in self.dismissed if each.anomaly.outcome is Outcome.UNDECIDED]
-        return next(iter(self.entries or backlogs), None)
+        return next(iter(backlogs), None)
 
     @property
     def overloads(self) -> list[Leftover]:
@@ -197,8 +199,8 @@ class Verdict(NamedTuple):
 
     @property
     def recurrence(self) -> tuple[int, float | None]:
-        """How often the first anomaly occurs in total, and its period if it recurs regularly."""
-        subject, first = self.entries[0]
+        """How often the main anomaly occurs in total, and its period if it recurs regularly."""
+        subject, first = _past_cold_start(self.entries)
         starts = [
             each.start
             for own, each in self.entries
@@ -329,7 +331,7 @@ def _ranked(entries: Sequence[Entry]) -> list[Entry]:
     ranked = []
     for _, group in groupby(by_size, _tier):
         tier = list(group)
-        main = max(tier, key=_weight).anomaly
+        main = max((each.anomaly for each in tier), key=_weight)
         place = next(place for place, each in enumerate(tier, 1) if each.anomaly is main)
         tier = [*sorted(tier[:place], key=partial(_is_blip, beside=main)), *tier[place:]]
         first = _with_most_failures(tier)
@@ -357,15 +359,26 @@ def _tier(entry: Entry) -> tuple[int, bool]:
     return list(Outcome).index(anomaly.outcome), not subject.variant.scope.leads(subject.label)
 
 
-def _weight(entry: Entry) -> float:
+def _weight(anomaly: Anomaly) -> float:
     """Weight a large anomaly's size by the square root of its duration, as the search does.
 
     A tenfold latency for 100 s (2.3 * 10) outweighs a twentyfold one for 4 s (3.0 * 2).
     """
-    anomaly = entry.anomaly
     duration = anomaly.end - anomaly.start
-    counts = anomaly.is_large and duration > 0 and not _is_cold_start(entry)
-    return anomaly.size * math.sqrt(duration) if counts else 0.0
+    return anomaly.size * math.sqrt(duration) if anomaly.is_large and duration > 0 else 0.0
+
+
+def _past_cold_start(entries: Sequence[Entry]) -> Entry:
+    """Return the first anomaly, unless it is a cold start and a large one lasts longer."""
+    first = entries[0]
+    length = first.anomaly.end - first.anomaly.start
+    incidents = (
+        each
+        for each in entries
+        if _tier(each) == _tier(first) and each.anomaly.is_large and not _is_cold_start(each)
+        if each.anomaly.end - each.anomaly.start > length
+    )
+    return next(incidents, first) if _is_cold_start(first) else first
 
 
 def _is_cold_start(entry: Entry) -> bool:
@@ -381,8 +394,7 @@ def _is_cold_start(entry: Entry) -> bool:
 
 def _is_blip(entry: Entry, beside: Anomaly) -> bool:
     anomaly = entry.anomaly
-    share = 1 if _is_cold_start(entry) else LASTING
-    is_brief = anomaly.end - anomaly.start < share * (beside.end - beside.start)
+    is_brief = anomaly.end - anomaly.start < LASTING * (beside.end - beside.start)
     # Errors during the main anomaly belong to the same incident, and keep their rank by size.
     is_during = beside.start < anomaly.end and anomaly.start < beside.end
     return is_brief and not anomaly.is_of_series and not (is_during and anomaly.kind == ERROR_RATE)

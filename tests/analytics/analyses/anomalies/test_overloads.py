@@ -68,8 +68,9 @@ def test_a_median_between_hits_and_misses_does_not_prolong_an_incident():
     assert (rows["start"][0], rows["end"].max()) == pytest.approx((40, 65), abs=4)
 
 
-def test_a_cold_start_ranks_below_a_longer_incident():
+def test_a_longer_incident_takes_the_headline_from_a_cold_start():
     for data in (lab.run(library, until=100), lab.sweep(library, seeds=3, until=100, workers=0)):
-        rows = lab.anomalies(data).frame
-        assert rows["stream"].to_list() == ["returns", "loans"]
-        assert rows["start"].to_list() == pytest.approx([40, 0], abs=1)
+        result = lab.anomalies(data)
+        assert result.frame["stream"].to_list() == ["loans", "returns"]
+        assert result.frame["start"].to_list() == pytest.approx([0, 40], abs=1)
+        assert result.headline.startswith("`returns`")

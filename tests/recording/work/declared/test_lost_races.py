@@ -350,6 +350,33 @@ def test_a_timer_may_win_in_a_healthy_model(behave, make):
     assert not timed_out_journeys(recorded(behave, make))
 
 
+@ENGINES
+def test_a_models_own_evaluator_gets_only_its_own_calls(make):
+    sizes = []
+
+    def either(events, count):
+        sizes.append(len(events))
+        return count > 0
+
+    def behave(env, time):
+        yield simpy.events.Condition(env, either, [start(env, time), env.timeout(2)]) | env.event()
+
+    recorded(behave, make)
+    assert sizes == [2] * len(ARRIVALS)
+
+
+def test_a_models_locals_stay_as_they_are():
+    kept = []
+
+    def behave(env, time):
+        variables = locals()
+        yield start(env, time) | env.timeout(2)
+        kept.append(variables["time"])
+
+    assert counts(timed_out_journeys(recorded(behave))) == {"request": [4, 12]}
+    assert len(kept) == len(ARRIVALS)
+
+
 def test_a_loss_that_is_counted_has_no_caveat():
     with model() as env:
         equip(env).desk = simpy.Resource(env)
