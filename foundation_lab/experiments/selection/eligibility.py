@@ -126,7 +126,10 @@ def _missed_limit(runs: Runs, limited: Sequence[tuple[Limit, Metric]]) -> str | 
 
 def _success_behind(metric: Metric, results: Results) -> Metric | None:
     """Return the success rate of the metric's own stream, or else that of the main work."""
-    own = names.join(names.split(metric.name.removeprefix(BUILT_IN))[0], "success")
+    whose, key = names.split(metric.name.removeprefix(BUILT_IN))
+    own = names.join(whose, "success")
+    if metric.is_read and names.is_of_work(key):  # its stream may have no stored figures
+        return results._metric(metric.success_name(results._outcomes))
     for name in (BUILT_IN + own, own, f"{BUILT_IN}success", "success"):
         if any(name in run.figures and name not in run.measured for run in results._outcomes):
             return results._metric(name)

@@ -189,9 +189,12 @@ def _on_limits(ranking: Ranking) -> Iterator[str]:
     missing = [place for place, own in met.items() if not all(own)]
     if missing and results._has_objectives:
         misses = [not each for place in missing for each in met[place]]
+        cells = (cell for place in missing for cell in results._objectives.rows[place].values())
+        unmet = [cell.target.label for cell in cells if cell.runs_met < len(cell.checks)]
+        which = f": {listed(list(dict.fromkeys(unmet)))}" if unmet else ""
         yield (
             f"{_names(ranking, missing)} missed the sweep's objectives or limits "
-            f"in {sum(misses)} of {len(misses)} runs"
+            f"in {sum(misses)} of {len(misses)} runs{which}"
         )
 
 

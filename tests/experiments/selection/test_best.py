@@ -4,7 +4,7 @@ import pickle
 import numpy as np
 import pytest
 
-from foundation_lab import Backend, Simulation, Workload, exponential, lab, poisson
+from foundation_lab import Backend, Consumer, Queue, Simulation, Workload, exponential, lab, poisson
 from foundation_lab.experiments.outcome import Outcome
 from foundation_lab.experiments.selection.screening import seeds_to_separate
 from foundation_lab.recording.aggregates.intervals import Interval
@@ -218,3 +218,35 @@ def test_missed_limits_are_counted(limit, count):
         workers=0,
     )
     assert any(count in caution for caution in cheapest(results).cautions)
+
+
+def post_office(seed, deliveries):
+    """A fifth of the deliveries fail. Giving up on them is faster than trying again."""
+    sim = Simulation(seed)
+    van = Backend(sim, "van", concurrency=9, service_time=exponential(0.02), error_rate=0.2)
+    parcels = Queue(sim, "parcels", max_deliveries=deliveries, retry_delay=0.2)
+    Consumer(sim, "driver", parcels, lambda message: van.request(), concurrency=9)
+    Workload(sim, "web", poisson(10), lambda: parcels.publish("parcel"))
+    sim.add_objectives(at_most={"journeys.web.p95": 9}, at_least={"parcels.success": 0.999})
+    return sim
+
+
+@pytest.fixture(scope="module")
+def post_offices():
+    named = ["journeys.p95", "web (end to end).p95"]
+    grid = {"deliveries": [1, 2, 9]}
+    return lab.sweep(post_office, grid, seeds=2, until=15, workers=0, metrics=named)
+
+
+@pytest.mark.parametrize("stream", ["journeys.web", "web (end to end)", "journeys", "parcels"])
+def test_success_rate_is_that_of_the_ranked_stream(post_offices, stream):
+    shown = post_offices.best(f"{stream}.p95").frame.sort("deliveries")["success"]
+    assert shown.to_list() == post_offices.summary(f"{stream}.success")["estimate"].to_list()
+    assert shown[0] < 0.9
+
+
+def test_objective_that_a_winner_misses_is_named(post_offices):
+    best = post_offices.best("journeys.web.p95", at_least={"journeys.web.success": 0.5})
+    assert best.settings[0] == {"deliveries": 1}
+    (caution,) = (text for text in best.cautions if "2 of 2 runs" in text or " missed " in text)
+    assert ("parcels" in caution, "p95" in caution) == (True, False)
