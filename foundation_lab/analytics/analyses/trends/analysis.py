@@ -71,7 +71,7 @@ def conclude(study: Study[dict[Label, History]], is_anomaly: Callable[[Finding],
     if growing and outcome is Outcome.NOT_FOUND:  # no row belongs to it, as with `by="service"`
         headline += f", but {growing_backlog(growing[0].name, where_it_grows(growing))}"
         outcome = Outcome.UNDECIDED
-    elif growing and study.is_sweep and not any(row.has_backlog for row in trends.rows[:1]):
+    elif growing and study.is_sweep and not (trends.rows and trends.lead.has_backlog):
         headline += f"; {growing_backlog(growing[0].name, where_it_grows(growing))}"
     footer = [LATENCY_EXCLUDES_FAILURES] if any(row.label.has_outcomes for row in rows) else []
     # A pointer to another analysis is not worth rerunning a sweep.

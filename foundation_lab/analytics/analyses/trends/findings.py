@@ -19,7 +19,9 @@ from foundation_lab.analytics.analyses.trends.fitting import (
 from foundation_lab.analytics.analyses.trends.history import ERROR_RATE, History, Topic, pooled
 from foundation_lab.analytics.analyses.trends.templates import Shape
 from foundation_lab.analytics.metrics.backlog import Backlog
+from foundation_lab.analytics.metrics.definitions import LATENCY
 from foundation_lab.analytics.metrics.significance import TAIL_LEAD, change_size, mean_effect
+from foundation_lab.analytics.metrics.table import QUANTILES
 from foundation_lab.analytics.metrics.unfinished import Unfinished
 from foundation_lab.analytics.outcomes import Outcome, is_large_change, is_large_change_of_share
 from foundation_lab.analytics.stats.excursions import OF_LOGARITHMS
@@ -40,6 +42,9 @@ _FALSE_ALARMS: Final = 0.02
 
 _FEWEST_FAILURES: Final = 10
 """The minimum number of failures for a window to count as an outlier."""
+
+_WIDER_TAIL: Final = 1.2
+"""A percentile's rise must also show in one with this much more work beyond it, as p40 for p50."""
 
 
 class Episode(NamedTuple):
@@ -91,6 +96,12 @@ class Finding(NamedTuple):
         return abs(change_size(self.metric, self.change.baseline, self.change.value))
 
     @property
+    def is_gain(self) -> bool:
+        """Whether a latency or an error rate fell. Other quantities have no good direction."""
+        is_lower = self.change.value < self.change.baseline and not self.has_backlog
+        return is_lower and self.topic.quantity == LATENCY
+
+    @property
     def direction(self) -> str:
         """The corresponding `Trend.direction`. Only a gradual change in the values has one."""
         if self.outcome is not Outcome.FOUND or self.metric == ERROR_RATE or not self.change.slope:
@@ -138,9 +149,22 @@ class Finding(NamedTuple):
             value = pooled(self.seeds, self.metric, (first, last))
             count = sum(signal.counts[0, first:last].sum() for signal in signals)
             is_rare = self.metric == ERROR_RATE and value * count < _FEWEST_FAILURES
-            if not is_rare and self.outlier not in range(first, last):
+            is_rise = self._is_rise(np.nanmin(levels[first:last]), value, slice(first, last))
+            if is_rise and not is_rare and self.outlier not in range(first, last):
                 found.append(Episode(edges[first], edges[last], value))
         return sorted(found, key=lambda episode: -episode.value)
+
+    def _is_rise(self, level: float, value: float, windows: slice) -> bool:
+        """Return whether some windows are above a fitted level, and not just by a few ranks.
+
+        If about half of the requests are cache hits, the median flickers between 0 and the fastest
+        misses. That is a huge ratio, but unlike in an incident, p40 stays where it was.
+        """
+        if self.metric not in QUANTILES:
+            return value > level
+        sketches = [sketch for seed in self.seeds for sketch in seed.sketches[windows]]
+        lower = 1 - _WIDER_TAIL * (1 - QUANTILES[self.metric])
+        return min(value, intervals.pooled_quantile(sketches, lower)) > level
 
     @property
     def outlier(self) -> int | None:
@@ -192,6 +216,12 @@ class Trends(NamedTuple):
     def outcome(self) -> Outcome:
         """The outcome of the first row."""
         return self.rows[0].outcome if self.rows else Outcome.UNDECIDED
+
+    @property
+    def lead(self) -> Finding:
+        """The row for the headline: the first, unless it is a gain and harm is just as certain."""
+        alike = (row for row in self.rows if row.outcome is self.outcome)
+        return next((row for row in alike if not row.is_gain), self.rows[0])
 
     def led_by(self, groups: Collection[int]) -> Trends:
         """Return the findings with some groups first, among those that have the same outcome."""

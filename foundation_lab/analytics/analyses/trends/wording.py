@@ -23,10 +23,10 @@ _MOST_NAMED: Final = 3
 
 
 def headline(trends: Trends) -> str:
-    """Describe the first row, or report that there is no trend."""
+    """Describe the leading row, or report that there is no trend."""
     if not trends.rows:
         return "there are too few values to test for a trend"
-    first = trends.rows[0]
+    first = trends.lead
     if first.outcome is not Outcome.NOT_FOUND:
         return with_variant(first.topic.variant, clause(first))
     names = {row.topic.name for row in trends.rows if row.p_value is not None}

@@ -5,6 +5,7 @@ import pytest
 
 from foundation_lab import (
     Backend,
+    Cache,
     ErrorRate,
     Simulation,
     SlowDown,
@@ -66,3 +67,29 @@ def test_a_busy_queue_has_no_further_incident(seed):
     )
     assert found.fitted is not None
     assert not found.episodes
+
+
+def cached(seed):
+    """About half of the `web` requests are cache hits, and `jobs` slow down for good at 100 s."""
+    sim = Simulation(seed)
+    db = Backend(sim, "db", concurrency=40, service_time=exponential(0.08))
+    disk = Backend(sim, "disk", concurrency=40, service_time=0.1)
+    cache, keys = Cache(sim, "cache", ttl=20), sim.stream("keys")
+    Workload(sim, "web", poisson(8), lambda: cache.call(db.request, key=keys.randrange(160)))
+    Workload(sim, "jobs", poisson(2), disk.request)
+    inject(sim, disk, SlowDown(factor=3), when=Window(start=100, duration=100))
+    return sim
+
+
+@pytest.fixture(scope="module")
+def of_cache():
+    return lab.trends(lab.sweep(cached, seeds=3, until=120, workers=0))
+
+
+def test_a_median_at_the_edge_of_the_cache_hits_is_no_incident(of_cache):
+    assert not of_cache.cautions
+
+
+def test_harm_leads_the_headline_although_a_larger_gain_is_the_first_row(of_cache):
+    assert of_cache.frame["stream"].to_list() == ["web", "jobs"]
+    assert of_cache.headline.startswith("`jobs`")
