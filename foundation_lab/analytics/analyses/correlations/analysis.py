@@ -14,7 +14,10 @@ import polars as pl
 from foundation_lab.analytics.analyses.correlations import compared_series, wording
 from foundation_lab.analytics.analyses.correlations.all_pairs import compare_all
 from foundation_lab.analytics.analyses.correlations.best_lags import FEWEST_PAIRS
-from foundation_lab.analytics.analyses.correlations.dependencies import direct_pairs
+from foundation_lab.analytics.analyses.correlations.dependencies import (
+    direct_pairs,
+    parts_of_journeys,
+)
 from foundation_lab.analytics.analyses.correlations.evidence import LATENCIES, Evidence, Series
 from foundation_lab.analytics.analyses.correlations.inner_spans import (
     main_self_times,
@@ -23,7 +26,7 @@ from foundation_lab.analytics.analyses.correlations.inner_spans import (
 )
 from foundation_lab.analytics.analyses.correlations.origins import count_origins
 from foundation_lab.analytics.analyses.correlations.pooling import pooled
-from foundation_lab.analytics.analyses.correlations.ranking import Finding, findings_of
+from foundation_lab.analytics.analyses.correlations.ranking import Finding, findings_of, leading
 from foundation_lab.analytics.analyses.correlations.stream_pairs import (
     compare_streams,
     degraded_streams,
@@ -125,7 +128,7 @@ def conclude(study: Study[Examined]) -> Analysis:
     ]
     findings.sort(key=lambda found: found[1].rank)
     rows = [row for variant, finding in findings for row in _rows(variant, finding)]
-    variant, first = findings[0]
+    variant, first = findings[leading([finding for _, finding in findings])]
     quantity = rows[0].label.quantity if rows else ""
     in_model_time = variant.scope.write.in_model_time
     headline = wording.headline(first, in_model_time=in_model_time, quantity=quantity)
@@ -188,8 +191,10 @@ def _of_streams(source: Source, subjects: dict[str, Subject], *, with_metrics: b
     }
     omitted = evidence.omitted + len(selected.difference(kept)) * len(LATENCIES)
     direct = direct_pairs(data, evidence, lambda name: subjects[name].label.key[0])
+    direct.update(evidence.direct)
+    parts = parts_of_journeys(data, [subjects[name].label for name in kept])
     return Examined(
-        replace(evidence, origins=origins, direct={*evidence.direct, *direct}, omitted=omitted),
+        replace(evidence, origins=origins, direct=direct, omitted=omitted, parts=parts),
         {name: subjects[name].label for name in kept if name in selected},
         (grid.edges[:-1] + grid.edges[1:]) / 2,
         grid.length,

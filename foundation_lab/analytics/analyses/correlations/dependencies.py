@@ -21,22 +21,28 @@ from foundation_lab.recording.calls import (
     first_with_same_id,
     imported_calls,
 )
+from foundation_lab.recording.excerpt import whole_run
 from foundation_lab.recording.recording import Recording
 from foundation_lab.recording.sessions.table import ended_sessions
 from foundation_lab.recording.storage.batches import ROWS
 from foundation_lab.recording.storage.columnwise import filtered
+from foundation_lab.recording.work.journeys.members import unrelated_streams
 from foundation_lab.recording.work.kinds import (
     AGENT_MESSAGES,
+    JOURNEYS,
+    MESSAGES,
     REQUESTS,
+    SESSIONS,
     Work,
     end_to_end_name,
     has_clients,
 )
 
 if TYPE_CHECKING:
-    from collections.abc import Callable
+    from collections.abc import Callable, Collection
 
     from foundation_lab.analytics.analyses.correlations.evidence import Evidence
+    from foundation_lab.analytics.explore.subjects import Label
 
 _FELT_BY_CALLERS: Final = (
     "self_time",
@@ -64,6 +70,25 @@ def direct_pairs(
         if is_candidate and (stream == related.subject or (stream, related.subject) in awaited()):
             direct.add((first, second))
     return direct
+
+
+def parts_of_journeys(data: object, labels: Collection[Label]) -> dict[str, set[str]]:
+    """Return for each client's journeys its requests, and the queues and protocols they reach."""
+    journeys = [label for label in labels if label.noun == JOURNEYS.noun]
+    if not (journeys and isinstance(data, Recording) and has_clients(data)):
+        return {}
+    steps = {MESSAGES.noun: MESSAGES.name, SESSIONS.noun: SESSIONS.name}
+    return {
+        whole.name: {
+            label.name
+            for label in labels
+            if (label.noun, label.key[0]) == (REQUESTS.noun, client)
+            or (label.noun in steps and (steps[label.noun], label.key[0]) not in unrelated)
+        }
+        for client, unrelated in unrelated_streams(whole_run(data)).items()
+        for whole in journeys
+        if whole.key[0] == end_to_end_name(client)
+    }
 
 
 def _awaited(recording: Recording) -> set[tuple[str, ...]]:

@@ -110,6 +110,7 @@ class Evidence:
         relays: The series that only mirror others, such as the latency of a retry.
         omitted: The number of stream metrics that were skipped because there were too many.
         callers: For each stream of an application's spans, the streams that wait for it.
+        parts: For each stream of journeys, the streams that its journeys consist of.
     """
 
     series: Mapping[str, Series]
@@ -120,6 +121,7 @@ class Evidence:
     relays: Collection[str] = ()
     omitted: int = 0
     callers: Mapping[str, Collection[str]] = field(default_factory=dict)
+    parts: Mapping[str, Collection[str]] = field(default_factory=dict)
 
 
 def level_constant(durations: Numbers) -> Numbers:

@@ -86,6 +86,7 @@ class Finding(NamedTuple):
         degradation: How much the series degraded, as a `change_size`.
         obstacle: Why there is no correlation to test.
         rejected: The correlations with offered series that are no explanation.
+        is_circular: Whether the top link only pairs journeys with one of their own parts.
     """
 
     target: Series | None
@@ -96,6 +97,7 @@ class Finding(NamedTuple):
     degradation: float = 0.0
     obstacle: Obstacle | None = None
     rejected: Sequence[Link] = ()
+    is_circular: bool = False
 
     @property
     def outcome(self) -> Outcome | None:
@@ -151,6 +153,23 @@ def findings_of(runs: Sequence[Evidence], pairs: pl.DataFrame) -> list[Finding]:
     if any(one.is_offered for one in series.values()):
         best = [_with_rejected(finding, pairs, series) for finding in best]
     return sorted(best, key=lambda finding: finding.rank)
+
+
+def leading(findings: Sequence[Finding]) -> int:
+    """Return the position of the finding for the headline, among ranked ones.
+
+    A journey always correlates with its slowest part, which explains neither. So the next degraded
+    stream that has a real explanation takes its place.
+    """
+    first = findings[0]
+    if not first.is_circular:
+        return 0
+    explained = (
+        place
+        for place, other in enumerate(findings)
+        if other.degradation and other.outcome == first.outcome and not other.is_circular
+    )
+    return next(explained, 0)
 
 
 def in_order(pairs: pl.DataFrame, findings: Sequence[Finding]) -> pl.DataFrame:
@@ -345,7 +364,14 @@ def _explain(target: Series, candidates: list[Link], runs: Sequence[Evidence]) -
         failures=counts.total(),
         degradation=sum(run.degradations.get(target.name, 0) for run in runs) / len(runs),
         obstacle=None if candidates or origins else _obstacle(target),
+        is_circular=bool(links) and not origins and _is_circular(target, links[0], runs),
     )
+
+
+def _is_circular(target: Series, link: Link, runs: Sequence[Evidence]) -> bool:
+    pair = target.subject, link.related.subject
+    is_nested = any(a in run.parts.get(b, ()) for run in runs for a, b in (pair, pair[::-1]))
+    return is_nested and is_target(link.related) and link.r > 0
 
 
 def _has_degraded(target: Series, runs: Sequence[Evidence]) -> bool:

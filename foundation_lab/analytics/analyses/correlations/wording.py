@@ -93,6 +93,8 @@ def _correlated(finding: Finding, name: str, quantity: str, *, in_model_time: bo
     strength = f"r = {link.r:.2f}"
     if link.outcome == Outcome.NOT_FOUND and link.is_repeat:
         return f"no notable correlation: {name} only mirrors {related}"
+    if finding.is_circular:
+        return f"{name} only mirrors {related}, as one is part of the other ({strength})"
     if link.outcome == Outcome.NOT_FOUND:
         return f"no significant correlation; the strongest is {name} with {related} ({strength})"
     is_mean = finding.target is not None and finding.target.metric == "mean"

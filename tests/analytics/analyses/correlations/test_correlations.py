@@ -269,3 +269,27 @@ def test_a_wide_frame_has_its_pairs_with_their_lags():
 def test_lack_of_data_is_undecided(rows, words):
     result = lab.correlations(rows)
     assert (result.outcome, words in result.headline) == ("undecided", True)
+
+
+def crashed_mailer(has_incident):
+    sim = shop(factor=3) if has_incident else Simulation(1)
+    mail = fl.Queue(sim, "mail")
+
+    def send(message):
+        yield sim.timeout(0.1)
+
+    mailer = fl.Consumer(sim, "mailer", mail, send, concurrency=99)
+    inject(sim, mailer, fl.Crash(), when=Window(start=70, duration=15))
+    Workload(sim, "signup", poisson(4), lambda: mail.publish("welcome"))
+    return lab.correlations(lab.run(sim, until=100))
+
+
+def test_a_journey_with_its_own_part_does_not_lead_the_headline():
+    result = crashed_mailer(has_incident=True)
+    assert set(first(result, "stream", "related")) == {"mail", "signup (end to end)"}
+    assert "`web`" in result.headline
+    assert "`mail`" not in result.headline
+
+
+def test_a_journey_with_its_own_part_is_not_presented_as_an_explanation():
+    assert "part of" in crashed_mailer(has_incident=False).headline
