@@ -16,8 +16,8 @@ from foundation_lab.experiments.comparison.verdicts import (
     NEEDS_SEEDS,
     SAME_RUNS,
     is_large,
-    may_be_worse,
     needs_seeds,
+    tentative_verdicts,
     title_of,
 )
 from foundation_lab.experiments.metrics import names_of_journeys
@@ -45,6 +45,11 @@ _MOST_NAMED: Final = 4
 
 _ONLY_SUCCESSES: Final = "latency excludes failures"
 _POOLED: Final = "estimates from all runs"
+_MARKED: Final = "marked values differ significantly from the first row"
+_POSSIBLY: Final = (
+    "“possibly” marks a difference from the first row that is significant alone (p < 0.05), "
+    "but not after correcting for all metrics and settings"
+)
 
 LEAST_FOR_A_CURVE: Final = 3
 """The settings that are described as a curve; two are better described as alternatives."""
@@ -284,19 +289,32 @@ def _table(results: Results, columns: Sequence[Judged], text: _EstimateText | No
     has_objectives = any("met" in run.figures and not run.verdicts for run in results._outcomes)
     has_objectives &= columns[0].rows[0]["met"] is not None
     metrics = [plain(_subject(column)) for column in columns] + ["limits met"] * has_objectives
-    rows = []
+    cells, rows = [_cells(results, column, text) for column in columns], []
     for place, label in enumerate(results.labels[:MOST_ROWS]):
         counts = columns[0].rows[place]
         met = [f"{counts['met']} of {counts['runs']}"] * has_objectives
-        rows.append([label, *(_cell(column, place, text) for column in columns), *met])
+        rows.append([label, *(own[place] for own in cells), *met])
     return TextTable(["setting", *metrics], rows)
 
 
-def _cell(column: Judged, place: int, text: _EstimateText | None) -> str:
-    value = text(column.metric, column.rows[place]) if text else _value(column, place)
-    if place in column.marked:
-        return Strong(f"{value} ({column.verdicts[place]})")
-    return f"{value} (possibly worse)" if may_be_worse(column, place) else value
+def _cells(results: Results, column: Judged, text: _EstimateText | None) -> list[str]:
+    """Return a column's values, with a mark for each difference, whichever its direction."""
+    cells: list[str] = []
+    for place, tentative in enumerate(tentative_verdicts(column, results)):
+        value = text(column.metric, column.rows[place]) if text else _value(column, place)
+        if place in column.marked:
+            cells.append(Strong(f"{value} ({column.verdicts[place]})"))
+        else:
+            cells.append(f"{value} (possibly {tentative})" if tentative else value)
+    return cells
+
+
+def _on_marks(results: Results, columns: Sequence[Judged]) -> list[str]:
+    """Return the meaning of each kind of mark that the table has."""
+    is_marked = any(column.differs for column in columns)
+    if not any(any(tentative_verdicts(column, results)[:MOST_ROWS]) for column in columns):
+        return [_MARKED] * is_marked
+    return [_POSSIBLY, *["the other marks are significant after that correction"] * is_marked]
 
 
 def _footer(results: Results, columns: Sequence[Judged], *, cli: bool) -> Iterator[str]:
@@ -309,8 +327,8 @@ def _footer(results: Results, columns: Sequence[Judged], *, cli: bool) -> Iterat
     elif all(len(runs.outcomes) <= 1 for runs in results.runs):
         option = "--seeds 20" if cli else "seeds=20"
         yield Note("one seed, so differences may be noise", f"pass {code(option)}")
-    elif any(column.differs for column in columns):
-        yield "marked values differ significantly from the first row"
+    else:
+        yield from _on_marks(results, columns)
         yield from () if cli else _pointer_to_best(results, columns)
     if partial := [_subject(one) for one in columns if any(row["missing"] for row in one.rows)]:
         yield f"some runs have no value for {listed(partial)}"

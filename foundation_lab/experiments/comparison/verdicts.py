@@ -171,8 +171,10 @@ def by_stream(results: Results, columns: list[Judged]) -> list[Judged]:
         names = [name for name in names if name in results._figure_names]
         differing = []
         if 0 < len(names) <= _MOST_STREAMS:
-            # Once a total differs, only the choice of its streams needs a correction.
-            own = judge(results, names, None, tabulated=names if total.differs else usual)
+            # Once a total differs, only the choice of its streams needs a correction. But a stream
+            # that has rows in `Results.summary` must get its marks from there.
+            is_apart = total.differs and set(names).isdisjoint(usual)
+            own = judge(results, names, None, tabulated=names if is_apart else usual)
             differing = [column for column in own if column.differs]
         chosen |= {column.metric: column for column in differing or [total]}
     return _by_change(list(chosen.values()))
@@ -246,14 +248,16 @@ def needs_seeds(column: Judged, place: int) -> bool:
     return is_doubtful and not row["significant"] and row["p_value"] is not None
 
 
-def may_be_worse(column: Judged, place: int) -> bool:
-    """Return whether a setting's harm to a latency or a success rate `needs_seeds` to be sure."""
-    metric, row = column.metric, column.rows[place]
-    if not needs_seeds(column, place):
-        return False
-    if is_negligible(metric, row["difference"], column.rows[0]["estimate"]):
-        return False
-    return rated_direction(metric) == ("min" if row["difference"] > 0 else "max")
+def tentative_verdicts(column: Judged, results: Results) -> list[Verdict | None]:
+    """Return the verdict that each difference that `needs_seeds` would get if it were confirmed."""
+    metric, baseline = column.metric, column.rows[0]["estimate"]
+    verdicts = [
+        _rating(metric, row["difference"])
+        if needs_seeds(column, place) and not is_negligible(metric, row["difference"], baseline)
+        else None
+        for place, row in enumerate(column.rows)
+    ]
+    return _allowing_for_failures(verdicts, metric, results) if metric.is_latency else verdicts
 
 
 def rated_direction(metric: Metric) -> Direction | None:
@@ -358,9 +362,11 @@ def final_success(outcome: Outcome, client: str | None) -> float | None:
 def _verdict(metric: Metric, row: Row, baseline: Row) -> Verdict | None:
     if row["difference"] is None:
         return None
-    if not is_marked(metric, row, baseline):
-        return "same"
-    is_higher = row["difference"] > 0
+    return _rating(metric, row["difference"]) if is_marked(metric, row, baseline) else "same"
+
+
+def _rating(metric: Metric, difference: float) -> Verdict:
+    is_higher = difference > 0
     if direction := rated_direction(metric):
         return "better" if is_higher == (direction == "max") else "worse"
     return "higher" if is_higher else "lower"

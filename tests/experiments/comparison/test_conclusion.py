@@ -135,14 +135,28 @@ def test_a_turn_must_be_clear_among_all_pairs_of_settings(drop, count):
     assert len(legs(costs([0] * 4, [100] * 4, last))) == count
 
 
-@pytest.mark.parametrize(("sign", "cell"), [(1, "11.8 s (possibly worse)"), (-1, "6.25 s")])
-def test_better_setting_shows_a_latency_that_may_be_worse(sign, cell):
+@pytest.mark.parametrize(
+    ("sign", "cell"), [(1, "11.8 s (possibly worse)"), (-1, "6.25 s (possibly better)")]
+)
+def test_unconfirmed_difference_is_tentative_in_either_direction(sign, cell):
     before = [served(0.92, mean=1, p99=9) for _ in range(4)]
     after = [
         served(0.99 + extra / 1000, mean=1 + (extra - 3) / 100, p99=9 + sign * extra)
         for extra in (1, 2, 3, 5)
     ]
     assert over_n(before, after)._card.table.rows[1][-1] == cell
+
+
+@pytest.mark.parametrize("shifts", [(0, 1, -3, 3), (0, 1, -3, 3, -30, 30)])
+def test_marks_and_footer_follow_the_summary(shifts):
+    results = costs([50] * 4, *([50 + by + noise for noise in (-2, 0, 0, 2)] for by in shifts))
+    rows, card = results.summary()[1:].to_dicts(), results._card
+    cells = [row[1] for row in card.table.rows[1:]]
+    assert ["(" in cell for cell in cells] == [row["p_value"] < 0.05 for row in rows]
+    is_firm = ["(" in cell and "possibly" not in cell for cell in cells]
+    assert is_firm == [row["significant"] for row in rows]
+    assert "possibly" in card.footer_line
+    assert ("other marks" in card.footer_line) == any(is_firm)
 
 
 @pytest.mark.parametrize(
