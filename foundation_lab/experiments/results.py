@@ -26,7 +26,7 @@ from foundation_lab.experiments.cautions.objective_terms import on_objective_ter
 from foundation_lab.experiments.comparison import objectives, tables
 from foundation_lab.experiments.comparison.conclusion import cards_of
 from foundation_lab.experiments.comparison.grid import grid_of
-from foundation_lab.experiments.comparison.verdicts import findings
+from foundation_lab.experiments.comparison.verdicts import Judged, findings
 from foundation_lab.experiments.failures import shortfall
 from foundation_lab.experiments.forecasts.ranges import range_of
 from foundation_lab.experiments.forecasts.reliability import Trust, caution_lines, trust_of
@@ -66,7 +66,7 @@ from foundation_lab.recording.schema import FunctionCall
 from foundation_lab.recording.work.kinds import JOURNEYS
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Iterable, Sequence
+    from collections.abc import Callable, Iterable, Iterator, Sequence
 
     import plotly.graph_objects as go
 
@@ -283,11 +283,10 @@ class Results(Result):
     @property
     def cautions(self) -> list[str]:
         """Caveats about broken runs, and about metrics that the runs cannot estimate reliably."""
-        metrics = self.metrics()
-        requested = [metric for metric in metrics if metric.name in self.chosen]
+        requested = [metric for metric in self.metrics() if metric.name in self.chosen]
         on_intervals = [
             *sample_size.on_missing_intervals(self._by_label, requested),
-            *sample_size.on_clustered_tails(self._by_label, metrics),
+            *sample_size.on_clustered_tails(self._by_label, self._metrics_in_question()),
         ]
         return [*self._cautions_on_runs, *map(printable_note, on_intervals)]
 
@@ -714,7 +713,26 @@ class Results(Result):
 
     @cached_property
     def _cards(self) -> list[Card]:
-        return cards_of(self, findings(self))
+        return cards_of(self, self._findings)
+
+    @cached_property
+    def _findings(self) -> list[Judged]:
+        return findings(self)
+
+    def _metrics_in_question(self) -> Iterator[Metric]:
+        """Yield the metrics that were requested, have a limit, or are in the headline."""
+        metrics, table = self.metrics(), self._objectives
+        yield from (
+            metric
+            for metric in metrics
+            if metric.name in self.chosen or objectives.targets_on(metric, self)
+        )
+        if table.contested:  # the verdicts lead
+            return
+        columns = self._findings if len(self.runs) > 1 else []
+        leading = [column.metric for column in columns if column.differs][:1]
+        # Without a difference or a verdict to report, the headline speaks of all metrics.
+        yield from leading or ([] if table.targets else metrics)
 
     @property
     def _card(self) -> Card:

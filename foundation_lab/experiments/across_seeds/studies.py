@@ -91,7 +91,10 @@ def _rerun(results: Results, query: Query, examine: _Examiner) -> Study[_Examine
     settings = pl.DataFrame(results._varied_columns(list(range(len(results.runs)))))
     cautions = result_frames.cautions_on_runs(repeats)
     if examine is percentiles.examine:
-        cautions += map(printable_note, on_clustered_tails(results._by_label, results.metrics()))
+        # The table has an interval for the tail of each selected stream.
+        streams = {"", *query.streams}
+        shown = [each for each in results.metrics() if not query.streams or each.whose in streams]
+        cautions += map(printable_note, on_clustered_tails(results._by_label, shown))
     return Study(query, variants, settings, is_sweep=True, cautions=cautions)
 
 

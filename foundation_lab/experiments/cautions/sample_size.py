@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import math
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterable, Iterator, Sequence
 from typing import Final
 
 import numpy as np
@@ -29,7 +29,7 @@ _CHANCE: Final = 0.001
 """The significance level for clustering. It is strict because every setting is tested."""
 
 
-def on_clustered_tails(settings: Settings, metrics: Sequence[Metric]) -> Iterator[str]:
+def on_clustered_tails(settings: Settings, metrics: Iterable[Metric]) -> Iterator[str]:
     """Yield a caveat on the first percentile whose tail comes from only a few of the seeds.
 
     A busy queue produces its slow requests in rare, long bursts. If five runs hold 0, 0, 188, 12

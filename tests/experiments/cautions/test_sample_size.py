@@ -3,9 +3,10 @@ import pytest
 from msgspec.structs import replace
 
 from foundation_lab.experiments.load import Load
+from foundation_lab.experiments.metrics import limits_of
 from foundation_lab.experiments.outcome import Outcome
 from foundation_lab.recording.aggregates.sketch import Sample
-from tests.experiments.comparison.by_hand import costs
+from tests.experiments.comparison.by_hand import costs, over_n, served
 from tests.experiments.made_up import results_of
 
 
@@ -48,3 +49,29 @@ def test_ranking_from_few_seeds_gets_a_caution(seeds, cautions):
     results = costs(list(range(seeds)), list(range(9, 9 + seeds)))
     assert len(results.best("cost", direction="min").cautions) == cautions
     assert not results.cautions
+
+
+@pytest.mark.parametrize(
+    ("limits", "cost", "tail", "cautions"),
+    [
+        ({"cost": 5}, 9, 1, 0),  # the verdicts lead
+        ({"cost": 5, "p99": 99}, 9, 1, 1),
+        ({"cost": 99}, 1, 1, 0),
+        ({}, 9, 1, 0),  # the cost leads
+        ({}, 1, 1, 1),
+        ({"cost": 99}, 1, 50, 1),  # the tail leads
+    ],
+)
+def test_clustered_tail_matters_only_to_a_limit_or_the_headline(limits, cost, tail, cautions):
+    def setting(cost, tail):
+        values = (tail * np.linspace(1, 2.2 if seed < 3 else 2, 2000) for seed in range(5))
+        return [
+            replace(
+                served(p99=own[-20], cost=cost + seed / 99), samples={"latency": Sample.of(own)}
+            )
+            for seed, own in enumerate(values)
+        ]
+
+    results = over_n(setting(1, 1), setting(cost, tail))
+    results.limits = limits_of(limits, None)
+    assert len(results.cautions) == cautions
