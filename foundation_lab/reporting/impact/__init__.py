@@ -3,6 +3,7 @@
 Start with `table`, which lays out the fault table computed by `analytics.replays.fault_table`.
 
 - `wording`: its headline, labels and notes.
+- `ranking`: chooses the row and the metric of the headline.
 - `culprits`: leaves harmless faults out of a headline.
 - `report_data`: the fault data that a report needs.
 - `result`, `effect`: the result of `lab.impact`, and its entry for each fault.

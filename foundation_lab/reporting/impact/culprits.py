@@ -7,6 +7,7 @@ from typing import TYPE_CHECKING
 
 from foundation_lab.analytics.metrics.definitions import measure
 from foundation_lab.analytics.replays.degradation import TOLERANCE
+from foundation_lab.reporting.impact.ranking import leading_metric
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
@@ -42,6 +43,6 @@ def _share_of(row: FaultRow, culprit: FaultRow) -> float:
     pair = culprit.effect.pair.whole
     without = measure(pair.before, pair.horizons[1], row.start, row.end)
     none, others, every = (
-        float(getattr(side, row.degraded[0])) for side in (row.baseline, without, row.metrics)
+        float(getattr(side, leading_metric(row))) for side in (row.baseline, without, row.metrics)
     )
     return (every - others) / (every - none)

@@ -76,7 +76,10 @@ class Impact(Tabular):
 
     @property
     def headline(self) -> str:
-        """A one-sentence summary of the first row of `table`, naming the faults that caused it."""
+        """A one-sentence summary of the gravest row of `table`, naming the faults that caused it.
+
+        A missed objective comes first, then lost work or a lasting backlog, then other harm.
+        """
         return self._card.headline
 
     @property

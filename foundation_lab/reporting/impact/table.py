@@ -23,6 +23,7 @@ from foundation_lab.presentation.values import COUNT, Formatter
 from foundation_lab.recording.time_units import has_unknown_unit
 from foundation_lab.reporting.impact import wording
 from foundation_lab.reporting.impact.culprits import without_bystanders
+from foundation_lab.reporting.impact.ranking import leading_row
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
@@ -73,11 +74,11 @@ def fault_card(run: Recording, findings: Sequence[Finding], rows: Sequence[Fault
     cautions += on_cut_off_work(
         [Leftover(row.stream, row.kind.noun, row.unfinished) for row in joint]
     )
+    lead = leading_row(run, rows)
     # These rows would look harmless, since the table has no column for the mean.
-    unseen = [row for row in joint if row.degraded[:1] == ["mean"] and row is not rows[0]]
+    unseen = [row for row in joint if row.degraded[:1] == ["mean"] and row is not lead]
     headline, *lines = (
-        wording.headline(without_bystanders(row, rows), findings, write)
-        for row in (rows[0], *unseen)
+        wording.headline(without_bystanders(row, rows), findings, write) for row in (lead, *unseen)
     )
     if new := new_streams([finding.episode for finding in findings]):
         lines.append(wording.on_new_streams(new))

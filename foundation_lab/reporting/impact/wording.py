@@ -18,6 +18,7 @@ from foundation_lab.formatting import count_text, first_few, plural
 from foundation_lab.presentation.prose import code
 from foundation_lab.presentation.table import Strong
 from foundation_lab.recording.work.kinds import KINDS
+from foundation_lab.reporting.impact.ranking import leading_metric
 from foundation_lab.summary.fault_names import name_faults
 
 if TYPE_CHECKING:
@@ -52,7 +53,7 @@ _MOST_NAMED: Final = 2
 
 
 def headline(row: FaultRow, findings: Sequence[Finding], write: Formatter) -> str:
-    """Summarise a row by the metric that changed most. Only a rerun can establish a cause."""
+    """Summarise a row by its most important metric. Only a rerun can establish a cause."""
     fault = timed_name(row.faults, write)
     if not row.is_harmed:
         finding = next(each for each in findings if each.episode.faults == row.faults)
@@ -160,7 +161,7 @@ def _caused(row: FaultRow, write: Formatter) -> str:
         return (
             f"left {count_text(left, noun)} unfinished" if left else f"degraded some {plural(noun)}"
         )
-    metric = _leading_metric(row)
+    metric = leading_metric(row)
     if metric == "error_rate" and not row.baseline.failed:
         verb = {0: "fail", metrics.failed: "hang"}.get(metrics.stuck, "fail or hang")
         return f"caused {count_text(metrics.failed, noun)} to {verb}"
@@ -175,7 +176,7 @@ def _observed(row: FaultRow, write: Formatter) -> str:
     noun, metrics = noun_of(row.kind, row.group), row.metrics
     if not row.degraded:
         return f"some {noun}s degraded"
-    metric = _leading_metric(row)
+    metric = leading_metric(row)
     if metric == "error_rate" and not row.baseline.failed:
         verb = {0: "failed", metrics.failed: "hung"}.get(metrics.stuck, "failed or hung")
         return f"{count_text(metrics.failed, noun)} {verb}"
@@ -183,16 +184,9 @@ def _observed(row: FaultRow, write: Formatter) -> str:
     return f"{_metric_of(row)} {change}"
 
 
-def _leading_metric(row: FaultRow) -> str:
-    """Return the metric that degraded most. Any delay is a huge multiple of a latency of 0."""
-    return min(
-        row.degraded, key=lambda name: name != "error_rate" and not getattr(row.baseline, name)
-    )
-
-
 def _metric_of(row: FaultRow) -> str:
     subject = row.kind.noun if row.group is None else code(row.stream)
-    return f"{subject} {metric_name(_leading_metric(row))}"
+    return f"{subject} {metric_name(leading_metric(row))}"
 
 
 def _harmless(row: FaultRow, finding: Finding, fault: str) -> str:

@@ -64,10 +64,15 @@ class Charge(NamedTuple):
 
 
 class Split(NamedTuple):
-    """The charges of a run's faults, and whether a rerun without them supplied the baseline."""
+    """The charges of a run's faults, and whether a rerun without them supplied the baseline.
+
+    Work is charged to the first fault that it met. If it then waited in a backlog, and mostly
+    ended during later faults, `ended_during` maps the faults of the charge to those.
+    """
 
     charges: list[Charge]
     is_from_rerun: bool
+    ended_during: Mapping[tuple[Occurrence, ...], tuple[Occurrence, ...]] = {}
 
     def rest_of(self, budget: Budget) -> float:
         """Return the fraction of all work that was bad, but not clearly because of a fault."""
@@ -91,6 +96,12 @@ def budget_of(verdict: Verdict) -> Budget | None:
     if (key == "success" or names.deadline_of(key)) and verdict.at_least is not None:
         return Budget(1 - verdict.at_least, 1 - observed)
     return None
+
+
+def overspending(verdict: Verdict) -> float:
+    """Return the multiple of its budget that a missed objective used, or 1 if it has none."""
+    budget = budget_of(verdict)
+    return budget.bad / budget.allowed if budget and budget.allowed > 0 else 1
 
 
 def used_text(bad: float, budget: Budget) -> str:
@@ -164,6 +175,7 @@ def _split(
     for place, window in enumerate(windows):
         places[frozenset(fault.plan for fault in window.faults)].append(place)
     charges = [Charge((fault,), 0) for fault in harmless]
+    ended_during = {}
     for own in places.values():
         work = _joined(affected[place] for place in own)
         baseline = _joined(baselines[place] for place in own)
@@ -175,6 +187,9 @@ def _split(
         excess = max(round(int(work.is_bad.sum()) - expected, DIGITS), 0) if is_clear else 0
         faults = tuple(fault for place in own for fault in windows[place].faults)
         charge = Charge(faults, excess / max(len(items.is_bad), 1))
+        others = [each for window in windows for each in window.faults if each not in faults]
+        if later := _faults_at_end(work, others):
+            ended_during[faults] = later
         without = {
             plans: _joined(parts[place] for place in own)
             for plans, parts in of_reruns.items()
@@ -185,7 +200,16 @@ def _split(
         else:
             charges.append(charge)
     charges = _one_per_fault(charges) if without_each else charges
-    return Split(sorted(charges, key=lambda charge: -charge.share), rerun is not None)
+    return Split(sorted(charges, key=lambda charge: -charge.share), rerun is not None, ended_during)
+
+
+def _faults_at_end(work: Items, faults: Sequence[Occurrence]) -> tuple[Occurrence, ...]:
+    """Return the faults during which bad work ended, if that is true of most of it."""
+    ends = work.end[work.is_bad]
+    is_during = [(ends >= fault.start) & (ends <= fault.end) for fault in faults]
+    if np.sum(np.any(is_during, axis=0)) <= len(ends) / 2:
+        return ()
+    return tuple(fault for fault, own in zip(faults, is_during, strict=True) if own.any())
 
 
 def _told_apart(

@@ -22,8 +22,10 @@ from foundation_lab.summary.indicators.doubts import (
 from foundation_lab.summary.slos.error_budget import (
     UNATTRIBUTED,
     Budget,
+    Charge,
     Split,
     budget_of,
+    overspending,
     splits_of,
     used_text,
 )
@@ -131,15 +133,10 @@ def _headline(verdicts: Sequence[Verdict], clock: Clock) -> str:
     unknown = sum(bool(verdict.undecided) for verdict in verdicts)
     others = f", {unknown} without a verdict" if unknown else ""
     if missed:
-        worst = max(missed, key=_overspending)
+        worst = max(missed, key=overspending)
         fact = f"{subject_of(worst)} was {worst.observed_text}{period_of(worst, clock)}"
         return f"{len(missed)} of {total} missed{others}: {fact}."
     return f"{len(verdicts) - unknown} of {total} met{others}."
-
-
-def _overspending(verdict: Verdict) -> float:
-    budget = budget_of(verdict)
-    return budget.bad / budget.allowed if budget and budget.allowed > 0 else 1
 
 
 def _row(verdict: Verdict, clock: Clock, splits: Mapping[Verdict, Split | None]) -> list[str]:
@@ -197,7 +194,10 @@ def _charges(split: Split, budget: Budget, clock: Clock) -> Iterator[str]:
     for charge in charges[:_MOST_CHARGES]:
         when = f" at {clock.text(charge.faults[0].start)}" if uses[charge.name] > 1 else ""
         together = " together" if len({fault.kind for fault in charge.faults}) > 1 else ""
-        yield f"{plain(charge.name)}{when}{together}: {used_text(charge.share, budget)}"
+        name = f"{plain(charge.name)}{when}{together}"
+        if later := split.ended_during.get(charge.faults):
+            name = f"{plain(Charge(later, 0).name)}, on work in flight since {name}"
+        yield f"{name}: {used_text(charge.share, budget)}"
     if others := charges[_MOST_CHARGES:]:
         yield f"other faults: {used_text(sum(charge.share for charge in others), budget)}"
     if rest := split.rest_of(budget):
