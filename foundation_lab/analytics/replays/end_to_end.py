@@ -99,6 +99,26 @@ def additions(candidates: Iterable[Account], ordinary: Sequence[Account]) -> lis
     return found
 
 
+def place_of_delay(journeys: Account, ordinary: Sequence[Account]) -> Account | None:
+    """Return the stream that holds most of the journeys' delay, although its own test missed it.
+
+    A fault that slows a publisher shifts the start of every message, so the messages of two runs
+    cannot be paired, and a busy queue's own noise hides a backlog. The journeys start at the same
+    times, which makes theirs the sharper test. It counts only if another part of them is known to
+    be harmed, so a harmless fault gets no second chance of a false alarm.
+    """
+    parts = [other for other in ordinary if _may_be_part_of(journeys, other)]
+    if not any(part.reported for part in parts):
+        return None
+
+    def seconds(account: Account) -> float:
+        return account.per_item["delay"] * min(account.items, journeys.items)
+
+    largest = max((part for part in parts if seconds(part) > 0), key=seconds, default=None)
+    is_missed = largest and not largest.reported and seconds(largest) > seconds(journeys) / 2
+    return largest if is_missed else None
+
+
 def _may_be_part_of(own: Account, other: Account) -> bool:
     """Rule out other clients, and the queues and protocols that a journey never reaches."""
     if (other.kind.name, other.group) in own.unrelated:

@@ -7,6 +7,7 @@ recovered. So its faults are one cause, and the comparison shows their joint eff
 from __future__ import annotations
 
 import math
+from collections import Counter
 from collections.abc import Callable, Iterable, Sequence
 from dataclasses import replace
 from functools import partial
@@ -18,9 +19,14 @@ import numpy as np
 
 from foundation_lab.analytics.metrics.ledger import Pieces
 from foundation_lab.analytics.replays.arrivals import has_lost_traffic, is_same_sequence
-from foundation_lab.analytics.replays.comparison import Measure, Pair
-from foundation_lab.analytics.replays.degradation import DEVIATIONS, TOLERANCE, is_much_slower
-from foundation_lab.analytics.replays.end_to_end import Account, EndToEnd, additions
+from foundation_lab.analytics.replays.comparison import DELAYS, Measure, Pair
+from foundation_lab.analytics.replays.degradation import (
+    DEVIATIONS,
+    TOLERANCE,
+    is_much_slower,
+    looks_worse,
+)
+from foundation_lab.analytics.replays.end_to_end import Account, EndToEnd, additions, place_of_delay
 from foundation_lab.analytics.replays.recovery import (
     MEASURES,
     Period,
@@ -250,12 +256,14 @@ def episode_of(
     period = period_of(faults, min(next_start, pairs[0].horizons[1][1]))
     period = period._replace(is_recurring=math.isinf(next_start) and _recur(faults, period.until))
     effects = [_effect(each.between(period.start, next_start), period) for each in pairs]
-    episode = Episode(tuple(faults), period, by_kind(effects, period))
-    episode.of_pairs = tuple(effects)
     further = [
         _effect(pair.between(period.start, next_start), period).changed(of_kind=of_kind)
         for pair, of_kind in end_to_end
     ]
+    for journeys in further:
+        effects = _with_delay_of(journeys, effects, period)
+    episode = Episode(tuple(faults), period, by_kind(effects, period))
+    episode.of_pairs = tuple(effects)
     ends = (lateness(effect)[1] for effect in (*effects, *further) if effect.harmed)
     end = max(ends, default=math.inf)
     return with_end_to_end(episode, further, lambda effect: effect.pair.begun_in(-math.inf, end))
@@ -280,6 +288,27 @@ def with_end_to_end(
     extended = episode._replace(effects=tuple(effects))
     extended.of_pairs, extended.end_to_end = episode.of_pairs, tuple(further)
     return extended
+
+
+def _with_delay_of(journeys: Effect, effects: list[Effect], period: Period) -> list[Effect]:
+    """Count a stream as harmed if it holds up journeys that are clearly much slower."""
+    if "wait" not in journeys.harmed or not is_much_slower(journeys.affected, journeys.usual):
+        return effects
+    end = lateness(journeys)[1]
+    kinds = Counter(effect.pair.kind for effect in effects)
+    streams = [each for each in effects if each.pair.group or kinds[each.pair.kind] == 1]
+    own, *accounts = (
+        Account.of(each.pair.begun_in(-math.inf, end), each.harmed) for each in (journeys, *streams)
+    )
+    if (place := place_of_delay(own, accounts)) is None:
+        return effects
+    missed, recovery = streams[accounts.index(place)], journeys.recovery
+    rest = end, period.until
+    if recovery.time is not None and any(looks_worse(missed.pair, each, rest) for each in DELAYS):
+        recovery = Recovery(None)  # a later fault can drown a backlog in noise
+    usual, affected = _until_recovery(missed.pair, period, recovery)
+    harm = missed.changed(harmed=("wait",), recovery=recovery, usual=usual, affected=affected)
+    return [harm if effect is missed else effect for effect in effects]
 
 
 def _unless_unfinished(effect: Effect, period: Period) -> Effect:

@@ -190,14 +190,15 @@ def _root(resource: int, causes: dict[int, Link]) -> int:
 
 
 def _cause_text(outer: Resource, link: Link, names: list[str]) -> str:
-    name, holders = outer.name, "workers" if outer.role == QUEUE else "holders"
+    name = outer.name
     if not link.blocked:
         return f"the waits at {name} depend on {names[link.inner]}"
     share = share_text(round(link.blocked, 2))
-    return (
-        f"{name} is full because its {holders} spend {share} of their time "
-        f"in the queue of {names[link.inner]}"
-    )
+    # What runs out at a queue of jobs is not its space, but those who take from it.
+    takers = "workers" if outer.role == QUEUE else "consumers" if outer.kind == "consumers" else ""
+    state = f"the {takers} of {name} are busy because they" if takers else ""
+    state = state or f"{name} is full because its holders"
+    return f"{state} spend {share} of their time in the queue of {names[link.inner]}"
 
 
 def _larger_groups(

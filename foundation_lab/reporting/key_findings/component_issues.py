@@ -2,19 +2,28 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING
+from collections import Counter
+from typing import TYPE_CHECKING, Final
 
 from foundation_lab.formatting import count_text
 from foundation_lab.presentation.prose import code
 from foundation_lab.recording.work.kinds import MESSAGES
 from foundation_lab.reporting.agent_sections import findings as of_agents
-from foundation_lab.reporting.key_findings.wording import listed
+from foundation_lab.reporting.impact.faults import when
+from foundation_lab.reporting.key_findings.wording import Line, listed
+from foundation_lab.telemetry.events import queue
 
 if TYPE_CHECKING:
     from collections.abc import Collection
 
+    from foundation_lab.recording.recording import Recording
     from foundation_lab.reporting.views.evidence import Evidence
     from foundation_lab.summary.summary import Summary
+
+_LOSSES: Final = (
+    ("Dead letters", "dead-lettered", queue.DeadLettered),
+    ("Dropped messages", "dropped", queue.Dropped),
+)
 
 
 def other_trouble(evidence: Evidence, summary: Summary, stated: Collection[str] = ()) -> list[str]:
@@ -36,9 +45,9 @@ def other_trouble(evidence: Evidence, summary: Summary, stated: Collection[str] 
     if down := [s.name for s in summary.services if s.status == "down" and s.name in faulted]:
         found.append(f"the run ended with {_names(down)} down")
     given_up = {
-        queue.name: count
-        for queue in summary.queues
-        if (count := queue.dead_lettered + queue.dropped - queue.redriven) > 0
+        each.name: count
+        for each in summary.queues
+        if (count := each.dead_lettered + each.dropped - each.redriven) > 0
     }
     if given_up and MESSAGES.name not in stated:
         queues = f"the queue{'s' * (len(given_up) > 1)} {_names(given_up)}"
@@ -52,6 +61,31 @@ def other_trouble(evidence: Evidence, summary: Summary, stated: Collection[str] 
     if undelivered := sum(each.undelivered for each in summary.notifiers):
         found.append(f"{count_text(undelivered, 'notification')} did not arrive")
     return found
+
+
+def lost_messages(run: Recording) -> list[Line]:
+    """Return the messages that each queue gave up on, with the times and the reasons."""
+    lines = []
+    for heading, verb, event in _LOSSES:
+        if event.event_name not in run.counts:
+            continue
+        rows = run.frame(event, ["service_id", "time", "reason"])
+        clauses = []
+        for own in sorted(rows.partition_by("service_id"), key=len, reverse=True):
+            counts = Counter(own["reason"]).most_common()
+            reasons = [
+                reason.replace("_", " ") + (f": {count:,}" if len(counts) > 1 else "")
+                for reason, count in counts
+            ]
+            clauses.append(
+                f"{code(own['service_id'][0])} {verb} {count_text(len(own), 'message')} "
+                f"{when(own['time'], run.clock)} ({', '.join(reasons)})"
+            )
+        text = listed(clauses)
+        if event is queue.DeadLettered and (moved := run.counts.get(queue.Redriven.event_name)):
+            text += f"; {moved:,} went back in a redrive"
+        lines.append((heading, f"{text}."))
+    return lines
 
 
 def _names(names: Collection[str]) -> str:

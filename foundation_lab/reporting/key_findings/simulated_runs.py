@@ -24,7 +24,7 @@ from foundation_lab.reporting.agent_sections.findings import ended_twice, unanno
 from foundation_lab.reporting.agent_sections.idle_agents import silence
 from foundation_lab.reporting.impact.table import fault_card, formatter_of, reaction_lines
 from foundation_lab.reporting.impact.wording import noun_of
-from foundation_lab.reporting.key_findings.component_issues import other_trouble
+from foundation_lab.reporting.key_findings.component_issues import lost_messages, other_trouble
 from foundation_lab.reporting.key_findings.problems import (
     Problem,
     batch_queues,
@@ -106,7 +106,7 @@ def answer(evidence: Evidence, summary: Summary) -> Answer:
 
 
 def reasons(evidence: Evidence, summary: Summary) -> list[Line]:
-    """Return further defects, the reactions to faults, the errors and the slowest request."""
+    """Return further defects, the reactions to faults, the losses and the slowest request."""
     lines = []
     if further := evidence.recording.facts.defects[_MOST_DEFECTS:]:
         lines.append(("Other defects", "\n".join(each.text for each in further)))
@@ -116,6 +116,7 @@ def reasons(evidence: Evidence, summary: Summary) -> list[Line]:
         run = evidence.recording
         return [*lines, *bottleneck.evidence(summary, staff_of(run), batch_queues(run))]
     lines += errors(evidence, evidence.requests) if len(evidence.requests) else []
+    lines += lost_messages(evidence.recording)
     for slowest in evidence.examples[:1]:
         # Drained requests count towards the percentiles, but their calls are not recorded.
         drained = count_text(summary.requests.late, "slow request")

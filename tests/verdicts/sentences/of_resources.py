@@ -142,6 +142,8 @@ def time_down(scene, length):
 
 
 @reads(
+    "the consumers of {outer:name} are busy because they spend {share} of their time in the queue "
+    "of {name}[, which {cause:name} holds up]",
     "{outer:name} is full because its holders spend {share} of their time in the queue of "
     "{name}[, which {cause:name} holds up]",
 )

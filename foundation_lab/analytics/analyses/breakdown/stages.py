@@ -17,6 +17,7 @@ from foundation_lab.analytics.analyses.breakdown.doubts import (
     unseparated_stages,
 )
 from foundation_lab.analytics.analyses.breakdown.lost_parents import on_lost_parents
+from foundation_lab.analytics.analyses.breakdown.scheduled import DELAYS, with_delays
 from foundation_lab.analytics.analyses.breakdown.selection import chosen_streams
 from foundation_lab.analytics.explore import subjects
 from foundation_lab.analytics.explore.journey_cautions import doubts_about
@@ -66,6 +67,7 @@ class Stages(NamedTuple):
         times: The mean time in each band for each `stage` and `phase`. `position` is how far along
             journeys are when they first reach the stage, from 0 to 1. The columns with the
             suffix ``_mixed`` have the part of that time in which waiting and service are unknown.
+            Those named in `DELAYS` have the part of the slowest band's time that is such a delay.
         is_sampled: Whether any band had to be sampled.
         successes: The number of successful journeys.
         mixed_stages: The main reason for each stage that has such time.
@@ -171,7 +173,7 @@ def _stages(stream: Stream, source: Source) -> Stages:
     steps = _steps(stream, chosen)
     mixed_stages = unseparated_stages(steps)
     doubts = doubts_about(stream.recording, [stream])
-    times = _means(steps, chosen)
+    times = _means(with_delays(whole_run(stream.recording), steps, chosen), chosen)
     workers = {store: staff.functions for store, staff in staff_of(stream.recording).items()}
     own = Stages(times, is_sampled, len(journeys), mixed_stages, doubts, workers)
     if tree is None:
@@ -228,6 +230,7 @@ def _means(steps: pl.DataFrame, journeys: pl.DataFrame) -> pl.DataFrame:
         .agg(
             *(weighted.filter(band=band).sum().alias(band) for band in BANDS),
             *(weighted.filter(is_mixed, band=band).sum().alias(f"{band}_mixed") for band in BANDS),
+            (pl.col(*DELAYS) * pl.col("weight")).filter(band="slowest").sum(),
             pl.mean("position"),
         )
     )

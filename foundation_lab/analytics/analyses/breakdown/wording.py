@@ -2,8 +2,9 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Any
 
+from foundation_lab.analytics.analyses.breakdown.scheduled import DELAYS
 from foundation_lab.analytics.explore.wording.phrases import with_variant
 from foundation_lab.formatting import first_few, share_text
 from foundation_lab.presentation.prose import code
@@ -32,7 +33,16 @@ def headline(rows: Sequence[Row], workers: Mapping[str, Sequence[str]]) -> str:
     if takers := workers.get(values["stage"]):
         stage = f"{first_few(map(code, takers), 2)} (queue {stage})"
     clause = f"{journeys} spend {share} of their time {place} {stage}"
-    return with_variant(variant.phrase, clause)
+    return with_variant(variant.phrase, clause + _on_delays(values))
+
+
+def _on_delays(values: Mapping[str, Any]) -> str:
+    """Say so if most of a wait in a queue is a delay, which more consumers would not shorten."""
+    share = sum(values[name] for name in DELAYS) / values["slowest"] if values["slowest"] else 0
+    if share <= 1 / 2:
+        return ""
+    kinds = " or ".join(name for name in DELAYS if values[name])
+    return f"; {share_text(round(share, 2))} of that is {kinds} delay, not a wait for a consumer"
 
 
 def headline_of_spans(rows: Sequence[Row]) -> str:
