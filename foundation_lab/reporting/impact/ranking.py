@@ -69,8 +69,9 @@ def leading_metric(row: FaultRow) -> str:
 
 def _loses_work(row: FaultRow) -> bool:
     """Return whether much more work failed. A few more failures compete with delays."""
-    shares = _usual_error_rate(row), row.metrics.error_rate
-    return "error_rate" in row.degraded and is_large_change_of_share(*shares)
+    if "error_rate" not in row.degraded:
+        return False
+    return is_large_change_of_share(_usual_error_rate(row), row.metrics.error_rate)
 
 
 def _usual_error_rate(row: FaultRow) -> float:

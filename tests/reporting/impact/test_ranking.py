@@ -14,7 +14,7 @@ from foundation_lab import (
 from foundation_lab.reporting.impact.ranking import leading_metric, leading_row
 
 
-def library(seed=1, at_most=None, search_fails=False):
+def library(seed=1, *, at_most=None, search_fails=False):
     sim = Simulation(seed)
     for client, service, rate in (
         ("search", "index", 10),

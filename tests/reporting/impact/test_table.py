@@ -11,7 +11,7 @@ from foundation_lab.analytics.replays.periods import episodes_within
 from foundation_lab.analytics.replays.reactions import FALLBACKS, OPENINGS, Reaction
 from foundation_lab.presentation.table import Strong
 from foundation_lab.presentation.values import Formatter
-from foundation_lab.reporting.impact import wording
+from foundation_lab.reporting.impact import ranking, wording
 from foundation_lab.reporting.impact.table import fault_card, fault_frame
 from foundation_lab.summary.faults import Finding
 from tests.analytics.replays.by_hand import UNTIL, as_ledger, fault
@@ -157,6 +157,6 @@ def test_stray_failures_are_bold_only_if_a_rerun_confirms_them(failed, end, usua
 
 def test_headline_skips_a_percentile_that_was_zero():
     row = SimpleNamespace(degraded=["p50", "p99"], baseline=SimpleNamespace(p50=0.0, p99=0.2))
-    assert wording._leading_metric(row) == "p99"
+    assert ranking.leading_metric(row) == "p99"
     row.baseline.p50 = 0.001
-    assert wording._leading_metric(row) == "p50"
+    assert ranking.leading_metric(row) == "p50"

@@ -23,7 +23,7 @@ from foundation_lab.reporting.key_findings.component_issues import lost_messages
 from foundation_lab.summary.slos.error_budget import splits_of
 
 
-def post(seed=1, deliveries=1, keeps=True, delay=0, workers=20, slow=False, outage=True):
+def post(seed=1, *, deliveries=1, keeps=True, delay=0, workers=20, slow=False, outage=True):
     sim = Simulation(seed)
     scanner = Backend(sim, "scanner", service_time=0.45, concurrency=20)
     van = Backend(sim, "van", service_time=0.01, concurrency=20)
