@@ -16,6 +16,7 @@ _ERROR = "{error:name}[ at {service:name}]"
 _COUNTED_ERROR = _ERROR + " ({count})"
 OBJECTIVE = "success of {client:name} at least {limit:share}[ from {start:time} until {end:time}]"
 TYPES |= {"errors": list_of(_COUNTED_ERROR), "objectives": list_of(OBJECTIVE)}
+TYPES |= {"loss": "dead-lettered|dropped", "reasons": r"[^()]+"}
 
 
 @reads("{errors}[ and {more:count} more]")
@@ -62,6 +63,23 @@ def services_down(scene, names):
 @reads("the queue {name} gave up on {count} message[s]")
 def given_up(scene, name, count):
     count.equals(len(scene.run.rows("queue.dead_lettered", "queue.dropped", service_id=name)))
+
+
+@reads(
+    "{name} {loss} {count} message[s] <at|from> {first:time}[ to {last:time}] ({reasons})",
+)
+def lost_messages(scene, name, loss, count, **fields):
+    rows = scene.run.rows(f"queue.{loss.replace('-', '_')}", service_id=name)
+    count.equals(len(rows))
+    fields["first"].equals(rows[0]["time"])
+    (fields["last"] or fields["first"]).equals(rows[-1]["time"])
+    for row in rows:
+        require(row["reason"].replace("_", " ") in fields["reasons"], "a reason is missing")
+
+
+@reads("{count} went back in a redrive")
+def redriven(scene, count):
+    count.equals(len(scene.run.rows("queue.redriven")))
 
 
 @reads("the run missed {count} objective[s] ({objectives}[ and {more:count} more])")
