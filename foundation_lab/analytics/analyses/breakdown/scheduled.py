@@ -12,8 +12,12 @@ from foundation_lab.telemetry.events import queue
 
 if TYPE_CHECKING:
     from foundation_lab.recording.recording import Recording
+    from foundation_lab.telemetry.event import Event
 
-DELAYS: Final = {"redelivery": queue.Redelivered, "scheduled": queue.Published}
+DELAYS: Final[dict[str, type[Event]]] = {
+    "redelivery": queue.Redelivered,
+    "scheduled": queue.Published,
+}
 """The kinds of delay, each with the event that holds a message back for `delay` seconds."""
 
 
