@@ -258,8 +258,10 @@ class Outcome(msgspec.Struct, omit_defaults=True):
         # not yet due. The caution on unfinished work covers all three.
         if work.name in self.passing_backlogs or not work.finished:
             return backlogs.Backlog.NONE
-        known = self.stream_backlogs.get(work.name)
-        return backlogs.estimate_backlog(work) if known is None else known
+        # Work that takes longer than the whole run accumulates too. Only the totals know that it
+        # just takes that long, because they include the durations from the drain phase.
+        estimate = backlogs.estimate_backlog(work)
+        return min(self.stream_backlogs.get(work.name, estimate), estimate)
 
     @property
     def crowded_services(self) -> dict[str, tuple[float, float]]:

@@ -30,6 +30,7 @@ from simpy.events import Condition
 from simpy.resources.resource import Request
 from simpy.resources.store import StoreGet
 
+from foundation_lab.instants import reached
 from foundation_lab.simulation.simpy_models import contestants
 from foundation_lab.simulation.simpy_models.contestants import Role
 
@@ -119,7 +120,7 @@ class _Race:
 
     def is_over_at(self, time: float) -> bool:
         """Return whether something that ends at this time ends with the race."""
-        return time <= (self.time if self.site.polls else self.due)
+        return reached(time, now=self.time if self.site.polls else self.due)
 
     @property
     def has_moved_on(self) -> bool:
