@@ -65,9 +65,9 @@ def overloaded_work(every: Sequence[Outcome]) -> str:
     Either sign alone may be harmless: a late burst leaves a backlog, and closed-loop users can keep
     a server busy for ever.
     """
-    runs = [run for run in every if run.load is not None]
-    if all(run.is_batch for run in runs) or _busiest(runs)[1] < _NEAR_SATURATION:
+    if not is_saturated(every):
         return ""
+    runs = [run for run in every if run.load is not None]
     counts = Counter(
         words
         for run in runs
@@ -75,6 +75,12 @@ def overloaded_work(every: Sequence[Outcome]) -> str:
         if run.backlog_of(work) is Backlog.GROWING
     )
     return next((words for words, count in counts.items() if 2 * count >= len(runs)), "")
+
+
+def is_saturated(every: Sequence[Outcome]) -> bool:
+    """Return whether a resource with a queue was nearly always busy, other than with one batch."""
+    runs = [run for run in every if run.load is not None]
+    return not all(run.is_batch for run in runs) and _busiest(runs)[1] >= _NEAR_SATURATION
 
 
 def _busiest(runs: Sequence[Outcome]) -> tuple[str, float]:

@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING, Any, Final
 
 from foundation_lab.analytics.objectives import display
 from foundation_lab.experiments.cautions.failed_runs import worst_problem
-from foundation_lab.experiments.cautions.run_length import overloaded_work
+from foundation_lab.experiments.cautions.run_length import is_saturated, overloaded_work
 from foundation_lab.experiments.comparison.objectives import on_close_calls, targets_on
 from foundation_lab.experiments.comparison.parameters import are_alternatives, varied
 from foundation_lab.experiments.comparison.skipped_work import on_skipped_work
@@ -221,13 +221,16 @@ def _card_of_metrics(
 
 def _on_overload(results: Results) -> str:
     """Return a sentence to append, if some settings cannot keep up with their load."""
-    labels = [
-        code(label)
-        for label, runs in zip(_labels(results), results.runs, strict=True)
-        if overloaded_work(runs.finished)
-    ]
-    where = "" if len(labels) == len(results.runs) else f" with {listed(labels)}"
-    return f" The system is overloaded{where}." if labels else ""
+    overloaded, saturated = [], []
+    for label, runs in zip(_labels(results), results.runs, strict=True):
+        if overloaded_work(runs.finished):
+            overloaded.append(code(label))
+        elif is_saturated(runs.finished):
+            saturated.append(code(label))
+    where = "" if len(overloaded) == len(results.runs) else f" with {listed(overloaded)}"
+    # Naming only some settings would clear the others, whose backlog a fault may have flushed.
+    others = f", and near saturation with {listed(saturated)}" if saturated else ""
+    return f" The system is overloaded{where}{others}." if overloaded else ""
 
 
 def _problem(results: Results) -> str:

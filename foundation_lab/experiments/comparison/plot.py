@@ -337,11 +337,15 @@ class Estimates:
         leave_room = bool(self.ends) and self._span(self.ends) >= _LEAST_HEIGHT * self._span(every)
         self.shows_runs = add_information and are_few and leave_room
         targets = targets_on(metric, results, with_windows=True) if options.limits else []
-        self.limits = _labels_of_limits(targets)
+        self.limits = {
+            limit: target.limit_text(limit)
+            for target in targets
+            if not target.scope
+            for limit in target.limits
+        }
         self.drawn = [*(every if self.shows_runs else self.ends), *self.limits]
         remarks = ["no limit"] if options.limits and not targets else []
-        if any(target.scope for target in targets):
-            remarks.append("points cover the whole run, not a limit's window")
+        remarks += [_on_window(target, results) for target in targets if target.scope]
         if self.is_log and min(self.limits, default=1) <= 0:
             self.limits = {limit: text for limit, text in self.limits.items() if limit > 0}
             remarks.append("a limit of 0 or less is not drawn")
@@ -358,14 +362,13 @@ class Estimates:
         return math.log(max(values) / min(values)) if self.is_log else max(values) - min(values)
 
 
-def _labels_of_limits(targets: Sequence[Target]) -> dict[float, str]:
-    """Return a label for each limit, with its windows unless it also holds for the whole run."""
-    labels = {}
-    for target in targets:
-        for limit in target.limits:
-            scopes = dict.fromkeys(each.scope for each in targets if limit in each.limits)
-            labels[limit] = target.limit_text(limit) + ("" if "" in scopes else " and".join(scopes))
-    return labels
+def _on_window(target: Target, results: Results) -> str:
+    """Give the verdict on a limit with a window. Its line would suggest that of the whole run."""
+    cells = [row[target] for row in results._objectives.rows if target in row]
+    missed = sum(cell.runs_met < len(cell.checks) for cell in cells)
+    limits = " and ".join(map(target.limit_text, target.limits))
+    settings = count_text(len(cells), "setting")
+    return f"limit {limits}{target.scope}: not met by {missed} of {settings}"
 
 
 class _Panel:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections import defaultdict
 from itertools import islice
 from typing import TYPE_CHECKING, Final
 
@@ -62,9 +63,10 @@ def _qualification(ranking: Ranking) -> str:
     """Return what a reader of the headline alone must know about failures and exclusions."""
     text, eligibility = "", ranking.eligibility
     if failing := _failing(ranking):
-        place = min(failing, key=eligibility.success_rates.__getitem__)
-        whose = f"the work with {_names(ranking, [place])}" if ranking.contenders else "its work"
-        text = f", but {share_text(1 - eligibility.success_rates[place])} of {whose} failed"
+        shares = sorted(1 - eligibility.success_rates[place] for place in failing)
+        share = " to ".join(dict.fromkeys(map(share_text, (shares[0], shares[-1]))))
+        whose = f"the work with {_names(ranking, failing)}" if ranking.contenders else "its work"
+        text = f", but {share} of {whose} failed"
     if (excluded := eligibility.excluded) and ranking.candidates:
         which = f"{len(excluded):,} settings are" if len(excluded) > 1 else ""
         text += f"; {which or f'{_names(ranking, excluded)} is'} excluded"
@@ -186,12 +188,15 @@ def _on_limits(ranking: Ranking) -> Iterator[str]:
         place: [results._met(run) for run in results.runs[place].finished if not run.error]
         for place in ranking.candidates
     }
-    missing = [place for place, own in met.items() if not all(own)]
-    if missing and results._has_objectives:
+    by_misses: dict[tuple[str, ...], list[int]] = defaultdict(list)
+    for place, own in met.items() if results._has_objectives else ():
+        if not all(own):
+            cells = results._objectives.rows[place].values()
+            labels = (cell.target.label for cell in cells if cell.runs_met < len(cell.checks))
+            by_misses[tuple(labels)].append(place)
+    for unmet, missing in by_misses.items():
         misses = [not each for place in missing for each in met[place]]
-        cells = (cell for place in missing for cell in results._objectives.rows[place].values())
-        unmet = [cell.target.label for cell in cells if cell.runs_met < len(cell.checks)]
-        which = f": {listed(list(dict.fromkeys(unmet)))}" if unmet else ""
+        which = f": {listed(unmet)}" if unmet else ""
         yield (
             f"{_names(ranking, missing)} missed the sweep's objectives or limits "
             f"in {sum(misses)} of {len(misses)} runs{which}"

@@ -196,7 +196,7 @@ def _charges(split: Split, budget: Budget, clock: Clock) -> Iterator[str]:
         together = " together" if len({fault.kind for fault in charge.faults}) > 1 else ""
         name = f"{plain(charge.name)}{when}{together}"
         if later := split.ended_during.get(charge.faults):
-            name = f"{plain(Charge(later, 0).name)}, on work in flight since {name}"
+            name = f"{plain(Charge(later, 0).name)}, on work started during or after {name}"
         yield f"{name}: {used_text(charge.share, budget)}"
     if others := charges[_MOST_CHARGES:]:
         yield f"other faults: {used_text(sum(charge.share for charge in others), budget)}"

@@ -313,12 +313,13 @@ def test_limits_add_a_line_to_a_forest_and_widen_its_axis():
     assert figure.layout.xaxis.range[1] > 50
 
 
-def test_limit_with_a_window_is_labelled_with_it():
-    run = served()
+def test_limit_with_a_window_gets_its_verdict_instead_of_a_line():
+    run, slow = served(), served()
+    slow.verdicts = (Verdict("", "p99", None, 1, 2.0, met=False, start=5),)
     run.verdicts = (Verdict("", "p99", None, 1, 0.5, met=True, start=5),)
-    layout = lab.plot(over_n(run, run, run), "p99", limits=True).layout
-    assert len(layout.shapes) == 1
-    assert any("from 5 s" in each.text for each in layout.annotations)
+    figure = lab.plot(over_n(slow, run, run), "p99", limits=True)
+    assert not figure.layout.shapes
+    assert "1 of 3 settings" in figure.to_json()
 
 
 def test_cell_of_the_frame_has_a_headline_and_hides_details_unless_they_are_selected(results):

@@ -30,6 +30,7 @@ def test_only_a_growing_backlog_is_an_overload():
     results = lab.sweep(depot, {"packers": [4, 1]}, seeds=2, until=60, workers=0)
     assert ["parcels" in overloaded_work(runs.finished) for runs in results.runs] == [False, True]
     assert "overloaded with `packers=1`" in results.headline
+    assert "near saturation with `packers=4`" in results.headline  # its scanner
     assert sum("backlog" in each and "parcels" in each for each in results.cautions) == 1
 
 

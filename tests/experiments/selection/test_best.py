@@ -250,3 +250,18 @@ def test_objective_that_a_winner_misses_is_named(post_offices):
     assert best.settings[0] == {"deliveries": 1}
     (caution,) = (text for text in best.cautions if "2 of 2 runs" in text or " missed " in text)
     assert ("parcels" in caution, "p95" in caution) == (True, False)
+
+
+def test_each_contender_is_blamed_only_for_its_own_misses():
+    def branch(seed, name):
+        sim = post_office(seed, deliveries=1)
+        sim.add_objectives(at_most={"web.count": 1 if name == "north" else 999})
+        return sim
+
+    results = lab.sweep(
+        branch, {"name": ["north", "south"]}, seeds=2, until=15, workers=0, journeys=True
+    )
+    best = results.best("journeys.web.p95")
+    blamed = [("north" in text, "count" in text) for text in best.cautions if " missed " in text]
+    assert blamed == [(True, True), (False, False)]
+    assert best.headline.count("north") == best.headline.count("south") == 2
