@@ -207,10 +207,12 @@ class Trends(NamedTuple):
         rows: For each stream, the latency metric that changed most, plus the error rate if it
             changed. The largest change comes first, and streams with too little data come last.
         outliers: The metrics with a `Finding.outlier` that no row explains.
+        echoes: The rises in flat streams during an incident that another stream shows.
     """
 
     rows: list[Finding]
     outliers: list[Finding]
+    echoes: Sequence[Finding] = ()
 
     @property
     def outcome(self) -> Outcome:
@@ -241,7 +243,7 @@ def find_trends(groups: Sequence[Sequence[History]], confidence: float = 0.95) -
     ]
     p_values = [found.p_value for found in chain(*tested)]
     marks, tests = iter(intervals.holm(p_values, confidence)), len(p_values) - p_values.count(None)
-    rows, outliers = [], []
+    rows, outliers, dismissed = [], [], []
     for own in tested:
         judged = [_judged(found, tests, is_significant=bool(next(marks))) for found in own]
         errors = [found for found in judged if found.metric == ERROR_RATE]
@@ -249,8 +251,35 @@ def find_trends(groups: Sequence[Sequence[History]], confidence: float = 0.95) -
         changed = [found for found in errors if found.change.shape is not Shape.FLAT]
         rows += [_with_backlog(latency, has_error_trend=bool(changed)), *changed]
         outliers += [found for found in (*errors, latency) if found.outlier is not None]
+        if latency.outcome is Outcome.NOT_FOUND:
+            dismissed += [
+                found
+                for found in own
+                if found.metric != ERROR_RATE and _has_peak(found, confidence)
+            ][:1]
     outliers.sort(key=lambda found: found.metric != ERROR_RATE)
-    return Trends(sorted(rows, key=_rank), outliers)
+    incidents = [row for row in rows if row.outcome is Outcome.FOUND and _has_peak(row, confidence)]
+    echoes = [found for found in dismissed if any(_coincide(found, row) for row in incidents)]
+    return Trends(sorted(rows, key=_rank), outliers, echoes)
+
+
+def _has_peak(found: Finding, confidence: float) -> bool:
+    """Return whether a metric has one large, temporary rise that is significant on its own."""
+    change = found.change
+    is_significant = found.p_value is not None and found.p_value < 1 - confidence
+    has_risen = is_significant and change.peaks == 1 and change.value > change.baseline
+    return has_risen and _is_large(found.metric, change.baseline, change.value)
+
+
+def _coincide(first: Finding, second: Finding) -> bool:
+    """Return whether two peaks overlap for most of their time.
+
+    A busy queue has peaks by chance, but seldom just when another stream has a significant one.
+    """
+    changes = first.change, second.change
+    shared = min(each.end for each in changes) - max(each.start for each in changes)
+    longer = max(each.end - each.start for each in changes)
+    return first.topic.variant == second.topic.variant and 2 * shared > longer
 
 
 def _tested(group: int, seeds: Sequence[History], metric: str, confidence: float) -> Finding:

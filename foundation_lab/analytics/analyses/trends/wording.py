@@ -86,6 +86,7 @@ def cautions(trends: Trends, *, is_anomaly: bool = False) -> list[str]:
         *map(_on_partial_recovery, lingering[:1]),
         *(Note(_on_outlier(found), advice) for found in trends.outliers[:1]),
         *map(_on_scattered_changes, scattered[:1]),
+        *map(_on_echo, trends.echoes[:_MOST_NAMED]),
     ]
 
 
@@ -93,6 +94,16 @@ def on_further_incidents(trends: Trends) -> list[str]:
     """Return a caution for the first rows whose fitted lines leave out an incident."""
     incomplete = [row for row in trends.rows if row.episodes]
     return list(map(_on_episodes, incomplete[:_MOST_NAMED]))
+
+
+def _on_echo(found: Finding) -> str:
+    change, write = found.change, found.topic.write
+    size = moved(change.baseline, change.value, found.unit, write)
+    text = (
+        f"{subject(found)} also {size} ({write.span(change.start, change.end)}), which is not "
+        "statistically significant among this many streams"
+    )
+    return with_variant(found.topic.variant, text)
 
 
 def _on_partial_recovery(found: Finding) -> str:

@@ -93,3 +93,20 @@ def test_a_median_at_the_edge_of_the_cache_hits_is_no_incident(of_cache):
 def test_harm_leads_the_headline_although_a_larger_gain_is_the_first_row(of_cache):
     assert of_cache.frame["stream"].to_list() == ["web", "jobs"]
     assert of_cache.headline.startswith("`jobs`")
+
+
+@pytest.mark.parametrize(("web_is_slowed", "is_named"), [(True, True), (False, False)])
+def test_a_sparse_stream_that_shares_an_incident_is_named(web_is_slowed, is_named):
+    sim = Simulation(2)
+    db = Backend(sim, "db", concurrency=40, service_time=exponential(0.02))
+    other = Backend(sim, "other", concurrency=40, service_time=exponential(0.02))
+    Workload(sim, "web", poisson(12), (db if web_is_slowed else other).request)
+    Workload(sim, "desk", poisson(0.5), db.request)
+    inject(sim, db, SlowDown(factor=5), when=Window(start=40, duration=20))
+    inject(sim, other, SlowDown(factor=5), when=Window(start=90, duration=20))
+    result = lab.trends(lab.run(sim, until=120))
+    assert result.frame.select("stream", "outcome").rows() == [
+        ("web", "found"),
+        ("desk", "not found"),
+    ]
+    assert any("`desk`" in text and "also" in text for text in result.cautions) == is_named
