@@ -79,7 +79,8 @@ def _read(name: str, time: Any, units: set[TimeUnit | None]) -> Any:
     if has_unit(time):
         warn_if_unit_is_unknown(name, time, None if None in units else "seconds")
         return time
-    if len(meanings := {with_unit(time, unit) for unit in units - {"seconds", None}}) == 0:
+    meanings = {with_unit(time, unit) for unit in units if is_scaled(unit)}
+    if not meanings:
         return time
     if len(units) > 1:
         raise ValueError(
