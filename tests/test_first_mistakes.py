@@ -110,7 +110,7 @@ def names():
         ("analytics.time_spent", "analytics.critical_path(run)"),
         ("trend.plot", "lab.plot(result)"),
         ("changes.chart", "lab.plot(result)"),
-        ("analytics.rolling", "lab.percentiles(run, window='1m', every='10s')"),
+        ("analytics.rolling", "lab.percentiles(run, window=60, every=10)"),
         ("analytics.throughput", "lab.percentiles(run)"),
         ("analytics.error_rate", "lab.percentiles(run)"),
         ("analytics.sweep", "lab.sweep"),

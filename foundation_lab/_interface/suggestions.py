@@ -50,14 +50,14 @@ _CALLS: Final = {
     "run.requests, run.calls, run.events or run.frame('request.finished')": (
         "df data dataframe table to_frame to_polars"
     ),
-    "lab.percentiles(run, window='1m', every='10s')": "rolling smooth moving_average",
-    "lab.percentiles(run, window='30s')": "tumbling resample over_time",
+    "lab.percentiles(run, window=60, every=10)": "rolling smooth moving_average",
+    "lab.percentiles(run, window=30)": "tumbling resample over_time",
     "lab.histogram(run)": "histogram hist",
     "lab.percentiles(run) for throughput, error rate and latency": (
         "throughput rate error_rate failure_rate success_rate availability red_metrics"
     ),
     "analytics.resource_usage(run) for utilisation, queue lengths, waits and the bottleneck (add "
-    "window='10s' for a time series)": (
+    "window=10 for a time series)": (
         "utilisation utilization usage busy occupancy saturation resources bottleneck bottlenecks "
         "queue_length queue_lengths queue_size queue_depth backlog waits wait_time wait_times "
         "waiting_time waiting_times"
@@ -198,7 +198,7 @@ _OTHER_FUNCTIONS: Final = {
     **{
         (function, "metric"): (
             "for a run, omit it and filter the result's .frame; for a dataframe, pass column={!r}; "
-            "for queue lengths and utilisation, use analytics.resource_usage(run, window='10s')"
+            "for queue lengths and utilisation, use analytics.resource_usage(run, window=10)"
         )
         for function in ("trends", "anomalies", "correlations")
     },

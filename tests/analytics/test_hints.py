@@ -11,7 +11,7 @@ from tests.analytics.kinds import KINDS
 
 CALL = re.compile(
     r"(?:analytics\.\w+|lab\.(?:percentiles|histogram|trends))"
-    r"\(run(?:\.work\(\))?(?:, (?:\w+=)?'\w+')*\)"
+    r"\(run(?:\.work\(\))?(?:, (?:\w+=)?(?:'\w+'|\d+))*\)"
 )
 
 
@@ -27,8 +27,8 @@ def test_the_analyses_that_hints_name_do_not_warn(kind):
     guesses = [name for name in (*_ANSWERS, *_OF_ALL_CALLS) if not hasattr(run, name)]
     hints = [hint_of(getattr, run, name) for name in guesses]
     hints += [
-        hint_of(analytics.percentiles, run, window="10s"),
-        hint_of(analytics.histogram, run, window="10s"),
+        hint_of(analytics.percentiles, run, window=10),
+        hint_of(analytics.histogram, run, window=10),
         hint_of(analytics.trend, run, by="service"),
     ]
     if kind not in {"nested", "traces"}:

@@ -11,7 +11,7 @@ from foundation_lab.presentation.prose import Note, code
 from foundation_lab.recording.excerpt import whole_run
 from foundation_lab.recording.failures.cautions import cautions_on_failures
 from foundation_lab.recording.work import kinds
-from foundation_lab.recording.work.declared.doubts import doubts_of
+from foundation_lab.recording.work.declared.doubts import doubts_of, on_common_start
 from foundation_lab.recording.work.declared.span_outcomes import doubtful_successes
 from foundation_lab.recording.work.journeys.rows import untraced_workers
 from foundation_lab.telemetry.events import queue, simpy
@@ -91,6 +91,10 @@ def _unfollowed_stores(run: Recording) -> list[str]:
 
 
 def _on_processes(stream: Stream) -> Iterator[str]:
+    starts = stream.pieces.start
+    # Without requests, nothing shows whether they sleep first, so `doubts_of` leaves them out.
+    if starts[0] == starts[-1] and not stream.ended["served"].any():
+        yield on_common_start(stream.group)
     name, successes = code(stream.group), stream.ended.filter(outcome="ok")
     unserved = len(successes.filter(served=False))
     if 0 < unserved < len(successes):

@@ -91,12 +91,16 @@ def _started_ahead(run: Recording) -> Iterator[tuple[str, Note]]:
     for kind in np.unique(processes.kind[roots]):
         own = roots[processes.kind[roots] == kind]
         if not np.ptp(processes.start[own]) and np.ptp(first[own]):
-            name = processes.names[kind]
-            statement = (
-                f"all {code(name)} processes start together, so their durations include any delay "
-                "before they arrive"
-            )
-            yield name, Note(statement, "start each process on arrival instead")
+            yield processes.names[kind], on_common_start(processes.names[kind])
+
+
+def on_common_start(name: str) -> Note:
+    """Return the caveat for a kind of process that may sleep until its arrival."""
+    return Note(
+        f"all {code(name)} processes start together, so their durations include any delay before "
+        "they arrive",
+        "start each process on arrival instead",
+    )
 
 
 def _contradicted(run: Recording) -> Iterator[tuple[str, Note]]:
