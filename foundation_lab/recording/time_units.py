@@ -31,7 +31,7 @@ if TYPE_CHECKING:
     from foundation_lab.recording.storage.parts import Part
 
 _DURATIONS: Final = ("duration", "wait", "hold", ABANDONED_FOR)
-"""The fields that analyses read as lengths of time. A model's other fields stay as they are."""
+"""The fields that analyses read as durations. A model's other fields stay as they are."""
 
 CLOCK_UNIT: Final = "clock_unit"
 """The column that tells analyses that a frame of SimPy events is in seconds, even when filtered."""

@@ -25,7 +25,7 @@ OWN_UNIT: Final = "Times are in the model's own unit."
 
 
 _DURATIONS: Final = ("wait", "hold", "lifetime")
-"""The endings of the headings of the columns that hold lengths of time."""
+"""The heading suffixes of duration columns."""
 
 
 class Waiters(NamedTuple):
