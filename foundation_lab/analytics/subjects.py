@@ -21,7 +21,7 @@ from foundation_lab.errors import warn
 from foundation_lab.formatting import Unit, count_text, unit_of
 from foundation_lab.presentation.prose import Note, code
 from foundation_lab.recording import dataframes
-from foundation_lab.recording.calls import has_consumers, incoming_among, requests_among
+from foundation_lab.recording.calls import has_calls, has_consumers, incoming_among, requests_among
 from foundation_lab.recording.dataframes import (
     beside_overdue,
     events_instead,
@@ -134,7 +134,7 @@ class NestedCalls(Note):
 
 def rows_of(recording: Recording) -> pl.DataFrame:
     """Return the calls of a recording, or without any its main work."""
-    if not recording.calls.is_empty():
+    if has_calls(recording):
         return recording.calls
     main = kinds.main_work(recording)
     return recording._requests if main is None or main.ended.is_empty() else main.ended
@@ -185,7 +185,7 @@ def service_calls_instead(
     is_by_service = bool(names & {"service", "kind"}) and "attempt" not in names
     if not is_by_service or not isinstance(source, Recording):
         return source
-    if source.facts.files or source.calls.is_empty():
+    if source.facts.files or not has_calls(source):
         return source
     return cast(
         "Frame", _chosen(source, listed_service_calls(source, with_transits="kind" in names))
@@ -206,7 +206,7 @@ def unmixed(source: Any, by: str | Sequence[str] = (), *, with_peers: bool = Fal
     source = service_calls_instead(messages_instead(source, by), by)
     if not isinstance(source, Recording):
         return source
-    if _names(by) & _LEVELS or source.calls.is_empty():
+    if _names(by) & _LEVELS or not has_calls(source):
         return _chosen(source, rows_of(source))
     if "service" in _names(by):
         is_traced = with_peers and source.facts.files and source.calls["parent"].count()
@@ -246,6 +246,8 @@ def refuse_several(source: object) -> None:
 
 def lack_of_calls(source: object) -> str | None:
     """Return where the data of a recording without calls are, given it or its requests."""
+    if isinstance(source, Recording) and has_calls(source):
+        return None
     counts = events_instead(rows_of(source) if isinstance(source, Recording) else source)
     if counts is None:
         return None
@@ -258,7 +260,7 @@ def lack_of_calls(source: object) -> str | None:
 
 def lack_of_trees(source: object) -> str | None:
     """Return what to analyse instead if a recording has work, but no calls that contain others."""
-    if not isinstance(source, Recording) or not source.calls.is_empty():
+    if not isinstance(source, Recording) or has_calls(source):
         return None
     kind = kinds.kind_of_rows(rows_of(source))
     if kind is None:

@@ -109,6 +109,20 @@ def calls_of(recording: Recording, all_of: dict[str, CallPart] | None = None) ->
     return calls.hstack([clients_of(recording, calls)])[[*SCHEMA]]
 
 
+def has_calls(recording: Recording) -> bool:
+    """Return whether `Recording.calls` has a row. A finished request shows that at no cost."""
+    return _FINISHED in recording.counts or not recording.calls.is_empty()
+
+
+def may_have_operations(recording: Recording) -> bool:
+    """Return False if no call has an `operation`, without building `Recording.calls`."""
+    return bool(_imported(recording)) or any(
+        recording.frame(StoredName(name), [field])[field].count()
+        for name, part in call_parts(recording).items()
+        if (field := part.fields.get("operation", "operation")) in recording.schema(name)
+    )
+
+
 def compact_calls(recording: Recording) -> pl.DataFrame:
     """Return the rows of `Recording.calls` in a third of the memory, for statistics.
 

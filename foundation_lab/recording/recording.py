@@ -22,6 +22,7 @@ from foundation_lab.recording.absent_events import NoRows, absent_columns, warn_
 from foundation_lab.recording.calls import (
     ROOT_COLUMNS,
     calls_of,
+    has_calls,
     has_consumers,
     imported_calls,
     lazy_calls_of,
@@ -1070,7 +1071,7 @@ class Recording:
     @cached_property
     def _requests(self) -> pl.DataFrame:
         """The `requests` without their root errors, for which their calls would be needed."""
-        if "foundation.request.finished" in self.counts or not self.calls.is_empty():
+        if has_calls(self):
             requests = dataframes.with_facts_of(self, requests_of(self))
             dataframes.beside_overdue(requests, Work(REQUESTS, self).overdue_text)
             is_beside = imported_calls(self) and has_consumers(self.calls)

@@ -9,7 +9,6 @@ from typing import Any
 
 from foundation_lab.analytics.metrics.definitions import measure
 from foundation_lab.analytics.metrics.ledger import pieces_of
-from foundation_lab.analytics.metrics.streams import by_group
 from foundation_lab.analytics.metrics.table import LATENCIES, METRICS
 from foundation_lab.formatting import count_text
 from foundation_lab.recording.dataframes import is_pandas
@@ -75,7 +74,7 @@ def displayed_tables(
 def _with_measured_latencies(clients: Table, recording: Recording, summary: Summary) -> Table:
     """Return the table of clients with the latencies that the tiles and the analyses show."""
     requests = pieces_of(Work(REQUESTS, recording))
-    by_client = dict(by_group(requests))
+    by_client = requests.by_group
     parts = [*(by_client.get(client.name, requests[:0]) for client in summary.clients), requests]
     headings, rows = [column.name for column in clients.columns], []
     for row, part in zip(clients.rows, parts, strict=False):  # a single client has no total row

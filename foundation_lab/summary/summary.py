@@ -5,8 +5,7 @@ from __future__ import annotations
 from collections import Counter
 from functools import cache
 from pathlib import Path
-from typing import TYPE_CHECKING, Any, ClassVar, Final, cast, get_args
-from weakref import WeakKeyDictionary
+from typing import TYPE_CHECKING, Any, ClassVar, cast, get_args
 
 import msgspec
 import polars as pl
@@ -18,6 +17,7 @@ from foundation_lab.formatting import length_text
 from foundation_lab.recording.calls import finished_requests, imported_calls
 from foundation_lab.recording.inputs import opened
 from foundation_lab.recording.overview import understood
+from foundation_lab.recording.remembered import remembered
 from foundation_lab.recording.sessions.table import (
     NO_PROTOCOL,
     TOO_LATE,
@@ -93,7 +93,6 @@ if TYPE_CHECKING:
 
     from foundation_lab.recording.aggregates.aggregates import Aggregates
     from foundation_lab.recording.recording import Recording
-    from foundation_lab.recording.schema import Facts
     from foundation_lab.telemetry.event import Event
 
 
@@ -233,11 +232,7 @@ def lazy_summary(recording: Recording) -> Summary:
 
     The recording remembers these fields. The stand-in lacks the digest, which is costly.
     """
-    facts, known = _KNOWN.get(recording, (None, {}))
-    if facts is not recording.facts:  # the end of a run may add facts
-        known = {}
-        _KNOWN[recording] = recording.facts, known
-    return cast("Summary", _LazySummary(recording, known))
+    return cast("Summary", _LazySummary(recording, remembered(recording, lazy_summary, dict)))
 
 
 def without_objectives(summary: Summary | _LazySummary) -> Summary:
@@ -247,9 +242,6 @@ def without_objectives(summary: Summary | _LazySummary) -> Summary:
     if isinstance(summary, Summary):
         return msgspec.structs.replace(summary, objectives=())
     return cast("Summary", _LazySummary(summary._recording, summary._known | {"objectives": ()}))
-
-
-_KNOWN: Final[WeakKeyDictionary[Recording, tuple[Facts, dict[str, Any]]]] = WeakKeyDictionary()
 
 
 class _LazySummary:

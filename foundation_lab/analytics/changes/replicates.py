@@ -5,14 +5,13 @@ from __future__ import annotations
 import math
 from dataclasses import dataclass
 from functools import cached_property
-from itertools import pairwise
 from typing import TYPE_CHECKING, Final, NamedTuple
 
 import numpy as np
 
 from foundation_lab.analytics.changes.cells import BLOCKS
 from foundation_lab.analytics.metrics.backlog import backlog_of
-from foundation_lab.analytics.metrics.definitions import measure, started_in
+from foundation_lab.analytics.metrics.definitions import Metrics, measure_intervals, places_between
 from foundation_lab.analytics.metrics.table import KEY_PERCENTILES, QUANTILES
 from foundation_lab.analytics.metrics.unfinished import Unfinished, unfinished_in
 from foundation_lab.recording.aggregates import intervals
@@ -41,24 +40,18 @@ class Summary(NamedTuple):
     sample: Sample
 
     @classmethod
-    def of(cls, work: Pieces, horizon: tuple[float, float], start: float, end: float) -> Summary:
-        """Summarise an interval of a run."""
-        metrics, part = measure(work, horizon, start, end), started_in(work, horizon, start, end)
-        seconds = min(end, horizon[1]) - max(start, horizon[0])
-        ended, waits = metrics.total - metrics.stuck, part.wait[~part.is_failed]
-        backlog = backlog_of(part, max(start, horizon[0]), min(end, horizon[1]))
-        has_backlog = backlog.has_built_up and not metrics.stuck
-        others = {
-            "started": len(part),
-            "ended": ended,
-            "succeeded": metrics.total - metrics.failed,
-            "backlog": metrics.in_flight * has_backlog,
-            "errors": ratio(metrics.failed - metrics.stuck, ended),
-            "unfinished": ratio(metrics.stuck, len(part)),
-            "wait": ratio(float(waits.sum()), len(waits)),
-            "rate": ratio(len(part), seconds),
-        }
-        return cls(metrics._asdict() | others, Sample.of(part.latencies))
+    def of_each(
+        cls, work: Pieces, horizon: tuple[float, float], starts: Numbers, ends: Numbers
+    ) -> list[Summary]:
+        """Summarise intervals of a run."""
+        metrics, latencies = zip(*measure_intervals(work, horizon, starts, ends), strict=True)
+        firsts, lasts = places_between(work, horizon, np.array([starts, ends])).tolist()
+        periods = zip(starts.tolist(), ends.tolist(), strict=True)
+        values = [
+            _values(work[first:last], own, max(start, horizon[0]), min(end, horizon[1]))
+            for first, last, own, (start, end) in zip(firsts, lasts, metrics, periods, strict=True)
+        ]
+        return list(map(cls, values, Sample.of_each(latencies)))
 
     @property
     def latencies(self) -> Numbers:
@@ -78,8 +71,8 @@ class Profile(NamedTuple):
     def of(cls, work: Pieces, horizon: tuple[float, float]) -> Profile:
         """Summarise the work of a run."""
         edges = np.linspace(*horizon, BLOCKS + 1)
-        sections = [Summary.of(work, horizon, *section) for section in pairwise(edges)]
-        whole = Summary.of(work, horizon, -math.inf, math.inf)
+        starts, ends = np.append(edges[:-1], -math.inf), np.append(edges[1:], math.inf)
+        *sections, whole = Summary.of_each(work, horizon, starts, ends)
         return cls(whole, sections, (edges[:-1] + edges[1:]) / 2, unfinished_in(work, horizon))
 
 
@@ -132,6 +125,22 @@ class Contrast:
         return before, after
 
 
+def _values(work: Pieces, metrics: Metrics, start: float, end: float) -> dict[str, float]:
+    """Return the `Summary.values` of the work that started in an interval."""
+    ended, waits = metrics.total - metrics.stuck, work.wait[~work.is_failed]
+    has_backlog = not metrics.stuck and backlog_of(work, start, end).has_built_up
+    return metrics._asdict() | {
+        "started": len(work),
+        "ended": ended,
+        "succeeded": metrics.total - metrics.failed,
+        "backlog": metrics.in_flight * has_backlog,
+        "errors": ratio(metrics.failed - metrics.stuck, ended),
+        "unfinished": ratio(metrics.stuck, len(work)),
+        "wait": ratio(float(waits.sum()), len(waits)),
+        "rate": ratio(len(work), end - start),
+    }
+
+
 def _pooled(seeds: Sequence[Summary], metric: str) -> float:
     if metric in _QUANTILES:
         return intervals.pooled_quantile([seed.sample for seed in seeds], _QUANTILES[metric])
@@ -148,6 +157,8 @@ def values_in(pairs: Sequence[tuple[Summary, Summary]], metric: str) -> Numbers:
 
 def paired_means(values: Numbers) -> tuple[float, float]:
     """Return the means of two columns, using only complete rows if there are any."""
+    if len(values) == 1:  # the usual comparison of two runs asks for dozens of these
+        return float(values[0, 0]), float(values[0, 1])
     is_complete = ~np.isnan(values).any(axis=1)
     columns = (values[is_complete] if is_complete.any() else values).T
     before, after = (ratio(np.nansum(side), np.sum(~np.isnan(side))) for side in columns)

@@ -143,7 +143,7 @@ class StreamTable:
         if metric == "throughput":
             curves = _completions(pair, np.append(starts, last))
         else:
-            windows = [self._during(move.row, *window) for window in zip(starts, ends, strict=True)]
+            windows = self._during(move.row, starts, ends)
             curves = np.array([window.values[metric] for window in windows]).T
         columns = {"time": ends if metric == "in_flight" else (starts + ends) / 2}
         for name, curve, (_, until) in zip(NAMES, curves, pair.horizons, strict=True):
@@ -152,22 +152,27 @@ class StreamTable:
         return Statement(text, figure, move.is_harm, move.row.period, pl.DataFrame(columns))
 
     def _row_of_period(self, whole: Row, start: float, end: float) -> Row:
-        row, pair = self._during(whole, start, end), self.pair_of(whole)
+        (row,), pair = self._during(whole, np.array([start]), np.array([end])), self.pair_of(whole)
         sides = zip(pair.runs, pair.horizons, strict=True)
         if all(differing_completion_rate(*side, start, end) is None for side in sides):
             return row
         before, after = _completions(pair, np.array([start, end])).ravel().tolist()
         return replace(row, completions=(before, after))
 
-    def _during(self, row: Row, start: float, end: float) -> Row:
-        pair = self.pair_of(row)
-        before, after = (
-            Summary.of(work, horizon, start, end).values
+    def _during(self, row: Row, starts: np.ndarray, ends: np.ndarray) -> list[Row]:
+        pair, rows = self.pair_of(row), []
+        sides = [
+            Summary.of_each(work, horizon, starts, ends)
             for work, horizon in zip(pair.runs, pair.horizons, strict=True)
-        )
-        values = {metric: (before[metric], after[metric]) for metric in before}
-        weight = ratio(end - start, float(np.ptp(pair.horizons)))
-        return replace(row, values=values, period=(start, end), weight=weight)
+        ]
+        length = float(np.ptp(pair.horizons))
+        for start, end, (before, _), (after, _) in zip(
+            starts.tolist(), ends.tolist(), *sides, strict=True
+        ):
+            values = {metric: (before[metric], after[metric]) for metric in before}
+            weight = ratio(end - start, length)
+            rows.append(replace(row, values=values, period=(start, end), weight=weight))
+        return rows
 
 
 def slice_of(pair: Pair) -> tuple[str, dict[str, str]]:

@@ -4,7 +4,8 @@ from __future__ import annotations
 
 from collections.abc import Callable, Mapping
 from dataclasses import replace
-from typing import TYPE_CHECKING, Any
+from functools import partial
+from typing import TYPE_CHECKING, Any, Final
 
 import polars as pl
 
@@ -15,9 +16,13 @@ from foundation_lab.analytics.explore.user_call import UserCall
 from foundation_lab.analytics.runs import RUN, Sweep, key_column, require_runs
 from foundation_lab.presentation.prose import code
 from foundation_lab.recording.recording import Recording
+from foundation_lab.recording.remembered import remembered
 
 if TYPE_CHECKING:
     from foundation_lab.analytics.explore.study import Summary
+
+_REMEMBERED: Final = {"trends", "correlations", "anomalies"}
+"""These analyses are costly, their summaries are small, and reports and referrals repeat them."""
 
 
 def study_of(
@@ -34,20 +39,29 @@ def study_of(
     query = replace(query, call=UserCall(analysis, data, query.windows is not None))
     if not isinstance(data, Mapping):
         source = Source.of(data, query)
-        return Study(query, [Variant(0, "", "", source.scope, [examine(source)])], pl.DataFrame())
+        summary = _examined(analysis, source, examine)
+        return Study(query, [Variant(0, "", "", source.scope, [summary])], pl.DataFrame())
 
     require_runs(data)
     variants = []
     for index, (name, run) in enumerate(data.items()):
         try:
             source = Source.of(run, query)
-            summary = examine(source)
+            summary = _examined(analysis, source, examine)
         except (ValueError, LookupError) as error:
             error.add_note(f"Raised while analysing the run {name!r}.")
             raise
         variants.append(Variant(index, str(name), f"in run {code(name)}", source.scope, [summary]))
     _require_alike([variant.scope for variant in variants])
     return Study(query, variants, key_column(list(data)).alias(RUN).to_frame())
+
+
+def _examined(analysis: str, source: Source, examine: Callable[[Source], Summary]) -> Summary:
+    # A dataframe can be changed in place, so only a recording remembers anything.
+    if analysis not in _REMEMBERED or not isinstance(source.data, Recording):
+        return examine(source)
+    key = examine, replace(source.query, call=UserCall())  # the call refers to the run
+    return remembered(source.data, key, partial(examine, source))
 
 
 def _require_valid_kind(data: Any, query: Query) -> None:

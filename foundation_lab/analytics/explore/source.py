@@ -40,6 +40,7 @@ from foundation_lab.presentation.prose import Note, code
 from foundation_lab.presentation.values import NUMBER, SECONDS, Formatter
 from foundation_lab.recording import dataframes
 from foundation_lab.recording.call_roles import has_role
+from foundation_lab.recording.calls import has_calls
 from foundation_lab.recording.excerpt import whole_run
 from foundation_lab.recording.overview import cautions_on_run, text_of_sample_rate
 from foundation_lab.recording.recording import Recording
@@ -280,7 +281,7 @@ def _selects_calls(run: Recording, streams: Sequence[Stream], groups: Sequence[s
     """Return whether the groups ask for the calls that services received, instead of streams."""
     if _CALL_COLUMNS.isdisjoint(groups):
         return False
-    return not (streams and all(stream.kind.is_own for stream in streams) and run.calls.is_empty())
+    return not (streams and all(stream.kind.is_own for stream in streams) and not has_calls(run))
 
 
 def _scope_of(run: Recording, keys: tuple[str, ...], work: Iterable[Pieces]) -> Scope:
@@ -298,7 +299,7 @@ def _scope_of(run: Recording, keys: tuple[str, ...], work: Iterable[Pieces]) -> 
 
 def _of_services(run: Recording, query: Query) -> list[Subject]:
     """Return the calls received by each service. Clients count as streams and are excluded."""
-    if run.facts.files or run.calls.is_empty() or "attempt" in {*query.groups, query.column}:
+    if run.facts.files or not has_calls(run) or "attempt" in {*query.groups, query.column}:
         calls = as_polars(unmixed(run, query.groups))[0]
         if leading_streams(run) and not calls["service"].count():  # an entity is not a service
             stages = (work.ended for work in work_of(run) if work.kind in OF_SIMPY_MODELS)

@@ -15,6 +15,7 @@ from typing import TYPE_CHECKING, Final, Protocol
 import numpy as np
 
 from foundation_lab.analytics.metrics.definitions import percentiles_of
+from foundation_lab.analytics.stats.short_arrays import median
 
 if TYPE_CHECKING:
     from foundation_lab.analytics.metrics.ledger import Pieces
@@ -217,5 +218,5 @@ def _is_held_up(work: Pieces) -> bool:
     """Return whether work stopped finishing for far longer than it usually takes."""
     ages, latencies = work.wait[work.is_open], work.latencies
     # After a stop of 6 s, the ages range from 0 to 6 s. The median ignores an old straggler.
-    stopped_for = min(2 * np.median(ages), ages.max())
+    stopped_for = min(2 * median(ages), ages.max())
     return bool(len(latencies) and stopped_for > _HELD_UP * percentiles_of(latencies, [0.95])[0])

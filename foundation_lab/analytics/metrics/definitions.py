@@ -189,7 +189,8 @@ def measure(
 def measure_windows(work: Pieces, horizon: tuple[float, float], edges: Numbers) -> pl.DataFrame:
     """Return `start`, `end` and the `Metrics` of each window between consecutive `edges`."""
     schema = {name: pl.Int64 if UNITS[name] == COUNT else pl.Float64 for name in Metrics._fields}
-    metrics = pl.DataFrame(measure_between(work, horizon, edges), schema, orient="row")
+    rows = np.array(measure_between(work, horizon, edges), float).reshape(-1, len(schema))
+    metrics = pl.DataFrame(dict(zip(schema, rows.T, strict=True)), schema)
     return pl.DataFrame({"start": edges[:-1], "end": edges[1:]}).hstack(metrics)
 
 
@@ -198,13 +199,21 @@ def started_in(work: Pieces, horizon: tuple[float, float], start: float, end: fl
     return work.begun_in(*_cuts(np.array([start, end]), horizon))
 
 
+def places_between(work: Pieces, horizon: tuple[float, float], edges: Numbers) -> Numbers:
+    """Return the position of the first item that `measure` counts from each of the `edges`."""
+    return np.asarray(work.start.searchsorted(_cuts(edges, horizon)))
+
+
 def percentiles_of(values: Numbers, quantiles: Sequence[float]) -> list[float]:
     """Return linearly interpolated quantiles, as numpy and pandas do, or NaN for empty input."""
     if not len(values):
         return [math.nan] * len(quantiles)
-    # `np.quantile` is ten times slower on arrays as small as one window.
-    ranks = np.multiply(quantiles, len(values) - 1)
-    found: list[float] = np.interp(ranks, np.arange(len(values)), np.sort(values)).tolist()
+    # `np.quantile` is thirty times slower on arrays as small as one window.
+    ordered, found = np.sort(values), []
+    for quantile in quantiles:
+        place, fraction = divmod(float(quantile) * (len(ordered) - 1), 1)
+        low, high = ordered.item(int(place)), ordered.item(int(place) + (fraction > 0))
+        found.append(float(low if low == high else (high - low) * fraction + low))
     return found
 
 
@@ -220,21 +229,22 @@ def measure_intervals(
     if not len(starts):
         return
     edges = np.array([starts, ends])
-    cuts, (lengths,) = _cuts(edges, horizon), np.diff(edges.clip(*horizon), axis=0)
+    cuts, (since, until) = _cuts(edges, horizon), edges.clip(*horizon)
     started = work.start.searchsorted(cuts)
     in_flight = started[1] - work.sorted_ends.searchsorted(cuts[1])
     # Running totals give the counts of all intervals at once, and where their latencies begin.
     within, bounds = work[started.min() : started.max()], started - started.min()
     is_stuck = within.is_open & within.is_overdue
     *totals, timed = (
-        np.flatnonzero(mask).searchsorted(bounds)
+        mask.nonzero()[0].searchsorted(bounds)
         for mask in (~within.is_open, within.is_ok, is_stuck, within.has_latency)
     )
     counts = np.array([after - before for before, after in totals]).clip(0).T.tolist()
     latencies = within.latencies
-    for first, last, own, length, left in zip(*timed, counts, lengths, in_flight, strict=True):
+    intervals = *timed.tolist(), counts, (until - since).tolist(), in_flight.tolist()
+    for first, last, own, length, left in zip(*intervals, strict=True):
         values = latencies[first:last]
-        yield _metrics(values, own, float(length), int(left)), values
+        yield _metrics(values, own, length, left), values
 
 
 def _cuts(
@@ -256,7 +266,7 @@ def _metrics(latencies: Numbers, counts: list[int], seconds: float, in_flight: i
         stuck=stuck,
         error_rate=math.nan if rates.error_rate is None else rates.error_rate,
         throughput=math.nan if rates.throughput is None else rates.throughput,
-        mean=float(latencies.sum() / len(latencies)) if len(latencies) else math.nan,
+        mean=float(np.add.reduce(latencies)) / len(latencies) if len(latencies) else math.nan,
         in_flight=in_flight,
         **dict(zip(QUANTILES, percentiles, strict=True)),
     )

@@ -6,7 +6,7 @@ from dataclasses import replace
 from typing import TYPE_CHECKING, Final, NamedTuple
 
 from foundation_lab.analytics.metrics.ledger import ROUNDING, Ledger, pieces_of
-from foundation_lab.analytics.metrics.streams import Stream, by_group, streams_of
+from foundation_lab.analytics.metrics.streams import Stream, streams_of
 from foundation_lab.recording.entities.processes import entity_kinds
 from foundation_lab.recording.excerpt import whole_run
 from foundation_lab.recording.work import kinds
@@ -138,7 +138,7 @@ def _streams_of_kind(run: Recording, kind: Kind) -> dict[str, Stream]:
     """Return the streams of a derived kind of work, or none if it cannot be derived."""
     if (work := _derived(run, kind)) is None:
         return {}
-    groups = by_group(pieces_of(work))
+    groups = pieces_of(work).by_group.items()
     return {group: Stream(group, kind, group, pieces, run) for group, pieces in groups}
 
 

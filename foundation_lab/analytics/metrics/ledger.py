@@ -2,8 +2,9 @@
 
 from __future__ import annotations
 
-from dataclasses import dataclass
+from dataclasses import dataclass, fields
 from functools import cached_property
+from itertools import pairwise
 from typing import Any, Final, NamedTuple
 from weakref import WeakKeyDictionary
 
@@ -57,6 +58,10 @@ class Pieces:
     is_timed: np.ndarray | None = None
     late: np.ndarray | None = None
 
+    def __getstate__(self) -> dict[str, Any]:
+        """Leave the cached properties out of pickles."""
+        return {each.name: getattr(self, each.name) for each in fields(self)}
+
     def __len__(self) -> int:
         return len(self.start)
 
@@ -104,6 +109,41 @@ class Pieces:
         """The end times of finished items, in ascending order."""
         return np.sort(self.end[~self.is_open])
 
+    @cached_property
+    def failures(self) -> int:
+        """The number of failed items."""
+        return int(np.count_nonzero(self.is_failed))
+
+    @cached_property
+    def successes(self) -> int:
+        """The number of items that succeeded."""
+        return int(np.count_nonzero(self.is_ok))
+
+    @cached_property
+    def longest_wait(self) -> float:
+        """The largest duration or age, or 0 without any item."""
+        return float(self.wait.max(initial=0))
+
+    @cached_property
+    def longest_success(self) -> float:
+        """The largest duration of a success, or 0 without any."""
+        return float(self.wait[self.is_ok].max(initial=0))
+
+    @cached_property
+    def longest_pause(self) -> float:
+        """The longest time between two starts."""
+        return float(np.diff(self.start).max(initial=0))
+
+    @cached_property
+    def by_group(self) -> dict[str, Pieces]:
+        """The items of each client, queue or protocol."""
+        if len(self.groups) == 1:
+            return {self.groups[0]: self[:]}
+        in_order = self[np.argsort(self.group, kind="stable")]
+        bounds = in_order.group.searchsorted(np.arange(len(self.groups) + 1)).tolist()
+        parts = (in_order[first:last] for first, last in pairwise(bounds))
+        return dict(zip(self.groups, parts, strict=True))
+
     @property
     def judged(self) -> int:
         """The number of finished or stuck items. The rest were cut off by the end of the run."""
@@ -111,7 +151,7 @@ class Pieces:
 
     def of_group(self, name: str) -> Pieces:
         """Return the items of one client, queue or protocol."""
-        return self[self.group == self.groups.index(name)] if name in self.groups else self[:0]
+        return self.by_group[name] if name in self.by_group else self[:0]
 
     def begun_in(self, start: float, end: float) -> Pieces:
         """Return the items that started in a period, regardless of when they ended."""
@@ -119,13 +159,19 @@ class Pieces:
 
     def between(self, start: float, end: float) -> Pieces:
         """Return the items in flight during a period, in their state just before its end."""
-        seen = self[(self.start < end) & (self.end >= start - ROUNDING)]
+        near = self[self._latest_ends.searchsorted(start - ROUNDING) : self.start.searchsorted(end)]
+        seen = near[near.end >= start - ROUNDING]
         is_open = seen.is_open | (seen.end >= end - ROUNDING)
         wait = np.minimum(seen.wait, end - seen.start)
         is_failed = seen.is_failed & ~is_open
         return Pieces(
             seen.start, wait, is_failed, is_open, seen.is_overdue, seen.group, seen.groups
         )
+
+    @cached_property
+    def _latest_ends(self) -> np.ndarray:
+        """The latest end up to each item. Unlike the ends, these are sorted for bisection."""
+        return np.maximum.accumulate(self.end)
 
     def common_ending(self, other: Pieces) -> int:
         """Return the number of trailing items that are identical in `other`."""

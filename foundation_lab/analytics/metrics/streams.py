@@ -6,7 +6,6 @@ from collections import Counter
 from dataclasses import dataclass, field
 from typing import TYPE_CHECKING
 
-import numpy as np
 import polars as pl
 
 from foundation_lab.analytics.metrics.ledger import Pieces, ledger_of
@@ -15,8 +14,6 @@ from foundation_lab.recording.sessions.labels import noun_for
 from foundation_lab.recording.work.kinds import SESSIONS, Kind, Work, work_named
 
 if TYPE_CHECKING:
-    from collections.abc import Iterator
-
     from foundation_lab.recording.recording import Recording
 
 
@@ -77,18 +74,10 @@ def streams_of(recording: Recording) -> list[Stream]:
     uses = Counter(group for pieces in ledger.pieces.values() for group in pieces.groups)
     streams = []
     for kind_name, pieces in ledger.pieces.items():
-        for group, own in by_group(pieces):
+        for group, own in pieces.by_group.items():
             kind = ledger.kinds[kind_name]
             if kind_name == SESSIONS.name:
                 kind = kind._replace(noun=noun_for([group]))
             name = group if uses[group] == 1 else f"{group} ({kind.plural})"
             streams.append(Stream(name, kind, group, own, recording))
     return streams
-
-
-def by_group(pieces: Pieces) -> Iterator[tuple[str, Pieces]]:
-    """Yield each client, queue or protocol with its work items."""
-    order = np.argsort(pieces.group, kind="stable")
-    ends = np.bincount(pieces.group, minlength=len(pieces.groups)).cumsum()
-    for group, rows in zip(pieces.groups, np.split(order, ends), strict=False):
-        yield group, pieces[rows]

@@ -12,15 +12,16 @@ still in step, and there is no noise at all.
 
 from __future__ import annotations
 
-from dataclasses import dataclass, field, replace
+from dataclasses import dataclass, field, fields, replace
 from functools import cached_property
-from typing import Final, Literal, NamedTuple, TypeAlias
+from typing import Any, Final, Literal, NamedTuple, TypeAlias
 
 import numpy as np
 
 from foundation_lab.analytics.metrics.ledger import ROUNDING, Ledger, Pieces
 from foundation_lab.analytics.replays import noise
 from foundation_lab.analytics.stats.autocorrelation import BATCHES
+from foundation_lab.analytics.stats.short_arrays import quantiles_of
 from foundation_lab.recording.work.kinds import Kind
 
 Measure: TypeAlias = Literal["errors", "unfinished", "latency", "tail", "wait", "rate"]
@@ -53,6 +54,32 @@ _IN_STEP: Final = 5
 
 _SHORTEST: Final = 0.01
 """Durations count as at least this share of the mean, because 0 has no logarithm."""
+
+
+WHOLE_RUN: Final = np.array([-np.inf]), np.array([np.inf])
+"""The starts and ends of one period that has all work."""
+
+
+class RunningTotals(NamedTuple):
+    """Values at sorted `times`, as the `sums` of the first 0, 1, 2, ... of them.
+
+    The total of any period is then the difference of two sums, however long the run is.
+    """
+
+    times: np.ndarray
+    sums: np.ndarray
+
+    @classmethod
+    def of(cls, times: np.ndarray, values: np.ndarray) -> RunningTotals:
+        """Add up the values."""
+        sums = np.zeros(len(values) + 1)
+        values.cumsum(out=sums[1:])
+        return cls(times, sums)
+
+    def between(self, starts: np.ndarray, ends: np.ndarray) -> tuple[np.ndarray, np.ndarray]:
+        """Return the number and the sum of the values in each period."""
+        first, last = self.times.searchsorted(starts), self.times.searchsorted(ends)
+        return last - first, self.sums[last] - self.sums[first]
 
 
 class Difference(NamedTuple):
@@ -94,6 +121,10 @@ class Pair:
     unrelated: frozenset[tuple[str, str]] = frozenset()
     _dispersions: dict[Measure, float] = field(default_factory=dict, init=False, repr=False)
 
+    def __getstate__(self) -> dict[str, Any]:
+        """Leave the cached properties out of pickles."""
+        return {each.name: getattr(self, each.name) for each in fields(self)}
+
     @property
     def whole(self) -> Pair:
         """The same work in the whole runs."""
@@ -104,7 +135,7 @@ class Pair:
         """The pieces of the first and of the second run."""
         return self.before, self.after
 
-    @property
+    @cached_property
     def is_pooled(self) -> bool:
         """Whether it combines several streams."""
         return self.group is None and len({*self.before.groups, *self.after.groups}) > 1
@@ -125,6 +156,22 @@ class Pair:
         """Return one of the pooled streams, in the whole runs."""
         before, after = (run.of_group(group) for run in self.whole.runs)
         return Pair(self.kind, group, before, after, self.horizons)
+
+    def means_by_stream(self, measure: Measure) -> list[dict[str, float]]:
+        """Return for each run the level of a measure in each of the pooled streams."""
+        if measure not in self._means_by_stream:
+            self._means_by_stream[measure] = [self._by_stream(measure, run) for run in self.runs]
+        return self._means_by_stream[measure]
+
+    @cached_property
+    def _means_by_stream(self) -> dict[Measure, list[dict[str, float]]]:
+        return {}
+
+    def _by_stream(self, measure: Measure, run: Pieces) -> dict[str, float]:
+        is_counted, values = self.per_item(measure, run)
+        groups = run.group[is_counted]
+        counts, sums = np.bincount(groups), np.bincount(groups, values[is_counted])
+        return {run.groups[index]: sums[index] / counts[index] for index in np.flatnonzero(counts)}
 
     @cached_property
     def spell(self) -> float:
@@ -158,17 +205,20 @@ class Pair:
 
     def overall(self, measure: Measure) -> Difference:
         """Return the difference of the whole runs, which may have different lengths."""
-        return self.within(measure, np.array([-np.inf]), np.array([np.inf]))
+        return self.within(measure, *WHOLE_RUN)
+
+    def levels(
+        self, measure: Measure, starts: np.ndarray, ends: np.ndarray
+    ) -> tuple[np.ndarray, np.ndarray]:
+        """Return `before` and `after` of `within`, which cost far less than the noise."""
+        _, (before, after) = self._measured(measure, starts, ends)
+        return before, after
 
     def within(self, measure: Measure, starts: np.ndarray, ends: np.ndarray) -> Difference:
         """Return the differences of the work that began in each of several periods."""
-        sides = [self.values(measure, each) for each in (self.before, self.after)]
-        counts, sums = np.stack([totals(*each, starts, ends) for each in sides], axis=1)
+        counts, (before, after) = self._measured(measure, starts, ends)
         if measure == "rate":
-            seconds = [ends.clip(*horizon) - starts.clip(*horizon) for horizon in self.horizons]
-            return self._of_rates(counts, np.stack(seconds))
-        with np.errstate(invalid="ignore"):
-            before, after = sums / counts
+            return self._of_rates(counts, self._seconds(starts, ends))
         deviation = np.sqrt(self._dispersion(measure) * (1 / np.maximum(counts, 1)).sum(axis=0))
         if measure == "wait":  # waits vary more in busy times, and less in quiet ones
             level = np.fmax(np.minimum(before, after), self._usual_wait)
@@ -178,6 +228,8 @@ class Pair:
     def values(self, measure: Measure, pieces: Pieces) -> tuple[np.ndarray, np.ndarray]:
         """Return the starts of the pieces that a measure counts, and its value for each."""
         counts, values = self.per_item(measure, pieces)
+        if counts.all():
+            return pieces.start, values.astype(float)
         return pieces.start[counts], values[counts].astype(float)
 
     def per_item(self, measure: Measure, pieces: Pieces) -> tuple[np.ndarray, np.ndarray]:
@@ -199,8 +251,28 @@ class Pair:
                 values = counts
         return counts, values
 
+    def _measured(
+        self, measure: Measure, starts: np.ndarray, ends: np.ndarray
+    ) -> tuple[np.ndarray, np.ndarray]:
+        """Return the counts and the levels in each period, with a row for each run."""
+        if measure not in self._totals:
+            self._totals[measure] = [RunningTotals.of(*self.values(measure, r)) for r in self.runs]
+        sides = [each.between(starts, ends) for each in self._totals[measure]]
+        counts, sums = np.array(sides, float).swapaxes(0, 1)
+        if measure == "rate":
+            return counts, counts / self._seconds(starts, ends)
+        return counts, sums / np.where(counts, counts, np.nan)
+
+    @cached_property
+    def _totals(self) -> dict[Measure, list[RunningTotals]]:
+        return {}
+
+    def _seconds(self, starts: np.ndarray, ends: np.ndarray) -> np.ndarray:
+        """Return how much of each period lies within each run."""
+        seconds = [ends.clip(*horizon) - starts.clip(*horizon) for horizon in self.horizons]
+        return np.asarray(np.maximum(seconds, ROUNDING))
+
     def _of_rates(self, counts: np.ndarray, seconds: np.ndarray) -> Difference:
-        seconds = np.maximum(seconds, ROUNDING)
         before, after = counts / seconds
         # A run may have more work overall because it caught up after a pause. That is no noise.
         own, other = self.whole._dispersions_of_arrivals
@@ -229,7 +301,7 @@ class Pair:
     def _usual_p99(self) -> float:
         """The p99 of the successes in the calmer run."""
         durations = [run.wait[run.is_ok] for run in (self.before, self.after) if run.is_ok.any()]
-        lower = min((float(np.quantile(run, 1 - TAIL)) for run in durations), default=0)
+        lower = min((quantiles_of(run, [1 - TAIL])[0] for run in durations), default=0)
         return max(lower, ROUNDING)
 
     @cached_property
@@ -279,9 +351,13 @@ class Pair:
             self._dispersions[measure] = found
         return self._dispersions[measure]
 
+    @cached_property
+    def _common_ending(self) -> Pieces:
+        return self.after[len(self.after) - self.before.common_ending(self.after) :]
+
     def _is_in_step(self, measure: Measure) -> bool:
-        common = self.after[len(self.after) - self.before.common_ending(self.after) :]
-        both_fail = self.whole.before.is_failed.any() and self.whole.after.is_failed.any()
+        common = self._common_ending
+        both_fail = self.whole.before.failures and self.whole.after.failures
         if measure == "errors" and both_fail:  # equal successes say nothing of these draws
             return bool(common.is_failed.sum() >= _IN_STEP)
         if measure in DELAYS and self.whole.moves_one_way:
@@ -338,15 +414,6 @@ def compare(before: Ledger, after: Ledger) -> list[Pair]:
         if 1 < len(groups) <= MOST_GROUPS:
             pairs += map(whole.of_group, groups)
     return pairs
-
-
-def totals(
-    times: np.ndarray, values: np.ndarray, starts: np.ndarray, ends: np.ndarray
-) -> np.ndarray:
-    """Return the number and the sum of the values in each period."""
-    first, last = np.searchsorted(times, starts), np.searchsorted(times, ends)
-    sums = np.append(0.0, np.cumsum(values))
-    return np.stack([last - first, sums[last] - sums[first]])
 
 
 def _paired_dispersion(

@@ -17,7 +17,7 @@ from foundation_lab.analytics.replays.comparison import (
     DELAYS,
     MUCH_SLOWER,
     TAIL,
-    Difference,
+    WHOLE_RUN,
     Measure,
     Pair,
 )
@@ -39,9 +39,6 @@ NO_BAD_LUCK: Final = 0.05
 """If work never fails in the other run, a larger share of failures counts however few they are.
 Sparse work would otherwise never have enough of them. The value is a convention."""
 
-WHOLE_RUN: Final = np.array([-np.inf]), np.array([np.inf])
-"""The starts and ends of one period that has all work."""
-
 
 def is_worse(
     pair: Pair,
@@ -51,35 +48,38 @@ def is_worse(
     deviations: float | np.ndarray = DEVIATIONS,
 ) -> np.ndarray:
     """Return for each period whether a measure is worse, beyond both noise and tolerance."""
-    found = pair.within(measure, starts, ends)
+    before, after = pair.levels(measure, starts, ends)
     reference = pair.whole.before
-    if measure == "errors" and not reference.is_failed.any():
-        is_clear = found._replace(before=np.zeros(1)).is_clear(deviations)
-        fails: np.ndarray = is_clear | (found.after > NO_BAD_LUCK)
+    if measure == "errors" and not reference.failures:
+        fails: np.ndarray = after > NO_BAD_LUCK
+        if (after > 0).any():
+            found = pair.within(measure, starts, ends)
+            fails |= found._replace(before=np.zeros(1)).is_clear(deviations)
         return fails
-    if len(reference) >= FEW:  # its usual value stands in where it happens to have no work
-        usual = pair.whole.overall(measure).before
-        found = found._replace(before=np.where(np.isnan(found.before), usual, found.before))
-    return _is_clear_and_large(found, measure, deviations)
+    if len(reference) >= FEW and (has_no_work := np.isnan(before)).any():
+        usual, _ = pair.whole.levels(measure, *WHOLE_RUN)  # it stands in for such periods
+        before = np.where(has_no_work, usual, before)
+    is_both = _is_large(before, after, measure)
+    if is_both.any():  # most differences are small, and the noise is costly to estimate
+        is_both &= pair.within(measure, starts, ends)._replace(before=before).is_clear(deviations)
+    return is_both
 
 
-def _is_clear_and_large(
-    found: Difference, measure: Measure, deviations: float | np.ndarray
-) -> np.ndarray:
-    rise = found.after - found.before
+def _is_large(before: np.ndarray, after: np.ndarray, measure: Measure) -> np.ndarray:
+    rise = after - before
+    is_large: np.ndarray
     match measure:
         case "rate":
-            is_large = -rise > TOLERANCE * found.before
+            is_large = -rise > TOLERANCE * before
         case "errors":  # work that mostly fails is judged by the successes that it loses
-            is_large = rise > TOLERANCE * np.minimum(found.before, 1 - found.before)
+            is_large = rise > TOLERANCE * np.minimum(before, 1 - before)
         case "latency":
             is_large = rise > np.log1p(TOLERANCE)
         case "tail":  # fewer outliers do not reach the p99
             is_large = rise > TAIL
         case _:
-            is_large = rise > TOLERANCE * found.before
-    is_both: np.ndarray = is_large & found.is_clear(deviations)
-    return is_both
+            is_large = rise > TOLERANCE * before
+    return is_large
 
 
 def is_harmed(
@@ -108,10 +108,12 @@ def is_due_to_mix(pair: Pair, measure: Measure, starts: np.ndarray, ends: np.nda
     """Return for each period whether pooled work only looks slower because its mix changed."""
     if not pair.is_pooled:
         return np.zeros(len(starts), dtype=bool)
+    if not (may_be := is_mostly_mix(pair, measure, starts, ends)).any():
+        return may_be
     found = pair.within(measure, starts, ends)
-    expected = found.before + change_from_mix(pair, measure, starts, ends)
-    is_slower_anyway = _is_clear_and_large(found._replace(before=expected), measure, DEVIATIONS)
-    return np.asarray(is_mostly_mix(pair, measure, starts, ends) & ~is_slower_anyway)
+    found = found._replace(before=found.before + change_from_mix(pair, measure, starts, ends))
+    is_slower_anyway = _is_large(found.before, found.after, measure) & found.is_clear(DEVIATIONS)
+    return np.asarray(may_be & ~is_slower_anyway)
 
 
 def looks_worse(pair: Pair, measure: Measure, period: tuple[float, float] | None) -> bool:
@@ -123,7 +125,7 @@ def looks_worse(pair: Pair, measure: Measure, period: tuple[float, float] | None
 def leaves_overdue_work(pair: Pair) -> bool:
     """Return whether work hangs that does not hang in the other run."""
     # Work that was only just under way at the end of a period is a victim of the next one.
-    ordinary = np.max(pair.whole.before.wait[pair.whole.before.is_ok], initial=0)
+    ordinary = pair.whole.before.longest_success
     usual, left = (
         int(np.sum(run.is_overdue & (run.wait > ordinary))) for run in (pair.before, pair.after)
     )

@@ -13,10 +13,9 @@ from typing import TYPE_CHECKING
 
 import numpy as np
 
-from foundation_lab.analytics.replays.comparison import totals
+from foundation_lab.analytics.replays.comparison import RunningTotals
 
 if TYPE_CHECKING:
-    from foundation_lab.analytics.metrics.ledger import Pieces
     from foundation_lab.analytics.replays.comparison import Measure, Pair
 
 
@@ -29,27 +28,20 @@ def change_from_mix(
     """
     if not pair.is_pooled or not pair.shares_streams:
         return np.zeros(len(starts))
-    earlier, later = (_means_by_stream(pair, measure, run) for run in pair.whole.runs)
+    earlier, later = pair.whole.means_by_stream(measure)
     usual = later | earlier  # a new stream has only its own value
     means = []
     for run in pair.runs:
         is_counted, _ = pair.per_item(measure, run)
         of_streams = np.array([usual.get(name, 0.0) for name in run.groups])
         values = of_streams[run.group[is_counted]]
-        counts, sums = totals(run.start[is_counted], values, starts, ends)
+        counts, sums = RunningTotals.of(run.start[is_counted], values).between(starts, ends)
         means.append(sums / np.where(counts > 0, counts, np.nan))
     return np.asarray(np.nan_to_num(means[1] - means[0]))
 
 
 def is_mostly_mix(pair: Pair, measure: Measure, starts: np.ndarray, ends: np.ndarray) -> np.ndarray:
     """Return for each period whether the mix accounts for over half of the change."""
-    found, of_mix = pair.within(measure, starts, ends), change_from_mix(pair, measure, starts, ends)
-    change = found.after - found.before
+    before, after = pair.levels(measure, starts, ends)
+    change, of_mix = after - before, change_from_mix(pair, measure, starts, ends)
     return np.asarray(np.sign(change) * of_mix > np.abs(change) / 2)
-
-
-def _means_by_stream(pair: Pair, measure: Measure, run: Pieces) -> dict[str, float]:
-    is_counted, values = pair.per_item(measure, run)
-    groups = run.group[is_counted]
-    counts, sums = np.bincount(groups), np.bincount(groups, values[is_counted])
-    return {run.groups[index]: sums[index] / counts[index] for index in np.flatnonzero(counts)}

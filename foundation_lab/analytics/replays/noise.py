@@ -12,10 +12,11 @@ import numpy as np
 
 from foundation_lab.analytics.stats.autocorrelation import (
     BATCHES,
-    batches_of,
+    batch_means,
     dispersion_of_batches,
     variance_of_steps,
 )
+from foundation_lab.analytics.stats.short_arrays import median
 
 _INCIDENT: Final = 10
 """A batch this many median absolute deviations from the median is an incident, and not noise. That
@@ -31,18 +32,19 @@ _PSEUDOCOUNT: Final = 0.5
 
 def dispersion(values: np.ndarray) -> float:
     """Return the dispersion of successive values; it is at least their variance."""
-    return dispersion_of_batches(batches_of(values)) if len(values) > 1 else 0.0
+    return dispersion_of_batches(values, batch_means(values)) if len(values) > 1 else 0.0
 
 
 def usual_dispersion(values: np.ndarray) -> float:
     """Return the dispersion without incidents, so that an outage is not its own excuse."""
     if len(values) < 2 * BATCHES:  # single values cannot tell an incident from a long tail
         return dispersion(values)
-    batches = batches_of(values)
-    means = np.array([each.mean() for each in batches])
-    distances = np.abs(means - np.median(means))
-    is_usual = distances <= _INCIDENT * np.median(distances)
-    return dispersion_of_batches([batches[place] for place in np.flatnonzero(is_usual)])
+    means = batch_means(values)
+    distances = np.abs(means - median(means))
+    is_usual = distances <= _INCIDENT * median(distances)
+    length, longer = divmod(len(values), BATCHES)
+    lengths = length + (np.arange(BATCHES) < longer)
+    return dispersion_of_batches(values[is_usual.repeat(lengths)], means[is_usual])
 
 
 def dispersion_of_failures(is_failed: np.ndarray) -> float:
@@ -50,11 +52,11 @@ def dispersion_of_failures(is_failed: np.ndarray) -> float:
 
     An outage or a collapse makes only one or two large steps, even if it fills half of the run.
     """
-    batches, share = batches_of(is_failed), is_failed.mean()
-    steps = np.diff([each.mean() for each in batches])
-    of_means = np.median(steps**2) / 2 / _MEDIAN_SQUARE if len(steps) else 0.0
+    means, share = batch_means(is_failed), is_failed.mean()
+    steps = np.diff(means)
+    of_means = median(steps**2) / 2 / _MEDIAN_SQUARE if len(steps) else 0.0
     independent = max(share * (1 - share), _PSEUDOCOUNT / len(is_failed))
-    return float(max(of_means * len(is_failed) / len(batches), independent))
+    return float(max(of_means * len(is_failed) / len(means), independent))
 
 
 def dispersion_of_arrivals(starts: np.ndarray, horizon: tuple[float, float]) -> float:

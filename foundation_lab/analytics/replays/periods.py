@@ -32,6 +32,7 @@ from foundation_lab.analytics.replays.episodes import (
     with_end_to_end,
 )
 from foundation_lab.analytics.replays.recovery import Period, Recovery
+from foundation_lab.analytics.stats.short_arrays import median
 
 _LOSSES: tuple[Measure, ...] = ("errors", "unfinished")
 
@@ -206,7 +207,7 @@ def _worse_measures(whole: Pair, usual: Pieces, later: Pieces) -> tuple[Measure,
     if not is_slower and min(usual.is_ok.sum(), later.is_ok.sum()) >= FEW:
         has_p99 = usual.is_ok.sum() >= 1 / TAIL
         # A few instant successes in a short baseline lower its mean logarithm, but not its median.
-        before, after = (np.median(work.latencies) for work in pair.runs)
+        before, after = (median(work.latencies) for work in pair.runs)
         is_slower = after > (1 + TOLERANCE) * before and rose("latency", by=np.log1p(TOLERANCE))
         is_slower = is_slower or (has_p99 and rose("tail", by=TAIL))
     return (*losses, "wait") if is_slower else losses

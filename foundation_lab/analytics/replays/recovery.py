@@ -112,7 +112,7 @@ def recovery_of(pair: Pair, period: Period, harmed: tuple[Measure, ...]) -> Reco
     needed = min(time, last_work) - period.last_change
     if not period.is_open:
         needed = min(needed, _LEAST_CALM * (time - period.last_start))
-    can_succeed = pair.whole.before.is_ok.any()  # nobody may read a queue even without faults
+    can_succeed = pair.whole.before.successes > 0  # nobody may read a queue even without faults
     has_evidence = (later.is_ok.sum() if can_succeed else len(later)) >= _LEAST_EVIDENCE
     has_held = period.until - time >= needed
     # A fault that is still on gets no benefit of the doubt.
@@ -127,17 +127,18 @@ def recovery_of(pair: Pair, period: Period, harmed: tuple[Measure, ...]) -> Reco
 
 def _has_finished(pair: Pair, until: float) -> bool:
     """Return whether all of some work is done in both runs, and no more is to be expected."""
-    starts = pair.whole.before.start
-    longest_pause = np.diff(starts).max(initial=0)
+    usual = pair.whole.before
     is_done = len(pair.after) >= len(pair.before) and not pair.after.is_open.any()
-    return is_done and bool(until - starts.max(initial=0) > _LEAST_EVIDENCE * longest_pause)
+    return is_done and bool(
+        until - usual.start[-1:].max(initial=0) > _LEAST_EVIDENCE * usual.longest_pause
+    )
 
 
 def _leaves_backlog(pair: Pair, period: Period, time: float) -> bool:
     """Return whether older work still waits, although new work is served from some time on."""
     usual, ages = (run.wait[run.is_open & (run.start < time)] for run in pair.runs)
     seconds = max(period.until - period.start, ROUNDING)
-    is_old = ages > pair.whole.before.wait.max(initial=0)  # younger work may just be in service
+    is_old = ages > pair.whole.before.longest_wait  # younger work may just be in service
     return is_backlog(int(is_old.sum()), float(ages.max(initial=0)) / seconds, len(usual))
 
 
@@ -186,7 +187,7 @@ def _is_still_worse(
     deviations: float = DEVIATIONS,
 ) -> np.ndarray:
     found = is_worse(pair, measure, *edges, deviations)
-    if measure == "errors" and not period.is_open:
+    if measure == "errors" and not period.is_open and found.any():
         found &= _exceeds_background(pair, *edges)
     return found
 
@@ -199,7 +200,7 @@ def _exceeds_background(pair: Pair, starts: np.ndarray, ends: np.ndarray) -> np.
     60 requests would look like lasting harm. Independent failures give the noise a floor.
     """
     reference, found = pair.whole.before, pair.within("errors", starts, ends)
-    rate = reference.is_failed.sum() / max(len(reference), 1)
+    rate = reference.failures / max(len(reference), 1)
     counts = pair.after.start.searchsorted(ends) - pair.after.start.searchsorted(starts)
     noise = np.sqrt(rate * (1 - rate) / counts.clip(1))
     return np.asarray(found.after - np.nan_to_num(found.before) > _STILL_WORSE * noise)

@@ -23,6 +23,7 @@ from foundation_lab.analytics.replays.degradation import (
     WHOLE_RUN,
     is_harmed,
     is_much_slower,
+    is_worse,
     leaves_overdue_work,
     looks_worse,
 )
@@ -171,6 +172,7 @@ def _other_harms(pair: Pair, deviations: float, *, in_parts: bool) -> _Harms:
     of_whole_run = [
         measure
         for measure in measures
+        if is_worse(pair, measure, *WHOLE_RUN, deviations=0)
         if is_harmed(pair, measure, *WHOLE_RUN, deviations * _margins(pair, measure, *WHOLE_RUN))
         # Even without noise, a few unlucky pieces among hundreds are no regression.
         if measure != "errors" or _extra(pair, "errors") > min(deviations, few)
@@ -186,7 +188,7 @@ def _other_harms(pair: Pair, deviations: float, *, in_parts: bool) -> _Harms:
 def _harmed_part(pair: Pair, measure: Measure, least: float) -> tuple[float, float] | None:
     """Return the longest stretch of the parts of a run in which a measure is worse."""
     starts, ends = _parts(pair)
-    if not len(starts):
+    if not len(starts) or not is_worse(pair, measure, starts, ends, deviations=0).any():
         return None
     deviations = least * _margins(pair, measure, starts, ends)
     # Nothing points at one part, so the few failures of sparse work may be bad luck here.

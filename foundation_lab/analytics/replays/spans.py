@@ -3,7 +3,8 @@
 from __future__ import annotations
 
 from collections import defaultdict, deque
-from typing import TYPE_CHECKING, cast
+from functools import lru_cache
+from typing import TYPE_CHECKING, Any, cast
 
 import polars as pl
 
@@ -57,14 +58,21 @@ def fault_spans(run: Recording | Backdrop) -> pl.DataFrame:
         fault); start, end, duration, open as in `paired`.
     """
     backdrop = run if isinstance(run, Backdrop) else cast("Backdrop", backdrop_of(run))
+    return _fault_spans(backdrop.injected, backdrop.cleared, backdrop.horizon[1]).clone()
+
+
+@lru_cache(maxsize=2)  # an analysis asks once for each stream
+def _fault_spans(
+    injected: tuple[tuple[Any, ...], ...], cleared: tuple[tuple[Any, ...], ...], until: float
+) -> pl.DataFrame:
     # A backdrop has plain rows, and usually so few that the queries of `paired` would dominate.
     ends: dict[tuple[str, str], deque[float]] = defaultdict(deque)
-    for time, service, fault_id in backdrop.cleared:
+    for time, service, fault_id in cleared:
         ends[service, fault_id].append(time)
     rows = []
-    for start, service, fault_id, kind, parameters, plan in backdrop.injected:
+    for start, service, fault_id, kind, parameters, plan in injected:
         is_open = not ends[service, fault_id]
-        end = backdrop.horizon[1] if is_open else ends[service, fault_id].popleft()
+        end = until if is_open else ends[service, fault_id].popleft()
         described = service, fault_id, kind, parameters, plan or fault_id
         rows.append((*described, start, end, end - start, is_open))
     schema = {**dict.fromkeys(FAULT_COLUMNS[1:], pl.String), **_SPAN}

@@ -21,7 +21,7 @@ the lags alone cannot tell a growing queue from chance; see `benchmarks/calibrat
 from __future__ import annotations
 
 import math
-from collections.abc import Callable, Sequence
+from collections.abc import Callable
 from typing import Final, NamedTuple
 
 import numpy as np
@@ -29,6 +29,7 @@ import polars as pl
 
 from foundation_lab.analytics.stats.floats import Numbers, magnitude, rescaled, without_mean
 from foundation_lab.analytics.stats.ranks import ranked
+from foundation_lab.analytics.stats.short_arrays import median, of_parts, row_means
 
 INDEPENDENT: Final = 1.5
 """Independent values have estimated correlation times up to this by chance."""
@@ -132,7 +133,7 @@ def is_correlated(values: Numbers) -> bool:
         return False
     return (
         inflation_of_mean(values) > CLEARLY_CORRELATED
-        or inflation_of_share(values > np.median(values)) > CLEARLY_CORRELATED
+        or inflation_of_share(values > median(values)) > CLEARLY_CORRELATED
     )
 
 
@@ -253,16 +254,14 @@ def variance_of_steps(values: Numbers) -> Numbers:
 # -- From sections ---------------------------------------------------------------------------------
 
 
-def batches_of(values: Numbers) -> list[Numbers]:
-    """Return the values in `BATCHES` successive parts of equal size, or in fewer of one value."""
-    return np.array_split(values, min(BATCHES, len(values)))
+def batch_means(values: Numbers) -> Numbers:
+    """Return the means of `BATCHES` successive parts of equal size, or of fewer single values."""
+    return of_parts(values, min(BATCHES, len(values)), row_means)
 
 
-def dispersion_of_batches(batches: Sequence[Numbers]) -> float:
+def dispersion_of_batches(values: Numbers, means: Numbers) -> float:
     """Return the variance that one value adds to a long sum; at least the values' variance."""
-    values = np.concatenate(batches)
-    of_means = np.var([batch.mean() for batch in batches], ddof=1)
-    return float(max(of_means * len(values) / len(batches), values.var(ddof=1)))
+    return float(max(means.var(ddof=1) * len(values) / len(means), values.var(ddof=1)))
 
 
 def interval_across(figures: Numbers, whole: float, confidence: float) -> tuple[float, float]:
@@ -289,13 +288,10 @@ class Sections(NamedTuple):
     levels: Numbers
 
     @classmethod
-    def of(cls, times: Numbers, values: Numbers, level: Callable[[Numbers], float]) -> Sections:
-        """Return the sections of three or more values, with a `level` such as their mean."""
+    def of(cls, times: Numbers, values: Numbers, level: Callable[[Numbers], Numbers]) -> Sections:
+        """Return the sections of three or more values, with a `level` such as `row_means`."""
         count = min(_SECTIONS, len(values))
-        return cls(
-            np.array([section.mean() for section in np.array_split(times - times[0], count)]),
-            np.array([level(section) for section in np.array_split(values, count)]),
-        )
+        return cls(of_parts(times - times[0], count, row_means), of_parts(values, count, level))
 
     def wander(self) -> bool:
         """Return whether neighbouring sections lie on the same side of a line, beyond chance."""

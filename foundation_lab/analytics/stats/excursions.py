@@ -41,6 +41,13 @@ from foundation_lab.analytics.stats.autocorrelation import (
 )
 from foundation_lab.analytics.stats.floats import Numbers
 from foundation_lab.analytics.stats.segmentation import best_division, explained
+from foundation_lab.analytics.stats.short_arrays import (
+    index_pairs,
+    median,
+    of_parts,
+    quantiles_of,
+    row_medians,
+)
 
 FEWEST_VALUES: Final = 30
 """The minimum sample size for estimating a baseline."""
@@ -142,7 +149,7 @@ def find_excursions(
     parts = _divide(blocks, scale)
     lengths = np.diff(parts)
     levels = np.add.reduceat(blocks, parts[:-1]) / lengths
-    usual = float(np.quantile(np.repeat(levels, lengths), USUAL_SHARE))
+    usual = quantiles_of(levels.repeat(lengths), [USUAL_SHARE])[0]
 
     def above(level: float) -> list[Excursion]:
         candidates = find_candidates(blocks, parts, level, scale)
@@ -185,7 +192,7 @@ def find_undecided(values: Numbers, scale: Scale) -> slice | None:
         return None
     bounds = np.linspace(0, len(values), _SECTIONS + 1).astype(int)
     sums = np.cumsum(np.append(0.0, values))[bounds]
-    first, last = np.triu_indices(len(bounds), 1)
+    first, last = index_pairs(len(bounds))
     shares = np.minimum(last - first, _SECTIONS - (last - first)) / _SECTIONS  # of the smaller side
     first, last, shares = (column[shares >= LASTING] for column in (first, last, shares))
     counts, totals = bounds[last] - bounds[first], sums[last] - sums[first]
@@ -220,10 +227,10 @@ def fit_drift(values: Numbers) -> Numbers:
     """
     if len(values) < FEWEST_VALUES:
         return np.zeros(len(values))
-    medians = np.array([np.median(part) for part in np.array_split(values, _DRIFT_PARTS)])
+    medians = of_parts(values, _DRIFT_PARTS, row_medians)
     places = np.arange(len(medians))
-    first, second = np.triu_indices(len(medians), 1)
-    slope = np.median((medians[second] - medians[first]) / (second - first))
+    first, second = index_pairs(len(medians))
+    slope = median((medians[second] - medians[first]) / (second - first))
     step = 1 + int(explained(medians, places[1:]).argmax())
     beside_step = _deviation(medians[:step]) + _deviation(medians[step:])
     beside_line = _deviation(medians - slope * places)
@@ -232,7 +239,7 @@ def fit_drift(values: Numbers) -> Numbers:
     return np.linspace(0, slope * len(medians), len(values))
 
 
-def without_drift(values: Numbers, drift: Numbers, level: Callable[[Numbers], float]) -> Numbers:
+def without_drift(values: Numbers, drift: Numbers, level: Callable[[Numbers], Numbers]) -> Numbers:
     """Subtract the drift of the medians, unless that makes another `level` less steady.
 
     If half of the calls hit a cache, the median may fall from a miss to a hit while p99 remains a
@@ -243,8 +250,7 @@ def without_drift(values: Numbers, drift: Numbers, level: Callable[[Numbers], fl
         return np.asarray(residuals)
 
     def unsteadiness(series: Numbers) -> float:
-        parts = np.array_split(series[is_known], _DRIFT_PARTS)
-        return _deviation(np.array([level(part) for part in parts]))
+        return _deviation(of_parts(series[is_known], _DRIFT_PARTS, level))
 
     return min(residuals, values, key=unsteadiness)
 
@@ -304,7 +310,7 @@ def _split_run(bounds: Numbers, sums: Numbers) -> Iterator[tuple[float, int, int
     runs = [bounds]
     while runs:
         run = runs.pop()
-        first, last = np.triu_indices(len(run), 1)
+        first, last = index_pairs(len(run))
         # sum / sqrt(length) is proportional to a z-score. Four blocks at +3 score 6, but score only
         # 4.5 together with twelve more at +0.5.
         strengths = (sums[run[last]] - sums[run[first]]) / np.sqrt(run[last] - run[first])
@@ -365,4 +371,4 @@ def _find_edges(values: Numbers, level: float, begin: int, end: int, reach: int)
 
 def _deviation(values: Numbers) -> float:
     """Return the sum of the distances from the median."""
-    return float(np.abs(values - np.median(values)).sum())
+    return float(np.abs(values - median(values)).sum())

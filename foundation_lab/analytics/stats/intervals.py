@@ -15,6 +15,7 @@ from foundation_lab.analytics.stats.autocorrelation import (
     inflation_of_share,
 )
 from foundation_lab.analytics.stats.floats import RELATIVE_ROUNDING, Numbers, magnitude
+from foundation_lab.analytics.stats.short_arrays import row_means
 
 FEWEST_INDEPENDENT: Final = 28
 """The independent values without skewness whose mean is about normal, by Cochran's rule."""
@@ -63,7 +64,7 @@ def mean_error_of_series(values: Numbers, confidence: float) -> tuple[float, flo
     from scipy.special import stdtrit  # noqa: PLC0415 - scipy is slow to import
 
     of_lags = mean_error(values, inflation_of_mean(values))
-    of_walk = Sections.of(np.arange(float(len(values))), values, np.mean).error_of_mean()
+    of_walk = Sections.of(np.arange(float(len(values))), values, row_means).error_of_mean()
     is_flat = of_walk[0] <= RELATIVE_ROUNDING * magnitude(values)
     if is_flat:  # sections of a periodic series are equal, although the series is not known exactly
         return of_lags

@@ -17,6 +17,7 @@ from foundation_lab.analytics.stats.autocorrelation import (
 )
 from foundation_lab.analytics.stats.floats import DURATION_DIGITS, RELATIVE_ROUNDING, Numbers
 from foundation_lab.analytics.stats.ranks import kendall_test, median_slope
+from foundation_lab.analytics.stats.short_arrays import median, of_parts, row_medians
 
 FEWEST_VALUES: Final = 5
 """Four points in perfect order still have p = 2 / 4! = 0.083."""
@@ -71,9 +72,7 @@ def trend_of(
     if np.ptp(levels) <= rounding:
         return Trend("none", 1.0, 0.0, 0.0, 0.0, 0.0, count)
 
-    tau, plain_p_value, z_score = kendall_test(times, levels)
-    inflation = inflation_of_tau(levels)
-    p_value = _corrected(plain_p_value, z_score, count, inflation)
+    tau, p_value, inflation = _tested(times, levels)
     is_significant = p_value < 1 - confidence
 
     points, may_grow = (times, values), is_significant or _ends_far_away(times, levels, inflation)
@@ -95,7 +94,20 @@ def trend_of(
     return Trend(direction, p_value, tau, slope, low, high, count)
 
 
+def has_trend(times: Numbers, values: Numbers, confidence: float) -> bool:
+    """Return whether `trend_of` finds a direction; its slope would cost far more."""
+    varies = np.ptp(values) > RELATIVE_ROUNDING * np.abs(values).max()
+    return bool(varies) and _tested(times, values)[1] < 1 - confidence
+
+
 # -- private ---------------------------------------------------------------------------------------
+
+
+def _tested(times: Numbers, values: Numbers) -> tuple[float, float, float]:
+    """Return Kendall's tau, its p-value given the autocorrelation, and the inflation."""
+    tau, plain_p_value, z_score = kendall_test(times, values)
+    inflation = inflation_of_tau(values)
+    return tau, _corrected(plain_p_value, z_score, len(values), inflation), inflation
 
 
 def _corrected(p_value: float, z_score: float, count: int, inflation: float) -> float:
@@ -122,7 +134,7 @@ def _slope(
     """Return the slope and the ends of its interval."""
     from scipy.special import stdtrit  # noqa: PLC0415 - scipy is slow to import
 
-    sections = Sections.of(times, values, np.median)
+    sections = Sections.of(times, values, row_medians)
     if not (may_grow and sections.wander()):
         return median_slope(times, values, _critical_score(len(values), inflation, confidence))
     # Sen's interval assumes that the series returns to its line, which a growing queue never does.
@@ -149,11 +161,11 @@ def _degrees_of_freedom(count: int, inflation: float) -> float:
 
 def _ends_far_away(times: Numbers, values: Numbers, inflation: float) -> bool:
     """Return whether the median doubled or halved for good, which widens the slope's interval."""
-    first, _, last = (float(np.median(third)) for third in np.array_split(values, 3))
-    pairs, sections = [(first, last)], Sections.of(times, values, np.median)
+    first, _, last = of_parts(values, 3, row_medians).tolist()
+    pairs, sections = [(first, last)], Sections.of(times, values, row_medians)
     if inflation > CLEARLY_CORRELATED or sections.wander():  # it may have collapsed early
         start, later = sections.levels[0], sections.levels[len(sections.levels) // 2 :]
         pairs.append((start, np.clip(start, later.min(), later.max())))
     # In noise around 0, or among small counts, one median is often twice the other.
-    step = np.median(np.abs(np.diff(values)))
+    step = median(np.abs(np.diff(values)))
     return any(is_large_change(one, other) and abs(other - one) > step for one, other in pairs)

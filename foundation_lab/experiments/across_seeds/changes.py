@@ -27,7 +27,7 @@ from foundation_lab.analytics.changes.skipped_steps import Skip, reach_in, skips
 from foundation_lab.analytics.display import About
 from foundation_lab.analytics.metrics.end_to_end import derived_name, derived_work
 from foundation_lab.analytics.metrics.ledger import ROUNDING, Pieces
-from foundation_lab.analytics.metrics.streams import by_group, streams_of
+from foundation_lab.analytics.metrics.streams import streams_of
 from foundation_lab.analytics.objectives.frame import SCHEMA
 from foundation_lab.analytics.objectives.table import ObjectiveTable
 from foundation_lab.analytics.outcomes import Outcome
@@ -371,7 +371,7 @@ def _end_to_end(
     derived = derived_work(run)
     taken = {stream.group for stream in streams_of(run)}
     for name, kind in derived.ledger.kinds.items():
-        for group, pieces in by_group(derived.ledger.pieces[name]):
+        for group, pieces in derived.ledger.pieces[name].by_group.items():
             profile = Profile.of(_after_warm_up(pieces, period[0]), period)
             stream = _Stream(
                 words_for(kind, group),

@@ -13,13 +13,14 @@ are the same on every machine.
 from __future__ import annotations
 
 import math
+from itertools import pairwise
 from typing import TYPE_CHECKING, Final, Self
 
 import msgspec
 import numpy as np
 
 if TYPE_CHECKING:
-    from collections.abc import Iterable
+    from collections.abc import Iterable, Sequence
 
     from numpy.typing import NDArray
 
@@ -195,6 +196,22 @@ class Sample(msgspec.Struct, frozen=True, omit_defaults=True):
         low = float(values.min(initial=math.inf))
         high = float(values.max(initial=-math.inf))
         return cls.of_sketch(Sketch.of(values), low, high)
+
+    @classmethod
+    def of_each(cls, arrays: Sequence[Floats]) -> list[Self]:
+        """Return the sample of each of many short arrays, in one pass."""
+        values = np.concatenate([np.empty(0), *arrays])
+        series = np.arange(len(arrays)).repeat([len(each) for each in arrays])
+        keys, counts = np.unique((series << _WIDTH) + places_of(values), return_counts=True)
+        places = (keys + _MIDDLE) % 2**_WIDTH - _MIDDLE
+        bounds = keys.searchsorted((np.arange(len(arrays) + 1) << _WIDTH) - _MIDDLE).tolist()
+        lows, highs = np.full(len(arrays), math.inf), np.full(len(arrays), -math.inf)
+        np.minimum.at(lows, series, values)
+        np.maximum.at(highs, series, values)
+        return [
+            cls.of_sketch(Sketch(*_collapsed(places[first:last], counts[first:last])), low, high)
+            for (first, last), low, high in zip(pairwise(bounds), lows, highs, strict=True)
+        ]
 
     @classmethod
     def of_sketch(cls, sketch: Sketch, low: float, high: float) -> Self:

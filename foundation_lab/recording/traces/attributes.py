@@ -10,7 +10,13 @@ import msgspec
 import polars as pl
 
 from foundation_lab.recording.call_roles import has_role
-from foundation_lab.recording.calls import IMPORTED, SCHEMA, requests_of, work_on_messages
+from foundation_lab.recording.calls import (
+    IMPORTED,
+    SCHEMA,
+    may_have_operations,
+    requests_of,
+    work_on_messages,
+)
 from foundation_lab.recording.texts.redaction import each_shown, shown_errors, shown_operation
 from foundation_lab.recording.traces import routes
 from foundation_lab.recording.traces.attribute_names import key_in
@@ -55,6 +61,8 @@ def with_attributes(recording: Recording, calls: pl.DataFrame | None = None) -> 
 
 def with_attribute_columns(recording: Recording, calls: pl.DataFrame) -> pl.DataFrame:
     """Return calls with `node`, their attributes, and the operation that gives their route."""
+    if not may_have_operations(recording):
+        return _with_columns(recording, calls.select(pl.exclude("operation"), "operation"))
     known = recording.calls.select("sequence", operation=_operations(recording))
     return _with_columns(recording, add_by_sequence(calls.drop("operation"), known))
 

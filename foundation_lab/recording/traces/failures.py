@@ -20,6 +20,7 @@ from foundation_lab.recording.calls import ROOT_COLUMNS, calls_of
 from foundation_lab.recording.excerpt import excerpt, sequences_in_whole
 from foundation_lab.recording.relays import handovers
 from foundation_lab.recording.relays.wrappers import is_relayed, responsible_callers
+from foundation_lab.recording.remembered import remembered
 from foundation_lab.recording.sessions.table import failed_sessions, sessions_of
 from foundation_lab.recording.storage.row_numbers import or_null, rows_of
 from foundation_lab.recording.traces.call_table import served_calls
@@ -50,6 +51,16 @@ def with_root_errors(
     if _may_have_inner_calls(recording, failed):
         roots = roots.update(_roots(recording, failed, calls), on="sequence", include_nulls=True)
     return _with_roots_from(roots, rows)
+
+
+def with_roots_of_requests(recording: Recording, requests: pl.DataFrame) -> pl.DataFrame:
+    """Return some requests with the `ROOT_COLUMNS`. Those of all clients are traced at once."""
+
+    def of_whole_run() -> pl.DataFrame:
+        failed = recording._requests.filter(pl.col("outcome") != "ok")
+        return with_root_errors(recording, failed).select("sequence", *ROOT_COLUMNS)
+
+    return _with_roots_from(remembered(recording, with_roots_of_requests, of_whole_run), requests)
 
 
 def with_roots_of_messages(recording: Recording, messages: pl.DataFrame) -> pl.DataFrame:
@@ -180,26 +191,40 @@ def _may_have_inner_calls(recording: Recording, failed: pl.DataFrame) -> bool:
 def _roots(recording: Recording, failed: pl.DataFrame, calls: pl.DataFrame | None) -> pl.DataFrame:
     """Return the `sequence` and the `ROOT_COLUMNS` of failed calls."""
     ids, is_complete = failed["correlation_id"], calls is not None
+    whole, numbers = _in_whole_run(recording, failed["sequence"])
     if calls is None:
         is_complete = ids.has_nulls() and not recording.facts.files
+        if is_complete and whole is recording:
+            return _followed(failed, *_links_in_whole_run(recording))
         calls = calls_of(recording) if is_complete else calls_with_ids(recording, ids.drop_nulls())
     if recording.facts.files:
         calls = _near_failures(calls).with_columns(is_replaced=False)
         return _followed(failed, calls, inner_failures(calls, are_simulated=False))
 
-    whole, numbers = _in_whole_run(recording, failed["sequence"])
     has_handovers = handovers.may_have_handovers(whole, calls)
     if has_handovers and whole is not recording:  # the other request may be outside this part
         roots = _with_roots_from(whole.calls, numbers.to_frame("sequence"))
         return roots.with_columns(failed["sequence"])
     if has_handovers and not is_complete:
+        return _followed(failed, *_links_in_whole_run(recording))
+    return _followed(failed, *_simulated_links(recording, calls, has_handovers=has_handovers))
+
+
+def _links_in_whole_run(recording: Recording) -> tuple[pl.DataFrame, pl.DataFrame]:
+    """Return the `_simulated_links` of all calls, which are built once and then discarded."""
+
+    def of_all_calls() -> tuple[pl.DataFrame, pl.DataFrame]:
         calls = calls_of(recording)
-    return _simulated_roots(recording, failed, calls, has_handovers=has_handovers)
+        has_handovers = handovers.may_have_handovers(recording, calls)
+        return _simulated_links(recording, calls, has_handovers=has_handovers)
+
+    return remembered(recording, _links_in_whole_run, of_all_calls)
 
 
-def _simulated_roots(
-    recording: Recording, failed: pl.DataFrame, calls: pl.DataFrame, *, has_handovers: bool
-) -> pl.DataFrame:
+def _simulated_links(
+    recording: Recording, calls: pl.DataFrame, *, has_handovers: bool
+) -> tuple[pl.DataFrame, pl.DataFrame]:
+    """Return the failed calls, and the links from each to the call that made it fail."""
     near = _near_failures(calls)
     sessions = fatal_sessions(recording, near)
     # The error of a session is a reason, such as no_bids, and never the type that its caller saw.
@@ -210,7 +235,7 @@ def _simulated_roots(
     calls = pl.concat([calls, sessions]).with_columns(is_relayed=is_relayed(recording))
     if has_handovers:
         links = pl.concat([links, handovers.handovers(recording, calls, links)], how="diagonal")
-    return _followed(failed, _without_relays(calls, links), links.drop_nulls("inner"))
+    return _without_relays(calls, links), links.drop_nulls("inner")
 
 
 def _near_failures(calls: pl.DataFrame) -> pl.DataFrame:

@@ -34,7 +34,7 @@ def comparison(result: Changes, title: str = "What changed?") -> View:
         sheets["streams"] = Sheet(result.streams, units, _in_model_time(result))
     numeric = sheets | {"metrics": metrics_sheet(result)}
     cards = [card.without_advice() for card in result._cards]
-    if result._card:
+    if has_metrics := result._overview is not None:
         evidence = [("Caution", plain(sentence(text))) for text in cards[-1].cautions]
     elif cards:  # an opening with a card omits its reasons
         cards.append(Card("", findings=result.sentences))
@@ -46,7 +46,7 @@ def comparison(result: Changes, title: str = "What changed?") -> View:
         tables=[sheet.table(name, numbers=False) for name, sheet in sheets.items()],
         card=cards[0] if cards else None,
         numeric_tables=[sheet.table(name, numbers=True) for name, sheet in numeric.items()],
-        details=() if result._card else [("", Card("", _metrics_table(result)))],
+        details=() if has_metrics else [("", Card("", _metrics_table(result)))],
         further=cards[1:],
     )
     return View(title, figure_html(chart), chart.height, opening=opening)

@@ -17,6 +17,7 @@ from foundation_lab.analytics.explore.dispatch import study_of
 from foundation_lab.analytics.explore.query import Query
 from foundation_lab.analytics.metrics.streams import streams_of
 from foundation_lab.analytics.outcomes import Outcome
+from foundation_lab.recording.schema import SAMPLE
 from foundation_lab.recording.time_arguments import seconds_for
 
 if TYPE_CHECKING:
@@ -71,6 +72,8 @@ def _correlations(evidence: Evidence) -> list[tuple[str, Analysis]]:
 
 
 def _correlated(run: Recording) -> Analysis:
+    if SAMPLE not in run.counts:
+        return api.correlations(run)
     # The names of metrics contain their labels, which a page may have to hide.
     examine = partial(correlations.examine, with_metrics=False)
     return correlations.conclude(study_of("correlations", run, Query(), examine))

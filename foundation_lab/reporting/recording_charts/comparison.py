@@ -9,9 +9,9 @@ from datetime import timedelta
 import polars as pl
 
 from foundation_lab._interface.keywords import either
-from foundation_lab.analytics import tumbling
 from foundation_lab.analytics.calls.recordings import Calls, as_recording
 from foundation_lab.analytics.metrics.table import QUANTILES
+from foundation_lab.analytics.named_series.windows import tumbled
 from foundation_lab.errors import UnknownName
 from foundation_lab.formatting import duration_text, unit_of
 from foundation_lab.recording.calls import finished_requests
@@ -151,7 +151,9 @@ def windows_of(
     within_last = last_start + min(width, end - last_start) / 2
     inside = frame.with_columns(time=pl.min_horizontal("time", pl.lit(within_last)))
     regular_end = min(end, last_start + width)
-    windows = tumbling(inside, width, column, start=begin, end=regular_end, q=[*QUANTILES.values()])
+    windows = tumbled(
+        inside, width, column, (), start=begin, end=regular_end, q=[*QUANTILES.values()]
+    )
 
     is_last = pl.col("window") == count - 1
     return windows.with_columns(

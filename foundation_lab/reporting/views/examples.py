@@ -24,6 +24,8 @@ from foundation_lab.reporting.svg.time_axis import Windows
 from foundation_lab.telemetry.pattern import StoredName, resolve
 
 if TYPE_CHECKING:
+    from collections.abc import Iterable
+
     from foundation_lab.recording.recording import Recording
     from foundation_lab.reporting.drawing.scales import Numbers
     from foundation_lab.reporting.svg.time_axis import Row
@@ -110,17 +112,13 @@ def chosen(requests: pl.DataFrame, windows: Windows, most: int) -> pl.DataFrame:
     return requests[indices.head(most)]
 
 
-def slowest_of(requests: pl.DataFrame, is_chosen: Numbers, count: int) -> pl.Series:
-    """Return the positions of the `count` slowest chosen requests, and of the slowest failure."""
-    places = pl.Series("index", np.flatnonzero(is_chosen), pl.get_index_type())
-    own = requests.select("outcome", "duration")[places]
-    own = own.with_columns(places, pl.col("duration").fill_null(0))
-    failed = own.filter(pl.col("outcome") != "ok")
-    slowest = (
-        each.top_k(most, by=["duration", "index"], reverse=[False, True])["index"]
-        for each, most in ((own, count), (failed, 1))
-    )
-    return pl.concat(slowest)
+def slowest_of(requests: pl.DataFrame, selections: Iterable[Numbers], count: int) -> Numbers:
+    """Return the positions of the `count` slowest requests and the slowest failure of each mask."""
+    order = np.argsort(-requests["duration"].fill_null(0).to_numpy(), kind="stable")
+    is_failed = (requests["outcome"] != "ok").fill_null(value=False).to_numpy()
+    ranked = (order[is_chosen[order]] for is_chosen in selections)
+    places = [part for own in ranked for part in (own[:count], own[is_failed[own]][:1])]
+    return np.unique(np.concatenate(places))
 
 
 def examples(recording: Recording, requests: pl.DataFrame) -> list[Example]:

@@ -344,11 +344,9 @@ def _with_slowest_of_filters(
     if not filters.offered:
         return found
     count = min(EXAMPLES // len(filters.offered), SHOWN)
-    places = pl.concat(
-        slowest_of(requests, each.chosen, count) for each in filters.offered
-    ).unique()
+    places = slowest_of(requests, (each.chosen for each in filters.offered), count)
     known = [example.request["sequence"] for example in found]
-    missing = requests[places.sort()].filter(~pl.col("sequence").is_in(known))
+    missing = requests[places].filter(~pl.col("sequence").is_in(known))
     added = examples(recording, missing) if len(missing) else []
     return sorted([*found, *added], key=lambda example: slowest_first(example.request))
 

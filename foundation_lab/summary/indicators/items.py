@@ -36,9 +36,9 @@ class Items(NamedTuple):
         """The fraction that is good, if there is any work."""
         return int(np.sum(~self.is_bad)) / len(self.is_bad) if len(self.is_bad) else None
 
-    def where(self, mask: np.ndarray) -> Items:
-        """Return some of the items."""
-        return Items(self.start[mask], self.end[mask], self.is_bad[mask])
+    def where(self, chosen: np.ndarray) -> Items:
+        """Return the items that a mask or an array of positions selects."""
+        return Items(self.start[chosen], self.end[chosen], self.is_bad[chosen])
 
 
 def rules_of(objective: Objective) -> Rules:

@@ -26,10 +26,11 @@ from foundation_lab.recording.objectives.stored import objectives_in
 from foundation_lab.summary.fault_names import name_faults
 from foundation_lab.summary.indicators.items import Items, items_of
 from foundation_lab.summary.indicators.subjects import Unmeasurable
+from foundation_lab.summary.slos.item_index import ItemIndex
 from foundation_lab.summary.summary import lazy_summary
 
 if TYPE_CHECKING:
-    from collections.abc import Iterable, Iterator, Mapping, Sequence
+    from collections.abc import Container, Iterable, Iterator, Mapping, Sequence
 
     from foundation_lab.analytics.replays.episodes import Episode, Occurrence
     from foundation_lab.recording.objectives.declaring import Objective
@@ -157,19 +158,22 @@ def _split(
     without_each: Mapping[_Plans, Items],
 ) -> Split | None:
     """Return what each fault used, or ``None`` if no work shows how the run does without them."""
-    outside = _divide(items, [_Window(list(each.faults), each.end) for each in episodes])[-1]
+    index = ItemIndex(items)
+    outside = _divide(index, [_Window(list(each.faults), each.end) for each in episodes])[-1]
     usual = outside if rerun is None else rerun
     if not len(usual.is_bad):
         return None
     needed = [plans for plans, own in without_each.items() if _is_spared(items, own, usual)]
-    background = (fault for episode in episodes for fault in _background(episode, items, usual))
+    usual_rate, burst_size = _bad_rate(usual), _burst_size(usual)
+    background = (fault for one in episodes for fault in _background(one, index, usual, burst_size))
     harmless = [fault for fault in background if not any(fault.plan in plans for plans in needed)]
-    tolerated_rate = _bad_rate(usual) + budget.allowed
-    windows = [each for one in episodes for each in _windows(one, harmless, items, tolerated_rate)]
-    windows = [_trimmed(window, items, usual) for window in windows]
-    *affected, calm = _divide(items, windows)
-    baselines = [calm] * len(windows) if rerun is None else _divide(rerun, windows)[:-1]
-    of_reruns = {plans: _divide(own, windows) for plans, own in without_each.items()}
+    ignored, tolerated_rate = set(harmless), usual_rate + budget.allowed
+    windows = [each for one in episodes for each in _windows(one, ignored, index, tolerated_rate)]
+    windows = [_trimmed(window, index, usual_rate) for window in windows]
+    *affected, calm = _divide(index, windows)
+    baselines = [] if rerun is None else _divide(ItemIndex(rerun), windows)[:-1]
+    rates = list(map(_bad_rate, baselines)) or [_bad_rate(calm)] * len(windows)
+    of_reruns = {plans: _divide(ItemIndex(own), windows) for plans, own in without_each.items()}
 
     places: dict[frozenset[str], list[int]] = defaultdict(list)  # a recurring fault is one row
     for place, window in enumerate(windows):
@@ -178,8 +182,8 @@ def _split(
     ended_during = {}
     for own in places.values():
         work = _joined(affected[place] for place in own)
-        baseline = _joined(baselines[place] for place in own)
-        expected = sum(_bad_rate(baselines[place]) * len(affected[place].is_bad) for place in own)
+        baseline = calm if rerun is None else _joined(baselines[place] for place in own)
+        expected = sum(rates[place] * len(affected[place].is_bad) for place in own)
         is_clear = _is_clearly_worse(work.is_bad, calm if rerun is None else rerun)
         if rerun is not None:  # trouble at other times of a rerun must not hide a fault
             is_clear |= any(_is_clearly_worse(affected[at].is_bad, baselines[at]) for at in own)
@@ -187,7 +191,8 @@ def _split(
         excess = max(round(int(work.is_bad.sum()) - expected, DIGITS), 0) if is_clear else 0
         faults = tuple(fault for place in own for fault in windows[place].faults)
         charge = Charge(faults, excess / max(len(items.is_bad), 1))
-        others = [each for window in windows for each in window.faults if each not in faults]
+        charged = set(faults)
+        others = [each for window in windows for each in window.faults if each not in charged]
         if later := _faults_at_end(work, others):
             ended_during[faults] = later
         without = {
@@ -205,11 +210,13 @@ def _split(
 
 def _faults_at_end(work: Items, faults: Sequence[Occurrence]) -> tuple[Occurrence, ...]:
     """Return the faults during which bad work ended, if that is true of most of it."""
-    ends = work.end[work.is_bad]
-    is_during = [(ends >= fault.start) & (ends <= fault.end) for fault in faults]
-    if np.sum(np.any(is_during, axis=0)) <= len(ends) / 2:
-        return ()
-    return tuple(fault for fault, own in zip(faults, is_during, strict=True) if own.any())
+    ends = np.sort(work.end[work.is_bad])
+    is_during, found = np.zeros(len(ends), dtype=bool), []
+    for fault in faults:
+        first, last = ends.searchsorted(fault.start), ends.searchsorted(fault.end, "right")
+        is_during[first:last] = True
+        found += [fault] if first < last else []
+    return tuple(found) if is_during.sum() > len(ends) / 2 else ()
 
 
 def _told_apart(
@@ -311,14 +318,16 @@ def _is_clearly_worse(is_bad: np.ndarray, usual: Items, burst_size: float | None
     return bool(np.exp(ways - log_choose(all_bad + all_good, inside)).sum() < _LEVEL)
 
 
-def _trimmed(window: _Window, items: Items, usual: Items) -> _Window:
+def _trimmed(window: _Window, index: ItemIndex, usual_rate: float) -> _Window:
     """End a window with its faults if this work was then as usual, since that would dilute them."""
     of_faults = _Window(window.faults, max(fault.end for fault in window.faults))
-    _, aftermath, _ = _divide(items, [of_faults, window])
-    return window if _bad_rate(aftermath) > _bad_rate(usual) else of_faults
+    aftermath = np.setdiff1d(window.places_in(index), of_faults.places_in(index))
+    return window if _bad_rate(index.items.where(aftermath)) > usual_rate else of_faults
 
 
-def _background(episode: Episode, items: Items, usual: Items) -> list[Occurrence]:
+def _background(
+    episode: Episode, index: ItemIndex, usual: Items, burst_size: float
+) -> list[Occurrence]:
     """Return the long faults that other faults overlap, but that do no harm on their own.
 
     Added latency on an unrelated service, for the whole run, would otherwise merge all charges.
@@ -326,11 +335,11 @@ def _background(episode: Episode, items: Items, usual: Items) -> list[Occurrence
     harmless = []
     longest_first = sorted(episode.faults, key=lambda fault: fault.start - fault.end)
     for place, fault in enumerate(longest_first[:-1]):
-        during, _ = _divide(items, [_Window([fault], fault.end)])
+        during = index.items.where(_Window([fault], fault.end).places_in(index))
         shorter = [_Window([other], other.end) for other in longest_first[place + 1 :]]
-        alone = _divide(during, shorter)[-1].is_bad
+        alone = _divide(ItemIndex(during), shorter)[-1].is_bad
         is_mostly_alone = len(during.is_bad) / 2 < len(alone) < len(during.is_bad)
-        if not is_mostly_alone or _is_clearly_worse(alone, usual):
+        if not is_mostly_alone or _is_clearly_worse(alone, usual, burst_size):
             break
         harmless.append(fault)
     return harmless
@@ -347,9 +356,13 @@ class _Window:
     def start(self) -> float:
         return min(fault.start for fault in self.faults)
 
+    def places_in(self, index: ItemIndex) -> np.ndarray:
+        """Return the positions of the items that were in flight in it."""
+        return index.in_flight(self.start - ROUNDING, self.end)
+
 
 def _windows(
-    episode: Episode, harmless: Sequence[Occurrence], items: Items, tolerated_rate: float
+    episode: Episode, harmless: Container[Occurrence], index: ItemIndex, tolerated_rate: float
 ) -> list[_Window]:
     """Divide an episode wherever this work had recovered before the next fault began.
 
@@ -361,7 +374,7 @@ def _windows(
     first, *others = sorted(faults, key=lambda fault: fault.start)
     windows, last_end = [_Window([first], episode.end)], first.end
     for fault in others:
-        gap = items.where((items.end >= (last_end + fault.start) / 2) & (items.end < fault.start))
+        gap = index.ended((last_end + fault.start) / 2, fault.start)
         if len(gap.is_bad) and _bad_rate(gap) <= tolerated_rate:
             windows[-1].end = (last_end + fault.start) / 2
             windows.append(_Window([], episode.end))
@@ -373,14 +386,14 @@ def _windows(
     return windows
 
 
-def _divide(items: Items, windows: Sequence[_Window]) -> list[Items]:
+def _divide(index: ItemIndex, windows: Sequence[_Window]) -> list[Items]:
     """Return the items that were in flight in each window, each only once, and then the rest."""
-    parts = []
+    parts, is_left = [], np.ones(len(index.items.is_bad), dtype=bool)
     for window in windows:
-        is_inside = (items.end >= window.start - ROUNDING) & (items.start <= window.end)
-        parts.append(items.where(is_inside))
-        items = items.where(~is_inside)
-    return [*parts, items]
+        places = window.places_in(index)
+        parts.append(index.items.where(places[is_left[places]]))
+        is_left[places] = False
+    return [*parts, index.items.where(is_left)]
 
 
 def _bad_rate(items: Items) -> float:

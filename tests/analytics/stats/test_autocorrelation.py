@@ -13,6 +13,7 @@ from foundation_lab.analytics.stats.autocorrelation import (
     summed,
 )
 from foundation_lab.analytics.stats.permutations import evidence, is_about_normal
+from foundation_lab.analytics.stats.short_arrays import row_means
 
 
 def autoregression(correlation, count):
@@ -69,7 +70,7 @@ def test_evidence_of_two_fair_coins_is_the_g_statistic_of_their_agreement(agreei
 def test_errors_from_sections_are_those_of_a_random_walk():
     times = np.arange(900.0)
     walks = np.random.default_rng(1).normal(0.5, 1, (200, 900)).cumsum(axis=1)
-    every = [Sections.of(times, walk, np.mean) for walk in walks]
+    every = [Sections.of(times, walk, row_means) for walk in walks]
     assert np.mean([sections.wander() for sections in every]) > 0.95
     of_slopes = [sections.error_of_slope(0.5)[0] for sections in every]
     assert np.mean(of_slopes) == pytest.approx(np.sqrt(6 / 5 / 900), rel=0.06)
@@ -80,4 +81,4 @@ def test_errors_from_sections_are_those_of_a_random_walk():
 def test_sections_of_noise_around_a_line_rarely_wander():
     times = np.arange(300.0)
     lines = times + np.random.default_rng(1).normal(size=(100, 300))
-    assert np.mean([Sections.of(times, line, np.mean).wander() for line in lines]) < 0.05
+    assert np.mean([Sections.of(times, line, row_means).wander() for line in lines]) < 0.05

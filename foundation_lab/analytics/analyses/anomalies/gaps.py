@@ -14,6 +14,7 @@ import numpy as np
 import polars as pl
 
 from foundation_lab.analytics.stats.floats import Numbers
+from foundation_lab.analytics.stats.short_arrays import median
 
 _NEARBY: Final = 100
 """The least number of gaps on each side with which a gap is compared."""
@@ -83,7 +84,7 @@ def find_gaps(first: Numbers, last: Numbers, counts: Numbers, factor: float) -> 
             return Gap(start, end, missing, length / longest)
         return None
 
-    is_long = gaps > factor * np.median(gaps)
+    is_long = gaps > factor * median(gaps)
     runs = np.flatnonzero(np.diff(is_long, prepend=False, append=False)).reshape(-1, 2)
     runs = runs[np.minimum(runs[:, 0], len(gaps) - runs[:, 1]) >= _FEWEST_BESIDE]
     # Most runs already fail against the gaps before them, which is quick to see.

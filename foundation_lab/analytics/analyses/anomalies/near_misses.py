@@ -17,6 +17,7 @@ from foundation_lab.analytics.analyses.anomalies.backlogs import LEVEL, rank_sco
 from foundation_lab.analytics.analyses.anomalies.load_peaks import LEAST_RISE, SHORTEST
 from foundation_lab.analytics.analyses.anomalies.profiles import WINDOWS
 from foundation_lab.analytics.stats.excursions import FEWEST_AFFECTED, FEWEST_VALUES, OF_LOGARITHMS
+from foundation_lab.analytics.stats.short_arrays import index_pairs, median
 
 if TYPE_CHECKING:
     from foundation_lab.analytics.analyses.anomalies.unusual_periods import Calls
@@ -60,7 +61,7 @@ def _load_cycle(arrivals: Numbers) -> float | None:
     spectrum = np.fft.rfft(counts - counts.mean(), 4 * len(counts))[(4 * cycles).astype(int)]
     amplitudes = 2 * np.abs(spectrum) / len(arrivals)  # as fractions of the mean rate
     # The power of noise is exponential, so it exceeds k times its median with probability 2 ** -k.
-    noise = np.median(amplitudes) * math.sqrt(math.log2(len(cycles) / LEVEL))
+    noise = median(amplitudes) * math.sqrt(math.log2(len(cycles) / LEVEL))
     if amplitudes.max() < max(noise, LEAST_RISE):
         return None
     return float(np.ptp(arrivals) / cycles[amplitudes.argmax()])
@@ -69,7 +70,7 @@ def _load_cycle(arrivals: Numbers) -> float | None:
 def _slow_service(calls: Calls, slowness: Numbers) -> list[slice]:
     """Return the slowest stretch, if its p50 exceeds the usual p99 and service was slower in it."""
     bounds = np.linspace(0, len(calls), WINDOWS + 1).astype(int)
-    begins, ends = (bounds[each] for each in np.triu_indices(len(bounds), 1))
+    begins, ends = (bounds[each] for each in index_pairs(len(bounds)))
     sums, counts = np.append(0, np.cumsum(slowness - slowness.mean())), ends - begins
     best = np.argmax((sums[ends] - sums[begins]) / np.sqrt(counts * (len(calls) - counts) + 1))
     stretch = slice(begins[best], ends[best])

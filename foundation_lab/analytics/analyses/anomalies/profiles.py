@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from dataclasses import replace
+from itertools import pairwise
 from typing import TYPE_CHECKING, Final, NamedTuple
 
 import numpy as np
@@ -53,7 +54,8 @@ class Profile(NamedTuple):
             means[name] = sums / np.where(counts, counts, np.nan)
         failed = work.start[work.is_failed | (work.is_open & work.is_overdue)]
         timed = work[work.has_latency]
-        latencies = np.split(timed.latencies, timed.start.searchsorted(cuts))
+        bounds, durations = [0, *timed.start.searchsorted(cuts).tolist(), None], timed.latencies
+        latencies = [durations[first:last] for first, last in pairwise(bounds)]
         return cls(
             edges,
             means,

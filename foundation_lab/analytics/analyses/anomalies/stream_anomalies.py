@@ -54,7 +54,8 @@ from foundation_lab.analytics.stats.excursions import (
     find_undecided,
     without_drift,
 )
-from foundation_lab.analytics.stats.slopes import trend_of
+from foundation_lab.analytics.stats.short_arrays import quantiles_of, row_means
+from foundation_lab.analytics.stats.slopes import has_trend
 
 if TYPE_CHECKING:
     from foundation_lab.analytics.stats.floats import Numbers
@@ -146,7 +147,7 @@ def search_work(
     judged = drained[: has_outcome.sum()]
 
     search = find_periods(judged, blocks)
-    residuals = without_drift(search.slowness, search.drift, np.mean)
+    residuals = without_drift(search.slowness, search.drift, row_means)
     candidates = _candidates(_all_periods(judged, search, residuals), judged.start)
     blockage = _blockage(calls, horizon)
     if blockage and not any(
@@ -185,7 +186,7 @@ def search_work(
         for (kind, _, outcome, may_be_backlog), interval in zip(candidates, intervals, strict=True)
     ]
     timed = residuals[judged.has_latency]
-    tail = np.quantile(timed, 0.99) if len(timed) else 0.0
+    tail = quantiles_of(timed, [0.99])[0] if len(timed) else 0.0
     is_in_tail = np.heaviside(residuals - tail, 0)
     signals = {"error_rate": judged.failed, "p50": search.slowness, "p99": is_in_tail}
     windows = min(max(len(work) // _IN_WINDOW, _IN_WINDOW), _MOST_WINDOWS)
@@ -429,5 +430,4 @@ def _confirmed_drift(search: Search) -> float:
         return 0.0
     values = search.slowness[is_known][:: is_known.sum() // MOST_BLOCKS + 1]
     places = np.arange(len(values), dtype=np.float64)
-    trend = trend_of(places, values, 0.95, is_seconds=False)
-    return 0.0 if trend.direction == "none" else change
+    return change if has_trend(places, values, 0.95) else 0.0

@@ -22,6 +22,7 @@ from foundation_lab.analytics.stats.excursions import (
     USUAL_SHARE,
     without_drift,
 )
+from foundation_lab.analytics.stats.short_arrays import index_pairs, quantiles_of
 
 if TYPE_CHECKING:
     from foundation_lab.analytics.stats.floats import Numbers
@@ -50,7 +51,7 @@ _LONG_SUSTAINED: Final = 30
 
 def find_slow_tails(calls: Calls, slowness: Numbers, drift: Numbers) -> list[Period]:
     """Return the periods with a far higher p99, among the calls whose `slowness` is not NaN."""
-    slowness = without_drift(slowness, drift, _p99)
+    slowness = without_drift(slowness, drift, lambda rows: np.array(list(map(_p99, rows))))
     candidates: list[Period] = []
     rest = np.flatnonzero(~np.isnan(slowness))
     for _ in range(_MOST_SCANS):
@@ -91,10 +92,12 @@ def _densest(values: Numbers) -> tuple[float, Numbers]:
     best = 0.0, np.arange(0)
     if len(values) < FEWEST_VALUES:
         return best
-    median, *thresholds = np.quantile(values, (0.5, *_QUANTILES))
+    median, *thresholds = quantiles_of(values, (0.5, *_QUANTILES))
     clusters = np.cumsum(values <= median)
     for threshold in thresholds:
         high = np.flatnonzero((values >= threshold) & (values > median))
+        if len(high) <= FEWEST_AFFECTED:  # and higher thresholds have even fewer
+            break
         high = high[np.diff(clusters[high], prepend=-1) > 0]
         if len(high) > FEWEST_AFFECTED:
             evidence, stretch = _scan(high, len(values))
@@ -105,7 +108,7 @@ def _densest(values: Numbers) -> tuple[float, Numbers]:
 def _scan(events: Numbers, length: int) -> tuple[float, slice]:
     """Return the highest log-likelihood ratio for a raised Poisson rate, and its events."""
     edges = np.linspace(0, len(events) - 1, min(len(events), _MOST_EDGES)).round().astype(int)
-    first, last = (edges[each] for each in np.triu_indices(len(edges), 1))
+    first, last = (edges[each] for each in index_pairs(len(edges)))
     inside = (last - first) / len(events)
     expected = (events[last] - events[first]) / length
     ratio = inside * np.log(inside / expected) + (1 - inside) * np.log(

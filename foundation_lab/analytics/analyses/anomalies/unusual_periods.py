@@ -24,6 +24,7 @@ from foundation_lab.analytics.stats.excursions import (
     without_drift,
 )
 from foundation_lab.analytics.stats.floats import Numbers
+from foundation_lab.analytics.stats.short_arrays import median, quantiles_of, row_means
 
 NORMAL_MAD: Final = 1.4826
 """Standard deviation of a normal distribution, divided by its median absolute deviation."""
@@ -141,10 +142,10 @@ class Calls:
         slowness = np.full(len(self), np.nan)
         if chosen.any():
             logarithms = np.log(self.duration[chosen].clip(_SHORTEST))
-            usual, routes = np.full(len(logarithms), np.median(logarithms)), self.route[chosen]
+            usual, routes = np.full(len(logarithms), median(logarithms)), self.route[chosen]
             for members in _positions_by_value(routes) if np.ptp(routes) else ():
                 if len(members) >= FEWEST_VALUES:
-                    usual[members] = np.median(logarithms[members])
+                    usual[members] = median(logarithms[members])
             slowness[chosen] = logarithms - usual
         return slowness
 
@@ -223,7 +224,7 @@ def find_periods(calls: Calls, most_blocks: int = MOST_BLOCKS) -> Search:
     drift[timed] = fit_drift(slowness[timed])
     if np.ptp(drift) >= OF_LOGARITHMS.huge_rise:  # an overload, which is not usual
         drift[:] = 0
-    residuals = without_drift(slowness, drift, np.mean)[timed]
+    residuals = without_drift(slowness, drift, row_means)[timed]
     for begin, end, score in find_excursions(residuals, OF_LOGARITHMS, most_blocks):
         periods.append(
             Period(np.arange(timed[begin], timed[end - 1] + 1), score, frozenset({SLOW}))
@@ -295,8 +296,8 @@ def _positions_by_value(values: Numbers) -> list[Numbers]:
 
 def _median_and_errors(calls: Calls) -> tuple[float | None, float | None]:
     latencies = calls.duration[calls.has_latency]
-    median = float(np.median(latencies)) if len(latencies) else None
-    return median, float(np.mean(calls.failed == 1)) if len(calls) else None
+    typical = median(latencies) if len(latencies) else None
+    return typical, float(np.mean(calls.failed == 1)) if len(calls) else None
 
 
 def _find_freezes(calls: Calls) -> Iterator[Period]:
@@ -339,7 +340,7 @@ def _find_releases(calls: Calls, numbers: Numbers, slowness: Numbers) -> Iterato
         for size in (0, 2 * len(values) // MOST_BLOCKS)
     )
     if (
-        min(brief.max(), long.max() - np.quantile(long, USUAL_SHARE).clip(max=0))
+        min(brief.max(), long.max() - min(quantiles_of(long, [USUAL_SHARE])[0], 0))
         < _OF_STALLS.least_rise
     ):
         return  # this saves the second search in most groups

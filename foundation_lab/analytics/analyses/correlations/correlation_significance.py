@@ -128,12 +128,20 @@ def clear_lags(values: Numbers, found: Lagged, chances: Numbers) -> Numbers:
 
 def deviations(values: Numbers) -> Numbers:
     """Return the deviations from the mean, scaled to about 1; 0 for NaN and for a constant."""
-    known = values[np.isfinite(values)]
-    unit = magnitude(known)
-    if not len(known) or np.ptp(known / unit) <= RELATIVE_ROUNDING:
-        return np.zeros(len(values))
-    centred = np.nan_to_num(values / unit - (known / unit).mean())
-    return np.asarray(centred / magnitude(centred))
+    is_known = np.isfinite(values)
+    known, centred = values[is_known], np.zeros(len(values))
+    if varies(known):
+        centred[is_known] = without_mean(known / magnitude(known))
+        centred /= magnitude(centred)
+    return centred
+
+
+def varies(values: Numbers) -> bool:
+    """Return whether finite values differ by more than rounding."""
+    if not len(values):
+        return False
+    unit = magnitude(values)
+    return bool(values.max() / unit - values.min() / unit > RELATIVE_ROUNDING)
 
 
 def _innovations(values: Numbers) -> Numbers:

@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING, Final, NamedTuple
 import numpy as np
 
 from foundation_lab.analytics.analyses.correlations.best_lags import FEWEST_PAIRS
-from foundation_lab.analytics.analyses.correlations.correlation_significance import deviations
+from foundation_lab.analytics.analyses.correlations.correlation_significance import varies
 from foundation_lab.analytics.metrics.table import KEY_LATENCIES
 from foundation_lab.analytics.named_series import service_series, stream_series
 from foundation_lab.analytics.named_series.grid import METRIC, SERVICE
@@ -83,7 +83,7 @@ class Series(NamedTuple):
     @property
     def varies(self) -> bool:
         """Whether the series has at least two distinct values."""
-        return bool(deviations(self.values).any())
+        return varies(self.known)
 
     @property
     def spread(self) -> float:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections import Counter
+from functools import partial
 from typing import TYPE_CHECKING, Final
 
 import polars as pl
@@ -10,13 +11,19 @@ import polars as pl
 from foundation_lab.analytics.calls.session_causes import absences
 from foundation_lab.analytics.metrics.streams import streams_of
 from foundation_lab.recording.recording import Recording
+from foundation_lab.recording.remembered import remembered
 from foundation_lab.recording.sessions.table import are_sessions, sessions_of, with_ids_of_requests
-from foundation_lab.recording.traces.failures import with_root_errors, with_roots_of_messages
+from foundation_lab.recording.traces.failures import (
+    with_root_errors,
+    with_roots_of_messages,
+    with_roots_of_requests,
+)
 from foundation_lab.recording.work.kinds import (
     AGENT_MESSAGES,
     JOURNEYS,
     MESSAGES,
     REQUESTS,
+    has_clients,
     kind_of_rows,
     work_of,
 )
@@ -27,6 +34,9 @@ if TYPE_CHECKING:
     from foundation_lab.analytics.metrics.ledger import Pieces
 
 _MOST_NAMED: Final = 3
+
+_PART: Final = ("correlation_id", "failed_in")
+"""The columns that identify the failed part of a journey."""
 
 
 def origins_of_streams(
@@ -81,46 +91,56 @@ def _with_roots_in_run(run: Recording, rows: pl.DataFrame) -> pl.DataFrame:
         return with_roots_of_messages(run, rows)
     if kind_of_rows(rows) == JOURNEYS and "failed_in" in rows.columns:
         return _with_roots_of_journeys(run, rows)
-    if {"parent", "kind"} <= set(rows.columns):
-        return with_root_errors(run, rows.drop("root_service", "root_error", strict=False))
-    return rows
+    if not {"parent", "kind"} <= set(rows.columns):
+        return rows
+    calls = rows.drop("root_service", "root_error", strict=False)
+    are_requests = not run.facts.files and has_clients(run) and (rows["kind"] == "client").all()
+    return with_roots_of_requests(run, calls) if are_requests else with_root_errors(run, calls)
 
 
 def _with_roots_of_journeys(run: Recording, journeys: pl.DataFrame) -> pl.DataFrame:
     """Attribute each journey to the origin of its failed part, or else to that part itself."""
-    keys = ["correlation_id", "failed_in"]
-    roots = [pl.DataFrame(schema=dict.fromkeys([*keys, "root_service"], pl.String))]
+    roots = remembered(run, _roots_of_parts, partial(_roots_of_parts, run))
+    traced = journeys.join(roots, _PART, "left", maintain_order="left")
+    return traced.with_columns(root_service=pl.coalesce("root_service", "failed_in"))
+
+
+def _roots_of_parts(run: Recording) -> pl.DataFrame:
+    """Return the `root_service` of each failed request and message."""
+    roots = [pl.DataFrame(schema=dict.fromkeys([*_PART, "root_service"], pl.String))]
     for work in work_of(run):
         if work.kind in {REQUESTS, MESSAGES}:
             failed = _with_roots(run, work.ended).filter(pl.col("outcome") != "ok")
             roots.append(
                 failed.select("correlation_id", failed_in="service", root_service="root_service")
             )
-    traced = journeys.join(
-        pl.concat(roots).unique(keys, keep="first"), keys, "left", maintain_order="left"
-    )
-    return traced.with_columns(root_service=pl.coalesce("root_service", "failed_in"))
+    return pl.concat(roots).unique(_PART, keep="first")
 
 
 def _through_sessions(run: Recording, failed: pl.DataFrame) -> pl.DataFrame:
     """Replace the leader of a failed session with that session's origin, or else its protocol."""
-    sessions = sessions_of(run).ended
-    if set(sessions["service"].unique()).isdisjoint(failed["root_service"].drop_nulls().unique()):
+    leaders = sessions_of(run).ended["service"]
+    if leaders.is_empty() or set(leaders.unique()).isdisjoint(failed["root_service"].drop_nulls()):
         return failed
-    fatal = _with_roots_of_sessions(run, sessions).filter(pl.col("outcome") != "ok")
+    traced = failed.sort("time").join_asof(
+        remembered(run, _origins_of_sessions, partial(_origins_of_sessions, run)),
+        on="time",
+        by=["correlation_id", "root_service"],
+        check_sortedness=False,
+    )
+    return traced.with_columns(root_service=pl.coalesce("session_origin", "root_service"))
+
+
+def _origins_of_sessions(run: Recording) -> pl.DataFrame:
+    """Return the leader and the origin of each failed session, in order of time."""
+    fatal = _with_roots_of_sessions(run, sessions_of(run).ended).filter(pl.col("outcome") != "ok")
     origins = with_ids_of_requests(run, fatal).select(
         "correlation_id",
         "time",
         root_service="service",
         session_origin=pl.coalesce("root_service", "protocol"),
     )
-    traced = failed.sort("time").join_asof(
-        origins.sort("time"),
-        on="time",
-        by=["correlation_id", "root_service"],
-        check_sortedness=False,
-    )
-    return traced.with_columns(root_service=pl.coalesce("session_origin", "root_service"))
+    return origins.sort("time")
 
 
 def _with_roots_of_sessions(data: object, sessions: pl.DataFrame) -> pl.DataFrame:

@@ -10,7 +10,8 @@ from __future__ import annotations
 
 import math
 from collections import Counter
-from typing import TYPE_CHECKING, Any, Final, Literal, NamedTuple
+from itertools import compress
+from typing import TYPE_CHECKING, Any, Final, Literal, NamedTuple, TypeAlias
 
 import numpy as np
 import polars as pl
@@ -64,6 +65,9 @@ class Link(NamedTuple):
     lag: float
     outcome: Outcome
     is_repeat: bool
+
+
+_Links: TypeAlias = "Mapping[str, list[Link]]"
 
 
 class Origin(NamedTuple):
@@ -139,19 +143,21 @@ def findings_of(runs: Sequence[Evidence], pairs: pl.DataFrame) -> list[Finding]:
     targets = dict.fromkeys(name for run in runs for name in run.degradations)
     if not targets:
         return _among_all_pairs(pairs, series, list(runs[0].relays))
+    links = _links_by_series(pairs, series)
+    by_metric = {(one.role, one.subject, one.metric): one for one in series.values()}
     by_quantity: dict[tuple[str, bool], list[Finding]] = {}
     for target in (series[name] for name in targets):
-        candidates = _candidates(target, pairs, series)
+        candidates = _candidates(target, links, by_metric)
         if target.metric != "error_rate" and runs[0].degradations.get(target.name):
             callers = runs[0].callers.get(target.subject, ())
             candidates = [link for link in candidates if not _is_effect(link.related, callers)]
         finding = _explain(target, candidates, runs)
         by_quantity.setdefault((target.subject, target.metric == "error_rate"), []).append(finding)
     best = [min(findings, key=_preference) for findings in by_quantity.values()]
-    best = [_before_victims(finding, best, pairs, series) for finding in best]
+    best = [_before_victims(finding, best, links) for finding in best]
     best = [_before_inner_spans(finding, best, runs[0].callers) for finding in best]
     if any(one.is_offered for one in series.values()):
-        best = [_with_rejected(finding, pairs, series) for finding in best]
+        best = [_with_rejected(finding, links) for finding in best]
     return sorted(best, key=lambda finding: finding.rank)
 
 
@@ -217,9 +223,7 @@ def _preference(finding: Finding) -> tuple[float, ...]:
     )
 
 
-def _before_victims(
-    finding: Finding, others: Sequence[Finding], pairs: pl.DataFrame, series: Mapping[str, Series]
-) -> Finding:
+def _before_victims(finding: Finding, others: Sequence[Finding], links: _Links) -> Finding:
     """Rank a stream delayed by a slow service just above those that only queue behind it."""
     if finding.degradation < SEVERE or not _is_led_by(finding, "self_time"):
         return finding
@@ -228,7 +232,7 @@ def _before_victims(
         math.nextafter(other.degradation, math.inf)
         for other in others
         if other.target and _is_led_by(other, "queue_length")
-        for link in _links_of(other.target, pairs, series)
+        for link in links[other.target.name]
         if link.related.name in incident and link.r > 0 and is_large_correlation(link.r)
     ]
     return finding._replace(degradation=max([finding.degradation, *victims]))
@@ -260,14 +264,14 @@ def _before_inner_spans(
     return finding._replace(degradation=size + len(inner) * math.ulp(size)) if size else finding
 
 
-def _with_rejected(finding: Finding, pairs: pl.DataFrame, series: Mapping[str, Series]) -> Finding:
+def _with_rejected(finding: Finding, links: _Links) -> Finding:
     """Add the offered series that explain nothing, because the user asked about each of them."""
     shown = {link.related.name for link in finding.links}
     rejected = [
         link._replace(
             outcome=Outcome.of(is_significant=False, is_large=is_large_correlation(link.r))
         )
-        for link in (_links_of(finding.target, pairs, series) if finding.target else ())
+        for link in (links[finding.target.name] if finding.target else ())
         if link.related.is_offered and link.related.name not in shown
     ]
     return finding._replace(rejected=rejected)
@@ -283,31 +287,34 @@ def _link(row: Mapping[str, Any], series: Mapping[str, Series]) -> Link:
     return Link(series[row["first"]], r, row["lag"], outcome, row["is_repeat"])
 
 
-def _links_of(target: Series, pairs: pl.DataFrame, series: Mapping[str, Series]) -> list[Link]:
-    """Return all correlations of a series. A pair of two streams is listed only once."""
-    mirrored = pairs.filter(first=target.name).with_columns(first="second", lag=-pl.col("lag"))
-    rows = [*pairs.filter(second=target.name).to_dicts(), *mirrored.to_dicts()]
-    return sorted((_link(row, series) for row in rows), key=lambda link: -abs(link.r))
+def _links_by_series(pairs: pl.DataFrame, series: Mapping[str, Series]) -> _Links:
+    """Return the correlations of each series, the strongest first. A pair is listed only once."""
+    links: dict[str, list[Link]] = {name: [] for name in series}
+    rows = [(row["first"], row["second"], _link(row, series)) for row in pairs.to_dicts()]
+    for _, second, link in rows:
+        links[second].append(link)
+    for first, second, (_, r, lag, outcome, is_repeat) in rows:
+        links[first].append(Link(series[second], r, -lag, outcome, is_repeat))
+    return {name: sorted(own, key=lambda link: -abs(link.r)) for name, own in links.items()}
 
 
-def _candidates(target: Series, pairs: pl.DataFrame, series: Mapping[str, Series]) -> list[Link]:
+def _candidates(
+    target: Series, every: _Links, by_metric: Mapping[tuple[str, str, str], Series]
+) -> list[Link]:
     """Return the correlations that could explain a stream metric, the strongest first."""
-    by_metric = {(one.role, one.subject, one.metric): one for one in series.values()}
 
     def is_plausible(other: Series) -> bool:
         if other.metric == "error_rate":  # it may include the errors of the service's callees
             return (other.role, other.subject, "own_error_rate") not in by_metric
         return other.metric not in KEY_TAILS
 
-    links = [link for link in _links_of(target, pairs, series) if is_plausible(link.related)]
+    links = [link for link in every[target.name] if is_plausible(link.related)]
     if target.metric not in KEY_PERCENTILES:
         return links
     # Services have only means, so the stream's mean shows which of them measure the same calls.
-    mean = _links_of(by_metric[target.role, target.subject, "mean"], pairs, series)
+    mean = every[by_metric[target.role, target.subject, "mean"].name]
     repeats = {link.related.name for link in mean if link.is_repeat}
-    links = [
-        link._replace(is_repeat=link.is_repeat or link.related.name in repeats) for link in links
-    ]
+    links = [one._replace(is_repeat=True) if one.related.name in repeats else one for one in links]
     if target.metric not in KEY_TAILS:
         return links
     # The p99 of a window grows with its sample size, and so with anything that follows the load.
@@ -337,8 +344,9 @@ def _explain(target: Series, candidates: list[Link], runs: Sequence[Evidence]) -
         for link in candidates
         if link.outcome != Outcome.NOT_FOUND and abs(link.r) >= _MODERATE
         if not (mirrors and link.is_repeat)
-        if any(_covers(run, link.related.name, target.name) for run in runs)
     ]
+    covering = {name for run in runs for name in _covering(run, notable, target.name)}
+    notable = [link for link in notable if link.related.name in covering]
     offered = [link for link in notable if link.related.is_offered]
     if origins:  # only add what the counts cannot show, such as the queue behind a timeout
         notable = [
@@ -391,16 +399,21 @@ def _origins(counts: Counter[str | None], candidates: Sequence[Link]) -> list[Or
     return [Origin(name, count, shown_by.get(name)) for name, count in counts.most_common() if name]
 
 
-def _covers(run: Evidence, related: str, target: str) -> bool:
-    """Return whether a series has values across at least half of the target's range.
+def _covering(run: Evidence, links: Sequence[Link], target: str) -> set[str]:
+    """Return the linked series that have values across at least half of the target's range.
 
     For example, a replica that was stopped before an incident cannot explain it.
     """
-    if not {related, target} <= run.series.keys():
-        return False
-    values = run.series[target].values
-    shared = values[np.isfinite(values) & np.isfinite(run.series[related].values)]
-    return bool(len(shared) and 2 * np.ptp(shared) >= np.ptp(run.series[target].known))
+    if target not in run.series:
+        return set()
+    names = [link.related.name for link in links if link.related.name in run.series]
+    values, known = run.series[target].values, run.series[target].known
+    if not names or not len(known):
+        return set()
+    is_shared = np.isfinite([run.series[name].values for name in names]) & np.isfinite(values)
+    highest = np.where(is_shared, values, -np.inf).max(axis=1)
+    lowest = np.where(is_shared, values, np.inf).min(axis=1)
+    return set(compress(names, 2 * (highest - lowest) >= np.ptp(known)))
 
 
 def _likely_causes(target: Series, links: Sequence[Link]) -> list[Link]:

@@ -20,6 +20,7 @@ from foundation_lab.analytics.analyses.correlations.pairs import PAIRS, table_of
 from foundation_lab.analytics.metrics.significance import change_size
 from foundation_lab.analytics.named_series.grid import METRIC, STREAM
 from foundation_lab.analytics.named_series.stream_series import FAILURES, LATENCY
+from foundation_lab.analytics.stats.short_arrays import median
 from foundation_lab.recording.aggregates.intervals import wilson
 
 if TYPE_CHECKING:
@@ -163,17 +164,19 @@ def _pairs(targets: list[Series], others: list[Series], steps: int, window: floa
     if not len(found.correlation):
         return pl.DataFrame(schema=PAIRS)
     found, chances, is_lag_clear = _at_clear_lags(values, found, steps)
-    is_repeat = [
-        _repeats(series[other], series[target])
-        for other, target, _ in zip(*found.pairs, strict=True)
-    ]
+    totals = np.array([one.counts.sum() for one in series], float)
+    other, target, _ = found.pairs
+    # Few pairs have about as many calls, and only those need to be compared window by window.
+    is_repeat = np.abs(totals[other] - totals[target]) <= 2 * _SAME_CALLS * totals[target]
+    for place in np.flatnonzero(is_repeat):
+        is_repeat[place] = _repeats(series[other[place]], series[target[place]])
     return table_of_pairs(
         [one.name for one in series],
         found,
         window,
         p_value=chances,
         is_lag_clear=is_lag_clear,
-        is_repeat=np.array(is_repeat),
+        is_repeat=is_repeat,
     ).drop_nulls("correlation")
 
 
@@ -184,7 +187,7 @@ def _own_arrivals(target: Series, series: Sequence[Series]) -> list[bool]:
     in the window in which it ended. It would correlate negatively with anything slow, such as a
     timeout.
     """
-    is_sparse = np.median(target.counts[np.isfinite(target.values)]) <= 1
+    is_sparse = median(target.counts[np.isfinite(target.values)]) <= 1
     own_rates = [
         one for one in series if (one.subject, one.metric) == (target.subject, "arrival_rate")
     ]

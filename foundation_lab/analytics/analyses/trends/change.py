@@ -74,13 +74,16 @@ def raised_ending(
     """
     known = np.flatnonzero(np.isfinite(windows.values))
     values, floors = windows.values[known], floors[known]
+    # The lowest value from each window on; a rise must keep even that high.
+    least_values, least_floors = (
+        np.minimum.accumulate(own[::-1])[::-1] for own in (values, floors)
+    )
+    values, floors = np.abs(values), np.abs(floors)
     for first in range(max(len(known) // 5, SHORTEST), len(known)):
         if 2 * first <= len(known):
-            is_raised = floors[first:].min() > 2 * percentiles_of(abs(floors[:first]), [0.25])[0]
+            is_raised = least_floors[first] > 2 * percentiles_of(floors[:first], [0.25])[0]
         else:
-            is_raised = (
-                values[first:].min() > OUTLIER * percentiles_of(abs(values[:first]), [0.9])[0]
-            )
+            is_raised = least_values[first] > OUTLIER * percentiles_of(values[:first], [0.9])[0]
         if is_raised:
             span = known[first], known[-1] + 1
             start, end = windows.edges[list(span)].tolist()

@@ -27,10 +27,10 @@ from functools import lru_cache
 from typing import TYPE_CHECKING, Final, NamedTuple
 
 import numpy as np
-from numpy.lib.stride_tricks import sliding_window_view
 
 from foundation_lab.analytics.analyses.trends import templates
 from foundation_lab.analytics.analyses.trends.templates import SHORTEST, WINDOWS, Family, Shape
+from foundation_lab.analytics.stats.short_arrays import median, row_medians
 
 if TYPE_CHECKING:
     from foundation_lab.analytics.stats.floats import Numbers
@@ -52,6 +52,9 @@ A busy queue has more pronounced excursions than an autoregressive process.
 
 _SPIKE: Final = 5
 """A spike differs from the median of its neighbours by this multiple of the typical step."""
+
+_AROUND: Final = np.arange(-2, 3)
+"""The offsets of a window and those neighbours."""
 
 _WARM_UP: Final = 6
 """The maximum length of a warm-up, in windows."""
@@ -112,6 +115,8 @@ class Fit(NamedTuple):
 
 def fit_shape(signal: Signal) -> Fit | None:
     """Return the best shape, ignoring spikes and warm-up, or ``None`` if nothing varies."""
+    if np.isfinite(signal.values).sum() < FEWEST_WINDOWS:  # such as the p99 of a sparse stream
+        return None
     signal = signal._replace(values=np.array([_without_spikes(row) for row in signal.values]))
     fit = _best_fit(signal)
     if fit and _is_warm_up(fit):
@@ -124,6 +129,8 @@ def fit_shape(signal: Signal) -> Fit | None:
 
 def mean_of_seeds(values: Numbers) -> Numbers:
     """Return the mean across seeds for each window, or NaN where most seeds have no value."""
+    if len(values) == 1:
+        return np.asarray(values[0])
     known = np.isfinite(values).sum(axis=0)
     is_known = (known > 0) & (2 * known >= np.median(known))
     return np.where(is_known, np.nansum(values, axis=0) / known.clip(min=1), np.nan)
@@ -134,13 +141,15 @@ def _without_spikes(values: Numbers) -> Numbers:
     values, known = values.copy(), np.flatnonzero(np.isfinite(values))
     if len(known) < 2 * FEWEST_WINDOWS:
         return values
-    neighbours = sliding_window_view(np.pad(values[known], 2, "reflect"), 5)
-    medians = np.median(neighbours, axis=1)
+    # Each value with two on either side. At the ends of the run, its neighbours are mirrored.
+    last = len(known) - 1
+    neighbours = values[known[last - abs(last - abs(np.arange(len(known))[:, None] + _AROUND))]]
+    medians = row_medians(neighbours)
     excess, steps = values[known] - medians, np.diff(values[known])
     # A low start may precede a collapse, and a low end may be a recovery.
     excess[:2] = excess[:2].clip(min=0)
     excess[-2:] = max(min(excess[-2], -steps[-1]), 0), max(steps[-1], 0)
-    noise = _SPIKE * np.median(np.abs(steps))
+    noise = _SPIKE * median(np.abs(steps))
     for place in np.argsort(np.abs(excess), kind="stable")[-2:]:
         if abs(excess[place]) > max(noise, np.ptp(medians) / 2):
             rise = np.max(np.sign(excess[place]) * (medians[place] - neighbours[place]))
@@ -178,7 +187,7 @@ def _best_fit(signal: Signal) -> Fit | None:
     known = values[np.isfinite(values)]
     if not len(known) or np.ptp(known) <= _ROUNDING * np.abs(known).max():
         return None
-    typical = np.median(counts[np.isfinite(values)])
+    typical = median(counts[np.isfinite(values)])
     # Noise shrinks with the square root of the count, so sparse windows get less weight. The cap
     # keeps a few busy windows from dominating the fit.
     weights = np.sqrt(np.minimum(counts / typical, 1))
@@ -210,7 +219,7 @@ def _best_fit(signal: Signal) -> Fit | None:
 
 def _sampling_noise(differences: Numbers, weights: Numbers) -> float:
     """Return a lower bound on the variance. A percentile between two modes flips at random."""
-    return max(float(np.nanmean((differences * weights) ** 2)) / 2, _ROUNDING**2)
+    return max(float(_mean_of_known((differences * weights) ** 2)) / 2, _ROUNDING**2)
 
 
 def _fits(
@@ -222,9 +231,8 @@ def _fits(
     is_known = np.isfinite(mean)
     shares = is_known * weights.mean(axis=0) ** 2
     shares /= shares.sum()
-    deviations = np.nan_to_num(mean) - shares @ np.nan_to_num(mean)
-    closest = [(family, _closest(family, deviations, shares, is_known)) for family in families]
-    chosen = [(family, curve) for family, curve in closest if curve is not None]
+    filled = np.where(is_known, mean, 0)
+    chosen = _closest(families, filled - shares @ filled, shares, is_known)
     curves = np.array([np.zeros(WINDOWS), *(curve for _, curve in chosen)])
     penalties = np.array([0, *(family.penalty for family, _ in chosen)])
     wandering = np.array([0, *(_WANDERING[family.shape] for family, _ in chosen)])
@@ -238,32 +246,41 @@ def _fits(
         )
         # Regress the values on the curve: pooled for `effect`, and per seed for `effects`.
         shown = np.where(np.isfinite(values), curve, np.nan)
-        centred = shown - np.nanmean(shown, axis=1, keepdims=True)
-        products, squares = np.nansum(centred * values, axis=1), np.nansum(centred**2, axis=1)
+        centred = shown - _mean_of_known(shown, axis=1)[:, None]
+        products, squares = _sum_of_known(centred * values, 1), _sum_of_known(centred**2, 1)
         effect = products.sum() / max(squares.sum(), _ROUNDING)
-        levels = np.nanmean(values - effect * curve) + effect * curve
+        levels = _mean_of_known(values - effect * curve) + effect * curve
         effects = products / squares.clip(min=_ROUNDING)
         fits.append(Fit(family.shape, score, curve, levels, effects))
     return flat, fits
 
 
 def _closest(
-    family: Family, deviations: Numbers, shares: Numbers, is_known: Numbers
-) -> Numbers | None:
-    """Return the least-squares curve of a family, or ``None`` if too few windows support it."""
-    curves = family.curves
-    variances = _variances(family, shares.tobytes())
-    # A curve explains covariance² / variance, so one matrix product rates the whole family.
-    explained = (curves @ (shares * deviations)) ** 2 / variances
-    curve = np.where(is_known, curves[explained.round(12).argmax()], np.nan)
-    is_changed = curve[is_known] > (np.nanmin(curve) + np.nanmax(curve)) / 2
-    if family.shape is Shape.TEMPORARY:
-        is_supported = is_changed.sum() >= SHORTEST and np.diff(is_changed).sum() > 1
-    elif family.shape is Shape.GRADUAL:
-        is_supported = np.sum((curve > 0) & (curve < 1)) >= FEWEST_WINDOWS
-    else:
-        is_supported = is_changed.sum() > 1
-    return curve if is_supported else None
+    families: list[Family], deviations: Numbers, shares: Numbers, is_known: Numbers
+) -> list[tuple[Family, Numbers]]:
+    """Return the least-squares curve of each family, unless too few windows support it."""
+    weighted, packed_shares, best = shares * deviations, shares.tobytes(), []
+    for family in families:
+        place = 0
+        if len(family.curves) > 1:
+            # A curve explains covariance² / variance, so one matrix product rates the whole family.
+            explained = (family.curves @ weighted) ** 2 / _variances(family, packed_shares)
+            place = explained.round(12).argmax()
+        best.append(family.curves[place])
+    curves = np.where(is_known, best, np.nan)
+    known = curves[:, is_known]
+    is_changed = known > (known.min(1, keepdims=True) + known.max(1, keepdims=True)) / 2
+    changed, flips = is_changed.sum(1), (is_changed[:, 1:] != is_changed[:, :-1]).sum(1)
+    is_supported = {
+        Shape.TEMPORARY: (changed >= SHORTEST) & (flips > 1),
+        Shape.GRADUAL: ((known > 0) & (known < 1)).sum(1) >= FEWEST_WINDOWS,
+        Shape.STEP: changed > 1,
+    }
+    return [
+        (family, curves[row])
+        for row, family in enumerate(families)
+        if is_supported[family.shape][row]
+    ]
 
 
 @lru_cache(maxsize=64)
@@ -285,7 +302,8 @@ def _likelihoods(values: Numbers, weights: Numbers, curves: Numbers, least_noise
         # Projecting out the constant term removes this seed's own level.
         parts.append(_residuals(terms[:, 1:], terms[:, :1]))
     joined = np.concatenate(parts, axis=2)
-    errors = np.mean(_residuals(joined[:, :1], joined[:, 1:]) ** 2, axis=2)
+    residuals = _residuals(joined[:, :1], joined[:, 1:])
+    errors = np.vecdot(residuals, residuals) / joined.shape[2]
     # Without a floor, a curve that happens to fit exactly would be infinitely likely.
     noise = errors.clip(min=least_noise)
     degrees = joined.shape[2] - len(values) - 2
@@ -295,5 +313,14 @@ def _likelihoods(values: Numbers, weights: Numbers, curves: Numbers, least_noise
 
 def _residuals(values: Numbers, term: Numbers) -> Numbers:
     """Subtract the least-squares multiple of `term` from `values`, along the last axis."""
-    squares = np.sum(term**2, axis=-1, keepdims=True).clip(min=_ROUNDING)
-    return np.asarray(values - term * np.sum(values * term, axis=-1, keepdims=True) / squares)
+    squares = np.maximum(np.vecdot(term, term), _ROUNDING)
+    return np.asarray(values - term * (np.vecdot(values, term) / squares)[..., None])
+
+
+def _sum_of_known(values: Numbers, axis: int | None = None) -> Numbers:
+    """Return `np.nansum`, which takes longer to set up than to add 40 values."""
+    return np.asarray(np.where(np.isnan(values), 0, values).sum(axis))
+
+
+def _mean_of_known(values: Numbers, axis: int | None = None) -> Numbers:
+    return np.asarray(_sum_of_known(values, axis) / (~np.isnan(values)).sum(axis))

@@ -5,6 +5,7 @@ from __future__ import annotations
 import math
 from dataclasses import replace
 from functools import cache, partial
+from itertools import pairwise
 from typing import TYPE_CHECKING, Final, NamedTuple
 
 import numpy as np
@@ -23,9 +24,9 @@ from foundation_lab.analytics.metrics.definitions import (
     LATENCY,
     Metrics,
     measure,
-    measure_between,
+    measure_intervals,
     percentiles_of,
-    started_in,
+    places_between,
 )
 from foundation_lab.analytics.metrics.ledger import Pieces
 from foundation_lab.analytics.metrics.table import (
@@ -131,16 +132,17 @@ def history_of(
     if topic.unit == SECONDS:
         work = replace(work, wait=work.wait.round(DURATION_DIGITS))
     edges = np.linspace(*period, WINDOWS + 1)
-    parts = [started_in(work, period, *edges[place : place + 2]) for place in range(WINDOWS)]
-    metrics = measure_between(work, period, edges)
-    samples = [part.latencies for part in parts]
-    times = np.array([part.start.mean() if len(part) else np.nan for part in parts])
+    metrics, samples = zip(*measure_intervals(work, period, edges[:-1], edges[1:]), strict=True)
+    bounds = places_between(work, period, edges)
+    sizes = np.diff(bounds)
+    sums = [np.add.reduce(work.start[first:last]) for first, last in pairwise(bounds.tolist())]
+    times = sums / np.where(sizes, sizes, np.nan)
     # If the end of the run cut off most of a window, only fast and rejected work remains in it.
-    cut_off = np.array([_cut_off(part) for part in parts])
-    lacks_outcomes = np.array([2 * part.judged < len(part) for part in parts])
-    is_cut_off = cut_off > 0.5
+    cut_off = np.diff(np.flatnonzero(is_unmeasured(work)).searchsorted(bounds)) / sizes.clip(1)
+    totals = np.array([window.total for window in metrics])
+    lacks_outcomes, is_cut_off = 2 * totals < sizes, cut_off > 0.5
     # In an initial backlog, latency reflects an item's position in the queue, not its start time.
-    is_backlog = (np.arange(WINDOWS) == 0) & (len(parts[0]) > 3 * max(map(len, parts[1:])))
+    is_backlog = (np.arange(WINDOWS) == 0) & (sizes[0] > 3 * sizes[1:].max())
 
     @cache
     def metrics_in(span: Span) -> Metrics:
@@ -155,15 +157,14 @@ def history_of(
         is_unknown = lacks_outcomes if metric == ERROR_RATE else is_cut_off
         values = np.where(is_unknown, np.nan, [getattr(window, field) for window in metrics])
         if metric == ERROR_RATE:
-            counts = np.array([[window.total for window in metrics]])
-            signal = Signal(values[None], values[None], counts, is_rate=True)
+            signal = Signal(values[None], values[None], totals[None], is_rate=True)
         else:
             is_biased = is_cut_off | _lacks_slow_work(cut_off, QUANTILES.get(metric, 0.5))
             tested = _equally_many(samples, metric) if metric in _FEWEST_FOR_TAIL else samples
             signal = _signal(tested, QUANTILES.get(metric)).without(is_biased | is_backlog)
         windows, signal = Windows(edges, times, values), signal._replace(faults=faults)
         tracks[metric] = _track(metric, windows, signal, samples, partial(measured, field))
-    sketches = [Sample.of(values) for values in samples if topic.quantity]
+    sketches = Sample.of_each(samples) if topic.quantity else []
     omitted = int(is_cut_off.sum())
     backlog = backlog_of(work, *period) if omitted else Backlog.NONE
     return History(topic, tracks, sketches, omitted, backlog, unfinished)
@@ -230,11 +231,6 @@ def _faults(
     return frozenset((start, end) for start, end in spans if 1 <= start < WINDOWS)
 
 
-def _cut_off(work: Pieces) -> float:
-    """Return the fraction of `work` that has neither an outcome nor a latency."""
-    return float(np.mean(is_unmeasured(work))) if len(work) else 0
-
-
 def _lacks_slow_work(cut_off: Numbers, quantile: float) -> Numbers:
     """Flag the final windows, from the first in which a fifth of the tail was cut off."""
     is_late = np.arange(WINDOWS) >= WINDOWS / 2
@@ -271,6 +267,8 @@ def _equally_many(samples: Sequence[Numbers], metric: str) -> list[Numbers]:
 
 def _thinned(values: Numbers, size: int) -> Numbers:
     """Select up to `size` values, spread evenly but aperiodically to avoid aliasing."""
+    if not size:
+        return values[:0]
     order = _scattered(len(values).bit_length())
     return np.asarray(values[order[order < len(values)][:size]])
 

@@ -5,15 +5,13 @@ from __future__ import annotations
 import math
 from dataclasses import dataclass
 from enum import StrEnum
-from functools import cache, cached_property
+from functools import cache, cached_property, lru_cache
 from itertools import combinations
 from typing import TYPE_CHECKING, Final
 
 import numpy as np
 
 if TYPE_CHECKING:
-    from collections.abc import Collection
-
     from foundation_lab.analytics.stats.floats import Numbers
 
 WINDOWS: Final = 40
@@ -92,7 +90,8 @@ def families() -> tuple[Family, ...]:
     )
 
 
-def of_faults(faults: Collection[tuple[float, float]]) -> list[Family]:
+@lru_cache(maxsize=8)  # every metric of every stream in a run asks for the same ones
+def of_faults(faults: frozenset[tuple[float, float]]) -> list[Family]:
     """Return the families of curves that coincide with faults, whose times are given in windows.
 
     The times are known rather than searched for, so the penalty is small.
@@ -115,10 +114,13 @@ def of_faults(faults: Collection[tuple[float, float]]) -> list[Family]:
 def irregular_peaks(values: Numbers) -> list[Family]:
     """Return a curve that is raised wherever the values stay high, if that happens repeatedly."""
     curve = np.zeros(WINDOWS)
-    mean = np.nanmean(values)
-    for start, end in spans_of(values > mean + (np.nanmax(values) - mean) / 4):
-        curve[start:end] = end - start > 1
-    peaks = len(spans_of(curve > 0))
+    known = values[np.isfinite(values)]
+    mean = np.where(np.isfinite(values), values, 0).sum() / len(known)
+    high = spans_of(values > mean + (known.max() - mean) / 4)
+    lasting = [(start, end) for start, end in high if end - start > 1]
+    for start, end in lasting:
+        curve[start:end] = 1
+    peaks = len(lasting)
     return [Family(Shape.TEMPORARY, 10 + 14 * peaks, np.array([curve]))] if peaks > 1 else []
 
 
@@ -128,7 +130,8 @@ def spans_of(flags: Numbers) -> list[tuple[int, int]]:
     >>> spans_of(np.array([True, False, True, True]))
     [(0, 1), (2, 4)]
     """
-    edges = np.flatnonzero(np.diff(flags, prepend=False, append=False)).tolist()
+    padded = np.concatenate([[False], flags, [False]])
+    edges = (padded[1:] != padded[:-1]).nonzero()[0].tolist()
     return list(zip(edges[::2], edges[1::2], strict=True))
 
 

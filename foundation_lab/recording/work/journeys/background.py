@@ -12,7 +12,7 @@ import numpy as np
 import polars as pl
 
 from foundation_lab.recording.call_roles import call_parts, has_role
-from foundation_lab.recording.calls import calls_of
+from foundation_lab.recording.calls import calls_of, compact_calls
 from foundation_lab.recording.excerpt import of_events, sequences_in_whole
 from foundation_lab.recording.storage.columnwise import empty
 from foundation_lab.recording.traces.trees import NO_ROW, Trees, find_parents
@@ -46,13 +46,13 @@ def served_calls(recording: Recording) -> pl.DataFrame:
     The columns are `origin`, `name`, `is_background` (also for calls within a background call) and
     `is_hit`, for a cache that answered by itself.
     """
-    calls = calls_of(recording) if recording._calls is None else recording._calls
+    calls = compact_calls(recording)
     parents = find_parents(calls)
     is_leaf = pl.lit(pl.Series(~np.isin(np.arange(len(calls)), parents)))
     rows = calls.with_columns(
         name=pl.col("service").cast(pl.String),
         is_background=_with_descendants(_is_detached(recording, calls, parents), parents),
-        is_hit=is_leaf & (pl.col("kind") == cache.CALLS.name),
+        is_hit=is_leaf & (pl.col("kind").cast(pl.String) == cache.CALLS.name),
     )
     does_work = has_role("server", recording) | (is_leaf & has_role("task", recording))
     rows = rows.filter(does_work | pl.col("is_hit"), outcome="ok")
@@ -80,7 +80,7 @@ def calls_in(recording: Recording, origins: Numbers) -> pl.DataFrame:
 def _is_detached(recording: Recording, calls: pl.DataFrame, parents: Numbers) -> Numbers:
     """Return which calls outlive their caller, although it did not give up on them."""
     sequence = calls["sequence"].to_numpy()
-    gave_up = calls["outcome"].is_in(["timeout", "cancelled"]).to_numpy()
+    gave_up = calls["outcome"].cast(pl.String).is_in(["timeout", "cancelled"]).to_numpy()
     outlives_caller = (parents != NO_ROW) & (sequence > sequence[parents])
     is_abandoned = _with_descendants(outlives_caller & gave_up[parents], parents)
     of_message = has_role("queue", recording) | has_role("consumer", recording)

@@ -46,9 +46,10 @@ def reach_of(
     steps = {kind: read(recording) for kind, read in _STEPS.items()}
     steps[BACKGROUND] = calls.filter(is_background=True, is_hit=False)
     found = _counted(journeys, steps)
-    for (client,), own in calls.partition_by("client", as_dict=True).items():
-        by_service = Counter(dict(own["name"].value_counts().rows()))
-        found[client] = found[client]._replace(calls=by_service, hits=int(own["is_hit"].sum()))
+    uses = calls.group_by("client", "name").agg(pl.len(), pl.col("is_hit").sum())
+    for client, name, count, hits in sorted(uses.rows()):
+        own = found[client]
+        found[client] = own._replace(calls=own.calls + Counter({name: count}), hits=own.hits + hits)
     return found
 
 
@@ -75,7 +76,9 @@ def unrelated_streams(recording: Recording) -> dict[str, set[tuple[str, str]]]:
         name: set() for name in requests["client"].unique()
     }
     for kind, read in _STEPS.items():
-        rows = read(recording).select("origin", "name")
+        if (rows := read(recording)).is_empty():
+            continue
+        rows = rows.select("origin", "name")
         reached = set(requests.join(rows, on="origin").select("client", "name").unique().rows())
         names = rows["name"].unique().to_list()
         for client, streams in unrelated.items():
@@ -88,6 +91,8 @@ def _counted(journeys: pl.DataFrame, steps: Mapping[str, pl.DataFrame]) -> dict[
     counts = journeys.group_by("client").agg(pl.len(), (pl.col("outcome") == "ok").sum())
     found = {name: Reach(n, ok, Counter()) for name, n, ok in sorted(counts.rows())}
     for kind, rows in steps.items():
+        if rows.is_empty():
+            continue
         reached = journeys.filter(outcome="ok").join(rows["origin", "name"].unique(), on="origin")
         for client, name, count in sorted(reached.group_by("client", "name").len().rows()):
             found[client].reached[kind, name] = count

@@ -1,0 +1,46 @@
+"""Keeps values that were computed from a whole run, for as long as the recording lives.
+
+A notebook shows a run's trends, and its report then quotes them. Both get the same value from here.
+
+The events of a recording never change: a simulation that goes on returns a new one each time. Its
+facts can be replaced, as when the end of a run adds what became of the work in flight, so a value
+is only valid for the facts that it was computed with. The values are kept beside the recording
+rather than in it, and so reach neither pickles nor saved files.
+"""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, Any, Final, TypeVar
+from weakref import WeakKeyDictionary
+
+if TYPE_CHECKING:
+    from collections.abc import Callable, Hashable
+
+    from foundation_lab.recording.facts import Facts
+    from foundation_lab.recording.recording import Recording
+
+_Value = TypeVar("_Value")
+
+MOST_VALUES: Final = 16
+"""A report uses about half as many. A loop over intervals or streams must not fill the memory."""
+
+_KNOWN: Final[WeakKeyDictionary[Recording, tuple[Facts, dict[Hashable, Any]]]] = WeakKeyDictionary()
+
+
+def remembered(run: Recording, key: Hashable, compute: Callable[[], _Value]) -> _Value:
+    """Return the value of a key, computing it unless it is among the most recently used.
+
+    The value must not refer to the run, which would then never be freed. It is shared, so never
+    hand a mutable part of it to a user.
+    """
+    facts, known = run.facts, _known_of(run)
+    value: _Value = known[key] if key in known else compute()
+    # `compute` may have added values. The dict is replaced, as another thread may be reading it.
+    others = [item for item in _known_of(run).items() if item[0] != key]
+    _KNOWN[run] = facts, dict([*others, (key, value)][-MOST_VALUES:])
+    return value
+
+
+def _known_of(run: Recording) -> dict[Hashable, Any]:
+    facts, known = _KNOWN.get(run, (None, {}))
+    return known if facts is run.facts else {}
