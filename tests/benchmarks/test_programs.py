@@ -10,7 +10,7 @@ from tests.benchmarks.programs import BENCHMARKS, PROGRAMS, run
 if TYPE_CHECKING:
     from pathlib import Path
 
-SIZE = {"hour": "4", "observation": "40", "alerts": "14", "command": "6"}
+SIZE = {"hour": "4", "observation": "40", "alerts": "14", "command": "6", "whole_study": "30"}
 """Size arguments of programs: virtual seconds. Others get a number of customers or events."""
 
 
