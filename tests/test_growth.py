@@ -1,11 +1,14 @@
-"""No step is quadratic in the spans of a trace, in the services or in the agents.
+"""No step is quadratic in spans, services, agents, failing clients or the occurrences of a fault.
 
 Work is counted in calls, in lines of Python, which also show a loop that calls nothing, and in the
-queries of polars, each of which takes as long as a thousand lines.
+queries of polars, each of which takes as long as a thousand lines. One line can also scan a whole
+run, so the elements of arrays and dataframes are counted too.
 """
 
 import cProfile
 import sys
+import tracemalloc
+from collections import Counter
 from functools import partial
 from pathlib import Path
 
@@ -17,13 +20,18 @@ import foundation_lab
 from foundation_lab import (
     Backend,
     Bulkhead,
+    Cache,
     CircuitBreaker,
     ConnectionManager,
+    Consumer,
     Crash,
     LoadBalancer,
     Outage,
+    Periodic,
+    Queue,
     Server,
     Simulation,
+    SlowDown,
     Window,
     Workload,
     analytics,
@@ -39,6 +47,7 @@ from foundation_lab.analytics.calls.recordings import as_recording
 from foundation_lab.reporting import views
 from foundation_lab.reporting.recording_charts.waterfall import waterfall
 from foundation_lab.reporting.report import render
+from foundation_lab.telemetry import events
 
 NUMBER = pl.int_range(pl.len())
 
@@ -269,3 +278,133 @@ def test_a_message_of_gossip_runs_no_line_for_each_agent():
         return lines_of(sim.run) / agents.network.sent
 
     assert lines_per_message(300) < 1.2 * lines_per_message(30)
+
+
+# -- Occurrences of a fault, and failing clients ---------------------------------------------------
+
+
+def elements_of(step, *arguments):
+    """Return the size of the arrays that each function creates, and of the frames that it queries.
+
+    An operator of numpy calls no function, so arrays are noticed by the memory that they take.
+    """
+    elements, before, lazy = Counter(), 0, pl.DataFrame.lazy
+
+    def add(frame, count):
+        while frame.f_back and not frame.f_code.co_filename.startswith(PACKAGE):
+            frame = frame.f_back
+        elements[f"{Path(frame.f_code.co_filename).stem}.{frame.f_code.co_qualname}"] += count
+
+    def count_arrays(frame, event, argument):
+        nonlocal before
+        now, peak = tracemalloc.get_traced_memory()
+        if peak - before > 1000:  # less may be any object
+            add(frame.f_back if event == "call" else frame, peak - before)
+        before = now
+        tracemalloc.reset_peak()
+
+    def count_rows(frame):
+        add(sys._getframe(), 8 * len(frame))
+        return lazy(frame)
+
+    with pytest.MonkeyPatch.context() as patch:
+        patch.setattr(pl.DataFrame, "lazy", count_rows)
+        tracemalloc.start()
+        sys.setprofile(count_arrays)
+        try:
+            step(*arguments)
+        finally:
+            sys.setprofile(None)
+            tracemalloc.stop()
+    return elements
+
+
+def test_an_operator_and_a_query_count_their_elements():
+    values, rows = np.zeros(500_000), pl.DataFrame({"number": range(700_000)})
+    assert 500_000 <= elements_of(lambda: values > 0).total() < 550_000
+    assert elements_of(lambda: rows.filter(number=1)).total() >= 700_000
+
+
+def shop(seed=1, clients=1, workers=4, *, has_second_fault=False):
+    """Clients read through a cache and leave a job, while the database fails every 20 s."""
+    sim = Simulation(seed=seed)
+    db = Backend(sim, "db", concurrency=workers * clients, service_time=exponential(0.05))
+    cache, keys, jobs = Cache(sim, "cache", ttl=1), sim.stream("keys"), Queue(sim, "jobs")
+    Consumer(sim, "worker", jobs, lambda job: sim.sleep(0.01), concurrency=clients)
+
+    def request():
+        yield from cache.call(db.request, key=keys.randrange(10 * clients))
+        yield from jobs.publish("job")
+
+    for number in range(clients):
+        Workload(sim, f"web{number}", poisson(8), request)
+    inject(sim, db, Outage(), when=Periodic(every=20, duration=2, first=5))
+    if has_second_fault:
+        inject(sim, db, SlowDown(factor=6), when=Periodic(every=20, duration=2, first=15))
+    sim.add_objectives(at_most={"web0.error_rate": "1%"})
+    return sim
+
+
+def faster_than_linear(small, large):
+    """Return the functions that handle far more than 4 times the elements in 4 times the run."""
+    return {name for name, count in large.items() if count > max(9 * small[name], 300_000)}
+
+
+def error_budget(run):
+    return run.frame("error_budget")
+
+
+@pytest.mark.parametrize(
+    ("step", "has_second_fault"), [(cell, True), (error_budget, False), (lab.impact, False)]
+)
+def test_no_function_scans_the_run_for_each_occurrence_of_a_fault(step, has_second_fault):
+    overrides = {"has_second_fault": has_second_fault}
+    _, small, large = (
+        elements_of(step, lab.run(shop, until=20 * count, overrides=overrides))
+        for count in (1, 4, 16)
+    )
+    assert faster_than_linear(small, large) == set()
+
+
+@pytest.mark.parametrize("step", [lab.correlations, lab.breakdown])
+def test_failures_and_waits_are_not_traced_again_for_each_client(step, monkeypatch):
+    def passes(clients):
+        run, read = lab.run(shop, until=40, overrides={"clients": clients}), []
+        frame = run.frame
+        monkeypatch.setattr(run, "frame", lambda *names: read.append(names[0]) or frame(*names))
+        step(run)
+        return read.count(events.cache.Miss)
+
+    assert passes(6) == passes(2) > 0
+
+
+@pytest.mark.parametrize(("step", "most"), [(cell, 3), (lab.trends, 1), (lab.correlations, 25)])
+def test_a_further_failing_client_adds_few_queries(step, most):
+    """Only the origins of failures are counted for each stream, and a client has two streams."""
+    few, many = (
+        queries_of(step, lab.run(shop, until=40, overrides={"clients": count})) for count in (6, 12)
+    )
+    assert (many - few) / 6 <= most
+
+
+def compare(run):
+    return lab.compare(run, lab.replay(run, overrides={"workers": 1}))._repr_html_()
+
+
+@pytest.mark.parametrize(
+    "step",
+    [
+        cell,
+        compare,
+        lab.plot,
+        lab.percentiles,
+        lab.trends,
+        lab.anomalies,
+        lab.correlations,
+        lab.impact,
+    ],
+)
+def test_default_outputs_do_without_the_table_of_all_calls(step):
+    run = lab.run(shop, until=40, overrides={"clients": 2})
+    step(run)
+    assert run._calls is None

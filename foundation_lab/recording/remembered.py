@@ -10,18 +10,19 @@ rather than in it, and so reach neither pickles nor saved files.
 
 from __future__ import annotations
 
+from functools import partial, wraps
 from typing import TYPE_CHECKING, Any, Final, TypeVar
 from weakref import WeakKeyDictionary
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Hashable
 
-    from foundation_lab.recording.facts import Facts
     from foundation_lab.recording.recording import Recording
+    from foundation_lab.recording.schema import Facts
 
 _Value = TypeVar("_Value")
 
-MOST_VALUES: Final = 16
+MOST_VALUES: Final = 32
 """A report uses about half as many. A loop over intervals or streams must not fill the memory."""
 
 _KNOWN: Final[WeakKeyDictionary[Recording, tuple[Facts, dict[Hashable, Any]]]] = WeakKeyDictionary()
@@ -39,6 +40,16 @@ def remembered(run: Recording, key: Hashable, compute: Callable[[], _Value]) -> 
     others = [item for item in _known_of(run).items() if item[0] != key]
     _KNOWN[run] = facts, dict([*others, (key, value)][-MOST_VALUES:])
     return value
+
+
+def once_per_run(function: Callable[[Recording], _Value]) -> Callable[[Recording], _Value]:
+    """Decorate a function of a whole run, so that its result is `remembered`."""
+
+    @wraps(function)
+    def once(run: Recording) -> _Value:
+        return remembered(run, function, partial(function, run))
+
+    return once
 
 
 def _known_of(run: Recording) -> dict[Hashable, Any]:

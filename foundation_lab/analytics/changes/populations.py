@@ -310,14 +310,14 @@ def _private(names: list[str], *sides: object) -> tuple[str, ...]:
 def _is_label(column: pl.Series) -> bool:
     if is_private(column.name) or (column.dtype != pl.String and not column.dtype.is_numeric()):
         return False
+    is_named_label = bool(_LABEL.search(column.name))
+    if not column.count() or (_RESULT.search(column.name) and not is_named_label):
+        return False
     values = column.drop_nulls()
     searched = values.gather_every(len(values) // _SEARCHED + 1)
     if searched.is_unique().all():
         return False
-    if _LABEL.search(column.name):
-        return True
-    numbers = searched.cast(pl.Float64, strict=False)
-    return not _RESULT.search(column.name) and numbers.count() < len(searched) / 2
+    return is_named_label or searched.cast(pl.Float64, strict=False).count() < len(searched) / 2
 
 
 def _overlap(first: np.ndarray, second: np.ndarray) -> bool:

@@ -44,8 +44,8 @@ from foundation_lab.analytics.metrics.ledger import Pieces, ledger_of
 from foundation_lab.analytics.metrics.table import KEY_PERCENTILES
 from foundation_lab.analytics.outcomes import Outcome
 from foundation_lab.analytics.replays.arrivals import rate_noise
-from foundation_lab.analytics.replays.comparison import DELAYS, Measure, Pair, compare
-from foundation_lab.analytics.replays.degradation import DEVIATIONS, WHOLE_RUN, is_due_to_mix
+from foundation_lab.analytics.replays.comparison import DELAYS, WHOLE_RUN, Measure, Pair, compare
+from foundation_lab.analytics.replays.degradation import DEVIATIONS, is_due_to_mix
 from foundation_lab.analytics.replays.end_to_end import (
     Account,
     additions,

@@ -188,10 +188,19 @@ def measure(
 
 def measure_windows(work: Pieces, horizon: tuple[float, float], edges: Numbers) -> pl.DataFrame:
     """Return `start`, `end` and the `Metrics` of each window between consecutive `edges`."""
-    schema = {name: pl.Int64 if UNITS[name] == COUNT else pl.Float64 for name in Metrics._fields}
-    rows = np.array(measure_between(work, horizon, edges), float).reshape(-1, len(schema))
-    metrics = pl.DataFrame(dict(zip(schema, rows.T, strict=True)), schema)
-    return pl.DataFrame({"start": edges[:-1], "end": edges[1:]}).hstack(metrics)
+    windows = {"start": edges[:-1], "end": edges[1:]}
+    return pl.DataFrame(windows | measure_columns(work, horizon, edges))
+
+
+def measure_columns(
+    work: Pieces, horizon: tuple[float, float], edges: Numbers
+) -> dict[str, Numbers]:
+    """Return each of the `Metrics` as an array, with an entry for each window."""
+    rows = np.array(measure_between(work, horizon, edges), float).reshape(-1, len(Metrics._fields))
+    return {
+        name: column.astype(np.int64 if UNITS[name] == COUNT else np.float64)
+        for name, column in zip(Metrics._fields, rows.T, strict=True)
+    }
 
 
 def started_in(work: Pieces, horizon: tuple[float, float], start: float, end: float) -> Pieces:

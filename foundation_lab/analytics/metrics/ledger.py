@@ -157,9 +157,13 @@ class Pieces:
         """Return the items that started in a period, regardless of when they ended."""
         return self[slice(*self.start.searchsorted([start, end]))]
 
+    def around(self, start: float, end: float) -> Pieces:
+        """Return a slice with all items in flight during a period, and a few that ended earlier."""
+        return self[self._latest_ends.searchsorted(start) : self.start.searchsorted(end)]
+
     def between(self, start: float, end: float) -> Pieces:
         """Return the items in flight during a period, in their state just before its end."""
-        near = self[self._latest_ends.searchsorted(start - ROUNDING) : self.start.searchsorted(end)]
+        near = self.around(start - ROUNDING, end)
         seen = near[near.end >= start - ROUNDING]
         is_open = seen.is_open | (seen.end >= end - ROUNDING)
         wait = np.minimum(seen.wait, end - seen.start)

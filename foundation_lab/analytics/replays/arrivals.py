@@ -15,7 +15,8 @@ from __future__ import annotations
 
 import math
 from itertools import pairwise
-from typing import TYPE_CHECKING, Final
+from typing import TYPE_CHECKING, Final, NamedTuple
+from weakref import WeakKeyDictionary
 
 import numpy as np
 
@@ -53,24 +54,37 @@ def rate_noise(pair: Pair, start: float, end: float) -> float:
 
 def is_same_sequence(pair: Pair) -> bool:
     """Return whether both runs have the same gaps between arrivals, apart from changes of pace."""
-    before, after = (np.diff(starts[_shared_count(pair) :]) for starts in _by_index(pair))
+    return _sequence_of(pair).is_same
+
+
+class _Sequence(NamedTuple):
+    """The number of arrivals that are `shared` before two runs diverge, and `is_same_sequence`."""
+
+    shared: int
+    is_same: bool
+
+
+_SEQUENCES: Final[WeakKeyDictionary[Pair, _Sequence]] = WeakKeyDictionary()
+"""Every occurrence of a fault asks about the same whole runs."""
+
+
+def _sequence_of(pair: Pair) -> _Sequence:
+    if pair not in _SEQUENCES:
+        count = min(map(len, pair.runs))
+        before, after = pair.before.start[:count], pair.after.start[:count]
+        shared = int(np.argmax(np.append(np.abs(after - before) > ROUNDING, True)))
+        is_same = _are_proportional(np.diff(before[shared:]), np.diff(after[shared:]))
+        _SEQUENCES[pair] = _Sequence(shared, is_same)
+    return _SEQUENCES[pair]
+
+
+def _are_proportional(before: np.ndarray, after: np.ndarray) -> bool:
+    """Return whether the gaps between the arrivals of two runs mostly keep their ratio."""
     ratios = after[before > 0] / before[before > 0]
     # The ratio changes only where the pace does. With other draws, it changes at every arrival.
     is_steady = np.isclose(ratios[1:], ratios[:-1], rtol=_SAME_RATIO)
     has_stopped = not len(before)
     return has_stopped or bool(is_steady.sum() > len(is_steady) / 2)
-
-
-def _by_index(pair: Pair) -> tuple[np.ndarray, np.ndarray]:
-    """Return the time of the first, second and later arrivals, as far as both runs have them."""
-    count = min(map(len, pair.runs))
-    return pair.before.start[:count], pair.after.start[:count]
-
-
-def _shared_count(pair: Pair) -> int:
-    """Return the number of arrivals before the runs diverge."""
-    before, after = _by_index(pair)
-    return int(np.argmax(np.append(np.abs(after - before) > ROUNDING, True)))
 
 
 def _added_delay(pair: Pair, start: float, end: float) -> float:
@@ -92,7 +106,7 @@ def _dispersion(pair: Pair, start: float, end: float) -> float:
     it, each get their own ratio between the runs, so the loss itself does not count as noise. Nor
     does the time before the runs diverged count as evidence that they stay alike.
     """
-    diverged = min(run.start[_shared_count(pair)] for run in pair.runs)
+    diverged = min(run.start[_sequence_of(pair).shared] for run in pair.runs)
     until = min(last for _, last in pair.horizons)
     statistic, freedom = 0.0, 0
     for first, last in pairwise([min(diverged, start), start, end, until]):

@@ -191,7 +191,9 @@ class Pair:
     def swapped(self) -> Pair:
         """The same work as it is seen from the second run."""
         whole = self.part_of and self.part_of.swapped
-        return Pair(self.kind, self.group, self.after, self.before, self.horizons[::-1], whole)
+        pair = Pair(self.kind, self.group, self.after, self.before, self.horizons[::-1], whole)
+        vars(pair)["_totals"] = self._totals[::-1]  # each takes as much memory as the work itself
+        return pair
 
     def between(self, start: float, end: float) -> Pair:
         """Return the work of a period, which knows nothing of later times but their noise."""
@@ -255,17 +257,20 @@ class Pair:
         self, measure: Measure, starts: np.ndarray, ends: np.ndarray
     ) -> tuple[np.ndarray, np.ndarray]:
         """Return the counts and the levels in each period, with a row for each run."""
-        if measure not in self._totals:
-            self._totals[measure] = [RunningTotals.of(*self.values(measure, r)) for r in self.runs]
-        sides = [each.between(starts, ends) for each in self._totals[measure]]
+        sides = []
+        for run, known in zip(self.runs, self._totals, strict=True):
+            if measure not in known:
+                known[measure] = RunningTotals.of(*self.values(measure, run))
+            sides.append(known[measure].between(starts, ends))
         counts, sums = np.array(sides, float).swapaxes(0, 1)
         if measure == "rate":
             return counts, counts / self._seconds(starts, ends)
         return counts, sums / np.where(counts, counts, np.nan)
 
     @cached_property
-    def _totals(self) -> dict[Measure, list[RunningTotals]]:
-        return {}
+    def _totals(self) -> tuple[dict[Measure, RunningTotals], ...]:
+        """For each run, the totals of the measures that have been needed so far."""
+        return {}, {}
 
     def _seconds(self, starts: np.ndarray, ends: np.ndarray) -> np.ndarray:
         """Return how much of each period lies within each run."""

@@ -59,7 +59,7 @@ def is_worse(
     if len(reference) >= FEW and (has_no_work := np.isnan(before)).any():
         usual, _ = pair.whole.levels(measure, *WHOLE_RUN)  # it stands in for such periods
         before = np.where(has_no_work, usual, before)
-    is_both = _is_large(before, after, measure)
+    is_both: np.ndarray = _is_large(before, after, measure)
     if is_both.any():  # most differences are small, and the noise is costly to estimate
         is_both &= pair.within(measure, starts, ends)._replace(before=before).is_clear(deviations)
     return is_both

@@ -14,7 +14,7 @@ import polars as pl
 
 from foundation_lab.analytics.replays.reactions import is_clearly_more
 from foundation_lab.recording.calls import compact_calls
-from foundation_lab.recording.remembered import remembered
+from foundation_lab.recording.remembered import once_per_run
 
 if TYPE_CHECKING:
     from foundation_lab.recording.recording import Recording
@@ -22,13 +22,13 @@ if TYPE_CHECKING:
 
 def failed_calls(run: Recording, start: float = -math.inf, end: float = math.inf) -> Counter[str]:
     """Return the number of calls to each service that failed in a period."""
+    return Counter(_every_failed_call(run).filter(pl.col("time").is_between(start, end))["service"])
 
-    def of_whole_run() -> pl.DataFrame:
-        has_failed = ~pl.col("outcome").cast(pl.String).is_in(["ok", "cancelled"])
-        return compact_calls(run).filter(has_failed)["time", "service"]
 
-    failed = remembered(run, failed_calls, of_whole_run)
-    return Counter(failed.filter(pl.col("time").is_between(start, end))["service"])
+@once_per_run
+def _every_failed_call(run: Recording) -> pl.DataFrame:
+    has_failed = ~pl.col("outcome").cast(pl.String).is_in(["ok", "cancelled"])
+    return compact_calls(run).filter(has_failed)["time", "service"]
 
 
 def clearly_more(failed: Counter[str], usual: Counter[str]) -> dict[str, int]:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from bisect import bisect_right
 from collections.abc import Sequence
 from dataclasses import replace
 from itertools import groupby
@@ -10,13 +11,19 @@ from typing import Final
 import numpy as np
 
 from foundation_lab.analytics.metrics.ledger import ROUNDING, Ledger, Pieces
-from foundation_lab.analytics.replays.comparison import DELAYS, TAIL, Measure, Pair, compare
+from foundation_lab.analytics.replays.comparison import (
+    DELAYS,
+    TAIL,
+    WHOLE_RUN,
+    Measure,
+    Pair,
+    compare,
+)
 from foundation_lab.analytics.replays.degradation import (
     DEVIATIONS,
     FEW,
     NO_BAD_LUCK,
     TOLERANCE,
-    WHOLE_RUN,
     is_due_to_mix,
     is_much_slower,
     is_worse,
@@ -54,20 +61,23 @@ def episodes_within(
     may still suffer from one.
     """
     episodes, first = [], min(each.start for each in faults)
-    streams = compare(ledger, ledger)
+    streams, starts = compare(ledger, ledger), sorted(each.start for each in faults)
+    usual = {
+        pair: _ended_before(pair.after, first) for pair in (*streams, *(e.pair for e in end_to_end))
+    }
     for _, groups in groupby(overlapping(faults), lambda group: {each.plan for each in group}):
         own = tuple(fault for group in groups for fault in group)
-        later = [each.start for each in faults if each.start > own[-1].start]
-        period = period_of(own, min(later, default=ledger.horizon[1]))
+        following = bisect_right(starts, own[-1].start)
+        period = period_of(own, min(starts[following : following + 1], default=ledger.horizon[1]))
         spans = observed_spans(own, period.until)
-        effects = [_effect(stream, period, spans, first) for stream in streams]
+        effects = [_effect(stream, usual[stream], period, spans, first) for stream in streams]
         if all(effect.harmed in {(), ("rate",)} for effect in effects):
             # Load varies by itself, so a drop counts only beside other harm.
             effects = [effect.changed(harmed=(), recovery=Recovery(None)) for effect in effects]
         episode = Episode(own, period, by_kind(effects, period))
         episode.of_pairs = tuple(effects)
         further = [
-            _effect(pair, period, spans, first).changed(of_kind=of_kind)
+            _effect(pair, usual[pair], period, spans, first).changed(of_kind=of_kind)
             for pair, of_kind in end_to_end
         ]
         episodes.append(with_end_to_end(episode, further, _before_and_during))
@@ -102,17 +112,25 @@ def _before_and_during(effect: Effect) -> Pair:
     return replace(effect.pair, before=effect.usual, after=effect.affected)
 
 
+def _ended_before(pieces: Pieces, time: float) -> Pieces:
+    return pieces[pieces.end < time]
+
+
 def _effect(
-    whole: Pair, period: Period, spans: Sequence[tuple[float, float]], first_fault: float
+    whole: Pair,
+    usual: Pieces,
+    period: Period,
+    spans: Sequence[tuple[float, float]],
+    first_fault: float,
 ) -> Effect:
-    pieces = whole.after
-    usual = pieces[pieces.end < first_fault]
-    is_older_trouble = pieces.is_overdue & (pieces.start < spans[0][0] - usual.wait.max(initial=0))
+    last_end = max(end for _, end in spans)
+    pieces = whole.after.around(min(start for start, _ in spans), last_end)
+    is_older_trouble = pieces.is_overdue & (pieces.start < spans[0][0] - usual.longest_wait)
     during = pieces[overlaps_any(pieces.start, pieces.end, spans) & ~is_older_trouble]
     harmed = _worse_measures(whole, usual, during)
-    if _are_background_failures(pieces, usual, during):
+    if _are_background_failures(whole.after, usual, during):
         harmed = tuple(measure for measure in harmed if measure != "errors")
-    if _starts_less_often(whole, first_fault, period.start, max(end for _, end in spans)):
+    if _starts_less_often(whole, first_fault, period.start, last_end):
         harmed = (*harmed, "rate")
     effect = Effect(whole, harmed, Recovery(None), usual, during, whole)
     return effect.changed(recovery=_recovery(effect, period, first_fault)) if harmed else effect
@@ -121,7 +139,7 @@ def _effect(
 def _are_background_failures(every: Pieces, usual: Pieces, during: Pieces) -> bool:
     """Return whether rare failures, which also occur later, may have spared the baseline."""
     failed = int(during.is_failed.sum())
-    if not 0 < failed <= NO_BAD_LUCK * len(during) or failed == every.is_failed.sum():
+    if not 0 < failed <= NO_BAD_LUCK * len(during) or failed == every.failures:
         return False
     return (len(during) / (len(during) + len(usual))) ** failed > _SIGNIFICANCE
 
@@ -156,7 +174,9 @@ def _aftermath(effect: Effect, later: Pieces, first_fault: float, until: float) 
         return 0
     # A short baseline can be quiet by chance, so test again with the later work added to it.
     pieces, calm_from = effect.pair.after, np.append(later.start, np.inf)[count]
-    calm = pieces[(pieces.end < first_fault) | ((pieces.start >= calm_from) & (pieces.end < until))]
+    head, first, last = pieces.start.searchsorted([first_fault, calm_from, until])
+    earlier = np.flatnonzero(pieces[:head].end < first_fault)
+    calm = pieces[np.union1d(earlier, first + np.flatnonzero(pieces[first:last].end < until))]
     if grossly_worse(effect.pair, calm, later[:count]):
         return count
     # Otherwise only the unbroken run of bad items directly after the fault counts.

@@ -16,11 +16,10 @@ import numpy as np
 
 from foundation_lab.analytics.metrics.ledger import ROUNDING
 from foundation_lab.analytics.replays.arrivals import has_lost_traffic
-from foundation_lab.analytics.replays.comparison import DELAYS, Measure, Pair
+from foundation_lab.analytics.replays.comparison import DELAYS, WHOLE_RUN, Measure, Pair
 from foundation_lab.analytics.replays.degradation import (
     DEVIATIONS,
     NO_BAD_LUCK,
-    WHOLE_RUN,
     is_harmed,
     is_much_slower,
     is_worse,

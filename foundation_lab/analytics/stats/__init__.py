@@ -7,5 +7,6 @@ Start with `autocorrelation`, on which most of the tests and intervals depend.
 - `slopes`: the Mann-Kendall test and the Theil-Sen slope.
 - `segmentation`, `change_significance`: split a series where its mean changes.
 - `excursions`: finds the stretches in which a series is far above its baseline.
+- `short_arrays`: medians and quantiles without the overhead of numpy.
 - `floats`: guards against rounding and overflow.
 """

@@ -17,6 +17,7 @@ from foundation_lab.recording.calls import (
     requests_of,
     work_on_messages,
 )
+from foundation_lab.recording.storage.row_numbers import or_null, rows_of
 from foundation_lab.recording.texts.redaction import each_shown, shown_errors, shown_operation
 from foundation_lab.recording.traces import routes
 from foundation_lab.recording.traces.attribute_names import key_in
@@ -77,7 +78,12 @@ def with_routes(recording: Recording) -> pl.DataFrame:
 def with_nodes(recording: Recording, calls: pl.DataFrame) -> pl.DataFrame:
     """Return some of `Recording.calls` with the column `node`."""
     nodes = pl.concat(recording.batches(columns=["sequence", "node"]))
-    return add_by_sequence(calls.drop("node", strict=False), nodes)
+    rows = calls.drop("node", strict=False)
+    if rows["sequence"].dtype != pl.Int64 or rows["sequence"].has_nulls():  # a user's frame
+        return add_by_sequence(rows, nodes)
+    # A join would first hash all events, of which the calls are a small part.
+    places = rows_of(rows["sequence"].to_numpy(), nodes["sequence"].to_numpy())
+    return rows.with_columns(nodes["node"].gather(or_null(places)))
 
 
 def add_by_sequence(rows: pl.DataFrame, more: pl.DataFrame) -> pl.DataFrame:

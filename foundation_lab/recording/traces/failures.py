@@ -20,7 +20,7 @@ from foundation_lab.recording.calls import ROOT_COLUMNS, calls_of
 from foundation_lab.recording.excerpt import excerpt, sequences_in_whole
 from foundation_lab.recording.relays import handovers
 from foundation_lab.recording.relays.wrappers import is_relayed, responsible_callers
-from foundation_lab.recording.remembered import remembered
+from foundation_lab.recording.remembered import once_per_run
 from foundation_lab.recording.sessions.table import failed_sessions, sessions_of
 from foundation_lab.recording.storage.row_numbers import or_null, rows_of
 from foundation_lab.recording.traces.call_table import served_calls
@@ -55,12 +55,7 @@ def with_root_errors(
 
 def with_roots_of_requests(recording: Recording, requests: pl.DataFrame) -> pl.DataFrame:
     """Return some requests with the `ROOT_COLUMNS`. Those of all clients are traced at once."""
-
-    def of_whole_run() -> pl.DataFrame:
-        failed = recording._requests.filter(pl.col("outcome") != "ok")
-        return with_root_errors(recording, failed).select("sequence", *ROOT_COLUMNS)
-
-    return _with_roots_from(remembered(recording, with_roots_of_requests, of_whole_run), requests)
+    return _with_roots_from(_roots_of_requests(recording), requests)
 
 
 def with_roots_of_messages(recording: Recording, messages: pl.DataFrame) -> pl.DataFrame:
@@ -176,6 +171,12 @@ def calls_with_ids(recording: Recording, correlation_ids: pl.Series) -> pl.DataF
     )
 
 
+@once_per_run
+def _roots_of_requests(recording: Recording) -> pl.DataFrame:
+    failed = recording._requests.filter(pl.col("outcome") != "ok")
+    return with_root_errors(recording, failed).select("sequence", *ROOT_COLUMNS)
+
+
 def _with_roots_from(known: pl.DataFrame, rows: pl.DataFrame) -> pl.DataFrame:
     places = or_null(rows_of(rows["sequence"].to_numpy(), known["sequence"].to_numpy()))
     return rows.with_columns(known.select(*ROOT_COLUMNS).rechunk()[places])
@@ -210,15 +211,12 @@ def _roots(recording: Recording, failed: pl.DataFrame, calls: pl.DataFrame | Non
     return _followed(failed, *_simulated_links(recording, calls, has_handovers=has_handovers))
 
 
+@once_per_run
 def _links_in_whole_run(recording: Recording) -> tuple[pl.DataFrame, pl.DataFrame]:
     """Return the `_simulated_links` of all calls, which are built once and then discarded."""
-
-    def of_all_calls() -> tuple[pl.DataFrame, pl.DataFrame]:
-        calls = calls_of(recording)
-        has_handovers = handovers.may_have_handovers(recording, calls)
-        return _simulated_links(recording, calls, has_handovers=has_handovers)
-
-    return remembered(recording, _links_in_whole_run, of_all_calls)
+    calls = calls_of(recording)
+    has_handovers = handovers.may_have_handovers(recording, calls)
+    return _simulated_links(recording, calls, has_handovers=has_handovers)
 
 
 def _simulated_links(

@@ -174,7 +174,8 @@ def _outside_faults(evidence: Evidence, stream: Stream) -> Metrics:
     for row in evidence.faults.rows:
         is_of_stream = row.kind.name == stream.kind.name and row.group in {None, stream.group}
         if row.is_harmed and is_of_stream:
-            is_shown |= (starts >= row.start) & ((starts < row.end) | (row.end >= horizon[1]))
+            end = np.inf if row.end >= horizon[1] else row.end
+            is_shown[slice(*starts.searchsorted([row.start, end]))] = True
     return measure(stream.pieces[~is_shown], horizon)
 
 

@@ -303,8 +303,9 @@ def outcome_bars(
     rows = ended.select(
         "time", outcome=pl.when(is_known).then("outcome").otherwise(pl.lit("error"))
     )
+    by_outcome = rows.partition_by("outcome", as_dict=True)
     for outcome in OUTCOMES:
-        if len(own := rows.filter(outcome=outcome)):
+        if (own := by_outcome.get((outcome,))) is not None:
             windows = windows_of(own, timeline, width)
             name, colour = outcome_style(outcome, facts)
             yield Bars(

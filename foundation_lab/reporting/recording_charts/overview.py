@@ -6,6 +6,7 @@ Streams are not pooled: while the slow requests of one client fail, the percenti
 from __future__ import annotations
 
 from dataclasses import replace
+from functools import cache
 from typing import TYPE_CHECKING, Final, NamedTuple
 
 import polars as pl
@@ -64,10 +65,16 @@ def harmed_streams(recording: Recording, harms: Sequence[Effect]) -> list[Shown]
     for effect in harms:
         if effect.pair.kind not in OF_SIMPY_MODELS:  # these have a figure of their own
             measures.setdefault((effect.pair.kind, effect.group), set()).update(effect.harmed)
+
+    @cache
+    def streams_of_work(kind: Kind) -> dict[tuple[object, ...], pl.DataFrame]:
+        return work_named(recording, kind.name).timings.partition_by("group", as_dict=True)
+
     shown: list[Shown] = []
     for (kind, group), harmed in measures.items():
         ended = work_named(recording, kind.name).timings
-        ended = ended if group is None else ended.filter(group=group)
+        if group is not None:
+            ended = streams_of_work(kind).get((group,), ended.clear())
         is_slow, is_lost = (
             bool(harmed & {"wait", "latency"}),
             bool(harmed & {"errors", "unfinished"}),

@@ -16,6 +16,7 @@ from foundation_lab.analytics.calls.call_trees import add_inner_calls, by_parent
 from foundation_lab.analytics.calls.groups import sessions_within
 from foundation_lab.formatting import duration_text
 from foundation_lab.recording.call_roles import ends_of_waits, kinds_with_role
+from foundation_lab.recording.storage.row_numbers import NO_ROW
 from foundation_lab.recording.traces.attributes import attribute_texts, shown_calls, with_routes
 from foundation_lab.recording.traces.call_table import served_calls
 from foundation_lab.recording.traces.routes import OTHER
@@ -301,18 +302,18 @@ def _within(step: Row, admissions: list[Row]) -> list[tuple[str, float]]:
 
 def _causes(recording: Recording, ends: list[int]) -> dict[int, list[Row]]:
     """Return the last causes of several events, from the start of their request on."""
-    cause_of = pl.concat(batch["cause"] for batch in recording.batches(columns=["cause"]))
-    generations = [pl.Series(ends)]
+    causes = pl.concat(batch["cause"] for batch in recording.batches(columns=["cause"]))
+    cause_of = np.append(causes.fill_null(NO_ROW).to_numpy(), NO_ROW)  # the last is its own cause
+    generations = [np.array(ends, np.int64)]
     while len(generations) < MOST_ROWS:
-        generations.append(cause_of.gather(generations[-1]))
-    wanted = pl.concat(generations).drop_nulls().unique()
-    events = _events(recording, wanted.to_numpy())
+        generations.append(cause_of[generations[-1]])
+    events = _events(recording, np.unique(generations))
 
     found = {}
-    for end, sequences in zip(ends, zip(*generations, strict=True), strict=True):
+    for end, sequences in zip(ends, np.transpose(generations).tolist(), strict=True):
         backwards = []
         for sequence in sequences:
-            if sequence is None:
+            if sequence == NO_ROW:
                 break
             backwards.append(events[sequence])
             if events[sequence]["event"] == "foundation.request.started":

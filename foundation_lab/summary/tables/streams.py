@@ -5,7 +5,9 @@ from __future__ import annotations
 import math
 from typing import TYPE_CHECKING, Any, Final
 
-from foundation_lab.analytics.metrics.definitions import Metrics, measure
+import numpy as np
+
+from foundation_lab.analytics.metrics.definitions import Metrics, measure_intervals
 from foundation_lab.analytics.metrics.streams import streams_of
 from foundation_lab.analytics.metrics.table import LATENCIES, METRICS, QUANTILES
 from foundation_lab.presentation.prose import plain
@@ -76,10 +78,11 @@ def streams_table(recording: Recording) -> Table:
 
 def _measured(recording: Recording, parts: Sequence[Part]) -> Iterator[tuple[Part, dict[str, Any]]]:
     """Yield a row with all columns for each stream and part."""
+    starts, ends = np.array([(part.start, part.end) for part in parts], float).reshape(-1, 2).T
     for stream in streams_of(recording):
         has_outcomes = work_named(recording, stream.kind.name).has_outcomes
-        for part in parts:
-            metrics = measure(stream.pieces, recording.horizon, part.start, part.end)
+        measured = measure_intervals(stream.pieces, recording.horizon, starts, ends)
+        for part, (metrics, _) in zip(parts, measured, strict=True):
             row = {"stream": stream.name, "client": stream.name, **_row(part, metrics)}
             if not has_outcomes:
                 row |= dict.fromkeys(("failed", "success", "error rate"))

@@ -6,7 +6,8 @@ import numpy as np
 import pytest
 
 from foundation_lab import analytics, lab
-from foundation_lab.analytics.replays.degradation import WHOLE_RUN, is_harmed
+from foundation_lab.analytics.replays.comparison import WHOLE_RUN
+from foundation_lab.analytics.replays.degradation import is_harmed
 from foundation_lab.analytics.replays.mix import change_from_mix
 from tests.analytics.replays.by_hand import as_ledger, pair_of, pieces_of
 from tests.analytics.replays.fault_tables import alone, with_rerun

@@ -364,7 +364,8 @@ def _meets_fault(calls: Calls, backdrop: Backdrop | None) -> bool:
     if backdrop is None:
         return False
     faults = fault_spans(backdrop)
-    return bool(((faults["start"] <= calls.end.max()) & (faults["end"] >= calls.start.min())).any())
+    starts, ends = faults["start"].to_numpy(), faults["end"].to_numpy()
+    return bool(np.any((starts <= calls.end.max()) & (ends >= calls.start.min())))
 
 
 def _blockage(calls: Calls, horizon: Interval) -> Period | None:

@@ -21,12 +21,14 @@ from foundation_lab.analytics.analyses.breakdown import doubts
 from foundation_lab.analytics.analyses.breakdown.waits import hedge_delays
 from foundation_lab.analytics.metrics.ledger import ROUNDING
 from foundation_lab.recording.call_roles import call_parts, has_role
+from foundation_lab.recording.remembered import once_per_run
 from foundation_lab.recording.sessions.table import sessions_of
 from foundation_lab.recording.work.journeys.origins import ANSWERS, NO_EVENT, publications_of
 from foundation_lab.recording.work.journeys.parts import with_origins
 from foundation_lab.telemetry.events import coordination, hedge, queue
 
 if TYPE_CHECKING:
+    from foundation_lab.analytics.stats.floats import Numbers
     from foundation_lab.recording.recording import Recording
 
 Node: TypeAlias = dict[str, Any]
@@ -59,7 +61,7 @@ def as_wait(node: Node) -> Node:
 
 def call_nodes(recording: Recording, calls: pl.DataFrame) -> pl.DataFrame:
     """Return the calls as nodes. The stage of a consumer is its queue, as in `resource_usage`."""
-    answers, published = publications_of(recording, *ANSWERS)
+    answers, published = _answered_publications(recording)
     publication = pl.col("sequence").replace_strict(
         answers, published, default=None, return_dtype=pl.Int64
     )
@@ -179,6 +181,12 @@ def _with_hedges_since_failures(recording: Recording, calls: pl.DataFrame) -> pl
     return calls.with_columns(start=start)
 
 
+@once_per_run
+def _answered_publications(recording: Recording) -> tuple[Numbers, Numbers]:
+    return publications_of(recording, *ANSWERS)
+
+
+@once_per_run
 def _batch_workers(recording: Recording) -> list[str]:
     """Return the consumers in which one process acknowledged several messages at once."""
     if queue.Acknowledged.event_name not in recording.counts:

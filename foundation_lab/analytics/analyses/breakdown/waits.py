@@ -17,6 +17,7 @@ from foundation_lab.analytics.metrics.ledger import ROUNDING
 from foundation_lab.analytics.usage.history import Capacities, History, Integral, Steps
 from foundation_lab.analytics.usage.reading import Usage
 from foundation_lab.recording.relays.cache_loads import has_shared_loads, joined_loads
+from foundation_lab.recording.remembered import once_per_run
 from foundation_lab.recording.work.journeys.parts import with_origins
 from foundation_lab.telemetry import events as e
 from foundation_lab.telemetry.resource_facts import HOLDING
@@ -45,6 +46,7 @@ _STOPPING_FAULTS: Final = ("hang", "pause", "lost_request", "lost_response", "pa
 _TIME, _DURATION = pl.col("time"), pl.col("duration")
 
 
+@once_per_run
 def waits_of(recording: Recording) -> pl.DataFrame:
     """Return each wait's `stage`, `start`, end `time`, associated `event`, `origin` and `only_in`.
 

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from collections import Counter
-from functools import partial
 from typing import TYPE_CHECKING, Final
 
 import polars as pl
@@ -11,7 +10,7 @@ import polars as pl
 from foundation_lab.analytics.calls.session_causes import absences
 from foundation_lab.analytics.metrics.streams import streams_of
 from foundation_lab.recording.recording import Recording
-from foundation_lab.recording.remembered import remembered
+from foundation_lab.recording.remembered import once_per_run
 from foundation_lab.recording.sessions.table import are_sessions, sessions_of, with_ids_of_requests
 from foundation_lab.recording.traces.failures import (
     with_root_errors,
@@ -100,11 +99,11 @@ def _with_roots_in_run(run: Recording, rows: pl.DataFrame) -> pl.DataFrame:
 
 def _with_roots_of_journeys(run: Recording, journeys: pl.DataFrame) -> pl.DataFrame:
     """Attribute each journey to the origin of its failed part, or else to that part itself."""
-    roots = remembered(run, _roots_of_parts, partial(_roots_of_parts, run))
-    traced = journeys.join(roots, _PART, "left", maintain_order="left")
+    traced = journeys.join(_roots_of_parts(run), _PART, "left", maintain_order="left")
     return traced.with_columns(root_service=pl.coalesce("root_service", "failed_in"))
 
 
+@once_per_run
 def _roots_of_parts(run: Recording) -> pl.DataFrame:
     """Return the `root_service` of each failed request and message."""
     roots = [pl.DataFrame(schema=dict.fromkeys([*_PART, "root_service"], pl.String))]
@@ -123,7 +122,7 @@ def _through_sessions(run: Recording, failed: pl.DataFrame) -> pl.DataFrame:
     if leaders.is_empty() or set(leaders.unique()).isdisjoint(failed["root_service"].drop_nulls()):
         return failed
     traced = failed.sort("time").join_asof(
-        remembered(run, _origins_of_sessions, partial(_origins_of_sessions, run)),
+        _origins_of_sessions(run),
         on="time",
         by=["correlation_id", "root_service"],
         check_sortedness=False,
@@ -131,6 +130,7 @@ def _through_sessions(run: Recording, failed: pl.DataFrame) -> pl.DataFrame:
     return traced.with_columns(root_service=pl.coalesce("session_origin", "root_service"))
 
 
+@once_per_run
 def _origins_of_sessions(run: Recording) -> pl.DataFrame:
     """Return the leader and the origin of each failed session, in order of time."""
     fatal = _with_roots_of_sessions(run, sessions_of(run).ended).filter(pl.col("outcome") != "ok")

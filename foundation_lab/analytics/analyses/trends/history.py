@@ -226,7 +226,8 @@ def _faults(
     """Return the start and end, in windows, of each fault that began within a period."""
     if backdrop is None or not backdrop.injected:
         return frozenset()
-    times = fault_spans(backdrop).select("start", "end").to_numpy()
+    faults = fault_spans(backdrop)
+    times = np.transpose([faults["start"].to_numpy(), faults["end"].to_numpy()])
     spans = np.interp(times, period, (0, WINDOWS)).round(6).tolist()
     return frozenset((start, end) for start, end in spans if 1 <= start < WINDOWS)
 
