@@ -123,11 +123,12 @@ def may_have_operations(recording: Recording) -> bool:
     )
 
 
-def compact_calls(recording: Recording) -> pl.DataFrame:
+def compact_calls(recording: Recording, *, keep: bool = True) -> pl.DataFrame:
     """Return the rows of `Recording.calls` in a third of the memory, for statistics.
 
     There is no client, operation, attempt or error. The labels may be categorical, and
-    `correlation_id` may be a number that stands for the id.
+    `correlation_id` may be a number that stands for the id. Pass `keep=False` if the run is
+    unlikely to need the table again.
     """
     parts = call_parts(recording)
     is_traceable = recording.facts.exact_parents and not _imported(recording)
@@ -137,10 +138,11 @@ def compact_calls(recording: Recording) -> pl.DataFrame:
         or not any(part.completes for part in parts.values())
     ):
         return recording.calls[_COMPACT]
-    if recording not in _COMPACT_CALLS:
-        calls = _merged(list(_compact_batches(recording, parts)))
-        _COMPACT_CALLS[recording] = _with_spans(recording, calls, parts)
-    return _COMPACT_CALLS[recording]
+    if (calls := _COMPACT_CALLS.get(recording)) is None:
+        calls = _with_spans(recording, _merged(list(_compact_batches(recording, parts))), parts)
+    if keep:
+        _COMPACT_CALLS[recording] = calls
+    return calls
 
 
 def clients_of(recording: Recording, calls: pl.DataFrame, dtype: Any = pl.String) -> pl.Series:

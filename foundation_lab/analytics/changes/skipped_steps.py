@@ -12,6 +12,7 @@ from typing import TYPE_CHECKING, NamedTuple
 
 from foundation_lab.analytics.changes.skip_rule import is_skipped
 from foundation_lab.analytics.metrics.end_to_end import derived_name
+from foundation_lab.recording.remembered import once_per_run
 from foundation_lab.recording.work import kinds
 from foundation_lab.recording.work.journeys.members import (
     BACKGROUND,
@@ -50,6 +51,7 @@ class Skip(NamedTuple):
         return 1 - after / before
 
 
+@once_per_run
 def reach_in(run: Recording) -> dict[str, Reach]:
     """Return the steps of each client's journeys, or nothing if they cannot be traced."""
     journeys = kinds.work_named(run, kinds.JOURNEYS.name)

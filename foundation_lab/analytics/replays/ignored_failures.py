@@ -28,7 +28,7 @@ def failed_calls(run: Recording, start: float = -math.inf, end: float = math.inf
 @once_per_run
 def _every_failed_call(run: Recording) -> pl.DataFrame:
     has_failed = ~pl.col("outcome").cast(pl.String).is_in(["ok", "cancelled"])
-    return compact_calls(run).filter(has_failed)["time", "service"]
+    return compact_calls(run, keep=False).filter(has_failed)["time", "service"]
 
 
 def clearly_more(failed: Counter[str], usual: Counter[str]) -> dict[str, int]:

@@ -46,7 +46,7 @@ def served_calls(recording: Recording) -> pl.DataFrame:
     The columns are `origin`, `name`, `is_background` (also for calls within a background call) and
     `is_hit`, for a cache that answered by itself.
     """
-    calls = compact_calls(recording)
+    calls = compact_calls(recording, keep=False)
     parents = find_parents(calls)
     is_leaf = pl.lit(pl.Series(~np.isin(np.arange(len(calls)), parents)))
     rows = calls.with_columns(
