@@ -42,7 +42,7 @@ class Block(NamedTuple):
 
 
 def path_of(page):
-    """Return the file of a page, such as "start/replicas"."""
+    """Return the file of a page, such as "guide/explore"."""
     return (ROOT / "docs" / f"{page}.md").resolve()
 
 
@@ -69,9 +69,9 @@ PAGES = sorted(
 BLOCKS = [block for page in PAGES for block in blocks_of(page)]
 RECIPES = sorted(
     {block.page for block in BLOCKS if block.language == "console" or block.figure}
-    | {page for page in PAGES if pictures_of(page)}
+    | {page for page in PAGES if pictures_of(page) or page.startswith("guide/")}
 )
-"""The pages that show a terminal or a picture. Their blocks build on each other."""
+"""The guide, and other pages that show a terminal or a picture. Blocks build on each other."""
 
 README = "../README"
 """The front page, whose blocks also run in order."""

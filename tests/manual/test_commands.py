@@ -17,9 +17,9 @@ from tests.manual.blocks import BLOCKS, run_command, shell_lines
 
 GROUP = get_command(app)
 TESTED_ELSEWHERE = {
-    "cluster": "tests/manual/test_servers.py",
-    "servers": "tests/manual/test_servers.py",
-    "start/running_application": "tests/collecting/test_real_sdk.py",
+    "runtime": "tests/manual/test_servers.py",
+    "inputs": "tests/manual/test_servers.py",
+    "collecting": "tests/collecting/test_real_sdk.py",
 }
 SCRIPTS = [
     block for block in BLOCKS if block.language == "sh" and block.page not in TESTED_ELSEWHERE

@@ -11,8 +11,8 @@ from tests.manual.blocks import BLOCKS, RECIPES, run_command, run_python
 
 TESTED_ELSEWHERE = {
     "agent_frameworks": "tests/agents/recipes/test_recipes.py",
-    "start/find_a_race": "tests/manual/test_recipes.py",
-    "start/own_application": "tests/manual/test_recipes.py",
+    "guide/races": "tests/manual/test_recipes.py",
+    "guide/application": "tests/manual/test_recipes.py",
 }
 """The pages whose pytest examples have a test of their own."""
 
