@@ -383,6 +383,12 @@ def test_a_run_without_a_wall_clock_has_timedeltas():
     assert run.to_pandas("requests").resample("500ms").size().sum() == 54
 
 
+def test_a_renamed_aggregate_is_analysed_as_a_series():
+    p90 = slowed().to_pandas("requests").resample("20s")["duration"].quantile(0.9)
+    found = lab.anomalies(p90.rename("p90"))
+    assert (found.outcome, found.frame["metric"][0]) == ("found", "value")
+
+
 def test_a_filtered_frame_keeps_the_windows_of_its_recording():
     frame = recording().to_pandas("calls")
     found = analytics.red_metrics(frame[frame["sequence"] > 400], window=1)

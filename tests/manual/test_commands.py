@@ -99,9 +99,6 @@ def shortened(arguments):
 @pytest.mark.grid
 def test_commands_run(block, prepared, tmp_path, monkeypatch):
     folder = shutil.copytree(prepared, tmp_path / "work")
-    if block.page == "objectives":
-        with (folder / "shop.yaml").open("a") as model:
-            model.write("objectives: [{client: front_get, metric: success, at_least: 0.9}]\n")
     monkeypatch.setattr(sys, "stdin", io.TextIOWrapper(io.BytesIO(FILES["before.log"].encode())))
     for line in shell_lines(block):
         program, *arguments = shlex.split(line.rpartition(" | ")[2])

@@ -93,6 +93,15 @@ def percentiles(
 
     See Also:
         `trends` tests whether latency changes over time, and `breakdown` shows where it is spent.
+
+    Notes:
+        With ``by="service"``, every call that a service received counts once, and clients are
+        left out. A load balancer's call lasts as long as that to its host, and a backend's includes
+        network faults. A fallback has no duration, and no error rate if its substitute is a call.
+        A client rate limiter records nothing until it has first been throttled.
+
+        A sweep's interval needs five values above the percentile. If `start` or `end` selects a
+        backlog, the footer also states the completion rate, once it differs by over 20%.
     """
     quantiles = tuple(as_quantiles(q))
     quantile_names(quantiles)  # rejects invalid ones before a sweep is rerun
@@ -229,6 +238,19 @@ def trends(
 
     See Also:
         `anomalies` finds individual incidents.
+
+    Notes:
+        The shape decides which periods the two levels describe:
+
+        | `shape` | `baseline` | `value` |
+        |---|---|---|
+        | ``flat`` | The whole run | The whole run |
+        | ``gradual`` | Before `start`, or the first tenth | After `end`, or the last tenth |
+        | ``step`` | Before `start` | `start` to `end` |
+        | ``temporary`` | The first calm period | `start` to `end` of the highest peak |
+
+        Any significant change is ``found``, however small, at a 5% level that all streams share.
+        A sweep gets one shape for all seeds, or the median seed's if their timing differs.
     """
     query = Query(as_names(stream), as_names(by), start, end, column, time, series=as_names(series))
     query = replace(query, kind=kind, failed=failed)
@@ -371,6 +393,14 @@ def anomalies(
 
     See Also:
         `investigate` looks for the root cause of an incident.
+
+    Notes:
+        The stream ``all requests`` stands for an incident that shows only when small streams are
+        pooled, and the metric ``throughput`` for a blocked stream. A sweep averages `baseline` and
+        `value` over its seeds, and sums `count`.
+
+        With `seeds`, an unconfirmed backlog becomes a caution, while a clear incident stays
+        ``found``. The reruns are serial, and send no notifications.
     """
     query = Query(as_names(stream), as_names(by), start, end, column, time, series=as_names(series))
     query = replace(query, kind=kind, failed=failed)

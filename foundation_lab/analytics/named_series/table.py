@@ -98,6 +98,7 @@ def time_series(
     - ``own errors``: the same, excluding calls that failed along with a downstream call or session,
       or that the caller abandoned. This series exists only for services with such calls.
     - ``refusals``: calls rejected per second by a circuit breaker, limiter or pool
+    - ``timeouts``: calls abandoned per second because their request or response was lost
     - ``utilisation``, ``queue``: the means from `resource_usage`
 
     In a run with agent sessions, ``agent messages`` also have an ``own time`` and a ``losses``
@@ -111,7 +112,8 @@ def time_series(
     Args:
         source: A recording, or a polars or pandas dataframe, which may be an earlier result of this
             function. Pass a dict of runs to analyse each one, with its key in a leading `run`
-            column. Pass the result of `lab.sweep` to combine its replications.
+            column. Pass the result of `lab.sweep` to combine its replications into a mean with
+            the bounds `low` and `high`.
         window: The window length, in seconds or as a string such as ``"5m"``. Defaults to the
             sampling interval for regularly spaced samples. Otherwise it defaults to a round length
             that yields at most 120 windows, or more if all the work arrives in a burst.

@@ -153,6 +153,16 @@ def gate(
         >>> assert verdicts, str(verdicts)  # the message lists the failing seeds
         >>> verdicts.headline
         'first_run passed: 1 objective met in 3 runs.'
+
+    Notes:
+        With `each`, ``p99`` becomes ``journeys.CLIENT.p99`` for every client. If you pass both
+        ``p99`` and ``journeys.p99``, the first limits response times instead. A named limit such as
+        ``bulk.success`` applies as written, and ``journeys.bulk.success`` always replaces the
+        general one. Objectives never loosen your limits, and those with a time window are not
+        split by client. SimPy entity types count as clients, as do queues and protocols whose work
+        starts without a request. A client is judged only on the runs in which it sent something.
+
+        The warning repeats `Verdicts.cautions`, and the filter ``ignore:The gate passed`` hides it.
     """
     _require_valid_options(each, options)
     setting = {} if variant is None else {VARIANT: variant}

@@ -27,6 +27,7 @@ LEAST_RISE: Final = 0.2
 """The minimum fraction by which a peak exceeds the mean arrival rate."""
 
 _LEAST_DELAY: Final = math.log(1.6)
+"""Latency must be 60 % higher within a peak. It is compared on a logarithmic scale."""
 
 
 def find_slow_peaks(starts: Numbers, slowness: Numbers) -> list[Period]:

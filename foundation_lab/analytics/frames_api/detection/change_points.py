@@ -98,6 +98,10 @@ def change_points(
     For a result of `time_series`, imported metrics, or a wide or long dataframe, each series is
     searched separately, with a penalty that grows with the number of series.
 
+    The pooled mean also moves when a slow stream starts or stops. Queueing delays the effect of a
+    change, so the interval for its time reaches further back. A sweep lists the changes that at
+    least half of its seeds share, and counts those seeds in `found_in`.
+
     Args:
         frame: A recording, or a polars or pandas dataframe with rows in any order. Pass a dict of
             runs to analyse each one, with its key in a leading `run` column. Pass the result of

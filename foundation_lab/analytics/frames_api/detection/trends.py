@@ -127,6 +127,11 @@ def trend(
     distinguishes gradual changes from steps and incidents. If only `direction` indicates a trend,
     the outcome is inconclusive.
 
+    A random walk goes unrecognised in heavy noise, or with fewer than about 30 values.
+
+    For a sweep, the slope is the mean over the seeds, with a Student's t interval. The columns
+    `rising` and `falling` count the seeds.
+
     Args:
         frame: A recording, a polars or pandas dataframe with rows in any order, a dict of runs, or
             the result of `lab.sweep`.

@@ -89,6 +89,9 @@ def correlations(
     correlation is then reported as inconclusive (see `conclusion`), unless the recording shows that
     the stream waited for that service.
 
+    A sweep averages each pair over the seeds. It adds the interval `low` to `high`, `significant`,
+    and `agreeing`, which counts the seeds with the same sign.
+
     Args:
         frame: A recording, or a polars or pandas dataframe with rows in any order. Pass a dict of
             runs to analyse each one, with its key in a leading `run` column. Pass the result of

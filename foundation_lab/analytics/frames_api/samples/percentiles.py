@@ -89,6 +89,9 @@ def percentiles(
     a `time`, `start` or `timestamp` column, they are widened for autocorrelation, as in
     `compare_samples`. An interval for autocorrelated values still describes only a single run, and
     the result carries a caveat to that effect (see `conclusion`).
+    Each interval is computed separately, so that of p95 may reach beyond that of p99.
+
+    A sweep has a row per setting and stream, whose pooled percentiles are accurate to 1.6%.
 
     Args:
         frame: A recording, or a polars or pandas dataframe with rows in any order. Pass a dict of
