@@ -41,9 +41,9 @@ def test_no_comment_stands_for_text_that_a_code_host_would_not_show() -> None:
 
 
 @pytest.mark.parametrize("name", [name for name in SERVICES if name != "Service"])
-def test_every_service_has_a_page(name: str) -> None:
-    advice = f"describe `{name}` on a page in docs/services/"
-    assert any(f"`{name}`" in text for text in WRITTEN.values()), advice
+def test_every_service_has_an_entry(name: str) -> None:
+    advice = f"describe `{name}` in docs/components.md"
+    assert f"`{name}`" in WRITTEN[DOCS / "components.md"], advice
 
 
 def links(page: Path) -> list[tuple[Path, str]]:
@@ -59,7 +59,7 @@ def test_every_page_is_at_most_two_links_from_the_index() -> None:
     index = DOCS / "README.md"
     near = {file for file, _ in links(index)} & PAGES.keys()
     further = {file for page in near for file, _ in links(page)}
-    advice = "link the page in docs/README.md or, for a service, in docs/services/README.md"
+    advice = "link the page in docs/README.md"
     assert PAGES.keys() - {index} - near - further == set(), advice
 
 

@@ -1,4 +1,4 @@
-"""Draw the figures for docs/gallery.md and the analytics pages: `make gallery`.
+"""Draw the figures for docs/failure_modes.md and the analytics pages: `make gallery`.
 
 The figures in `plots/` come from the code blocks in docs/plots.md: `make outputs PAGES=plots`.
 """

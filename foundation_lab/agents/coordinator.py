@@ -39,6 +39,11 @@ class Coordinator:
     starts or when its turn comes. Such an agent counts as lost. An agent that is only handling an
     ordinary message joins immediately, and responds once it has finished.
 
+    A session that does not wait cannot overtake the queued ones, and finds their agents busy.
+    Sessions fail with ``timeout``, ``agent_lost`` or a reason of their protocol, such as
+    ``no_majority``. Each has a new correlation id, whereas a `PeerSession` shares that of the
+    request that starts it.
+
     Args:
         sim: The simulation.
         registry: Registry of the agents to coordinate. It must have a network.

@@ -125,6 +125,10 @@ def run(
         Pressing Ctrl-C once stops the run early, and returns the partial recording with the status
         ``interrupted`` and a warning.
 
+        **Functions.** `seed` and `until` win over overrides of the same name. A function may run
+        its simulation itself and return it or its recording, which makes `until` optional. One that
+        returns a number, list or dict works only in experiments, which treat the result as metrics.
+
         **Scripts.** A script runs as it would with ``python model.py``, but in the current process
         and inside `record`. If it runs several environments, the last one is returned.
 

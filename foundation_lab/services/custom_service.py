@@ -66,6 +66,10 @@ class CustomService(Service):
     - `kind` defaults to the class name in snake_case. If that clashes with a built-in service, a
       prefix is added, as in ``custom_cache``.
 
+    Methods that do not wait are neither recorded nor failed by a crash; call `require_up` in them
+    if they should fail. For `Pause`, `Reset` or `CapacityLoss`, delegate to a `Backend` and inject
+    the fault there. Override `violations` to have the state checked at the end of a run.
+
     Args:
         sim: The simulation.
         name: Name of the service, recorded as `service_id` in its events.
@@ -199,6 +203,26 @@ class CustomService(Service):
         preemptible: bool = False,
     ) -> Generator[Any, Any, float]:
         """Work for some time, or for longer if the service is slowed down (``yield from``).
+
+        Declaring `jobs` changes no events. A job's wait is the sum of all periods in which no call
+        names it, such as set-up time or the gaps between its time slices. A batch occupies one
+        worker.
+
+        Time spent outside this method, such as a call to a backend, counts as follows:
+
+        - After the work, it is service if the same process next finishes or resumes that job.
+        - Before the work, it is service only if you first call ``work(0, jobs=job)``.
+        - After the answer, it keeps the worker busy only if you then call ``job.finish()`` again.
+        - Otherwise the worker is idle. More than 5 % of the run spent like this gives a caution.
+
+        Utilisation needs the number of workers. It is known if a fixed set of processes does all
+        the work, or if each job gets a process and jobs wait only while their number is at its
+        peak. Otherwise `capacity` and `utilisation` are null, and `mean_level` counts the busy
+        workers.
+
+        A service has no row at all if it finishes any job after undeclared work, or if its methods
+        make callers queue at `Slots` or plain events. Submit such work with ``super().request()``,
+        and pass ``jobs=[]`` for background work.
 
         Args:
             seconds: The length of the work at full speed.

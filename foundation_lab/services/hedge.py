@@ -46,6 +46,8 @@ class Hedge(CountingService):
     proposal A6. Unlike gRPC, it allows more than five attempts, and by default lets the other
     attempts continue after a simulated failure. Server pushback is not supported.
 
+    The technique is described by Dean and Barroso, "The Tail at Scale", 2013.
+
     Args:
         sim: The simulation.
         name: Name of the hedge, recorded as `service_id` in its events.

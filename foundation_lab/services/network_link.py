@@ -43,6 +43,9 @@ class NetworkLink(CountingService):
     ``network_link.<name>.latency`` and ``.loss``. `ConnectionLost` and `DeadlinePassed` do not
     travel back, because no caller is left to receive them.
 
+    ``network_link.lost`` reports only the link's own `loss`; a message that a fault drops appears
+    as ``fault.struck``. After a lost response, the service has already done its work.
+
     Args:
         sim: The simulation.
         name: Name of the link, recorded as `service_id` in its events.

@@ -49,6 +49,11 @@ def pipeline(*stages: Caller | Callable[..., Any]) -> Pipeline:
     ``pipeline(a, b).call(fn)`` is ``a.call(lambda: b.call(fn))``. A pipeline is not a service: it
     has no name, events or life cycle, and any number of callers may share it.
 
+    No order is imposed. To imitate resilience4j, use retry, breaker, rate limiter, timeout,
+    bulkhead (https://resilience4j.readme.io/docs/getting-started-3). For the standard resilience
+    handler of .NET, use rate limiter, timeout, retry, breaker, timeout
+    (https://learn.microsoft.com/dotnet/core/resilience/http-resilience).
+
     Args:
         *stages: Services with a `call` method, other pipelines, or functions that take the call and
             return a generator: ``lambda fn: cache.call(fn, key="prices")``.

@@ -35,6 +35,10 @@ class Timeout(CountingService):
     When the limit is reached, the caller receives `TimedOut`. Services inside the timeout receive
     `DeadlinePassed`, which a circuit breaker counts as a failure and a retry or fallback re-raises.
 
+    Cancelling the work is the optimistic choice. PostgreSQL completes an abandoned query unless
+    ``client_connection_check_interval`` is set, and gRPC and Go only tell the handler that its
+    caller has left. To limit a block of code without a service, write ``with sim.deadline(2):``.
+
     Args:
         sim: The simulation.
         name: Name of the policy, recorded as `service_id` in its events.

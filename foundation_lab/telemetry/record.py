@@ -234,6 +234,8 @@ class Invariant(msgspec.Struct, frozen=True):
     )
     ```
 
+    For mutual exclusion, use `testing.never_after` with ``until=`` instead.
+
     Attributes:
         name: The rule in words.
         event: The class or the name of the events.

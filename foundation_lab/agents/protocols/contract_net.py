@@ -42,6 +42,7 @@ class ContractNet:
     Each announcement is a session, whose result is the contractor. It fails with ``all_refused``,
     with ``no_bids`` at the deadline, or with ``agent_lost`` if the manager crashes before. It ends
     with the award: the message to the contractor may still be lost, and is not repeated.
+    Announcing an open task again fails the earlier session with ``cancelled``.
 
     Args:
         bidders: The ids of the bidders.

@@ -64,7 +64,8 @@ class FailureDetector:
     ``agent.ram["suspects"]`` is the set of the peers that an agent suspects.
 
     Each wait of an agent for the next heartbeat of a peer is a session. It fails with ``suspected``
-    if none arrives in time, and with ``agent_lost`` if the waiting agent crashes.
+    if none arrives in time, and with ``agent_lost`` if the waiting agent crashes. To wait for its
+    result, ``alive``, use ``PeerSession.find(watcher, "failure_detector", "WATCHER-PEER")``.
 
     Args:
         members: The ids of the agents that watch each other.

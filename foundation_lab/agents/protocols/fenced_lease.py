@@ -47,7 +47,8 @@ class FencedLease:
     """The behaviours of the agent that grants leases (`grant`) and of the store (`store`).
 
     Each call of `acquire` is a session, whose result is the token. It fails with ``timeout`` if the
-    grantor does not answer, and stays open while the lease is denied.
+    grantor does not answer, and stays open while the lease is denied. If the caller crashes, it
+    fails with ``agent_lost``. A coroutine writes ``await sim.do(lease.acquire(...))``.
 
     Args:
         duration: Seconds for which a lease is valid.

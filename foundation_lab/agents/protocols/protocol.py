@@ -20,6 +20,32 @@ class CoordinationProtocol(Protocol):
 
     One protocol object can serve several sessions, because state is kept in the generators and in
     the agents' `memory`.
+
+    Give your class a `name`, a `run` generator and an `answer` method, and pass an instance to a
+    `Coordinator`. `run` usually collects replies with a `Poll`. To fail the session, it raises a
+    subclass of `SessionFailed` whose `reason` labels the failure. `answer` responds with
+    `Session.reply`, and may see a request twice if the poll resends it.
+
+    Examples:
+        >>> from foundation_lab import Simulation
+        >>> from foundation_lab.agents import AgentRegistry, Coordinator, Network, Poll
+        >>> class Census:
+        ...     name = "census"
+        ...     def run(self, session):
+        ...         poll = Poll(session, "count", "tally", resend_interval=1)
+        ...         poll.ask()
+        ...         while poll.outstanding:
+        ...             yield from poll.next_answer()
+        ...         return sum(poll.answers.values())
+        ...     def answer(self, session, agent, message):
+        ...         session.reply(agent, "tally", len(agent.name))
+        >>> sim = Simulation(seed=1)
+        >>> registry = AgentRegistry(sim, network=Network(sim, latency=0.1))
+        >>> names = [registry.register(name).name for name in ("ada", "bela")]
+        >>> session = Coordinator(sim, registry).coordinate(names, Census(), timeout=5)
+        >>> sim.run()
+        >>> session.result
+        '7'
     """
 
     @property

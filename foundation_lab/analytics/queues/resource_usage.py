@@ -102,6 +102,14 @@ def resource_usage(
     away, or nobody does. To choose the role, set it in the model, as in ``dock.role = "queue"``.
     The gets of a queue are idle workers, so read its `mean_item_wait` instead of its `mean_wait`.
 
+    In a `Simulation`, a SimPy resource is found only if an attribute or a function variable of a
+    service or workload refers to it when the run starts. `lab.record` captures the others, and
+    stores and containers.
+
+    Each queue is charged to the resource that limits it, so the bottleneck's share of the time can
+    exceed its share in `lab.breakdown`, which shows where work waits. Replicas are ranked
+    individually. In sweeps, `max_queue` and `max_wait` need ``keep="events"``, as can `p95_wait`.
+
     Args:
         recording: The recording of a run; or its frame ``simpy.resource``, of polars or pandas.
             A dict of runs gives the result of each, with its key in a first column `run`.

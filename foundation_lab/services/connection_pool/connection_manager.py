@@ -251,6 +251,9 @@ class ConnectionManager(Service):
     def checkout(self) -> Generator[Any, Any, Connection]:
         """Check out a connection for the running process, waiting if necessary (``yield from``).
 
+        An asyncio task writes ``await sim.do(pool.checkout())``. If the owner ends while it still
+        holds the connection, the pool emits ``connection_failed`` and takes the connection back.
+
         Returns:
             The connection; return it with ``connection.release()`` or use it in a ``with`` block.
 

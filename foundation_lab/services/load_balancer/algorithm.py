@@ -29,6 +29,8 @@ Key = str | int | bytes
 class Algorithm:
     """Base class for load-balancing algorithms. Subclasses only need to implement `pick`.
 
+    To learn from responses, also override `ended`.
+
     Attributes:
         name: The name of the algorithm in `LoadBalancer` and in scenario files.
         weighs: Whether the algorithm supports weights.

@@ -59,6 +59,11 @@ class LoadBalancer(Service):
     Panic mode and slow start follow Envoy, and the health check thresholds correspond to HAProxy's
     ``fall`` and ``rise``. A health check takes no time and sends no request.
 
+    ``weighted`` is nginx's smooth weighted round robin. ``least_loaded`` corresponds to HAProxy's
+    ``leastconn`` and breaks ties at random, and ``power_of_two`` and ``peak_ewma`` follow Finagle.
+    ``round_robin`` accepts no weights. Envoy's priority levels and locality weights are not
+    modelled.
+
     Args:
         sim: The simulation.
         name: Name of the balancer, recorded as `service_id` in its events.

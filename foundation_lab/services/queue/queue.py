@@ -53,6 +53,14 @@ class Queue(Service):
     - Each event about a message carries the publisher's correlation id. The event's cause is the
       previous event about the same message.
 
+    Settings that approximate real brokers:
+
+    - SQS: ``visibility_timeout=30``, `max_deliveries`, `dead_letters`, and consumers with
+      ``connection_bound=False``. For a FIFO queue, publish with the message group as `key`.
+    - RabbitMQ quorum queue: ``visibility_timeout=1800`` and `dead_letters`. A ``delivery-limit`` of
+      20 corresponds to ``max_deliveries=21``.
+    - Kafka: use the partition as `key`, with one consumer for each partition.
+
     Differences from SQS and RabbitMQ:
 
     - When its last delivery fails, a message is dead-lettered immediately. SQS does this on the

@@ -46,6 +46,10 @@ class ClientRateLimiter(Service):
     The limiter follows botocore's ``retries/adaptive.py``, ``throttling.py`` and ``bucket.py``,
     except that botocore lets threads compete for a new token.
 
+    For the complete adaptive mode of the AWS SDKs, give that retry a `RetryQuota` as its budget. By
+    default, a throttling error lowers the rate by 30%, though never below 0.5 attempts per second.
+    Clients do not coordinate, so the one that is throttled most gets the smallest share.
+
     Args:
         sim: The simulation.
         name: Name of the limiter, recorded as `service_id` in its events.

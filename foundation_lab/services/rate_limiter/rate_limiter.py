@@ -58,6 +58,10 @@ class RateLimiter(Service):
     ``x/time/rate``. Fixed windows and sliding counters gain no permits either: the last 256 windows
     that granted permits keep their counts.
 
+    The `duration` in ``rate_limiter.finished`` is the wait alone after `acquire`, but includes the
+    wrapped function after `call`. The `retry_after` of `RateLimited` is exact unless another
+    request takes the permits first.
+
     Args:
         sim: The simulation.
         name: Name of the limiter, recorded as `service_id` in its events.

@@ -246,6 +246,9 @@ def exponential_backoff(
 
     Delays from this and other growing backoffs never exceed 1e9 s.
 
+    gRPC's example policy corresponds to ``base=0.1, cap=1``, and resilience4j's exponential
+    intervals to ``base=0.5, factor=1.5``.
+
     Args:
         base: The first delay in seconds.
         factor: Ratio of each delay to the previous one; at least 1.
@@ -282,6 +285,8 @@ def decorrelated_backoff(base: PositiveSeconds, *, cap: PositiveSeconds = math.i
     """Return a random backoff between `base` and three times the previous delay.
 
     The first delay is at most ``3 * base``. All delays are uniformly distributed.
+
+    Source: Marc Brooker, "Exponential Backoff and Jitter", AWS Architecture Blog, 2015.
 
     Args:
         base: Minimum delay in seconds.

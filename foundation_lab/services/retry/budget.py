@@ -40,6 +40,9 @@ Tokens: TypeAlias = float
 class RetryBudget(Protocol):
     """The interface and base class for retry budgets. Subclasses must implement `withdraw`.
 
+    Override `failed` and `succeeded` to learn how attempts end, and `admit` to reject first
+    attempts.
+
     Attributes:
         label: Name of the budget in events. Defaults to the class name.
 

@@ -118,6 +118,8 @@ class Fifo(deque["Waiter"]):
 class Lifo(Fifo):
     """Last in, first out: the newest request is the least likely to be abandoned soon.
 
+    Modelled on Dropbox's proxy Bandaid.
+
     Args:
         longest: Maximum queue length, beyond which the oldest request is shed. Unlimited by
             default.

@@ -26,7 +26,7 @@ def as_on_a_worker(value):
 def test_components_of_the_manual_give_the_same_events_on_a_worker():
     command = [sys.executable, "-m", "tests.experiments.running.notebook"]
     found = json.loads(subprocess.check_output(command, cwd=ROOT))
-    assert {"Nudge", "Gpu", "RecordedAssignment", "Proxy", "Packed"} <= set(found["examples"])
+    assert {"SmallFirst", "Gpu", "Encoder", "Audit", "Proxy", "Packed"} <= set(found["examples"])
     for name, ((here, _), (there, process)) in found["examples"].items():
         assert here == there, name
         assert process != found["process"], name
