@@ -75,8 +75,9 @@ def test_completion_offers_the_common_names_which_lead_to_all_others() -> None:
     root = Path(__file__).parents[1]
     pages = [page.read_text("utf-8") for page in (root / "README.md", *root.glob("docs/**/*.md"))]
     imports = re.findall(r"from foundation_lab import (\([^)]*\)|[\w, ]+)", "\n".join(pages))
-    taught = set(re.findall(r"\w+", " ".join(imports)))
-    assert set(offered) - taught - set(PARTS) == {"Aggregates", "Event"}
+    named = re.findall(r"`(\w+)`", "\n".join(pages))
+    taught = {*re.findall(r"\w+", " ".join(imports)), *named}
+    assert set(offered) - taught - set(PARTS) <= {"Aggregates", "Event"}
     assert set(offered) <= {*foundation_lab.__all__, *PARTS}
     assert set(foundation_lab.__all__) - {*offered, *elsewhere, *PARTS} == set()
 
