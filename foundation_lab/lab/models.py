@@ -119,6 +119,21 @@ def record(
         resource's queue during the run, that resource's statistics are null and a warning is
         issued.
 
+        **Applications.** An event's `process` is the name of its thread. Inside `virtual_time`, the
+        recording has all events of that simulation, and takes its name and row limit.
+
+        **Signals.** With `out`, SIGTERM saves the events and then takes effect as usual. A handler
+        from before the block runs after a checkpoint. One that is installed inside the block must
+        exit the block or call the previous handler, as uvicorn's does. Outside the main thread, the
+        block cannot intercept SIGTERM.
+
+        **Forks.** A forked child records nothing, and cannot use polars once checkpoints have
+        started its threads. Start workers with ``spawn``, or open a block in each after forking.
+
+        **Disk space.** `out` needs room for three times the final recording. Nothing is synced, so
+        a power cut can corrupt it. On a full disk, checkpoints resume once there is room. A model
+        is checkpointed between steps, and a `Simulation` at most every 4,096 steps.
+
     See Also:
         `analytics.resource_usage` returns the utilisation and wait times of each resource.
     """

@@ -33,13 +33,13 @@ REMEDY = "To wait, yield a duration in a process, or await asyncio.sleep() in a 
 
 
 class Clock:
-    """The clock of a simulation.
+    """Advances a simulation's virtual clock from a test.
 
-    Moving it to an instant runs all steps due then: after ``advance(5)``, a test sees what happens
-    after five seconds.
+    Advancing to a time also runs every step that is due at that time, so after ``advance(5)`` a
+    test sees what happened at exactly five seconds.
 
     ``sim.run(until=5)`` stops before these steps, as in SimPy. The clock advances even if nothing
-    is left to run. It cannot be moved from a process or coroutine.
+    is left to run. It cannot be advanced from a process or coroutine.
 
     Args:
         sim: The simulation.
@@ -63,12 +63,12 @@ class Clock:
         return float(self._sim.now)
 
     def advance(self, seconds: Seconds) -> float:
-        """Advance virtual time by some seconds, and return the new time.
+        """Advance virtual time by `seconds`, and return the new time.
 
         Raises:
-            ValueError: The seconds are negative or not a number.
-            AssertionError: The clock got stuck, or the limit of real time was exceeded.
-            RuntimeError: The simulation is running already, or was stopped on the way.
+            ValueError: If `seconds` is negative or not a number.
+            AssertionError: If the simulation livelocks or exceeds the wall-clock limit.
+            RuntimeError: If the simulation is already running, or stops early.
         """
         return self._advance_to(self.now + require_seconds(seconds, "seconds"))
 
@@ -83,8 +83,8 @@ class Clock:
             The time, or the value of the event.
 
         Raises:
-            SchedulingError: The time is in the past.
-            DeadlockError: No events are scheduled, and the event has not been triggered.
+            SchedulingError: If the time is in the past.
+            DeadlockError: If the simulation runs out of work before the event is triggered.
         """
         require_outside(self._sim, REMEDY)
         time = as_seconds(goal)
@@ -142,12 +142,12 @@ class Events:
         """Return the events of one name with their fields as columns, or by default all events.
 
         Raises:
-            UnknownName: The name is a misspelt one of this package.
+            UnknownName: If the name looks like a misspelt built-in event.
         """
         return self() if event is None else self._sim.recording.frame(event)
 
     def to_pandas(self, event: EventName | None = None) -> pd.DataFrame:
-        """Return the same as a pandas data frame."""
+        """Return the result of `frame` as a pandas dataframe."""
         return self._sim.recording.to_pandas(event)
 
     @property

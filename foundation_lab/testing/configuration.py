@@ -76,18 +76,18 @@ def configure(**changes: Any) -> Settings:
 
 @contextmanager
 def settings(**changes: Any) -> Iterator[Settings]:
-    """Change settings for the duration of the block.
+    """Override the limits of assertions and waits inside a ``with`` block.
 
-    `same_instant` is the number of steps at one instant that count as a livelock. `wall` limits the
-    real seconds of a wait, and never shortens its virtual time limit. `real_wait` is the longest
-    wait for an application that runs in real time; it is 10 s by default.
+    `same_instant` is the number of steps at one instant that count as a livelock. `wall` is a
+    wait's wall-clock limit in seconds, which never shortens its virtual timeout. `real_wait` is the
+    longest wait for an application that runs in real time; it is 10 s by default.
 
     Args:
         changes: Attributes of `Settings`.
 
     Raises:
-        ValueError: A limit is not above 0.
-        TypeError: There is no such setting.
+        ValueError: If a limit is not positive.
+        TypeError: If a setting is unknown.
 
     Examples:
         >>> from foundation_lab import Simulation

@@ -33,7 +33,7 @@ class LeakError(AssertionError):
 
 
 def check_leaks(sim: Simulation, level: Level = "forbid") -> None:
-    """Check that nothing has leaked.
+    """Check a simulation for leaked resources.
 
     A slot, permit, connection, token or span is *lost* if its holder has ended. A slot whose
     request was passed on belongs to its new owner. The slots of SimPy's own resources are checked,
@@ -46,8 +46,8 @@ def check_leaks(sim: Simulation, level: Level = "forbid") -> None:
             ``allow`` checks nothing.
 
     Raises:
-        LeakError: Something has leaked.
-        ValueError: There is no such level.
+        LeakError: If anything has leaked.
+        ValueError: If `level` is unknown.
 
     Examples:
         >>> from foundation_lab import Backend, Simulation

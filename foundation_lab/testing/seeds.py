@@ -13,12 +13,12 @@ SHOWN = 3
 
 
 class SweepVerdicts:
-    """Collects the verdicts on the runs of a sweep.
+    """Collects property verdicts across the runs of a sweep.
 
-    Call `add` after each run and `check` at the end. A sweep fails if a run violates a property, or
-    if no run hits a property made by `sometimes`.
+    Call `add` after each run and `check` at the end. The check fails if any run violates a
+    property, or if a `sometimes` event occurs in none of them.
 
-    A sweep without any run fails, too.
+    It also fails if no runs were added.
 
     Args:
         name: The name of the test.
@@ -41,12 +41,12 @@ class SweepVerdicts:
         self._runs: dict[int, list[Verdict]] = {}
 
     def add(self, seed: int, verdicts: Iterable[Verdict]) -> None:
-        """Add the verdicts on the run with a seed; repeated calls for one seed accumulate."""
+        """Add the verdicts for one seed. Repeated calls for the same seed accumulate."""
         self._runs.setdefault(seed, []).extend(verdicts)
 
     @property
     def seeds(self) -> list[int]:
-        """The seeds in the order of their runs."""
+        """The seeds, in the order in which they were added."""
         return list(self._runs)
 
     def hits(self) -> dict[str, dict[int, int]]:
@@ -59,7 +59,7 @@ class SweepVerdicts:
         return found
 
     def missed(self) -> list[str]:
-        """Return the properties made by `sometimes` that no run has hit."""
+        """Return the `sometimes` properties whose event occurred in no run."""
         wanted = {
             verdict.name: None
             for verdicts in self._runs.values()
@@ -90,7 +90,7 @@ class SweepVerdicts:
         """Check that no run violates a property, and that some run hits each `sometimes`.
 
         Raises:
-            AssertionError: One of these fails, or there was no run.
+            AssertionError: If either check fails, or no runs were added.
         """
         missed, violated = self.missed(), self.violated()
         if self._runs and not missed and not violated:

@@ -23,15 +23,15 @@ HOW = "Use SEED[:SCHEDULE[:VARIANT]][~JITTER], such as 17, 17:pct or 17:shuffle:
 
 
 class Trial(NamedTuple):
-    """One way to run a test.
+    """The seed, schedule and jitter that identify one run of a test.
 
-    Its text is the argument of ``--lab-replay``: ``SEED[:SCHEDULE[:VARIANT]][~JITTER]``.
+    Its string form is the argument of ``--lab-replay``: ``SEED[:SCHEDULE[:VARIANT]][~JITTER]``.
 
     Attributes:
         seed: The seed of every random stream.
-        schedule: The order at one instant: ``fifo``, ``shuffle`` or ``pct``.
+        schedule: The order of simultaneous steps: ``fifo``, ``shuffle`` or ``pct``.
         variant: Selects another schedule for the same seed.
-        jitter: Maximum change of each delay, as a fraction.
+        jitter: Maximum random variation in each delay, as a fraction.
 
     Examples:
         >>> from foundation_lab.testing import Trial
@@ -47,10 +47,10 @@ class Trial(NamedTuple):
 
     @classmethod
     def parse(cls, text: str) -> Trial:
-        """Return the trial for a text such as ``17:pct``.
+        """Parse a string such as ``17:pct``.
 
         Raises:
-            ValueError: The text has another format; the message describes it.
+            ValueError: If the string is malformed.
         """
         spelt = _SPELT.fullmatch(text.strip())
         if spelt is None:
@@ -68,10 +68,10 @@ class Trial(NamedTuple):
         return trial.checked()
 
     def checked(self) -> Trial:
-        """Return the trial after checking it.
+        """Validate the trial and return it.
 
         Raises:
-            ValueError: There is no such schedule, or the jitter is not from 0 to 1 (exclusive).
+            ValueError: If the schedule is unknown, or the jitter is outside [0, 1).
         """
         from foundation_lab.testing.exploring.schedules import SCHEDULES  # noqa: PLC0415  (as the others)
 
@@ -103,7 +103,7 @@ class Trial(NamedTuple):
     def simulation(self, *, order: Schedule | None = None, **options: Any) -> Simulation:
         """Return a simulation for this trial, with any arguments of `Simulation` but the seed.
 
-        `order` takes the place of the schedule ``fifo``.
+        If passed, `order` replaces the ``fifo`` schedule.
         """
         from foundation_lab.simulation.engine import Simulation  # noqa: PLC0415  (heavy)
 

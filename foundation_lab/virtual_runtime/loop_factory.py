@@ -13,15 +13,16 @@ if TYPE_CHECKING:
 class LoopFactory:
     """Creates event loops, each on the clock of a new simulation.
 
-    It fits wherever a loop factory is expected: ``asyncio.Runner(loop_factory=LoopFactory())``,
+    Use it wherever a loop factory is expected: ``asyncio.Runner(loop_factory=LoopFactory())``,
     ``anyio.run(main, backend_options={"loop_factory": LoopFactory()})``, the hook
     ``pytest_asyncio_loop_factories``, which returns ``{"virtual": LoopFactory()}``. For an existing
-    simulation pass its method `Simulation.event_loop`.
+    simulation, pass `Simulation.event_loop` instead.
 
     All virtual loops follow these rules:
 
-    - Calls for the same time run in the order of scheduling. A call for the past runs now, one for
-      infinity never. A cancelled timer neither advances the clock nor keeps a run alive.
+    - Callbacks that are due at the same time run in the order in which they were scheduled. One
+      scheduled in the past runs immediately, and one at infinity never runs. A cancelled timer
+      neither advances the clock nor keeps a run alive.
     - A process starts before anything else that is scheduled for the same instant; a task starts in
       the order of scheduling.
     - Tasks are numbered, and the number is their hash, so hashes are reproducible. The same holds
@@ -36,8 +37,8 @@ class LoopFactory:
       the process does not wait for it to end. At ``yield task``, the task is not cancelled. If the
       task has just ended, the process gets the result first, and the interrupt at its next wait.
     - When a task returns a connection or token, ownership passes to its parent task.
-    - At the end, tasks are cancelled and asynchronous generators closed in the order of their
-      start.
+    - At the end, tasks are cancelled and asynchronous generators closed in the order in which they
+      started.
     - An exception that no task awaits is raised as `TaskFailed`, or added as a note to the
       exception of the main coroutine. ``sim.run`` and ``sim.check_invariants`` raise the exceptions
       reported so far. If you set your own exception handler, it receives them instead.
@@ -46,18 +47,18 @@ class LoopFactory:
     - Threads that coroutines start take turns on the simulation's clock, which waits for them.
       Older threads may use ``call_soon_threadsafe``, but they do not stop the clock, and the timing
       of their calls is not reproducible.
-    - The loop detects a busy wait after 100,000 clock readings in one callback (option
+    - The loop detects a busy wait after 100,000 clock reads in one callback (option
       `reads_at_once`), or after a million callbacks at one instant (`callbacks_at_once`). The
-      option `read_cost` makes each reading of ``loop.time()`` later than the last.
+      option `read_cost` advances ``loop.time()`` on every read.
     - Outside `virtual_time`, `random` and `uuid.uuid4` depend on the seed only while the loop runs.
       Afterwards, `random` continues from its earlier state.
     - Debug mode does not report slow callbacks, because it would measure them in real time.
 
-    The events of a task get the node, correlation id and cause of the code that created the task.
+    A task's events inherit the node, correlation id and cause of the code that created the task.
 
     Args:
         seed: The seed of each simulation.
-        options: Arguments of each `VirtualLoop`.
+        options: Keyword arguments for each `VirtualLoop`.
 
     Attributes:
         sim: The simulation of the latest loop.

@@ -63,6 +63,15 @@ def emit(
     example, ``cache.hit`` is treated as the built-in event only if it has that event's fields, and
     as a custom event otherwise.
 
+    ``sequence``, ``time``, ``event`` and ``process`` cannot be field names. A field keeps the type
+    of its first value, and `lab.record` replaces a value of another type with null and warns.
+    Numbers are stored as floats, but integers that would lose precision get a 64-bit integer
+    column. A `Decimal` or `timedelta` is stored as a string, unless the field is already numeric.
+
+    Keep ids out of event names, because a run allows only 500 names containing spaces or
+    punctuation. A name cannot contain a line break, a query string or two dots in a row, and ``*``
+    acts as a wildcard when you select events.
+
     Args:
         event: An event object, or a custom event name such as ``shop.order.paid``.
         measurements: Numeric fields.
@@ -141,10 +150,16 @@ def span(name: str, /, **fields: Any) -> ApplicationSpan:
     Use it in ``with`` or ``async with``, or as a decorator that times each call of a function or
     coroutine function. Spans nest, and `lab.breakdown` splits their time among the inner ones.
 
-    On ``name.exception``, `kind` is the exception's type and `error` is its message.
+    On ``name.exception``, `kind` is the exception's type and `error` is its message. In
+    `Recording.work`, `error` is the type.
 
     In a recorded SimPy model, a span measures model time, and declares one entity's time in the
     system. `lab.breakdown` then shows the resources that its process waited for.
+
+    As a decorator, it belongs directly above the ``def``, below any route decorator. In a
+    generator, use ``with``. That span includes the consumer's time, and is ``cancelled`` if the
+    consumer breaks out. While an unfinished generator is kept, its span and correlation id apply
+    until it is closed or the enclosing span ends, so use `contextlib.closing` or ``aclosing``.
 
     To mark a span as failed without raising, pass an outcome or error to `ApplicationSpan.set`.
 
@@ -154,7 +169,9 @@ def span(name: str, /, **fields: Any) -> ApplicationSpan:
             to every event inside the block, including events from tasks that it starts.
 
     Raises:
-        ValueError: If a field has a reserved name, such as ``duration`` or ``time``.
+        ValueError: If a field has a reserved name, even when nothing is listening. These are the
+            names that `emit` reserves, plus ``cause``, ``duration``, ``kind``, ``span_id``
+            and ``parent_span_id``. Only `ApplicationSpan.set` accepts ``error``.
         TypeError: If it decorates a generator function or a class.
 
     Examples:
@@ -189,8 +206,9 @@ class ApplicationSpan:
     def set(self, **fields: Any) -> None:
         """Add fields to the end event.
 
-        The span fails if `error` is set, or if `outcome` is anything but ``ok``. An outcome other
-        than ``error``, ``timeout``, ``rejected`` or ``cancelled`` becomes the name of its error.
+        The span fails if `error` is set, or if `outcome` is neither ``ok`` nor a synonym such as
+        ``success``. An outcome other than ``error``, ``timeout``, ``rejected`` or ``cancelled``
+        becomes the name of its error.
 
         Raises:
             ValueError: A field has a reserved name.

@@ -55,7 +55,7 @@ class Expectation(Listener):
         within: Timeout in virtual seconds, counted from the end of the block.
         result: The return value of the `block` function; for a generator or a coroutine, the
             process or task that was started from it.
-        bound: The values of the names given by `bind`.
+        bound: The values captured by `bind`, by name.
     """
 
     def __init__(
@@ -87,7 +87,7 @@ class Expectation(Listener):
         """The record that decided the expectation.
 
         Raises:
-            RuntimeError: There is none (yet).
+            RuntimeError: If no event has decided it.
         """
         if self._decisive is None:
             raise RuntimeError(

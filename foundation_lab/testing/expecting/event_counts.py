@@ -283,8 +283,8 @@ class Capture(Listener):
         Arguments are those of `assert_event`.
 
         Raises:
-            AssertionError: No record matches.
-            UnknownName: There is no such event or field.
+            AssertionError: If no record matches.
+            UnknownName: If the event or a field does not exist.
         """
         sought = wanted_event(name, wanted, where, self._sim, keywords=fields)
         for place, record in enumerate(self.records):
@@ -357,7 +357,7 @@ def capture_events(
     consume: bool = False,
     since: Mark | int | None = None,
 ) -> Capture:
-    """Capture the events of a block; this does not run the simulation.
+    """Collect the events that are emitted in a ``with`` block, without running the simulation.
 
     Args:
         sim: The simulation.
@@ -371,8 +371,8 @@ def capture_events(
         records, which also satisfies `consume`.
 
     Raises:
-        AssertionError: With `consume`, some events were not popped.
-        UnknownName: A pattern can match no event.
+        AssertionError: If `consume` is set and some events were not popped.
+        UnknownName: If a pattern cannot match any event.
 
     Examples:
         >>> from foundation_lab import Simulation

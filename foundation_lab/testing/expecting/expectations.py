@@ -162,7 +162,7 @@ def assert_count(
     block: Callable[[], object] | None = None,
     **fields: Any,
 ) -> CountExpectation:
-    """Expect a number of matching events in the block and `within` seconds after it.
+    """Assert how many matching events are emitted in a block and for `within` seconds after it.
 
     Pass either `exactly`, or one or both of `at_least` and `at_most`. With an upper limit, the wait
     lasts until the timeout or until the limit is exceeded. Without one, it ends at the last
@@ -172,9 +172,9 @@ def assert_count(
         The expectation; its `records` are the matching records.
 
     Raises:
-        AssertionError: There were too few or too many events.
-        ValueError: No number is given, or the numbers contradict each other.
-        UnknownName: There is no such event or field.
+        AssertionError: If there are too few or too many events.
+        ValueError: If no count is passed, or the counts contradict each other.
+        UnknownName: If the event or a field does not exist.
 
     Examples:
         >>> from foundation_lab import Backend, Simulation
@@ -206,19 +206,19 @@ def assert_sequence(
     since: Mark | int | None = None,
     block: Callable[[], object] | None = None,
 ) -> SequenceExpectation:
-    """Expect several events; each event can match one step only.
+    """Assert that several events are emitted, by default in order.
 
-    All assignments of events to steps are tried, so a match that leads nowhere does not prevent a
-    later one.
+    Each event can match only one step. Every assignment of events to steps is tried, so a partial
+    match that fails does not prevent a later one.
 
-    Events of one instant are in the order of their emission. Time limits include their end.
+    Simultaneous events count in the order in which they were emitted. Time limits are inclusive.
 
     Args:
         sim: The simulation.
         steps: Names, pairs of a name and its expected fields, or results of `step`.
         within: See `assert_event`.
-        order: ``simple`` allows any events between two steps. ``strict`` fails at any other event
-            that has the name of a step. ``none`` accepts the steps in any order.
+        order: ``simple`` allows any events between two steps. ``strict`` fails on any other event
+            with the same name as a step. ``none`` accepts the steps in any order.
         gap: Maximum number of seconds between two steps, and from the start of the block to the
             first.
         total: Maximum number of seconds from the first step to the last.
@@ -231,9 +231,9 @@ def assert_sequence(
         the latest of them, and `bound` maps the names given to `bind` to their values.
 
     Raises:
-        AssertionError: A step is missing or out of order.
-        UnknownName: There is no such event or field.
-        ValueError: There are no steps, or the rules contradict each other.
+        AssertionError: If a step is missing or out of order.
+        UnknownName: If the event or a field does not exist.
+        ValueError: If there are no steps, or the options contradict each other.
 
     Examples:
         >>> from foundation_lab import Simulation
@@ -268,7 +268,9 @@ def assert_any(
     since: Mark | int | None = None,
     block: Callable[[], object] | None = None,
 ) -> EventExpectation:
-    """Expect one of several events, given like the steps of `assert_sequence`.
+    """Assert that any one of several events is emitted.
+
+    Write the choices like the steps of `assert_sequence`.
 
     Other arguments are those of `assert_event`.
 
@@ -276,8 +278,8 @@ def assert_any(
         The expectation; its `record` is the first record that matches any of the choices.
 
     Raises:
-        AssertionError: None of the events was emitted in time.
-        UnknownName: There is no such event or field.
+        AssertionError: If none of the events is emitted in time.
+        UnknownName: If the event or a field does not exist.
 
     Examples:
         >>> from foundation_lab import Simulation

@@ -64,14 +64,14 @@ class Bound(msgspec.Struct, frozen=True):
 
 
 def bind(name: str, matcher: Any = ...) -> Bind:
-    """Return a matcher that binds a field's value to a name; all values of a name must be equal.
+    """Return a matcher that captures a field's value, and requires it wherever `name` recurs.
 
     Args:
-        name: The name. The attribute `bound` of the expectation maps it to the value.
-        matcher: A condition on the value; by default any value except ``None`` fits.
+        name: The key under which the value appears in the expectation's `bound`.
+        matcher: A condition on the value. By default, anything except ``None`` matches.
 
     Raises:
-        TypeError: The name is not a string.
+        TypeError: If `name` is not a string.
 
     Examples:
         >>> from foundation_lab import Simulation
@@ -101,21 +101,21 @@ def mismatch(
     - ``...``: the field exists and is not ``None``;
     - a type: the field is an instance; ``float`` accepts integers, ``int`` accepts 3.0 (which is
       how recordings store 3) but no booleans;
-    - a compiled regular expression that matches the whole text;
-    - a predicate that returns a true value for the field's value; coroutine functions and
+    - a compiled regular expression that matches the whole string;
+    - a predicate that returns a truthy result for the field's value; coroutine functions and
       generators are rejected;
     - ``bind("x")``: matches any value except ``None`` and stores it as ``x``; every other
       ``bind("x")``, including those in later steps of a sequence, requires an equal value.
-      ``bind("x", matcher)`` accepts only values that fit the matcher.
+      ``bind("x", matcher)`` accepts only values that satisfy the matcher.
 
-    No matcher fits a missing field. In a recording, if an event has no class, its fields that are
+    A missing field never matches. In a recording, if an event has no class, its fields that are
     ``None`` count as missing. A matcher that raises an exception fails the test, not the code that
     emitted the event.
 
     Args:
-        record_fields: The values of an event's fields by name.
+        record_fields: The event's field values, by name.
         wanted: The expected values.
-        bound: Values that `bind` has given names to.
+        bound: Values that `bind` has already captured, by name.
 
     Returns:
         A pair (expected, actual) for each field that differs; `ABSENT` marks a missing field.

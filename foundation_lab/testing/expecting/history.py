@@ -33,7 +33,7 @@ class Mark(msgspec.Struct, frozen=True):
 
 
 def mark(sim: Simulation) -> Mark:
-    """Return the present point in the run of a simulation.
+    """Return a bookmark for the simulation's current time and state.
 
     Take a mark before an action, and pass it as ``since=`` to a later wait. The wait then ignores
     events before the mark, and can warn if its condition already held before the action.

@@ -51,14 +51,14 @@ def step(
     where: Callable[[Record], object] | None = None,
     **fields: Any,
 ) -> SequenceStep:
-    """Return a step of a sequence that has a time limit or a predicate.
+    """Return a step for `assert_sequence` with its own timeout or predicate.
 
     `within` is the maximum number of virtual seconds after the previous step or, for the first
     step, after the start of the block. Other arguments are those of `assert_event`.
 
     Raises:
-        UnknownName: There is no such event or field.
-        ValueError: `within` is negative or not a number.
+        UnknownName: If the event or a field does not exist.
+        ValueError: If `within` is negative or not a number.
 
     Examples:
         >>> from foundation_lab import Simulation
@@ -82,7 +82,7 @@ def as_step(given: Step, sim: object = None) -> SequenceStep:
     """Convert any form of a step to a `SequenceStep`.
 
     Raises:
-        UnknownName: There is no such event or field.
+        UnknownName: If the event or a field does not exist.
     """
     if isinstance(given, SequenceStep):
         return given

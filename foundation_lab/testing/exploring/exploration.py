@@ -69,7 +69,7 @@ class Deviation(msgspec.Struct, frozen=True):
 
 
 class Exploration(Simulation):
-    """A simulation that varies the order of steps at each instant.
+    """A simulation that varies the order of simultaneous steps, to expose ordering bugs.
 
     - ``shuffle`` makes all orders equally likely.
     - ``pct`` gives processes random priorities and changes them at two points in the run, so one
@@ -77,8 +77,8 @@ class Exploration(Simulation):
       Unlike the published algorithm, ``pct`` does not know the length of the run. A change is
       equally likely in each order of magnitude, up to the 10,000th choice.
     - Time and priority are respected. Timers, deadlines, interrupts and ``call_soon`` are never
-      overtaken. Ready tasks keep the order that asyncio guarantees; their sleeps that end together
-      change places.
+      overtaken. Ready tasks keep the order that asyncio guarantees; only sleeps that expire
+      together are reordered.
     - ``pytest --lab-search`` tries such changes one at a time, and shrinks a failure.
     - The same arguments produce the same choices; `schedule_digest` identifies them.
     - In pytest, the report of a failed test shows this digest and the first `deviations`.
@@ -86,17 +86,17 @@ class Exploration(Simulation):
     Args:
         seed: The seed of all random streams, including schedule and jitter.
         schedule: ``shuffle``, ``pct``, ``fifo``, or an object with the method `choose`.
-        variant: Selects other choices for the same seed.
-        jitter: Maximum change of the delays of processes and tasks, as a fraction: 0.05 is 5 %.
+        variant: Selects a different schedule for the same seed.
+        jitter: Maximum random variation in process and task delays, as a fraction: 0.05 is 5 %.
             Timers and deadlines do not change.
         options: Other arguments of `Simulation`.
 
     Attributes:
-        deviations: The choices other than the first in the queue.
+        deviations: The choices that departed from first-in, first-out order.
         choices: Number of choices.
 
     Raises:
-        ValueError: There is no such schedule, or jitter is not from 0 to 1 (exclusive).
+        ValueError: If the schedule is unknown, or `jitter` is outside [0, 1).
 
     Examples:
         >>> from foundation_lab import Exploration
@@ -137,7 +137,7 @@ class Exploration(Simulation):
 
     @property
     def schedule_digest(self) -> str:
-        """A digest of all choices so far; it is equal for runs with equal choices."""
+        """A hash of the scheduling choices so far, which identifies the order of a run."""
         return self._log.hexdigest()
 
     def timeout(self, delay: float = 0, value: Any = None) -> Timeout:

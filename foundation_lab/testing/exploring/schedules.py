@@ -133,7 +133,7 @@ def schedule_named(name: str, stream: random.Random) -> Schedule:
 
 
 def lab_schedules(*, max_choices: int = 100, most: int = 7) -> SearchStrategy[Chosen]:
-    """Return a strategy for schedules, for ``Exploration(schedule=...)``.
+    """Return a Hypothesis strategy that generates schedules for ``Exploration(schedule=...)``.
 
     Hypothesis shrinks each choice in a failing schedule towards 0, which means first in, first out.
     The shrunk schedule therefore departs from that order only where the failure requires it.
@@ -145,7 +145,7 @@ def lab_schedules(*, max_choices: int = 100, most: int = 7) -> SearchStrategy[Ch
         most: The largest choice.
 
     Raises:
-        MissingExtra: Hypothesis is not installed.
+        MissingExtra: If Hypothesis is not installed.
 
     Examples:
         >>> from hypothesis import given

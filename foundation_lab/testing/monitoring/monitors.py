@@ -40,7 +40,7 @@ if TYPE_CHECKING:
 
 
 class Judgement(list["Verdict"]):  # noqa: PLW1641  (a list has no hash)
-    """The verdicts on one run, in the order of the properties."""
+    """The verdicts for one run, in the same order as the properties."""
 
     _is_unread = False
 
@@ -93,14 +93,14 @@ class Judgement(list["Verdict"]):  # noqa: PLW1641  (a list has no hash)
 
     @property
     def violated(self) -> list[Verdict]:
-        """The verdicts on violated properties."""
+        """The verdicts for the violated properties."""
         return [verdict for verdict in self if not verdict.holds]
 
     def check(self) -> None:
         """Check that every property holds.
 
         Raises:
-            AssertionError: Some do not; the message shows a counterexample of each.
+            AssertionError: If any is violated. The message shows a counterexample for each.
         """
         if self.violated:
             traffic = self._traffic()
@@ -138,10 +138,10 @@ class Monitor:
         self._receiving = ExitStack()
 
     def attach(self) -> Self:
-        """Start to receive events.
+        """Start receiving events.
 
         Raises:
-            RuntimeError: The monitor was attached before.
+            RuntimeError: If the monitor has already been attached.
         """
         if self._machines:
             raise RuntimeError(
@@ -199,7 +199,7 @@ class Monitor:
         """Check that every property holds so far.
 
         Raises:
-            AssertionError: Some do not; the message shows a counterexample of each.
+            AssertionError: If any is violated. The message shows a counterexample for each.
         """
         self.verdicts().check()
         if self._is_attached and not is_kept(self._sim) and not self._is_in_block:
@@ -398,10 +398,10 @@ def monitor(sim: Simulation, *properties: Property | Invariant, stop: bool = Fal
     has `holds`, `hits` (how often the property was tested), `left_open` (cases undecided at the
     end) and `counterexample`. A monitor fails if it was not attached or telemetry was disabled.
 
-    After a passed test, the fixture `sim` reports violations that the test has not read. `lab.run`
+    After a test passes, the `sim` fixture reports violations that the test has not read. `lab.run`
     and experiments report them as defects of the run, so a model function only needs to attach its
-    monitors. Otherwise, a monitor that was never checked emits a warning.
-    The fixture also checks detached monitors. After a failed test, it checks no monitor.
+    monitors. Otherwise, a monitor that was never checked emits a warning. The fixture also checks
+    detached monitors. It checks none if the test has failed.
 
     Args:
         sim: The simulation.
@@ -409,7 +409,7 @@ def monitor(sim: Simulation, *properties: Property | Invariant, stop: bool = Fal
         stop: Whether the first violation stops the run.
 
     Raises:
-        ValueError: No property is given.
+        ValueError: If no property is passed.
 
     Examples:
         >>> from foundation_lab import Simulation
@@ -427,7 +427,10 @@ def monitor(sim: Simulation, *properties: Property | Invariant, stop: bool = Fal
 def judge(
     recording: Recording | DataPath, *properties: Property | Invariant, start: float = 0.0
 ) -> Judgement:
-    """Return the verdicts on a recorded run; they equal those of a monitor.
+    """Check properties against a finished run, and return the same verdicts as a monitor would.
+
+    A violation raises only when you call `check` on the result. Field values other than enums are
+    seen as recorded, so objects appear as strings.
 
     If a predicate reads state outside its record, the verdicts can differ: it sees the final state
     in `judge`, but the state at the time of the event in a monitor.
@@ -438,7 +441,7 @@ def judge(
         start: When the run began, in virtual seconds.
 
     Raises:
-        ValueError: No property is given.
+        ValueError: If no property is passed.
 
     Examples:
         >>> from foundation_lab import Simulation

@@ -36,17 +36,17 @@ def always(
     where: Callable[[Record], object] | None = None,
     **fields: Any,
 ) -> Property:
-    """Return the property that every event of a name has the expected fields.
+    """Return a property that requires every event with a given name to have the expected fields.
 
     Args:
-        what: The event; or a predicate, which must hold for the record of every event.
+        what: The event, or a predicate that every event's record must satisfy.
         wanted: Expected field values.
         where: Predicate on the whole record.
         fields: More expected field values.
 
     Raises:
-        UnknownName: There is no such event or field.
-        ValueError: The event is given without any condition.
+        UnknownName: If the event or a field does not exist.
+        ValueError: If an event is passed without any condition.
 
     Examples:
         >>> from foundation_lab import Simulation
@@ -77,7 +77,7 @@ def never(
     where: Callable[[Record], object] | None = None,
     **fields: Any,
 ) -> Property:
-    """Return the property that an event is never emitted; arguments are those of `assert_event`.
+    """Return a property that forbids an event, which is specified as in `assert_event`.
 
     Examples:
         >>> from foundation_lab import Simulation
@@ -101,14 +101,14 @@ def eventually(
     where: Callable[[Record], object] | None = None,
     **fields: Any,
 ) -> Property:
-    """Return the property that an event is emitted at most `within` seconds after the start.
+    """Return a property that requires an event within `within` seconds of the start.
 
     A run that ends without the event violates the property, even if it ends early. Other arguments
     are those of `assert_event`.
 
     Raises:
-        UnknownName: There is no such event or field.
-        ValueError: `within` is negative or not a number.
+        UnknownName: If the event or a field does not exist.
+        ValueError: If `within` is negative or not a number.
 
     Examples:
         >>> from foundation_lab import Simulation
@@ -128,20 +128,20 @@ def eventually(
 
 
 def never_after(first: Step, then: Step, /, *, until: Step | None = None) -> Property:
-    """Return the property that no event of one kind follows an event of another kind.
+    """Return a property that forbids a `then` event once a `first` event has occurred.
 
     Values bound by `first` apply to `then` too: with ``bind("id")`` in both, only events with the
     same id are compared. An event that matches both `first` and `then` does not follow itself.
     All arguments are written like the steps of `assert_sequence`.
 
     Args:
-        first: The event that forbids the other.
+        first: The triggering event.
         then: The forbidden event.
-        until: An event that allows it again; values bound by `first` apply to it, too. Mutual
+        until: An event that lifts the ban; values bound by `first` apply to it, too. Mutual
             exclusion is ``never_after("lock.taken", "lock.taken", until="lock.freed")``.
 
     Raises:
-        UnknownName: There is no such event or field.
+        UnknownName: If the event or a field does not exist.
 
     Examples:
         >>> from foundation_lab import Simulation
@@ -161,7 +161,7 @@ def never_after(first: Step, then: Step, /, *, until: Step | None = None) -> Pro
 
 
 def leads_to(first: Step, then: Step, /, *, within: Seconds = math.inf) -> Property:
-    """Return the property that each event of one kind is followed by an event of another kind.
+    """Return a property that requires every `first` event to be followed by a `then` event.
 
     One `then` event satisfies all earlier `first` events; an event that matches both does not
     satisfy itself. Values that `first` captures with `bind` must match in `then`. A `first` event
@@ -169,13 +169,13 @@ def leads_to(first: Step, then: Step, /, *, within: Seconds = math.inf) -> Prope
     and has not yet elapsed.
 
     Args:
-        first: The event that requires a follower.
-        then: The follower.
+        first: The triggering event.
+        then: The event that must follow it.
         within: Maximum number of seconds between the two.
 
     Raises:
-        UnknownName: There is no such event or field.
-        ValueError: `within` is negative or not a number.
+        UnknownName: If the event or a field does not exist.
+        ValueError: If `within` is negative or not a number.
 
     Examples:
         >>> from foundation_lab import Simulation
@@ -202,10 +202,11 @@ def sometimes(
     where: Callable[[Record], object] | None = None,
     **fields: Any,
 ) -> Property:
-    """Return the property that an event is emitted in at least one run of a `SweepVerdicts`.
+    """Return a property that requires an event in at least one run of a sweep.
 
-    It proves that the sweep covers what it is meant to test, such as a fault or a rare branch. A
-    single run cannot violate it. Arguments are those of `assert_event`.
+    Use it to confirm that a fault or a rare branch was exercised. In pytest, the runs are the
+    test's seeds. Elsewhere, collect them in a `SweepVerdicts`. A single run cannot violate it.
+    Arguments are those of `assert_event`.
 
     Examples:
         >>> from foundation_lab import Simulation

@@ -12,11 +12,16 @@ _OURS = "foundation_lab.testing"
 
 
 class VacuousWait(DoubtfulResult, UserWarning):
-    """A check passed, but it could not have failed; the message says why.
+    """Warns that a check passed but could not have failed.
 
-    Refutations, upper counts, empty captures, monitors and `judge` warn if their event cannot
-    occur, or if they watched a simulation that did not run. A wait warns if its condition held
-    before the action. The fixture `sim` warns of calls of services that never started.
+    `refute_event`, upper bounds in `assert_count`, empty captures, monitors and `judge` warn if
+    their event cannot occur, or if they watched a simulation that never ran. Typical causes are a
+    misspelt name or value, and a `where` predicate without ``return``. A wait warns if its
+    condition was true before the action. The `sim` fixture warns about service calls that were
+    never started.
+
+    To have the values of your own event class checked, declare them, as in
+    ``state: Annotated[str, Metadata(("open", "shut"))]``.
 
     ``pytest --lab-strict`` fails the test for this warning. An ``error`` filter raises it only if
     the mistake is certain or, if the filter names this class, the test's own threads still run.

@@ -45,10 +45,10 @@ def wait_for_resource_cleanup(
 ) -> Any:
     """Wait until all tokens of a resource have been returned to every resource manager that has it.
 
-    The result is ``True``. If no resource manager has such a resource, the application must have
-    emitted ``resource.released`` as often as ``resource.acquired``, and at least once. The
-    `block` should not itself wait for the tokens. Other arguments and errors are those of
-    `wait_for`.
+    Returns ``True``. If no resource manager has such a resource, the application must have emitted
+    ``resource.released`` as often as ``resource.acquired``, and at least once, with the name in
+    `resource`. The `block` should not itself wait for the tokens. Other arguments and errors are
+    those of `wait_for`.
 
     Examples:
         >>> from foundation_lab import ResourceManager, Simulation
@@ -102,10 +102,10 @@ def wait_for_connection_pool_ready(
     since: Mark | int | None = None,
     block: Callable[[], object] | None = None,
 ) -> Any:
-    """Wait until a pool can lease a connection at once: it is up, one is free, no request waits.
+    """Wait until a pool is up, has a free connection and has no queued requests.
 
-    The result is the pool. For a pool of the application, it is the last of the events
-    ``connection.pool_created`` (with `size`), ``.pool_health`` (with `idle`),
+    Returns the pool. An application's pool is identified by `pool_id`, and the result is then the
+    latest of its events ``connection.pool_created`` (with `size`), ``.pool_health`` (with `idle`),
     ``.connection_acquired`` and ``.connection_released``. Other arguments and errors are those of
     `wait_for`.
 
@@ -159,24 +159,25 @@ def wait_for_metric_threshold(
     since: Mark | int | None = None,
     block: Callable[[], object] | None = None,
 ) -> Any:
-    """Wait until a metric is at least its threshold, or with ``comparison="<="`` at most.
+    """Wait until a metric rises to a threshold, or falls to it with ``comparison="<="``.
 
     `metric` is one of:
 
     - a `Counter` or `Gauge`, or the name of one that `sim` observes, including ``NAME_count`` and
       ``NAME_sum`` of a histogram. It is computed from the start of the run, at every event.
     - a metric of a service's health check as ``<service>.<metric>``, for instance ``db.waiting``.
+      An application reports it in the `metrics` dict of ``service.health_check``.
     - a field of an event as ``<event>.<field>``.
     - a function that returns a number.
 
-    The result is its latest value or, if a gauge crossed the threshold and went back at once, the
-    value that crossed it. The wait times out if there is no such metric. Other arguments and errors
-    are those of `wait_for`.
+    Returns the latest value or, if a gauge crossed the threshold only momentarily, the value that
+    crossed it. The wait times out if there is no such metric. Other arguments and errors are those
+    of `wait_for`.
 
     Raises:
-        TypeError: The metric is a distribution or a PromQL expression.
-        ValueError: The metric has several series. Select one, as in ``requests(outcome="ok")``.
-        EventsNotKept: The simulation keeps aggregates only, and has discarded the metric's events.
+        TypeError: If the metric is a distribution or a PromQL expression.
+        ValueError: If the metric has several series. Select one, as in ``requests(outcome="ok")``.
+        EventsNotKept: If the simulation keeps only aggregates and has discarded the events.
 
     Examples:
         >>> from foundation_lab import Backend, Simulation
@@ -283,10 +284,11 @@ def wait_for_agent_registration(
     since: Mark | int | None = None,
     block: Callable[[], object] | None = None,
 ) -> Any:
-    """Wait until an agent is registered, according to the events of the registry.
+    """Wait until the registry's events show that an agent is registered.
 
-    The result is the record of the registration. It can be a past one, unless the agent was
-    unregistered since. Events before `since` do not count; other arguments and errors are those of
+    Returns the record of the registration, which may predate the wait if the agent is still
+    registered. An application emits ``agent.registered`` and ``agent.unregistered`` with an
+    `agent_id`. Events before `since` do not count; other arguments and errors are those of
     `wait_for`.
 
     Examples:
@@ -323,11 +325,12 @@ def wait_for_coordination_completion(
     since: Mark | int | None = None,
     block: Callable[[], object] | None = None,
 ) -> Any:
-    """Wait until a coordination session, given itself or by id, has completed.
+    """Wait until a coordination session has completed. Pass the session or its id.
 
-    The result is the record of ``coordination.completed``, whose `event` has the session's result.
-    If the session fails, the wait raises an `AssertionError` at once. Events before `since` do not
-    count; other arguments and errors are those of `wait_for`.
+    Returns the record of ``coordination.completed``, whose `event` has the session's result. On
+    ``coordination.failed``, the wait raises `AssertionError` immediately. An application emits
+    these events with a `session_id`. Events before `since` do not count; other arguments and errors
+    are those of `wait_for`.
 
     Examples:
         >>> from foundation_lab import Simulation

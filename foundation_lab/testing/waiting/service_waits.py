@@ -42,17 +42,17 @@ def wait_for_service_ready(
     since: Mark | int | None = None,
     block: Callable[[], object] | None = None,
 ) -> Any:
-    """Wait until a service exists and is up; it can be created during the wait.
+    """Wait until a service exists and is up. It may be created during the wait.
 
-    Like all waits for a service, it returns the service. `kind` (``backend``, ...) selects one of
-    several services with the same name; without it they raise a `ValueError`. With ``since=`` a
-    mark, the wait warns if the service was in the expected state there and was not restarted since.
-    Other arguments and errors are those of `wait_for`.
+    Like all service waits, this returns the service. If several services share the name, pass a
+    `kind` such as ``backend``, or the wait raises `ValueError`. If `since` is a mark, the wait
+    warns if the service was already in the expected state then and has not restarted. Other
+    arguments and errors are those of `wait_for`.
 
-    A service of your own application is up from its event ``service.started`` or
-    ``service.restarted`` until ``service.stopped``, each with its name in the field `service`. Its
-    health is the `status` of its last ``service.health_check``. For such a service, the waits
-    return the record of that event, and ignore the events before `since`.
+    One of your application's services counts as up from its ``service.started`` or
+    ``service.restarted`` event until ``service.stopped``. Each event names it in the `service`
+    field. Its health is the `status` of its last ``service.health_check``. For such a service, the
+    waits return the record of that event, and ignore the events before `since`.
 
     Examples:
         >>> from foundation_lab import Backend, Simulation
@@ -81,7 +81,7 @@ def wait_for_service_health(
     since: Mark | int | None = None,
     block: Callable[[], object] | None = None,
 ) -> Any:
-    """Wait until a service has the expected health, by its state and not by its last health check.
+    """Wait until a service has a health status, judged by its state, not its last health check.
 
     `expected` is ``healthy``, ``degraded``, ``unhealthy`` or ``unknown``; another value raises a
     `ValueError`. Other arguments, the result and errors are those of `wait_for_service_ready`.
@@ -115,15 +115,15 @@ def wait_for_health_improvement(
     since: Mark | int | None = None,
     block: Callable[[], object] | None = None,
 ) -> Any:
-    """Wait until a service's health is better than it was.
+    """Wait until a service's health improves.
 
-    Unhealthy and unknown are the worst, degraded is better, healthy is the best. `than` is the
-    health to improve on. It defaults to the first of these that exists: the health at the mark
-    `since`, the result of the last recorded health check, or the health just before the `block`
-    runs. Other arguments, the result and errors are those of `wait_for_service_ready`.
+    From worst to best, the statuses are unhealthy or unknown, degraded, and healthy. `than` is the
+    baseline status. It defaults to the first of these that exists: the health at the mark `since`,
+    the result of the last recorded health check, or the health just before the `block` runs. Other
+    arguments, the result and errors are those of `wait_for_service_ready`.
 
     Raises:
-        ValueError: The earlier health was the best already, or there is no such service.
+        ValueError: If the baseline is already healthy, or the service does not exist.
 
     Examples:
         >>> from foundation_lab import Backend, Simulation
@@ -170,11 +170,11 @@ def wait_for_process_restart(
     By default any restart in the past counts. With `above`, the service's `restart_count` must
     exceed that number. With `since` or `block`, only later restarts count. (If `since` is a mark,
     the wait compares the service's restart count; if it is a sequence number, the wait counts
-    restart events.) The result is the service, in its new incarnation. Other arguments and errors
-    are those of `wait_for_service_ready`.
+    restart events.) Returns the restarted service. Other arguments and errors are those of
+    `wait_for_service_ready`.
 
     Raises:
-        UnknownName: There is no such service.
+        UnknownName: If the service does not exist.
 
     Examples:
         >>> from foundation_lab import Backend, Simulation, Supervisor

@@ -56,7 +56,7 @@ def wait_for(
     since: Mark | int | None = None,
     block: Callable[[], object] | None = None,
 ) -> Any:
-    """Wait until a predicate returns a true value; this works with telemetry disabled too.
+    """Run the simulation until a predicate returns a truthy value, even with telemetry disabled.
 
     Args:
         sim: The simulation.
@@ -65,18 +65,19 @@ def wait_for(
             the end of every instant. If it reads the clock, it is also polled 1,000 times until the
             timeout, or for a week if that is infinite.
         within: Timeout in virtual seconds, or a string such as ``"500ms"``.
-        timeout: Another name for `within`. A number of 1,000 or more gives a warning, because it
-            was probably meant as milliseconds.
+        timeout: An alias for `within`. A number of 1,000 or more triggers a warning, because it was
+            probably meant as milliseconds.
         what: Description of the condition for the failure message.
-        since: A mark; the wait warns if nothing at all has happened since.
+        since: A `mark`. The wait warns if nothing has happened since then.
         block: The action to run first; the wait warns if the predicate held before it.
 
     Returns:
-        The first true value of the predicate.
+        The predicate's first truthy result.
 
     Raises:
-        AssertionError: The wait timed out.
-        TypeError: Both `within` and `timeout` were passed.
+        AssertionError: If the wait times out. The message shows the values of the predicate's
+            subexpressions, which are evaluated once more.
+        TypeError: If both `within` and `timeout` are passed.
 
     Examples:
         >>> from foundation_lab import Simulation
@@ -102,15 +103,15 @@ def assert_condition(
     what: str | None = None,
     block: Callable[[], object] | None = None,
 ) -> ConditionExpectation:
-    """Expect a predicate to become true: `wait_for` with all the forms of an expectation.
+    """Assert that a predicate becomes true; like `wait_for`, but usable as a ``with`` block.
 
     Arguments are those of `wait_for`, except for `since`.
 
     Returns:
-        The expectation; its `value` is the first true value of the predicate.
+        The expectation; its `value` is the predicate's first truthy result.
 
     Raises:
-        AssertionError: The predicate did not become true in time.
+        AssertionError: If the predicate does not become true in time.
 
     Examples:
         >>> from foundation_lab import Simulation

@@ -31,38 +31,39 @@ DOWNTIME: Final = 0.1
 
 
 class Host:
-    """Runs a program as a separate machine, in virtual time.
+    """Runs a program in virtual time as if on a separate machine, which can crash and restart.
 
-    The program starts at once in a new thread; the constructor returns when it waits. If it returns
-    an awaitable, that runs on a new event loop. The host stays up after the program has returned,
-    with the servers, tasks and threads that it has started. The end of virtual time crashes it.
+    The program starts immediately in a new thread, and the constructor returns once it blocks. If
+    it returns an awaitable, that runs on a new event loop. After the program returns, the host
+    stays up with any servers, tasks and threads that it started. It is crashed when virtual time
+    ends.
 
-    - **Network.** Its TCP connections, with asyncio or with sockets, are in memory and come from
-      its name. It has its own ports. Others reach a server on ``0.0.0.0`` or on its name, but not
-      one on ``localhost``. It reaches no other machine, except real servers on ``localhost``.
-    - **A crash** is like ``kill -9``: no line of the program runs again, not even ``finally``. Its
-      connections are reset and its ports are free. Its sqlite3 connections are closed, and its
-      locks of ``flock`` are released.
-    - **State** that the program does not create itself survives a crash, and so models a disk
-      or a database. That includes the variables of modules. A lock that it shares with other code
-      stays locked if the program holds it at the crash.
+    - **Network.** The host's TCP connections, through asyncio or plain sockets, are made in memory
+      and originate from its name. It has its own ports. Other hosts can reach a server bound to
+      ``0.0.0.0`` or to its name, but not to ``localhost``. It cannot reach real servers, except on
+      ``localhost``.
+    - **A crash** is like ``kill -9``: no further code runs, not even ``finally`` blocks.
+      Connections are reset, ports are freed, sqlite3 connections are closed and ``flock`` locks are
+      released.
+    - **State** that the program does not create itself survives a crash, and so models a disk or a
+      database. That includes module-level variables. A lock that it shares with other code stays
+      locked if the program holds it at the crash.
     - **An exception** that ends the program crashes the host. The constructor or `start` raises it
-      as `TaskFailed`; if it comes later, the end of virtual time does.
+      as `TaskFailed`; a later one is raised when virtual time ends.
 
     Args:
         name: The host's name in the network, and the node of its events.
-        program: A function without arguments, which may be ``async``; it is called for each start.
+        program: A function or coroutine function that takes no arguments, called on every start.
         crashes: Whether ``pytest --lab-search`` may crash the host after any step of a task or
-            thread. Data that it has sent and that has not arrived is lost then. It starts again
-            after 0.1 s.
+            thread. Its data in transit is then lost, and it restarts after 0.1 s.
 
     Attributes:
         name: The host's name.
 
     Raises:
-        RuntimeError: Time or threads are not virtual.
-        TypeError: `program` is not a function.
-        ValueError: The name is not available.
+        RuntimeError: If time or threads are not virtual.
+        TypeError: If `program` is not a function.
+        ValueError: If the name is not available.
 
     Examples:
         >>> import time
@@ -111,21 +112,21 @@ class Host:
 
     @property
     def is_up(self) -> bool:
-        """Whether the host has not crashed since its last start."""
+        """Whether the host is running, rather than crashed."""
         return self._program is not None and not self._program.has_ended
 
     @property
     def result(self) -> Any:
-        """What the program has returned since the last start; ``None`` until then."""
+        """The program's return value, or ``None`` if it has not returned since the last start."""
         return None if self._program is None else self._program.result
 
     def start(self) -> None:
-        """Start the program anew, and return when it waits.
+        """Start the program from the beginning, and return once it blocks.
 
         Raises:
-            RuntimeError: The host is up, or its simulation is not in virtual time.
-            ValueError: Another host with this name is up.
-            TaskFailed: The program has failed at once.
+            RuntimeError: If the host is already up, or its simulation is not in virtual time.
+            ValueError: If another host with this name is up.
+            TaskFailed: If the program raises an exception before it blocks.
         """
         hosts, waits = _Hosts.here(), Waits.active
         known_failures = len(hosts.failures)
@@ -135,10 +136,10 @@ class Host:
             hosts.raise_failures(since=known_failures)
 
     def crash(self) -> None:
-        """Stop the program where it waits; if the program itself calls this, it never returns.
+        """Kill the program immediately. If the program itself calls this, the call never returns.
 
         Raises:
-            RuntimeError: The host is down.
+            RuntimeError: If the host is already down.
         """
         if not self._cancel_restart():
             if self._program is None or not self.is_up:

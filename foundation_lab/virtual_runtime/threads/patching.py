@@ -60,11 +60,12 @@ def virtual_threads(
     clock: Callable[..., AbstractContextManager[None]] = patched_clock,
     blocks_loops: bool = False,
 ) -> Iterator[None]:
-    """Run threaded code on the clock of a simulation during the block.
+    """Run threaded code on a simulation's clock inside a ``with`` block.
 
-    The end of the block waits for all threads but daemons, as the end of a program does, and
-    terminates the daemons. It also waits for threads that start meanwhile, up to a chain of ten
-    that start one another. After an exception all threads are terminated.
+    Threads run as greenlets and switch only when they block, so runs are reproducible. On exit, the
+    block joins all non-daemon threads and terminates the daemons, as Python does. It also joins
+    threads that start in the meantime, up to ten generations. If the block raises, all threads are
+    terminated.
 
     The block patches `time.sleep`, the clock functions in `time`, the module `queue`, and
     `concurrent.futures.ThreadPoolExecutor`. In `threading`, it patches `Thread`, `local`,
@@ -79,23 +80,23 @@ def virtual_threads(
     - A library's daemon thread is not terminated if it is waiting for work without a timeout. It
       resumes in whichever later block gives it work. If it gets work outside any block, it resumes
       at once.
-    - ``PyThreadState_SetAsyncExc`` raises its exception when the thread's present wait has ended.
+    - ``PyThreadState_SetAsyncExc`` raises its exception once the thread's current wait ends.
     - A failed assertion ends only its thread. ``-W
       error::pytest.PytestUnhandledThreadExceptionWarning`` makes it fail the test.
     - An event loop may run in a thread, and block that thread while the others continue.
       The loop's callbacks see that thread as `threading.current_thread`.
 
     Args:
-        sim: The simulation; it must not be running.
+        sim: The simulation, which must not be running.
         read_cost: Seconds by which each read advances the clock; see `VirtualLoop`.
         clock: The context manager that patches the clock, with the signature of `patched_clock`.
         blocks_loops: Whether a coroutine may block, which delays its event loop as in reality;
             otherwise that raises `RuntimeError`.
 
     Raises:
-        MissingExtra: greenlet is not installed.
-        RuntimeError: The simulation is running, or virtual threads are already in use.
-        DeadlockError: All threads wait for events that can no longer happen.
+        MissingExtra: If greenlet is not installed.
+        RuntimeError: If the simulation is running, or virtual threads are already in use.
+        DeadlockError: If all threads are waiting for events that can no longer occur.
 
     Examples:
         >>> import time
