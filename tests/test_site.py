@@ -100,7 +100,7 @@ def test_reference_lists_the_methods_of_base_classes_without_a_page() -> None:
 
 
 QUESTIONS = {
-    "how do I test a retry with my own client?": "start/test_without_sleep/",
+    "how do I test a retry with my own client?": "guide/test/",
     "what broke?": "start/what_broke/",
     "did the deployment make an endpoint slower?": "start/slower_endpoint/",
     "how many nurses does my clinic need?": "start/simpy_clinic/",
@@ -109,7 +109,7 @@ QUESTIONS = {
     "what does half_open_rule do?": "services/circuit_breaker/",
     "how many replicas?": "start/replicas/",
     "can I import nginx logs from our kiosks?": "telemetry_files/",  # no page has all these words
-    "why does my test hang?": "testing/virtual_time/",
+    "why does my test hang?": "virtual_time/",
     "bulkhaed": "services/bulkhead/",
 }
 

@@ -5,7 +5,15 @@ import re
 import pytest
 
 from foundation_lab import lab
-from tests.manual.blocks import RECIPES, ROOT, blocks_of, pictures_of, run_command, run_page
+from tests.manual.blocks import (
+    RECIPES,
+    ROOT,
+    blocks_of,
+    path_of,
+    pictures_of,
+    run_command,
+    run_page,
+)
 
 LABEL = re.compile(r"<text[^>]*>(.*?)</text>")
 
@@ -21,19 +29,19 @@ def test_recipe_prints_what_its_page_shows(page, tmp_path, monkeypatch):
             assert LABEL.findall(shown) == LABEL.findall(drawn) != [], "run `make outputs`"
 
 
-def test_race_of_the_recipe_is_found_and_mended(tmp_path):
-    def search(source):
-        (tmp_path / program.file).write_text(source)
-        return run_command(f"pytest -q --lab-search=100 {program.file}", tmp_path)
-
-    program, story, cure = blocks_of("start/find_a_race")
-
-    code, printed = search(program.text)
-    assert code == 1
-    for part in story.text.replace("...", "\n").splitlines():
-        assert " ".join(part.split()) in " ".join(printed.split()), printed
-    code, printed = search(program.text.replace("        return await waiter\n", cure.text))
-    assert code == 0, printed
+def test_races_of_the_guide_pass_plain_pytest_and_are_mended_by_its_fixes(tmp_path):
+    pool, _, cure, charge, _ = blocks_of("guide/races")
+    (remedy,) = re.findall(r"`(if key .*?)`", path_of("guide/races").read_text(encoding="utf-8"))
+    mended = {
+        pool.file: pool.text.replace("        return await waiter\n", cure.text),
+        charge.file: charge.text.replace("if key not in seen:", remedy),
+    }
+    unmended = {block.file: block.text for block in (pool, charge)}
+    for files, command in (unmended, "pytest -q"), (mended, "pytest -q --lab-search=100"):
+        for name, text in files.items():
+            (tmp_path / name).write_text(text)
+        code, printed = run_command(command, tmp_path)
+        assert code == 0, printed
 
 
 def test_a_users_test_runs_in_a_clone_without_the_developers_plugins(tmp_path):

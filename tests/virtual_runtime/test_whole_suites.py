@@ -153,8 +153,8 @@ def test_marked_tests_run_in_real_time_and_failures_say_how_to_mark_them(pyteste
     assert "@pytest.mark.real_time" in virtual
     assert not real
     assert "because it uses the 'virtual_time' fixture" in fixture
-    assert "docs/testing/virtual_time.md" in virtual
-    assert "docs/testing/virtual_time.md" in fixture
+    assert "docs/virtual_time.md" in virtual
+    assert "docs/virtual_time.md" in fixture
 
 
 def test_an_event_loop_policy_of_a_session_has_a_current_loop_for_each_thread(pytester):

@@ -42,9 +42,7 @@ TOO_EXACT: Final = (
     "Virtual sleeps are exact. If the test expects a sleep to overshoot, as real ones do, pass "
     "--lab-read-cost=1e-6, or use --lab-virtual instead of the fixture."
 )
-MANUAL: Final = (
-    "For all limitations, see docs/testing/virtual_time.md in the foundation-lab manual."
-)
+MANUAL: Final = "For all limitations, see docs/virtual_time.md in the foundation-lab manual."
 
 ENDED_THREADS: Final = (
     "These threads were stopped at the end of an earlier test: {}. If this test uses an object "
