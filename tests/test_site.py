@@ -103,7 +103,7 @@ QUESTIONS = {
     "how do I test a retry with my own client?": "start/test_without_sleep/",
     "what broke?": "start/what_broke/",
     "did the deployment make an endpoint slower?": "start/slower_endpoint/",
-    "how many nurses does my clinic need?": "start/simpy_clinic/",
+    "how many nurses does my clinic need?": "guide/simpy/",
     "would this rule have paged?": "start/alert_rule/",
     "how do I write a nightly batch?": "workloads/",
     "what does half_open_rule do?": "services/circuit_breaker/",

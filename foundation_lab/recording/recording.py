@@ -446,7 +446,10 @@ class Recording:
           client gives up, this is the request's own `service`.
 
         If a request failed because an agent session did, they are the session's `error` and
-        `service`.
+        `service`, unless a handler's call had just failed. A failure that was handed on, by a
+        shared cache load, a cached error or a custom service's main loop, keeps its first origin.
+        An error that your code raises inside a policy, such as a retry, belongs to the server,
+        consumer or client that runs the code. An unknown origin is null.
 
         Examples:
             >>> from foundation_lab import lab
@@ -537,9 +540,12 @@ class Recording:
         - ``journeys``: each request together with all the work that it caused, across queues,
           redeliveries and agent sessions. In a SimPy model, a journey is an entity's time in the
           system. Journeys have a `client`, and the `response_time` of their first part. Unfinished
-          journeys have no row, and those that end in a dead letter count as failed.
+          journeys have no row, and those that end in a dead letter count as failed. `failed_in`
+          names the client, queue, protocol or agent that decided the outcome, and `origin` is the
+          `sequence` of the journey's first event.
         - ``processes``: SimPy processes from start to end, with `wait` and `served`. Pass the name
-          of a generator function, such as ``patient``, to select its processes.
+          of a generator function, such as ``patient``, to select its processes. `wait` includes
+          awaited sub-processes, and `served` is true if any request was granted.
         - ``store_items``: like ``queued_items``, but lasting until the worker has finished.
         - ``resource_visits``: like ``resource_uses``, but with a resumed use merged into one row.
 

@@ -111,6 +111,17 @@ def write_report(
         outlast their response. Everything else is in a collapsed appendix. Up to 24 imported
         metrics get a chart each, with counters shown as rates per second.
 
+        **Reruns.** A run is short if it has at most a million events and 50,000 requests or
+        messages. A model function is rerun only if it is known to this process and has not been
+        edited, and the result is cached. Displaying a run in a notebook never calls the function.
+
+        **Sections.** A table shows up to 200 rows, and other HTML output loses its scripts. A
+        figure that only plotly can draw, such as a pie chart, adds 5 MB to the page. Maps and
+        charts that need WebGL, such as 3D charts, are not supported. In a workbook, sweeps, gates,
+        searches and `lab.impact` results become the last sheets, named after their sections, with
+        durations in seconds and rates from 0 to 1. Error budgets get a sheet of their own.
+        In Markdown, names are escaped so that they cannot become markup or mentions.
+
         **Interaction.** The page is readable without JavaScript. Click an incident to select its
         time range, hover or use the arrow keys to read values, and drag or press ``+`` and ``-`` to
         zoom. All time axes and the request list follow the zoom.

@@ -101,6 +101,8 @@ def resource_usage(
     if they are jobs, which workers take one after the other; and a ``stock`` if customers take them
     away, or nobody does. To choose the role, set it in the model, as in ``dock.role = "queue"``.
     The gets of a queue are idle workers, so read its `mean_item_wait` instead of its `mean_wait`.
+    Surplus parts and unread signals are never the bottleneck. If one process acquires a slot or an
+    item and another releases it, both count as its holders, as do the stages between them.
 
     Args:
         recording: The recording of a run; or its frame ``simpy.resource``, of polars or pandas.

@@ -2,6 +2,9 @@
 
 Processes and items are both called *parts* and share one numbering: a process keeps its number, and
 the items follow the last process.
+
+Rework stays in its journey, but a process that starts the next one of its own kind does not pass
+its journey on. If a worker only hands an item to a new process, the item ends with that process.
 """
 
 from __future__ import annotations

@@ -1,5 +1,9 @@
 """Interactive views for notebooks and HTML pages that need no widgets, kernel or network.
 
+In JupyterLab, views and charts follow its theme, while reports follow the system's. In other
+editors and untrusted notebooks, interactive charts ignore the editor's theme. VS Code needs its
+Jupyter extension, and Colab loads plotly.js over the network.
+
 Python renders HTML and SVG from a summary whose size is independent of the number of events. A
 single script, ``templates/view.js``, adds the slider, selection and theming. Reports are built from
 the same fragments. Start with `view`.

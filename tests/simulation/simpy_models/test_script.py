@@ -102,3 +102,15 @@ def test_options_of_the_other_kind_of_model_are_refused(script):
         lab.run(script, until=5)
     with pytest.raises(ValueError, match=r"warm_up=5 applies only to a .py script"):
         lab.run("first_run", warm_up=5)
+
+
+def test_search_over_the_arguments_of_a_script_in_its_time_unit(script):
+    two_customers = "[env.process(customer(env, till)) for _ in range(2)]"
+    model = MODEL.replace("env.process(customer(env, till))", two_customers)
+    script.write_text(model.replace("main(TILLS)", "main(int(sys.argv[1]))"))
+
+    def shop(seed, tills):
+        return lab.run(script, seed=seed, arguments=[tills], time_unit="minutes")
+
+    found = lab.find(shop, "tills", [1, 2], "till.mean_wait", at_most="10s", workers=0)
+    assert found.value == 2

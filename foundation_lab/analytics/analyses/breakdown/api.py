@@ -63,6 +63,24 @@ def breakdown(
         >>> stages = lab.breakdown(lab.run("food_delivery", until="5m"), stream="orders").frame
         >>> stages.sort("slowest")["stage", "phase"].row(-1)
         ('dispatch_jobs', 'waiting')
+
+    Notes:
+        **Sampling.** If a group has more than 250 journeys, its split is estimated from a
+        stratified sample. Its total is exact.
+
+        **Agents.** A message counts only if it led to an awaited reply or ended a session or the
+        journey, so a quorum's slowest replica does not. Time in a mailbox is waiting for that
+        agent, and queueing in a handler's call is waiting for that service. Transit and handling
+        are service, and an unanswered request is waiting until the next try. Both are listed under
+        the protocol, or under the agent if there is no session. When a timer ends a session, as in
+        an auction, the timer's whole duration is waiting, since faster agents would not shorten it.
+
+        **Spans.** Pass `stream` to break down an inner span. A child that outlives a failed parent
+        counts until the parent ends. All levels of a recursion form one stage. A span in another
+        thread is a child only if that thread has the caller's context, and an event with a
+        `duration` is never a stage.
+
+        **SimPy.** Resources that are created under one name after time 0 share a stage.
     """
     if isinstance(run, Aggregates):
         raise TypeError(
