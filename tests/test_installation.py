@@ -196,7 +196,7 @@ def sources(tmp_path_factory):
 @pytest.mark.parametrize("installer", ["pip", "uv pip"])
 @pytest.mark.parametrize("origin", ["a clone", "a wheel", "a git repository"])
 def test_source_in_the_manual_installs(sources, installer, origin, tmp_path):
-    page = (ROOT / "docs/start/installation.md").read_text(encoding="utf-8")
+    page = (ROOT / "docs/guide/install.md").read_text(encoding="utf-8")
     written = re.search(rf"^\| {origin}.*\| `'(.*)'` \|$", page, re.MULTILINE)[1]
     (wheel,) = (sources / "dist").glob("*.whl")
     url = f"file://localhost{sources}"  # pip 23 refuses a URL without a host

@@ -33,10 +33,10 @@ def test_powershell_does_what_the_posix_shell_does():
         text = re.sub(r"\.venv.(bin|Scripts).|-p \.venv ", "", text.replace("python3", "python"))
         return [step for step in re.split(r" && |; |\n", text) if "activate" not in step.lower()]
 
-    assert steps("start/installation", "powershell") == steps(README, "sh")
+    assert steps("platforms", "powershell") == steps(README, "sh")
 
 
-@pytest.mark.parametrize("page", [README, *(page for page in PAGES if page.startswith("start/"))])
+@pytest.mark.parametrize("page", [README, *(page for page in PAGES if page.startswith("guide/"))])
 def test_first_commands_need_no_posix_shell(page):
     """PowerShell neither continues a line after a backslash nor reads `NAME=value command`."""
     text = "".join(block.text for block in blocks_of(page) if block.language in {"sh", "console"})

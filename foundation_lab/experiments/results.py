@@ -181,6 +181,14 @@ class Results(Result):
     `plot` or `view` to compare settings. `best` finds the settings that could be the best. Analyses
     such as `lab.trends` also accept the results, and work across seeds.
 
+    In the printed table of objectives, a cell is the worst run. ``?`` stands for an undecided or
+    failed run and is not met, and a dash for an objective that the setting lacks. Beyond 24
+    settings, only the baseline and those that meet the most objectives are listed.
+
+    In the table of metrics, ``higher`` and ``lower`` replace ``better`` and ``worse`` if a metric
+    has no preferred direction, or is a latency of work that often failed. ``possibly`` marks a
+    p-value below 0.05 that does not survive the correction for multiple comparisons.
+
     Attributes:
         name: Name of the scenario or model function.
         runs: The runs for each setting. The first setting is the baseline.
@@ -449,7 +457,8 @@ class Results(Result):
             A setting is excluded if any of its runs stalled or had a defect, or failed or gave no
             value with a seed that worked for another setting. For latencies and waits, it is also
             excluded if its success rate is below 90% and significantly below another setting's. A
-            limit on the success rate or error rate replaces that rule.
+            limit on the success rate or error rate replaces that rule. A setting that misses the
+            sweep's own objectives is still ranked, with a caution.
 
             Two further rules apply to percentiles, whose paired intervals suffer from bursts. A
             setting is also ruled out if its own interval does not overlap a better setting's. If

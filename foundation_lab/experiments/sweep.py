@@ -161,12 +161,30 @@ def sweep(
         >>> recording = results.recording(0)  # reruns the first row, keeping all events
 
     Notes:
+        **Built-in metrics.** Besides those of objectives, there are ``started``, ``finished`` and
+        ``in_flight``, an event's name for its count, and ``met`` for whether a run met all its
+        limits. An unprefixed name covers the requests or, if there are none, the main kind of work.
+        A prefix selects a client, a queue or background server (timed from when the job was sent),
+        or a kind of work: ``requests``, ``sessions``, ``messages``, ``model_calls`` or a span's
+        name. Write ``work.sessions.success`` or ``work.journeys.p99`` if the model uses that name
+        itself. Metrics such as ``success_within_200ms`` are measured only if `metrics` or a limit
+        names them.
+
+        **Journeys.** A SimPy process ``patient`` has ``journeys.patient.p95``, whereas a declared
+        entity goes by its own name, as in ``visit.p95``. Entities that arrive in the warm-up are
+        left out. Journeys make a scenario keep events, so its digests change and runs that were
+        saved without them are redone.
+
         **Custom metrics.** A function that runs its own model can return the simulation, a
         recording, aggregates, a number, a list of numbers, or a dict of numbers, booleans, strings
         and lists of numbers. For a list named ``wait``, the metric ``wait`` is the mean and
         ``wait.p99`` is the 99th percentile. A single-row dataframe is treated as a dict. So is a
         pandas series with up to 100 distinct string labels, whose mean becomes the metric
-        ``value``.
+        ``value``. If yours replaces a built-in metric, that becomes ``builtin.p99`` or the like.
+
+        **Workers.** Warm workers serve the same model with any arguments and seeds. They are not
+        reused with `out`, after a change of directory, or if the model reads files or keeps state
+        in an imported module. Their warnings are issued once in the calling process.
 
         **Resuming.** A run saved in `out` is reused if the model, the source of foundation-lab and
         the installed packages are unchanged. For a scenario, the check includes its tables. For a

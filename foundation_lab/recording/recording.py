@@ -171,7 +171,8 @@ class Recording:
         like a misspelling of another event, a warning is issued.
 
         If an application reuses a built-in name such as ``cache.hit``, the frame has both its
-        events and the built-in ones. Pass the event class to get only the built-in ones.
+        events and the built-in ones. Pass the event class to get only the built-in ones. If a
+        simulation recorded both kinds, the prefix ``foundation.`` has the same effect.
 
         Args:
             event: An event class or name. A pattern with ``*`` or ``**``, such as

@@ -121,7 +121,7 @@ def test_experiment_runs_on_the_dask_cluster_of_the_manual(run, tmp_path):
     own = {"127.0.0.1:8786": scheduler, "127.0.0.1:8787": dashboard}
     start_scheduler, start_workers, experiment = (
         re.sub("|".join(own), lambda found: own[found[0]], line).removesuffix(" &")
-        for line in shell_lines(blocks_of("cluster")[0])
+        for line in shell_lines(blocks_of("runtime")[0])
     )
     start_scheduler += f" --port {scheduler.rpartition(':')[2]}"
     quick = "--seeds 2 --until 1s --json"

@@ -1,4 +1,4 @@
-"""The manual's Streamlit page, with two users in a real browser."""
+"""A Streamlit page, with two users in a real browser."""
 
 import os
 import socket
@@ -10,7 +10,6 @@ import pytest
 
 from foundation_lab import lab
 from tests import downloads
-from tests.manual.blocks import blocks_of
 from tests.reporting.chromium import CHROMIUM, FLAGS, NEEDS_CHROMIUM
 
 api = pytest.importorskip("playwright.sync_api")
@@ -31,7 +30,32 @@ ONLY_LOOPBACK = "--host-resolver-rules=MAP * ~NOTFOUND, EXCLUDE 127.0.0.1"
 MEETING = "import threading; both = threading.Barrier(2)"
 """Holds each user's model until the other's has begun, so that the runs are certain to overlap."""
 
-(RECIPE,) = (block.text for block in blocks_of("threads"))
+RECIPE = """
+import streamlit as st
+
+from foundation_lab import Backend, Simulation, Workload, exponential, lab, poisson
+
+
+def shop(seed=1, concurrency=2):
+    sim = Simulation(seed=seed, name="shop")
+    db = Backend(sim, "db", concurrency=concurrency, service_time=exponential(mean=0.07))
+    Workload(sim, "customers", poisson(rate=25), db.request)
+    return sim
+
+
+with st.form("settings"):
+    concurrency = st.number_input("Database connections", min_value=2, max_value=20)
+    seed = st.number_input("Seed", min_value=1)
+    is_submitted = st.form_submit_button("Run")
+
+if is_submitted:
+    overrides = {"concurrency": concurrency}
+    run = lab.run(shop, seed=seed, overrides=overrides, until=60, progress=False)
+    latency = lab.percentiles(run)
+    st.dataframe(latency.frame)
+    st.plotly_chart(lab.plot(latency))
+    st.caption(f"Digest: {run.digest}")
+"""
 
 
 @pytest.fixture

@@ -38,7 +38,8 @@ class Network:
     """Delivers messages between addresses.
 
     Every link (a pair of addresses) has separate random streams for latency and loss. Changing the
-    loss rate therefore affects neither latencies nor other links.
+    loss rate therefore affects neither latencies nor other links. Seeding these streams makes a
+    link's first message several times as costly as later ones.
 
     At every event, ``sent + duplicated = handled + dropped + in flight + waiting``;
     `Simulation.check_invariants` checks it. Bodies are copied when they are sent, except for

@@ -268,6 +268,9 @@ def warm_up(values: Values | Sweep, batch: int = 5) -> int | pl.DataFrame:
         For a sweep, a dataframe with one row per setting and `stream`. Its `verdict` is
         ``settled``, ``not settled`` or ``undecided``, and `warm_up` is the time to pass to
         `lab.sweep`, or null unless the curve settled. For lists without times, it counts values.
+        A settled curve is level to within noise or 5%. ``not settled`` means that the seeds agree
+        on a continuing change, so look for overload, faults or varying load. ``undecided`` calls
+        for more seeds or longer runs. An injected fault is never taken for a warm-up.
 
     Raises:
         ValueError: A value is null, NaN or infinite, or `batch` is below 1.

@@ -52,6 +52,10 @@ class Best(Result):
 
         It is 0 if only one is left. Settings that are tied, too close to separate or without an
         interval are ignored, and it is ``None`` if all of them are.
+
+        The estimate takes the observed differences to be true, and aims at an 80% chance of
+        detecting them. Percentiles within about 2% of each other may never separate, because they
+        come from quantile sketches.
         """
         return self._ranking.more_seeds
 

@@ -53,6 +53,10 @@ class LoadBalancer(Service):
     load, roughly to the square roots of the weights. Every host gets requests, however small its
     weight.
 
+    With very many hosts, note that ``weighted``, ``least_loaded`` and bounded ``consistent_hash``
+    look at all of them for each request. The same holds for ``power_of_two`` and ``peak_ewma`` with
+    unequal weights, and for ``random`` in a slow start.
+
     Health checks and the outlier detector eject hosts independently. A host that both have ejected
     returns to rotation only when both have readmitted it.
 

@@ -9,6 +9,10 @@ So a waiting thread may *borrow* the turn from a holder that stands still. The s
 declared with `private` is swapped out, and the holder is paused, so that it cannot continue before
 it has both back. Each run thus sees only its own state, in whatever order they wake and end. The
 time limits below decide who runs when, but not what a run draws.
+
+Only the holder's own thread is paused, so both runs warn if its other threads are still at work. A
+`lab.record` block takes a turn only if it has a seed. On Python 3.11, pausing sets the thread's
+trace function, which conflicts with debuggers.
 """
 
 from __future__ import annotations

@@ -72,9 +72,14 @@ class Metric(Operand):
         name: The name in queries and rules: letters, digits and underscores.
         event: The event's class or name.
         value: The numeric field to collect. A `Decimal` works too, and a `timedelta` is in seconds.
+            So do numeric strings, and Booleans as 0 or 1. Other values, and negative ones for a
+            counter, are skipped with a warning. In a simulation, a negative one raises instead.
         by: The fields that become labels: texts, flags and whole numbers. Each combination of their
-            values is a series of its own.
+            values is a series of its own. An object that is recorded as text, such as a UUID, also
+            works. A fraction, list or mapping gives a null label and a warning.
         where: Only events with these field values count; a list allows several values.
+            So does a `range`. Values are compared as labels, so 502 equals ``"502"``. For a plain
+            `Enum`, pass the member rather than its value.
 
     Attributes:
         selected: The label values of the selected series; calling a metric sets them.
