@@ -101,14 +101,14 @@ def test_reference_lists_the_methods_of_base_classes_without_a_page() -> None:
 
 QUESTIONS = {
     "how do I test a retry with my own client?": "start/test_without_sleep/",
-    "what broke?": "start/what_broke/",
-    "did the deployment make an endpoint slower?": "start/slower_endpoint/",
+    "what broke?": "incidents/",
+    "did the deployment make an endpoint slower?": "incidents/",
     "how many nurses does my clinic need?": "start/simpy_clinic/",
     "would this rule have paged?": "start/alert_rule/",
     "how do I write a nightly batch?": "workloads/",
     "what does half_open_rule do?": "services/circuit_breaker/",
-    "how many replicas?": "start/replicas/",
-    "can I import nginx logs from our kiosks?": "telemetry_files/",  # no page has all these words
+    "how many replicas?": "forecasts/",
+    "can I import nginx logs from our kiosks?": "inputs/",  # no page has all these words
     "why does my test hang?": "testing/virtual_time/",
     "bulkhaed": "services/bulkhead/",
 }

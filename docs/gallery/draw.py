@@ -8,7 +8,7 @@ from pathlib import Path
 
 import polars as pl
 
-from foundation_lab import analytics, lab
+from foundation_lab import lab
 from foundation_lab.recording.recording import Recording
 from foundation_lab.reporting import charts
 from foundation_lab.reporting.plotly.figure import Figure
@@ -16,9 +16,6 @@ from foundation_lab.scenario.load import load_scenario
 
 HERE = Path(__file__).parent
 SCENARIOS = HERE.parents[1] / "scenarios"
-
-ANALYSES = {"investigation": analytics.investigate}
-"""The results whose figures docs/analyses/investigate.md shows."""
 
 CURVES = {
     "slow_payments": (
@@ -33,17 +30,11 @@ CURVES = {
 
 
 def main(names: list[str]) -> None:
-    """Draw the named figures; by default, all analyses and every scenario that has variants."""
+    """Draw the named figures; by default, every scenario that has variants."""
     for path in sorted(SCENARIOS.glob("*.yaml")):
         if load_scenario(path).variants and (not names or path.stem in names):
             (HERE / f"{path.stem}.svg").write_text(figure(path).svg(), encoding="utf-8")
             print(path.stem)
-    wanted = [name for name in ANALYSES if not names or name in names]
-    recording = lab.run("failing_database", until=600) if wanted else None
-    for name in wanted:
-        result = ANALYSES[name](recording)
-        (HERE / f"{name}.svg").write_text(charts.plot(result).svg(), encoding="utf-8")
-        print(name)
 
 
 def figure(path: Path) -> Figure:

@@ -167,6 +167,7 @@ def read(
         **Privacy.** Query strings and passwords in URLs never appear in names, labels, errors or
         notes. Spans and log records keep their attributes and those of their process, such as
         version and pod, subject to `keep_fields` and `drop_fields`. Messages are kept verbatim.
+        Unknown ``gen_ai.`` fields could hold prompts, so their strings are dropped by default.
 
         **Time ranges.** A trace belongs to the range in which it starts, and is kept whole if it
         lasts no more than five minutes. Bounds without a date require an extra pass over files that
@@ -183,7 +184,12 @@ def read(
         **Large files.** Data that would need more than 1.5 GB, or half of the free memory, is read
         in chunks with the same result. Passing `workers` or `executor` forces this for small files
         too. The chunks stay in `scratch` while the recording is in use, and `Recording.save` makes
-        them permanent. Metrics are always combined in memory.
+        them permanent. Metrics are always combined in memory. Formats and conventions are settled
+        per file, so earlier chunks are reread if a later one shows that dates are day-first, for
+        example. Clock skew and a table's legacy encoding are the exceptions, detected per chunk.
+
+        **Sample rates** are taken from ``ot=th:`` in the trace state, Jaeger's ``sampler.param``
+        and Elastic's ``sample_rate``.
 
         **Spans** become calls, keeping their `service.name` and `kind`. The span name becomes
         `operation`, the trace id becomes `correlation_id`, and the root span's service becomes
@@ -205,6 +211,7 @@ def read(
         **Metrics** become `metric.sample` events with `metric`, `labels`, `value` and the
         Prometheus name in `alias` (see `ImportedSeries`). Exponential and native histograms are
         skipped. To analyse each series separately, pass ``by=["metric", "labels"]`` to an analysis.
+        Unnamed results of different queries for one period take the names of their files.
     """
     if not more and _is_saved(path):
         selecting = (start, end, last, metric or None, service or None, sample_rate)
@@ -323,6 +330,13 @@ def read_calls(
     | a whole number | refused without `unit` | likewise |
     | several whole numbers | no duration, until `duration="field_11"` chooses | likewise |
 
+    With a server's `format`, a variable of your own supplies the path if its name ends in `path`,
+    `uri` or `url`. HAProxy's `%Tt`, `%t`, `%T` and `%Ts` include keep-alive idle time, which is
+    removed if other timers reveal it. Logging `%tr` and `%Ta` avoids the problem.
+
+    In a **table of spans**, attributes and links may be JSON or Python literals. An attribute can
+    be named by its key (``db.system``) or by its heading (``attributes.db.system``).
+
     Args:
         path: The file, which may be compressed, or a dataframe of polars or pandas.
         more: Further ones with the same columns.
@@ -438,7 +452,8 @@ def read_series(
     Each numeric column is a metric, and each text column is a label. The heading ``Requests/s``
     becomes ``Requests_s``, ``95%`` becomes ``p95``, and ``up{job="shop"}`` keeps its labels.
     Columns that share a heading are distinguished by the label ``column``. Cells such as ``12 ms``
-    are converted to seconds, and cells such as ``1.1 GiB`` to bytes.
+    are converted to seconds, and cells such as ``1.1 GiB`` to bytes. A pair such as
+    ``13.9MiB / 20MiB`` gives two series.
 
     `time` is the heading of the time column; by default a common time heading is used, or else a
     column of dates, or the first column if its numbers can be times.

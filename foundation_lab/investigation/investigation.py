@@ -165,6 +165,16 @@ def investigate(
         show no overall change, the degraded route or version is ranked alone. Replicas count as one
         service unless one is an outlier.
 
+        Waiting in a span such as ``pg-pool.connect`` counts against the pool's owner rather than
+        the database. When a server freezes, its callee is blamed only if it held all of the
+        server's workers. If the spans cannot tell them apart, both are named with weak evidence.
+        Where requests always queue, a slowdown is an incident only if traffic rose or `anomalies`
+        confirms it.
+
+        **Messages** are timed from the end of the sender's span until they have been handled. A
+        consumer is reported once ten or more of them fail or take twice the baseline p95. An error
+        in receiving, processing or settling a message fails its delivery.
+
         **Logs and metrics** are compared with the time before the period, with counters converted
         to rates and histograms to means. A metric's name determines its weight and which direction
         is bad. Unrecognised metrics and non-error messages are at most weak evidence. Without a

@@ -40,7 +40,9 @@ def check(
     The model receives the arrivals from `traces` but is otherwise unchanged, and its requests and
     consumer jobs are compared with the recorded ones. Choose a busier period, because the check is
     only informative if latency differs from the period the model was learned from. A model learned
-    with `users` stays closed-loop, and does not take its arrivals from the traces.
+    with `users` stays closed-loop, and does not take its arrivals from the traces. Without `users`,
+    a period that looks like a closed-loop test gets the verdict ``throttled`` instead of ``holds``,
+    because its arrivals already reflect how the system slowed down.
 
     Args:
         model: The result of `learn`, its file, or its scenario.

@@ -131,7 +131,8 @@ class Model:
     Pass the model to `lab.run` or `lab.sweep` to forecast a change, or `save` it as a scenario
     file. The model checks its own fit. If a run misses the recorded p50, p95 or error rate of an
     entry point or consumer, the first remark and every forecast report this, and forecast ranges
-    are widened.
+    are widened. The tolerance is 10% for latency and 2 percentage points for the error rate, or 25%
+    and 5 points for a readable model or sampled traces.
 
     The exact form stores each recorded request without its wait for a worker, and keeps the
     requests of a trace together, so a slow trace stays slow in every service. To add a retry or a
@@ -181,7 +182,8 @@ class Model:
         - Language models with the same `server.address`, or else the same provider name, share a
           pool of slots such as ``openai_slots``, unless per-model `workers` explain the waits
           better. The time before a call's last HTTP attempt takes no slot. Rejections are replayed
-          as recorded, and counted in a caveat.
+          as recorded, and counted in a caveat. Setting a language model's `workers` gives it its
+          own slots outside the pool.
         - With `users`, a single closed loop sends all external requests in the recorded mix, with
           an exponential think time whose mean follows from Little's law. Without it, a caveat
           reports if arrivals avoided busy periods, as those of a closed loop do.

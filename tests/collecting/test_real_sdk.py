@@ -28,7 +28,7 @@ pytestmark = [
 ]
 
 ROOT = Path(__file__).parents[2]
-TUTORIAL = (ROOT / "docs/start/running_application.md").read_text(encoding="utf-8")
+TUTORIAL = (ROOT / "docs/collecting.md").read_text(encoding="utf-8")
 (APP,) = re.findall(r"```python\n(.*?)```", TUTORIAL, re.DOTALL)
 (SUMMARY,) = re.findall(r"```text\n(.*?)```", TUTORIAL, re.DOTALL)
 (INSTALL, COLLECT, LEARN), (BEFORE, AFTER, COMPARE) = (

@@ -18,11 +18,14 @@ from tests.manual.blocks import BLOCKS, run_command, shell_lines
 GROUP = get_command(app)
 TESTED_ELSEWHERE = {
     "runtime": "tests/manual/test_servers.py",
-    "inputs": "tests/manual/test_servers.py",
     "collecting": "tests/collecting/test_real_sdk.py",
 }
 SCRIPTS = [
-    block for block in BLOCKS if block.language == "sh" and block.page not in TESTED_ELSEWHERE
+    block
+    for block in BLOCKS
+    if block.language == "sh"
+    and block.page not in TESTED_ELSEWHERE
+    and "http://localhost" not in block.text  # test_servers.py starts the servers for these
 ]
 
 SHOP = """

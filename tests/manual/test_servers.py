@@ -1,7 +1,4 @@
-"""The commands of the manual and of `--help` that name a server run against a real one.
-
-The commands that save the answers of ClickHouse, Loki and Tempo do not run: CI lacks these servers.
-"""
+"""The commands of the manual and of `--help` that name a server run against a real one."""
 
 # lab: allow-sleep-in-file real servers start in real time
 import re
@@ -23,7 +20,8 @@ from tests.manual.blocks import blocks_of, run_command, shell_lines
 PROMETHEUS, JAEGER = "http://localhost:9090", "http://localhost:16686"
 """The addresses in the examples. The tests replace them with those of their own servers."""
 
-EXPORT, *OF_MANUAL = shell_lines(blocks_of("servers")[0])
+(WITH_SERVERS,) = (block for block in blocks_of("inputs") if PROMETHEUS in block.text)
+EXPORT, *OF_MANUAL = shell_lines(WITH_SERVERS)
 COMMANDS = sorted({*OF_MANUAL, *(f"foundation-lab {example}" for example in SERVER_EXAMPLES)})
 RULES = "groups: [{name: shop, rules: [{alert: ShopDown, expr: up == 0, for: 1m}]}]"
 SAMPLES, TRACES = 80, 200
