@@ -109,7 +109,7 @@ def test_files_without_dates_have_no_time_of_day(tmp_path):
     table = tmp_path / "calls.csv"
     table.write_text("start,duration_ms\n" + "".join(f"{s},5\n" for s in range(100, 110)))
     assert len(formats.read(table, start="1m45s").calls) == 5
-    with pytest.raises(InvalidFile, match="no dates; specify start and end in seconds"):
+    with pytest.raises(InvalidFile, match=r"no dates. Specify start and end in seconds"):
         formats.read(table, start="12:20")
 
 

@@ -194,7 +194,7 @@ class Contents:
         """File, position and reason of the first unread parts, and the total if there are more."""
         if self.unread <= len(self._listed):
             return tuple(self._listed)
-        return (*self._listed, f"{self.unread:,} parts in all were not read")
+        return (*self._listed, f"{self.unread:,} items in total were not read")
 
     def add_series(
         self,

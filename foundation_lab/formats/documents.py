@@ -32,7 +32,7 @@ _OF_ANSWERS: Final = frozenset(
 )
 """Keys of answers that readers take as a whole."""
 
-_PAGES: Final = "unless the other pages are given too, counts and rates are too low"
+_PAGES: Final = "import the other pages too, or counts and rates will be too low"
 
 DAMAGED_TEXTS: Final = "texts have damaged characters, such as half an emoji; these became U+FFFD"
 
@@ -165,7 +165,7 @@ class _Search(Generic[Document]):
                 end = offset + length_of_value(view[offset:])
             except (msgspec.DecodeError, RecursionError) as error:
                 deep = isinstance(error, RecursionError)
-                reason = error if deep else f"no JSON, was it cut short? ({error})"
+                reason = error if deep else f"invalid JSON ({error}); the file may be truncated"
                 self._contents.skip(self._path, f"line {line}", reason)
                 after = following.search(text, offset)
                 offset = after.start() if after else len(text)
@@ -190,7 +190,7 @@ class _Search(Generic[Document]):
                     _pass_on(path, position, level, contents)
                     pending.append((position, inner))
                 elif own and own.isdisjoint(level) and (why := failure_of(_ANSWER.decode(raw))):
-                    contents.skip(path, position, f"a query that failed: {why}")
+                    contents.skip(path, position, f"the query failed: {why}")
                 else:
                     if not _OF_ANSWERS.isdisjoint(level):
                         _pass_on(path, position, level, contents)
@@ -274,37 +274,37 @@ def _pass_on(path: Path, position: str, level: Mapping[str, Any], contents: Cont
     said = {key: msgspec.json.decode(level[key]) for key in _OF_REMARKS.intersection(level)}
     for problem in _problems(said):
         contents.skip(
-            path, position, f"the server says that its answer may be incomplete: {problem}"
+            path, position, f"the server reports that its response may be incomplete: {problem}"
         )
     contents.note(path, *(f"the server notes: {each}" for each in _texts(said.get("infos"))))
     total = said.get("total")
     if "hits" in level and (hits := total.get("value") if isinstance(total, dict) else total):
         returned = len(_LEVEL.decode(level["hits"]))
         if isinstance(hits, int) and hits > returned:
-            contents.note(path, f"an answer has only {returned:,} of {hits:,} hits; {_PAGES}")
+            contents.note(path, f"a response contains only {returned:,} of {hits:,} hits; {_PAGES}")
     if said.get("NextToken") or said.get("nextToken"):
-        contents.note(path, f"an answer has a token for its next page; {_PAGES}")
+        contents.note(path, f"a response has a next-page token; {_PAGES}")
 
 
 def _problems(said: Mapping[str, Any]) -> Iterator[str]:
     for key in ("warnings", "errors", "exception", "Messages"):
         yield from _texts(said.get(key))
     if said.get("isPartial") is True:  # VictoriaMetrics
-        yield "it is partial, because a storage node did not answer"
+        yield "a storage node did not respond"
     if said.get("status") == "PARTIAL":  # Tempo
         yield str(said.get("message") or "the trace is partial")
     if said.get("timed_out") is True:  # Elasticsearch
         yield "the search timed out"
     if failed := _number(said.get("_shards"), "failed"):
-        yield f"shards that failed: {failed:,}"
+        yield f"failed shards: {failed:,}"
     done, jobs = (_number(said.get("metrics"), key) for key in ("completedJobs", "totalJobs"))
     if done < jobs:  # Tempo stops a search at its limit
         yield f"the search ended after {done:,} of {jobs:,} jobs"
     rows, found = (_number(said, key) for key in ("rows", "rows_before_limit_at_least"))
     if rows < found:  # ClickHouse
-        yield f"LIMIT left {rows:,} of at least {found:,} rows"
+        yield f"LIMIT returned only {rows:,} of at least {found:,} rows"
     if traces := _texts(said.get("UnprocessedTraceIds")):  # X-Ray
-        yield f"traces that were not processed: {len(traces):,}"
+        yield f"unprocessed traces: {len(traces):,}"
 
 
 def _texts(remarks: Any) -> list[str]:

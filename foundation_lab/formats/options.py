@@ -71,11 +71,13 @@ class Options:
             ("time_unit", self.parsing.time_unit, get_args(TimeUnit)),
         ):
             if value is not None and value not in choices:
-                raise ValueError(f"{argument}={value!r} is none of {', '.join(choices)}")
+                raise ValueError(
+                    f"{argument}={value!r} is not valid. Use one of: {', '.join(choices)}."
+                )
         zone = self.parsing.time_zone
         if zone is not None:
             try:
                 ZoneInfo(zone)
             except (KeyError, ValueError, OSError):
-                message = f"time_zone={zone!r} is unknown; use a name such as Europe/Berlin"
+                message = f"time_zone={zone!r} is unknown. Use a name such as Europe/Berlin."
                 raise ValueError(message) from None

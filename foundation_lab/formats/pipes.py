@@ -83,7 +83,7 @@ def _copy(source: BinaryIO, path: Path) -> None:
         while part := source.read(PART):
             if file.tell() + len(part) > most:
                 raise InvalidFile(
-                    f"{path.name}: more than {most:,} bytes, half of the free space for temporary "
-                    "files; save the input as a file, or set TMPDIR to a larger disk"
+                    f"{path.name}: the input exceeds {most:,} bytes, half of the free space for "
+                    "temporary files. Save it as a file, or set TMPDIR to a larger disk."
                 )
             file.write(part)

@@ -219,8 +219,8 @@ def read(
         of_texts = (encoding, decimal, date_order, time_unit, time_zone)
         if any(each is not None for each in (*selecting, *of_values, *of_texts)):
             raise InvalidFile(
-                f"{path} was saved by foundation-lab, so the options for reading files cannot act; "
-                "leave them out, and select a period with Recording.between"
+                f"{path} was saved by foundation-lab, so import options do not apply. Remove them, "
+                "and use Recording.between to select a period."
             )
         return cast("Recording", opened_result(path))
     parsing = ParseOptions(encoding, decimal, date_order, time_unit, time_zone)
@@ -252,11 +252,14 @@ def read(
         )
     if not any(map(is_url, (path, *more))):
         if last is not None or metric:
-            raise InvalidFile("last and metric apply to the URL of a server; for files, use start")
+            raise InvalidFile(
+                "last and metric only apply to a server URL. For files, select a period with "
+                "start and end."
+            )
         if service:
             raise InvalidFile(
-                "service chooses traces at the URL of Jaeger; to name the column of a table, use "
-                "read_calls or --set service=COLUMN"
+                "service only applies to a Jaeger URL. To specify a table's service column, use "
+                "read_calls or --set service=COLUMN."
             )
     asked = AskedPeriod(start, end, time_zone)
     return _read([path, *more], options, asked, sample_rate, execution)
@@ -489,7 +492,10 @@ def _read(
     execution: Execution,
 ) -> Recording:
     if any(map(is_url, sources)):
-        raise InvalidFile("pass a server URL on its own, without table options")
+        raise InvalidFile(
+            "a server URL cannot be combined with other sources or table options. Pass it on its "
+            "own."
+        )
     with Pipes() as pipes:
         try:
             inputs: list[File | pl.DataFrame] = distinct(
@@ -509,8 +515,8 @@ def _read(
     recording.facts = msgspec.structs.replace(facts, name=name, **renamed)
     if contents.unread:
         message = (
-            f"parts that were not read: {contents.unread:,}; recording.facts.unread lists them. "
-            f"The first: {recording.facts.unread[0]}"
+            f"unreadable items: {contents.unread:,} (see recording.facts.unread). The first: "
+            f"{recording.facts.unread[0]}"
         )
         warn(message, NotAllRead)
     for doubt in contents.doubts:
@@ -569,7 +575,9 @@ def _read_server(
         scratch=execution.scratch,
     )
     if unread := recording.facts.unread:
-        message = f"parts were not read; recording.facts.unread lists them. The first: {unread[0]}"
+        message = (
+            f"some data was not read (see recording.facts.unread). The first problem: {unread[0]}"
+        )
         warn(message, NotAllRead)
     for doubt in recording.facts.doubts:
         warn(doubt, DoesNotFit)
@@ -630,6 +638,6 @@ def _execution(
 def _frame(source: object) -> pl.DataFrame:
     if not dataframes.is_frame(source):
         raise TypeError(
-            f"pass paths, or polars or pandas dataframes, not a {type(source).__name__}"
+            f"expected a path or a polars or pandas dataframe, got {type(source).__name__}"
         )
     return dataframes.to_polars(source)

@@ -222,22 +222,27 @@ _DOCUMENTS: Final = (
 _NOT_READ: Final = {
     rb'(?:Type|Method)"?,"?Name"?,"?(?:Request Count|# requests|Error"?,"?Occur)'
     rb'|"num_none_requests"\s*:': (
-        "totals of Locust, without the times of requests; use its file NAME_stats_history.csv"
+        "this is a Locust summary, which has no request timestamps. Import NAME_stats_history.csv "
+        "instead."
     ),
     rb"\A.{0,20}\x06Result.{0,200}BytesOut": (
-        "binary results of vegeta; convert them with: vegeta encode --to json"
+        "vegeta's binary format is not supported. Convert it with: vegeta encode --to json"
     ),
     rb"\n# Query_time: [\d.]+ +Lock_time: ": (
-        "a slow query log of MySQL, which has several lines for each statement; set "
-        "log_output=TABLE, and export start_time and query_time of mysql.slow_log as CSV"
+        "MySQL's multi-line slow query log is not supported. Set log_output=TABLE, and export "
+        "start_time and query_time from mysql.slow_log as CSV."
     ),
-    rb'"root_group"\s*:': "totals of k6, without the times of requests; use --out json=FILE",
+    rb'"root_group"\s*:': (
+        "this is a k6 summary, which has no request timestamps. Run k6 with --out json=FILE "
+        "instead."
+    ),
     rb"(?i)\A\s*<(?:!doctype html|html)": (
-        "a web page, perhaps of a login or an error, and not telemetry; check the URL and the "
-        "credentials of the download"
+        "this is a web page, perhaps a login or error page, not telemetry. Check the download URL "
+        "and credentials."
     ),
     rb"\A(?![^\n]*\bstatus:\d{3})(?:[\w.-]+:[^\t\n]*\t){2,}[a-zA-Z][\w.-]*:[^\t\n]*\n[\w.-]+:": (
-        "LTSV without the label status of access logs; convert it to JSON lines or logfmt"
+        "LTSV is only supported for access logs with a status label. Convert the file to JSON "
+        "lines or logfmt."
     ),
 }
 """Files of known tools that cannot be read, with the remedy."""
@@ -249,9 +254,9 @@ _OBJECT: Final = r'^(?:\[?\{|"[^"]*"\s*:)'
 """A line of JSON."""
 
 _UNKNOWN: Final = (
-    "not a known format; use an access log, a log with a time on each line, JSON lines, logfmt, "
-    "HAR, traces (OpenTelemetry, Tempo, Jaeger, Zipkin, X-Ray, Elastic APM), results of a load "
-    "test, metrics of Prometheus, or a table with headings"
+    "unknown format. Supported formats are access logs, timestamped logs, JSON lines, logfmt, "
+    "HAR, traces (OpenTelemetry, Tempo, Jaeger, Zipkin, X-Ray, Elastic APM), load test results, "
+    "Prometheus metrics and tables with a header row"
 )
 
 
@@ -266,7 +271,9 @@ def read_file(path: Path, options: Options, contents: Contents) -> None:
     except RecursionError:  # a value that could just be decoded, but not converted
         raise InvalidFile(f"{path}: {too_deep()}") from None
     except OSError as error:
-        raise InvalidFile(f"{path}: cannot be read ({error}); was it cut short?") from error
+        raise InvalidFile(
+            f"{path}: cannot be read ({error}). The file may be truncated."
+        ) from error
 
 
 def _read_by_content(path: Path, options: Options, contents: Contents) -> None:
@@ -392,7 +399,7 @@ def _read_in_given_format(
         return
     # The lines may be wrapped in JSON or in a table, or come later in the file.
     misfit = explain_misfit(options.formats, next(iter(requests), lines[0]))
-    problem = f"no line has the given format. {misfit}"
+    problem = f"no line matches the given format. {misfit}"
     if is_inside and not are_objects:
         problem = FORMAT_WITHOUT_TIME
     is_access_log = not are_objects and 2 * len(requests) > len(lines)
@@ -415,7 +422,7 @@ def _read_in_given_format(
         or not are_objects
         or begins_alike(options.formats, lines)
     ):
-        contents.doubt(path, f"the file was read without the format, because {problem}")
+        contents.doubt(path, f"the format was ignored, because {problem}")
 
 
 def _lacks_times(lines: pl.Series, form: LineFormat) -> bool:
@@ -493,8 +500,8 @@ def _unknown_format(path: Path, lines: pl.Series) -> UnknownFormat:
     if requests.is_empty():
         return UnknownFormat(f"{path}: {_UNKNOWN}. {propose_format(lines[0])}")
     if not any(map(has_time, lines.head(SAMPLE))):
-        return UnknownFormat(f"{path}: a log without times; {NO_TIMES}")
-    problem = "not a known format, but its lines name requests"
+        return UnknownFormat(f"{path}: the log has no timestamps; {NO_TIMES}")
+    problem = "unknown format, although the lines look like requests"
     return UnknownFormat(f"{path}: {problem}; {GIVE_FORMAT}. {propose_format(requests[0])}")
 
 
@@ -512,7 +519,9 @@ def _doubt_missing_durations(
     if keys := find_possible_durations(lines.head(100)):
         remedy = f"set duration and unit, set duration={NO_COLUMN}, or {GIVE_FORMAT}"
         contents.doubt(
-            path, f"no duration was read, but {' or '.join(keys[:5])} may be one; {remedy}"
+            path,
+            f"durations were not imported, but {' or '.join(keys[:5])} may be the duration; "
+            f"{remedy}",
         )
 
 
@@ -593,7 +602,7 @@ def _refuse_failed_query(path: Path, head: bytes) -> None:
         return
     is_record = find(list(answer), HEADINGS["time"]) is not None
     if not is_record and (reason := failure_of(answer)):
-        raise InvalidFile(f"{path}: the answer to a query that failed: {reason[:500]}")
+        raise InvalidFile(f"{path}: this is the response to a failed query: {reason[:500]}")
 
 
 def _utf8(content: bytes) -> bytes:

@@ -82,7 +82,7 @@ class AskedPeriod:
             ValueError: The telemetry has no dates, or a time of day occurs on several of its days.
         """
         if clock.start is None:
-            raise ValueError("the times have no dates; specify start and end in seconds")
+            raise ValueError("the timestamps have no dates. Specify start and end in seconds.")
         local = Clock.of(clock.start.astimezone(self.zone), clock.length)
 
         def as_date(moment: Moment | None, argument: str) -> datetime | None:
@@ -99,7 +99,10 @@ class AskedPeriod:
             return given
         seconds = elapsed(moment, argument)
         if abs(seconds) * 1e9 > LATEST:
-            raise ValueError(f"{argument}={moment!r} is too far from the start to be a time")
+            raise ValueError(
+                f"{argument}={moment!r} is out of range. Use a date or a smaller offset from the "
+                "start."
+            )
         return seconds
 
 
@@ -225,7 +228,7 @@ def _share(value: float | str | None) -> float:
         share = 0.0
     if isinstance(value, bool) or not 0 < share <= 1:
         raise ValueError(
-            f"sample_rate={value!r} must be above 0 and at most 1; for 1 in 100, use 0.01"
+            f"sample_rate={value!r} must be above 0 and at most 1. To keep 1 in 100, use 0.01."
         )
     return share
 

@@ -45,7 +45,7 @@ class File(NamedTuple):
         except UnknownFormat as error:
             if self.is_named:
                 raise
-            contents.skip(self.path, "the whole file", "not a known format")
+            contents.skip(self.path, "the whole file", "unknown format")
             return error
         return None
 
@@ -63,15 +63,15 @@ def files_of(path: Path) -> list[File]:
         matches = sorted(map(Path, glob.glob(str(path), recursive=True)), key=_order)  # noqa: PTH207
         files = [File(each, is_named=False) for each in matches if each.is_file()]
         if not files:
-            raise FileNotFoundError(f"{path}: no file has this name or matches this pattern")
+            raise FileNotFoundError(f"{path}: no file matches this name or pattern")
     elif not path.is_dir():
         files = [File(path)]
     elif (path / MANIFEST).is_file():
-        raise IsADirectoryError(f"{path} is a recording; open it with Recording.load")
+        raise IsADirectoryError(f"{path} is a recording. Open it with lab.load.")
     else:
         files = [File(each, is_named=False) for each in sorted(_below(path), key=_order)]
         if not files:
-            raise IsADirectoryError(f"{path} is a folder without files")
+            raise IsADirectoryError(f"{path} is a directory that contains no files")
     for file in files:
         file.path.open("rb").close()
     return files

@@ -306,12 +306,12 @@ def _check(spans: list[Span], blank: str) -> None:
     """Raise `ValueError` if an id has only `blank` characters, or if times are impossible."""
     for span in spans:
         if not span.trace.lstrip(blank) or not span.span.lstrip(blank):
-            raise ValueError("a span without an id")
+            raise ValueError("the span has no id")
         if 0 < span.start <= span.end <= LATEST:
             continue
         if not 0 < span.start <= LATEST or not 0 < span.end <= LATEST:
-            raise ValueError("a span that has not begun or not ended")
-        raise ValueError(f"a span that ends {(span.start - span.end) / 1e9:g} s before it starts")
+            raise ValueError("the span has no start time or no end time")
+        raise ValueError(f"the span ends {(span.start - span.end) / 1e9:g} s before it starts")
 
 
 def _columns(spans: list[Span], keys: set[str], *, has_raw_ids: bool) -> dict[str, list[Any]]:

@@ -915,7 +915,7 @@ def test_import_saves_a_recording_for_the_other_commands(tmp_path: Path) -> None
     done = command_line("import", "access.csv", *columns, folder=tmp_path)
     assert (done.returncode, done.stdout) == (0, f"runs{os.sep}access\n")
     assert done.stderr.startswith(
-        "not read: access.csv: line 3: no time or duration in ['11', '-']\n"
+        "not read: access.csv: line 3: missing timestamp or duration in ['11', '-']\n"
     )
     done = command_line("export", "runs/access", "--format", "otlp", folder=tmp_path)
     assert done.stdout == f"{Path('runs/access/export-otlp')}\n"

@@ -91,7 +91,7 @@ def test_nothing_of_an_earlier_collection_is_replaced(tmp_path, monkeypatch):
 
 def test_requests_remain_if_a_part_cannot_be_read(tmp_path):
     done = lab.collect(sender("", {"name": "no id"}), out=tmp_path / "shop", note=len)
-    assert "without an id" in done.recording.facts.unread[0]
+    assert "has no id" in done.recording.facts.unread[0]
     assert (tmp_path / "shop.received").is_dir()
 
 

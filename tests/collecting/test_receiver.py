@@ -96,7 +96,7 @@ def test_spans_that_cannot_be_read_are_a_partial_success(receiver):
     _, _, body = answer_to(receiver.url, request.SerializeToString(), PROTOBUF)
     partial = ExportTraceServiceResponse.FromString(body).partial_success
     assert partial.rejected_spans == 1
-    assert "span 2: a span without an id" in partial.error_message
+    assert "span 2: the span has no id" in partial.error_message
     _, _, body = answer_to(receiver.url, in_json({}, request_at(6), {"kind": []}))
     assert json.loads(body)["partialSuccess"]["rejectedSpans"] == "2"
     assert len(receiver.recording().calls) == 5

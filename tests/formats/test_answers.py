@@ -36,13 +36,13 @@ def read(tmp_path):
     ("complete", "remark", "words"),
     [
         (PROMETHEUS, {"warnings": ["results truncated"]}, "incomplete: results truncated"),
-        (PROMETHEUS | {"isPartial": False}, {"isPartial": True}, "it is partial"),
+        (PROMETHEUS | {"isPartial": False}, {"isPartial": True}, "a storage node did not respond"),
         (JAEGER, {"errors": [{"code": 404, "msg": "no trace"}]}, "incomplete: no trace"),
         ({"trace": shop_trace()}, {"status": "PARTIAL", "message": "too large"}, "too large"),
         (TEMPO, {"metrics": {"completedJobs": 1, "totalJobs": 9}}, "after 1 of 9 jobs"),
         (SEARCH, {"timed_out": True}, "the search timed out"),
-        (SEARCH, {"_shards": {"failed": 2}}, "shards that failed: 2"),
-        (CLICKHOUSE, {"rows_before_limit_at_least": 8}, "LIMIT left 1 of at least 8 rows"),
+        (SEARCH, {"_shards": {"failed": 2}}, "failed shards: 2"),
+        (CLICKHOUSE, {"rows_before_limit_at_least": 8}, "LIMIT returned only 1 of at least 8 rows"),
         (CLOUDWATCH, {"Messages": [{"Code": "Max", "Value": "too many"}]}, "incomplete: too many"),
         (
             {"results": {"A": FRAME}},
@@ -62,7 +62,7 @@ def test_incomplete_answer_gives_a_warning_with_the_servers_words(read, complete
     ("document", "words"),
     [
         (PROMETHEUS | {"infos": ["not a counter"]}, "the server notes: not a counter"),
-        (CLOUDWATCH | {"NextToken": "x"}, "a token for its next page"),
+        (CLOUDWATCH | {"NextToken": "x"}, "a next-page token"),
         ({"hits": SEARCH["hits"] | {"total": {"value": 2}}}, "only 1 of 2 hits"),
         ({"hits": SEARCH["hits"] | {"total": 3}}, "only 1 of 3 hits"),
         (
@@ -84,7 +84,7 @@ def test_answer_with_all_hits_gives_no_note(read):
 
 
 def test_failed_and_empty_answers_among_others_are_named(read):
-    with pytest.warns(formats.NotAllRead, match="line 1: a query that failed: timeout"):
+    with pytest.warns(formats.NotAllRead, match="line 1: the query failed: timeout"):
         recording = read({"status": "error", "error": "timeout"}, PROMETHEUS, answer())
     assert len(recording) == 2
     assert "answers without a series: 1" in notes(recording)
@@ -93,12 +93,12 @@ def test_failed_and_empty_answers_among_others_are_named(read):
 @pytest.mark.parametrize(
     ("content", "cause"),
     [
-        ({"status": "error", "error": "over 11,000 points"}, "query that failed: over 11,000"),
-        ({"data": None, "errors": [{"msg": "no service"}]}, "query that failed: no service"),
-        ("<!DOCTYPE html>\n<title>Sign in, please</title>", "a web page, perhaps of a login"),
-        ("[GIN] 2026/03/02 - 12:00:01 | 200 | 1ms | ::1\n" * 3, "not a known format"),
-        ("host:a\ttime:[02/Mar/2026:12:00:01]\tsize:200\n" * 2, "LTSV without the label"),
-        ('{"status": "error", "error": "timeout"}\n' * 2, "query that failed: timeout"),
+        ({"status": "error", "error": "over 11,000 points"}, "failed query: over 11,000"),
+        ({"data": None, "errors": [{"msg": "no service"}]}, "failed query: no service"),
+        ("<!DOCTYPE html>\n<title>Sign in, please</title>", "a web page, perhaps a login"),
+        ("[GIN] 2026/03/02 - 12:00:01 | 200 | 1ms | ::1\n" * 3, "unknown format"),
+        ("host:a\ttime:[02/Mar/2026:12:00:01]\tsize:200\n" * 2, "LTSV is only supported"),
+        ('{"status": "error", "error": "timeout"}\n' * 2, "failed query: timeout"),
         ({"data": {"resultType": "streams", "result": []}}, "answers without a series: 1"),
     ],
 )
@@ -115,7 +115,7 @@ def test_log_record_of_an_error_is_not_a_failed_query(read):
     "other", [{"error": "full"}, {"status": "error"}, {"errors": ["full"]}, {"data": None}]
 )
 def test_other_object_is_not_called_a_failed_query(read, other):
-    with pytest.raises(InvalidFile, match="not a known format"):
+    with pytest.raises(InvalidFile, match="unknown format"):
         read(other)
 
 

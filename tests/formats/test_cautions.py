@@ -106,11 +106,13 @@ def test_unread_parts_that_are_not_listed_are_counted(tmp_path):
     rows = [f"{NOON}.5,5"] * 1000 + ["never,5"] * (MOST + 7)
     with pytest.warns(formats.NotAllRead):
         recording = formats.read(write_lines(tmp_path / "shop.csv", "time,duration_ms", *rows))
-    assert recording.facts.unread[MOST:] == (f"{MOST + 7} parts in all were not read",)
+    assert recording.facts.unread[MOST:] == (f"{MOST + 7} items in total were not read",)
 
 
 def test_call_far_from_all_others_is_doubted(tmp_path):
     times = [NOON - 86_400, *range(NOON, NOON + 300)]
     path = write_lines(tmp_path / "shop.csv", "time,duration_ms", *(f"{at}.5,5" for at in times))
-    with pytest.warns(formats.DoesNotFit, match="if a clock was wrong, give that period as start"):
+    with pytest.warns(
+        formats.DoesNotFit, match="if a clock was wrong, select that period with start"
+    ):
         formats.read(path)

@@ -74,7 +74,7 @@ def test_the_end_of_a_large_document_is_still_examined(tmp_path, in_small_pieces
     text = json.dumps(answer | {"errors": [{"msg": "storage timed out"}]})
     assert "storage timed out" in in_small_pieces(write_lines(tmp_path / "a", text)).facts.unread[0]
     cut_short = in_small_pieces(write_lines(tmp_path / "b", text[:-400]))
-    assert "was it cut short?" in cut_short.facts.unread[0]
+    assert "the file may be truncated" in cut_short.facts.unread[0]
     assert cut_short.calls["correlation_id"].n_unique() == 7
 
 
@@ -83,7 +83,7 @@ def test_a_damaged_span_has_its_number_in_a_large_document(tmp_path, in_small_pi
     made[13]["end"] = made[13]["begin"] - 1
     path = write_lines(tmp_path / "traces.json", random_traces.otlp_document(made))
     (fault,) = in_small_pieces(path).facts.unread
-    assert "line 1, span 14: a span that ends 0.001 s before it starts" in fault
+    assert "line 1, span 14: the span ends 0.001 s before it starts" in fault
 
 
 def test_a_damaged_span_has_its_number_beyond_the_first_block(tmp_path, in_small_pieces):

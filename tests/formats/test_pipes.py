@@ -50,7 +50,7 @@ def test_refusal_names_standard_input(send):
 def test_input_that_would_fill_the_disk_is_refused(send, monkeypatch):
     monkeypatch.setattr(shutil, "disk_usage", lambda _: SimpleNamespace(free=3 * len(LINE)))
     send(LINE * 2)
-    with pytest.raises(InvalidFile, match=r"stdin: more than 108 bytes.*TMPDIR"):
+    with pytest.raises(InvalidFile, match=r"stdin: the input exceeds 108 bytes.*TMPDIR"):
         formats.read("-")
 
 

@@ -10,18 +10,22 @@ from tests.formats.samples import shop_trace, write_lines
 @pytest.mark.parametrize(
     ("text", "reason"),
     [
-        pytest.param("{}", "not a known format", id="unknown"),
+        pytest.param("{}", "unknown format", id="unknown"),
         pytest.param("\n", "the file is empty", id="nothing"),
         pytest.param(
             '{"status": "error", "errorType": "bad_data", "error": "parse error"}',
-            "the answer to a query that failed",
+            "the response to a failed query",
             id="failed query",
         ),
-        pytest.param("hello", "not a known format.*begins with 'hello'", id="text"),
+        pytest.param("hello", "unknown format.*begins with 'hello'", id="text"),
         pytest.param('{"resourceSpans":[]}', "no calls, log records or samples", id="empty"),
         pytest.param('{"data":[{"traceID":"1","spans":5}]}', "unexpected content", id="jaeger"),
-        pytest.param('{"data":{"resultType":"scalar","result":[1,"1"]}}', "no series", id="scalar"),
-        pytest.param('{"traceEvents":[{"ph":"X"}]}', "event 1: no call", id="chrome"),
+        pytest.param(
+            '{"data":{"resultType":"scalar","result":[1,"1"]}}', "no time series", id="scalar"
+        ),
+        pytest.param(
+            '{"traceEvents":[{"ph":"X"}]}', "event 1: the event is not a call", id="chrome"
+        ),
     ],
 )
 def test_file_without_telemetry_is_refused(tmp_path, text, reason):
@@ -35,7 +39,7 @@ def test_files_with_and_without_dates_are_refused_together(tmp_path):
     trace = write_lines(tmp_path / "t.jsonl", shop_trace())
     table = tmp_path / "log.csv"
     table.write_text("time,latency_ms\n1,5\n", encoding="utf-8")
-    with pytest.raises(InvalidFile, match="some have dates, and others do not"):
+    with pytest.raises(InvalidFile, match="only some of these files have dates"):
         formats.read(trace, table)
 
 
@@ -45,10 +49,10 @@ def test_table_may_have_json_in_its_cells_and_any_ending(tmp_path):
 
 
 def test_folder_is_refused_with_what_to_give_instead(tmp_path):
-    with pytest.raises(IsADirectoryError, match="is a folder without files"):
+    with pytest.raises(IsADirectoryError, match="contains no files"):
         formats.read(tmp_path)
     saved = Simulation().recording.save(tmp_path / "run")
-    with pytest.raises(IsADirectoryError, match=r"is a recording; open it with Recording\.load"):
+    with pytest.raises(IsADirectoryError, match=r"is a recording. Open it with lab\.load"):
         formats.read(saved, saved)
 
 

@@ -53,10 +53,13 @@ def test_text_is_rather_a_log_if_it_is_ragged_or_its_headings_are_a_message(text
 @pytest.mark.parametrize(
     ("text", "reason"),
     [
-        ("Dear all\nhello", "not a known format; use an access log, .*It begins with 'Dear all'"),
-        ("ready\nGET /a fine", "a log without times; log the time at the start of each line"),
-        ("ready at 1700000000\nGET /a fine", "its lines name requests; .*method=GET . path=/a;"),
-        ("x\n# Query_time: 0.5  Lock_time: 0.1", "a slow query log of MySQL"),
+        ("Dear all\nhello", "unknown format. Supported formats .*The line begins with 'Dear all'"),
+        ("ready\nGET /a fine", "the log has no timestamps; start each line with a timestamp"),
+        (
+            "ready at 1700000000\nGET /a fine",
+            "the lines look like requests; .*method=GET . path=/a;",
+        ),
+        ("x\n# Query_time: 0.5  Lock_time: 0.1", "MySQL's multi-line slow query log"),
     ],
 )
 def test_refusal_of_a_text_names_its_cause(tmp_path, text, reason):
@@ -88,7 +91,7 @@ def test_requests_without_durations_are_doubted(timings, requests, headings, is_
     contents.all_timings += timings
     recognition._doubt_missing_durations(LOG, lines, Options(ParseOptions(), headings), contents)
     causes = [each.partition(";")[0] for each in contents.doubts]
-    doubt = "log: no duration was read, but a or b or c or d or e may be one"
+    doubt = "log: durations were not imported, but a or b or c or d or e may be the duration"
     assert causes == [doubt] * is_doubted
 
 
@@ -98,14 +101,14 @@ REQUEST, OBJECT = "GET /a fine", '{"a": "GET /a"}'
 @pytest.mark.parametrize(
     ("lines", "otherwise", "expected"),
     [
-        ([REQUEST, REQUEST, "ready"], "has calls", "refused: no line has the given format"),
-        ([REQUEST, "ready"], "has no calls", "doubted: the file was read without the format"),
+        ([REQUEST, REQUEST, "ready"], "has calls", "refused: no line matches the given format"),
+        ([REQUEST, "ready"], "has no calls", "doubted: the format was ignored"),
         ([REQUEST], "uses the format", ""),
-        (["ready"], "fails", "refused: no line has the given format"),
+        (["ready"], "fails", "refused: no line matches the given format"),
         ([OBJECT], "has no calls", ""),
-        ([OBJECT], "has calls", "doubted: the file was read without the format"),
-        ([OBJECT, REQUEST], "has no calls", "refused: no line has the given format"),
-        ([OBJECT], "fails", "refused: no line has the given format"),
+        ([OBJECT], "has calls", "doubted: the format was ignored"),
+        ([OBJECT, REQUEST], "has no calls", "refused: no line matches the given format"),
+        ([OBJECT], "fails", "refused: no line matches the given format"),
         (['{"a": 1}'], "fails", "refused: its own reason"),
     ],
 )

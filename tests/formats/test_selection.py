@@ -84,7 +84,7 @@ def test_a_period_of_a_table_without_dates_is_given_in_seconds():
     rows = pl.DataFrame({"at": [1, 5, 9], "took": [250, 250, 250]})
     options = {"start": "at", "duration": "took", "unit": "ms"}
     assert formats.read_calls(rows, period=(2, 9), **options).calls["start"].to_list() == [5]
-    with pytest.raises(InvalidFile, match="have no dates; specify start and end in seconds"):
+    with pytest.raises(InvalidFile, match=r"have no dates. Specify start and end in seconds"):
         formats.read_calls(rows, period=("2026-03-02", None), **options)
 
 
@@ -96,11 +96,11 @@ def test_a_period_without_traces_is_named(files):
 @pytest.mark.parametrize(
     ("arguments", "message"),
     [
-        ({"sample_rate": 10}, "for 1 in 100, use 0.01"),
+        ({"sample_rate": 10}, "To keep 1 in 100, use 0.01"),
         ({"sample_rate": 0}, "must be above 0"),
         ({"start": "noon"}, "is not a valid time; use seconds"),
         ({"start": "2026-03-02", "end": "2026-03-02"}, "is not after"),
-        ({"start": 1e30}, "too far from the start"),
+        ({"start": 1e30}, "is out of range"),
     ],
 )
 def test_wrong_arguments_are_refused(files, arguments, message):

@@ -41,14 +41,14 @@ def test_a_name_with_brackets_is_not_a_pattern(tmp_path):
 
 def test_a_file_in_a_folder_that_is_not_telemetry_is_listed(folder):
     write_lines(folder / "README", "These traces were collected on a Monday.")
-    with pytest.warns(formats.NotAllRead, match="README: the whole file: not a known format"):
+    with pytest.warns(formats.NotAllRead, match="README: the whole file: unknown format"):
         assert len(formats.read(folder).calls) == len(SPANS)
 
 
 def test_a_pattern_or_a_folder_without_files_is_refused(tmp_path):
-    with pytest.raises(FileNotFoundError, match="matches this pattern"):
+    with pytest.raises(FileNotFoundError, match="matches this name or pattern"):
         formats.read(tmp_path / "*.json")
-    with pytest.raises(IsADirectoryError, match="without files"):
+    with pytest.raises(IsADirectoryError, match="contains no files"):
         formats.read(tmp_path)
 
 

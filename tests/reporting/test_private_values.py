@@ -165,7 +165,7 @@ def test_report_of_a_log_hides_fields_and_damaged_lines(tmp_path):
         recording = formats.read(tmp_path / "app.jsonl")
     page = text_of(write_report(recording, tmp_path / "r.html"))
     assert leaks(page) == set()
-    assert "line 71: no JSON object: ***" in page
+    assert "line 71: expected a JSON object, got ***" in page
     assert "r1" in page
 
 

@@ -112,13 +112,13 @@ def _read(path: Path, observations: Iterable[tuple[str, Any]], contents: Content
 
 def _fields(observation: object) -> dict[str, Any]:
     if not isinstance(observation, dict):
-        raise ValueError("not an observation with an id and times")  # noqa: TRY004  (bad input)
+        raise ValueError("expected a Langfuse observation with an id and timestamps")  # noqa: TRY004  (bad input)
     return {letters(key): value for key, value in observation.items() if value not in (None, "")}
 
 
 def _span(fields: Mapping[str, Any], service: str) -> Span:
     if "starttime" not in fields or "endtime" not in fields:
-        raise ValueError("an observation that has not begun or not ended")
+        raise ValueError("the observation has no start time or no end time")
     metadata = read_mapping(fields.get("metadata"))
     attributes = {key: fields[name] for name, key in _ATTRIBUTES.items() if name in fields}
     attributes |= {

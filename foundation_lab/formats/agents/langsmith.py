@@ -141,7 +141,7 @@ def _span(run: Mapping[str, Any], trace: str, service: str) -> Span:
 def _instant(time: object) -> int:
     """Return a time in nanoseconds; the SDK for JavaScript writes milliseconds since 1970."""
     if time is None:
-        raise ValueError("a run that has not begun or not ended")
+        raise ValueError("the LangSmith run has no start time or no end time")
     return round(time * 1000) * 1000 if isinstance(time, int | float) else nanoseconds(str(time))
 
 

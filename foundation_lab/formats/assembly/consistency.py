@@ -137,11 +137,11 @@ def _doubts_about_times(calls: pl.DataFrame, timing: Timing | None) -> Iterator[
 def _too_coarse(durations: pl.Series, timing: Timing | None) -> str | None:
     if len(durations) < _MANY or not _are_whole_seconds(durations):
         return None
-    remedy = "log the times with fractions of a second"
+    remedy = "log timestamps with sub-second precision"
     if timing is not None:
-        remedy += ", or name a finer column with duration="
+        remedy += ", or select a more precise column with duration="
     if not durations.max():
-        return f"all {len(durations):,} durations are 0, so they show nothing; {remedy}"
+        return f"all {len(durations):,} durations are 0, so latency is unknown; {remedy}"
     # One or two round values, without a 0, were set and not measured.
     were_rounded = durations.min() == 0 or durations.n_unique() > 2
     if were_rounded and _median(durations) < _COARSE:
@@ -162,11 +162,11 @@ def _longer_than_log(logged: pl.Series, durations: pl.Series, timing: Timing | N
     longest_usual = _VERY_LONG if may_be_jobs or are_few else _LONG
     if 2 * (durations > max(period, longest_usual)).sum() <= len(durations):
         return None
-    remedy = "check the unit in which the program writes them"
+    remedy = "check which unit the program logs them in"
     if timing is not None:
         smaller = UNITS[UNITS.index(timing.unit or "s") + 1 :]
-        remedy = f"check that {timing.duration!r} is the duration"
-        remedy += f", and set unit to {' or '.join(smaller)} if it has that unit" if smaller else ""
+        remedy = f"check that {timing.duration!r} is the duration column"
+        remedy += f", and set unit to {' or '.join(smaller)} if that is its unit" if smaller else ""
     return (
         f"most durations are longer than the whole log (median {_text(_median(durations))}, "
         f"log {_text(period)}); {remedy}"
@@ -193,8 +193,8 @@ def _out_of_order(logged: pl.Series, durations: pl.Series, timing: Timing) -> st
             settings = [f"start={timing.time}"] if timing.start is None else []
             settings += [] if unit is None else [f"unit={unit}"]
             return (
-                f"{steps:,} calls end before those on the line above them, but servers write a "
-                f"line when a call ends; the order fits if you set {' and '.join(settings)}"
+                f"{steps:,} calls end earlier than the call on the previous line, although servers "
+                f"log calls as they end; to make the order consistent, set {' and '.join(settings)}"
             )
     return None
 
@@ -244,8 +244,8 @@ def _exchanged_times(pairs: pl.DataFrame, timing: Timing) -> str | None:
         return None
     meaning, role = ("start", "start") if timing.start is None else ("end", "time")
     return (
-        f"{share_text(1 - inside)} of the inner calls lie outside their parents, but they fit if "
-        f"{heading!r} is the {meaning} of a call; set {role}={heading}"
+        f"{share_text(1 - inside)} of child calls fall outside their parents, but would fit if "
+        f"{heading!r} were the {meaning} time; set {role}={heading}"
     )
 
 
@@ -276,7 +276,7 @@ def _different_clocks(pairs: pl.DataFrame) -> str | None:
         return None
     service, caller, calls, outside, offset = affected.row(0)
     return (
-        f"{outside:,} of {calls:,} calls from {caller} to {service} lie outside their parents, and "
-        f"begin about {duration_text(abs(offset))} {'before' if offset < 0 else 'after'} them; "
-        "correct the clock or the time zone of one of these services, or rely only on durations"
+        f"{outside:,} of {calls:,} calls from {caller} to {service} fall outside their parents, "
+        f"starting about {duration_text(abs(offset))} {'before' if offset < 0 else 'after'} them; "
+        "correct the clock or time zone of one of these services, or rely only on durations"
     )

@@ -93,15 +93,18 @@ def require_rows(files: Sequence[Path], contents: Contents, rows: int) -> None:
     if selection.is_period and contents.dated == {not selection.has_dates}:
         if not selection.has_dates:
             raise TimesAreDates(f"{files[0]}: the times are dates")
-        remedy = "specify start and end in seconds"
-        raise InvalidFile(f"{files[0]}: the times have no dates; {remedy}")
+        remedy = "Specify start and end in seconds."
+        raise InvalidFile(f"{files[0]}: the timestamps have no dates. {remedy}")
     if not rows:
         sample = f" in a sample of {selection.sample_rate:g}" if selection.sample_rate < 1 else ""
         nothing = f"{files[0]}: no calls, log records or samples{sample} {selection.period_text()}"
         problems = contents.skipped[:5] or (nothing.rstrip(), *contents.notes[1:])
         raise InvalidFile("\n".join(problems))
     if len(contents.dated) > 1:
-        raise InvalidFile(f"{', '.join(map(str, files))}: some have dates, and others do not")
+        raise InvalidFile(
+            f"{', '.join(map(str, files))}: only some of these files have dates, so they cannot "
+            "share a timeline. Import them separately."
+        )
 
 
 def origin_of(first: int, contents: Contents) -> int:
@@ -130,7 +133,7 @@ def described(
 ) -> Recording:
     """Return the recording of finished parts, with the notes on what was understood."""
     if tally.repeated:
-        again = f"{tally.repeated:,} spans occur again"
+        again = f"{tally.repeated:,} spans are duplicates"
         contents.skip(files[0], "all files", again, tally.repeated)
     rate = sample_rate(files[0], tally.rates, contents)
     if contents.selection.is_period:
@@ -148,7 +151,7 @@ def described(
     )
     recording = Recording(parts, facts, keep_alive=keep_alive)
     if not contents.is_export and (outliers := clock_outliers_of(recording)):
-        remedy = "if a clock was wrong, give that period as start and end"
+        remedy = "if a clock was wrong, select that period with start and end"
         contents.doubt(files[0], f"{outliers.text(recording)}; {remedy}")
     doubts = (f"{DOES_NOT_FIT} {doubt}" for doubt in contents.doubts)
     notes = (*doubts, *totals(recording), *contents.notes, *contents.attributes.notes)

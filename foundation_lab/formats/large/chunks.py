@@ -121,8 +121,8 @@ class Chunk(NamedTuple):
             if now.length >= needed and now.beginning == known.beginning:
                 return
         raise InvalidFile(
-            f"{path}: the file was replaced, truncated or removed during the import, as when logs "
-            "are rotated; import the rotated file, or a copy"
+            f"{path}: the file was replaced, truncated or removed during the import, possibly by "
+            "log rotation. Import the rotated file or a copy."
         )
 
     def parts(self) -> Iterator[bytes]:

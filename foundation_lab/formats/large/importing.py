@@ -107,23 +107,25 @@ class LargeImport:
         size = total([chunk.size for chunk in chunks])
         if self._execution.executor is None and largest is not None and needed > free:
             raise TooLarge(
-                f"{largest.file.path}: needs about {bytes_text(needed)} of memory, and "
-                f"{bytes_text(free)} are available. This format is read a file at a time; export "
-                f"it as {int(_MARGIN * needed / free) + 1} or more files, and pass their folder"
+                f"{largest.file.path}: needs about {bytes_text(needed)} of memory, but only "
+                f"{bytes_text(free)} are available. Files in this format must be loaded whole. "
+                f"Export the data as {int(_MARGIN * needed / free) + 1} or more files, and pass "
+                "their directory."
             )
         if free < min(PER_WORKER, _MARGIN * size.memory * selection.sample_rate):
             rate = _round_down(free / _MARGIN / size.memory)
             raise TooLarge(
                 f"{chunks[0].file.path}: about {size.rows:,.0f} rows need {bytes_text(PER_WORKER)} "
-                f"of memory even in parts, and {bytes_text(free)} are available; free some, or "
-                f"read a sample with sample_rate={rate:g}"
+                f"of memory even in chunks, but only {bytes_text(free)} are available. Free some "
+                f"memory, or import a sample with sample_rate={rate:g}"
             )
         disk, free_disk = size.rows * _DISK_PER_ROW, shutil.disk_usage(self._folder).free
         if not selection.is_period and disk * selection.sample_rate > free_disk:
             raise TooLarge(
                 f"{chunks[0].file.path}: about {size.rows:,.0f} rows need {bytes_text(disk)} in "
-                f"{self._folder.parent}, and {bytes_text(free_disk)} are free; use another disk, a "
-                f"start and an end, or sample_rate={_round_down(free_disk / 2 / disk):g}"
+                f"{self._folder.parent}, but only {bytes_text(free_disk)} are free. Use another "
+                "disk, select a period with start and end, or set "
+                f"sample_rate={_round_down(free_disk / 2 / disk):g}"
             )
         return needed
 
@@ -187,7 +189,9 @@ class LargeImport:
                 if timing.path == path
             )
             self.contents.doubt(
-                path, f"parts of it were read differently ({'; '.join(readings)}); set one of these"
+                path,
+                f"chunks of the file were parsed inconsistently ({'; '.join(readings)}); set one "
+                "of these options explicitly",
             )
 
     def _assembled(self, workers: Workers, files: list[Path], staged: list[Staged]) -> Recording:
@@ -249,9 +253,9 @@ class LargeImport:
             frames.append(rows)
             if (count := count + len(rows)) > _MOST_SHARED:
                 raise TooLarge(
-                    f"{first}: more than {_MOST_SHARED:,} rows have correlation ids that last for "
-                    "a long time, as those of sessions do. Pass a start and an end, or for a log "
-                    "or a table correlation_id=none"
+                    f"{first}: more than {_MOST_SHARED:,} rows have long-lived correlation ids, "
+                    "such as session ids. Select a period with start and end or, for a log or "
+                    "table, set correlation_id=none."
                 )
         return pl.concat(frames, how="diagonal")
 

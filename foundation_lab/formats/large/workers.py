@@ -80,8 +80,8 @@ class Workers:
                 yield submitted.popleft().result()
         except BrokenExecutor as error:
             raise TooLarge(
-                "a worker of the import died, probably for lack of memory; use fewer workers, a "
-                "sample_rate, or smaller files"
+                "an import worker died, probably because it ran out of memory. Use fewer workers, "
+                "a sample_rate or smaller files."
             ) from error
         finally:
             if not self._is_own:

@@ -148,7 +148,7 @@ def check_statuses(path: Path, lines: pl.Series, options: Options, contents: Con
     is_valid = status.is_in(STATUSES).fill_null(value=False)
     if sample.is_empty() or options.unknown_outcome:
         return
-    problem = "the field after the request does not seem to be the status"
+    problem = "the field after the request does not look like a status code"
     if 2 * is_valid.sum() < len(sample):
         raise InvalidFile(f"{path}: {problem}; {_ask_for_format(sample.filter(~is_valid)[0])}")
     invalid = sample.filter(~is_valid & status.is_not_null())
@@ -157,7 +157,9 @@ def check_statuses(path: Path, lines: pl.Series, options: Options, contents: Con
         contents.doubt(path, f"{problem}; {_ask_for_format(next(iter(invalid), sample[0]))}")
     elif len(sample) >= _MANY and not rows["request"].str.contains(_REQUEST).any():
         contents.doubt(
-            path, f"the field before the status is no request; {_ask_for_format(sample[0])}"
+            path,
+            "the field before the status does not look like a request; "
+            f"{_ask_for_format(sample[0])}",
         )
 
 
@@ -182,7 +184,7 @@ def find_duration(
     listed = ", ".join(f"{each.name} ({each.example})" for each in fields) or "none"
     likely = _narrow(fields) if given is None else [each for each in fields if each.name == given]
     if given is not None and not likely:
-        raise InvalidFile(f"{path}: no field {given!r} with numbers; there are: {listed}")
+        raise InvalidFile(f"{path}: numeric field {given!r} not found. Available fields: {listed}")
     if not likely:
         # Where other fields follow than in the combined format, the "size" may be anything.
         is_usual = all(re.match(rf" *$| {QUOTED}", rest) for rest in rests)
@@ -192,7 +194,8 @@ def find_duration(
         choice = f"set duration and unit for one of {listed}, " if fields else ""
         remedy = f"{choice}set duration={NO_COLUMN}, or {_ask_for_format(sample[0])}"
         contents.doubt(
-            path, f"no duration was read, but a number in the lines may be one; {remedy}"
+            path,
+            f"durations were not imported, but a number in each line may be the duration; {remedy}",
         )
         return COMMON
     # The time of the whole request includes those of the upstream servers.
@@ -202,20 +205,20 @@ def find_duration(
     line = sample[min(field.values)]
     if unit is None and options.unit is None:
         raise InvalidFile(
-            f"{path}: {field.example!r} in {field.name} may be a duration; set unit to us "
-            f"(Apache's %D), ms or s (%T), as in --set unit=us, set duration={NO_COLUMN}, or "
-            f"{_ask_for_format(line)}"
+            f"{path}: {field.example!r} in {field.name} may be a duration, but has no unit. Set "
+            "unit to us (Apache's %D), ms or s (%T), as in --set unit=us. Alternatively, set "
+            f"duration={NO_COLUMN}, or {_ask_for_format(line)}"
         )
     is_confirmed = bool(whole) and any(_is_near(field, each) for each in likely if each != field)
     doubt = _describe_move(field, fields)
     if len(likely) > 1 and not (whole and has_lists):  # with commas, they may be parts of a list
         doubt = "several fields may be the duration"
     elif given is None and field.is_of_upstream:
-        doubt = "it has lists or gaps, as the time of an upstream server has"
+        doubt = "it contains lists or gaps, which suggests an upstream response time"
     elif not (field.unit or options.unit or is_confirmed) and _seems_slow(field, rows, sample):
-        doubt = "as seconds, the requests seem too slow; set unit=ms (as for morgan) or unit=s"
+        doubt = "the values seem too large to be seconds; set unit=ms (as for morgan) or unit=s"
     if doubt:
-        remedy = f"choose with duration= among {listed}, or {_ask_for_format(line)}"
+        remedy = f"set duration= to one of {listed}, or {_ask_for_format(line)}"
         contents.doubt(path, f"{field.name} was read as the duration, but {doubt}; {remedy}")
     return _build_format(beginnings, field, unit, has_lists=has_lists)
 

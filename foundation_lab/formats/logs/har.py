@@ -90,7 +90,10 @@ def _times(entry: _Entry) -> tuple[int | None, int]:
     is_timed = entry.time is not None and entry.time >= 0  # -1 stands for an unknown time
     end = start + round((entry.time or 0) * 1e6) if is_timed else start
     if start <= 0 or end > LATEST:
-        raise ValueError(f"a request at {entry.started_date_time} that took {entry.time} ms")
+        raise ValueError(
+            f"the request at {entry.started_date_time} has an invalid start time or duration "
+            f"({entry.time} ms)"
+        )
     return start if is_timed else None, end
 
 

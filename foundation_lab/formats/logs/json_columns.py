@@ -204,7 +204,7 @@ def _records(
             yield number, _RECORDS.decode(line[line.find("{") :])
         except (ValueError, RecursionError):  # includes msgspec's
             if line.strip(" \t\r\0\x1a"):
-                contents.skip(path, f"line {number}", f"no JSON object: {line[:100]!r}")
+                contents.skip(path, f"line {number}", f"expected a JSON object, got {line[:100]!r}")
 
 
 def _text(texts: Iterable[bytes]) -> str:

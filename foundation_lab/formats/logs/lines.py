@@ -94,7 +94,7 @@ def _in_utf8(path: Path, encoding: str | None, size: int) -> Iterator[bytes]:
     try:
         b"a".decode(encoding or "utf-8", "replace")
     except LookupError:
-        message = f"{path}: there is no encoding {encoding!r}; use one such as cp1250"
+        message = f"{path}: unknown encoding {encoding!r}. Use a Python codec name, such as cp1250."
         raise InvalidFile(message) from None
     parts = read_parts(path, size)
     first = next(parts, b"")

@@ -47,7 +47,10 @@ def read_jmeter_xml(path: Path, options: Options, contents: Contents) -> None:
         around.append(name)
 
     def refuse(*_: object) -> NoReturn:
-        raise InvalidFile(f"{path}: line {parser.CurrentLineNumber}: remove the DOCTYPE")
+        raise InvalidFile(
+            f"{path}: line {parser.CurrentLineNumber}: DOCTYPE declarations are not supported. "
+            "Remove the DOCTYPE."
+        )
 
     parser.StartElementHandler = start
     parser.EndElementHandler = lambda _: around.pop()
@@ -58,7 +61,9 @@ def read_jmeter_xml(path: Path, options: Options, contents: Contents) -> None:
         parser.Parse(b"", True)  # noqa: FBT003  (takes no keywords)
     except expat.ExpatError as error:
         contents.skip(
-            path, f"line {error.lineno} and below", f"no XML, was it cut short? ({error})"
+            path,
+            f"line {error.lineno} and below",
+            f"invalid XML ({error}); the file may be truncated",
         )
     frame = pl.DataFrame(
         rows, dict.fromkeys((LINE, *_OF_SAMPLES.values()), pl.String), orient="row"
@@ -73,7 +78,7 @@ def read_gatling_binary(path: Path, options: Options, contents: Contents) -> Non
     try:
         rows.extend(log.requests())
     except (struct.error, LookupError, ValueError):
-        reason = "no record of Gatling; the file was cut short, or its version has another format"
+        reason = "invalid Gatling record; the file may be truncated, or from an unsupported version"
         contents.skip(path, f"byte {log.tell()} and below", reason)
     names = ("name", "start", "end", "success", "error")
     frame = GATLING.finish(pl.DataFrame(rows, dict.fromkeys(names, pl.String), orient="row"))

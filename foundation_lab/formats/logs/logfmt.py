@@ -44,7 +44,7 @@ def logfmt_columns(
     for lines in read_lines(path, encoding):
         pairs = _pairs(lines)
         has_pairs = pl.col(LINE).is_in(pairs[LINE].implode())
-        skip_lines(path, lines.filter(~has_pairs), "no pairs such as key=value", contents)
+        skip_lines(path, lines.filter(~has_pairs), "expected key=value pairs", contents)
         first = pairs.filter(pl.col(LINE) == pl.col(LINE).min())
         first_keys = first_keys or ", ".join(first["key"])[:1000]
         frames.append(_rows(lines.filter(has_pairs), pairs, wanted, contents.attributes))

@@ -58,8 +58,8 @@ _DURATION_WITH_UNIT: Final = r"(?:_(?:[mun]?s|seconds)=[0-9.]+|=[0-9.]+[mµun]?s
 _DETAILS: Final = ("DETAIL", "HINT", "QUERY", "CONTEXT", "LOCATION", "STATEMENT")
 """PostgreSQL repeats the header for the further lines of a message, with these words as levels."""
 NO_TIMES: Final = (
-    "log the time at the start of each line, or get the lines with the option --timestamps of "
-    "kubectl logs, docker logs or docker compose logs"
+    "start each line with a timestamp, or pass --timestamps to kubectl logs, docker logs or "
+    "docker compose logs"
 )
 
 
@@ -112,7 +112,7 @@ def read_plain_log(path: Path, head: pl.Series, options: Options, contents: Cont
     continued = lines.clear()
     if "time" in lines and lines["time"].count():
         rows, message = lines.with_columns(pl.col("time").forward_fill()), "line"
-        skip_lines(path, rows.filter(pl.col("time").is_null()), "no time", contents)
+        skip_lines(path, rows.filter(pl.col("time").is_null()), "missing timestamp", contents)
         rows = rows.drop_nulls("time").rename({"text": message})
         rows = take_described_calls(path, rows, ("time", message), options, contents)
     else:
@@ -233,9 +233,9 @@ def _records(path: Path, lines: pl.DataFrame, contents: Contents) -> pl.DataFram
         borrows_time=begins & time.is_null(),
     )
     if not lines["time"].count():
-        raise InvalidFile(f"{path}: a log without times; {NO_TIMES}")
+        raise InvalidFile(f"{path}: the log has no timestamps; {NO_TIMES}")
     skip_lines(
-        path, lines.filter(time.is_null()), f"its program logs no time; {NO_TIMES}", contents
+        path, lines.filter(time.is_null()), f"this program logs no timestamps; {NO_TIMES}", contents
     )
     lines = lines.drop_nulls("time")
     _explain(path, lines.with_columns(has_begun=in_stream(pl.col("begins").cum_max())), contents)

@@ -34,10 +34,14 @@ _NOTES: Final = {
 }
 _REMEDY: Final = "set start=time (as for Apache) or time=time (as for gunicorn and Tomcat's %t)"
 _DOUBTS: Final = {
-    "start": "the lines seem to be sorted, so their order does not show what the logged time is; "
-    f"it was read as the start of a request; {_REMEDY}",
-    "time": "the logged time was read as the end of a request, because it never goes back, but "
-    f"that also holds for starts that were sorted; {_REMEDY}",
+    "start": (
+        "timestamps were read as request start times, but the lines appear to be sorted, so their "
+        f"order cannot confirm this; {_REMEDY}"
+    ),
+    "time": (
+        "timestamps were read as request end times because they never decrease, but they could "
+        f"also be sorted start times; {_REMEDY}"
+    ),
 }
 
 _SAMPLE: Final = 10_000

@@ -227,7 +227,7 @@ def _read_objects(
         return
     rows = with_all_columns(rows)
     if heading := _missing_key(rows, options):
-        raise InvalidFile(f"{path}: there is no key {heading!r}; the first object has: {keys}")
+        raise InvalidFile(f"{path}: key {heading!r} not found. Keys in the first object: {keys}")
     rows = _with_service(path, rows, contents)
     if {"date", "log"} <= set(rows.columns) and not find(rows.columns, HEADINGS["time"]):
         rows = rows.with_columns(time="date")  # as Fluent Bit writes it
@@ -237,9 +237,9 @@ def _read_objects(
     has_content = message or _signs_of_calls(found, dialect, options)
     if found.keys().isdisjoint(("start", "time")) or not has_content:
         problem = (
-            "not a known format; if its objects are calls, name the keys with time= and duration="
+            "unknown format. If the objects are calls, specify their keys with time= and duration="
         )
-        raise InvalidFile(f"{path}: {problem}. The first object has: {keys or 'no keys'}")
+        raise InvalidFile(f"{path}: {problem}. Keys in the first object: {keys or 'none'}")
     table = table_of(path, rows, options)
     is_call = _read_calls(table, dialect, options, contents)
     if dialect.rows or is_call.all():

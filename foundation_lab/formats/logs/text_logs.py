@@ -49,8 +49,8 @@ _STATUS_AMONG_FIELDS: Final = (
 """A usual status that does not count something in a sentence, as in "500 files"."""
 
 FORMAT_WITHOUT_TIME: Final = (
-    "the format has no time, and the lines do not begin with one; add the server's variable for "
-    "it, or {time}"
+    "the format has no timestamp, and the lines do not start with one. Add the server's time "
+    "variable or {time} to the format"
 )
 _NO_DURATIONS: Final = (
     "no durations were found, so latency is unknown; end the log's format with one, such as "
@@ -105,8 +105,8 @@ def choose_given_format(path: Path, lines: pl.Series, options: Options) -> LineF
         return None
     names = dict.fromkeys(form.dialect.name for form in best)
     if len(names) > 1 and len({form.patterns for form in best}) > 1:
-        remedy = "add the name of one to that of the file, as in nginx.conf:main"
-        raise InvalidFile(f"{path}: it may be a {' or a '.join(names)}; {remedy}")
+        remedy = "Append the format's name to the file name, as in nginx.conf:main."
+        raise InvalidFile(f"{path}: several formats match ({' or '.join(names)}). {remedy}")
     return best[0]
 
 
@@ -169,7 +169,9 @@ def doubt_unknown_layout(path: Path, lines: pl.Series, contents: Contents) -> No
     is_request = sample.str.contains(f"{NAMES_REQUEST}|{_STATUS_AMONG_FIELDS}")
     requests = sample.filter(is_request & ~is_sentence)
     if 2 * len(requests) > len(sample):
-        problem = "most lines seem to be requests in an unknown format, and did not become calls"
+        problem = (
+            "most lines look like requests in an unknown format, and were not imported as calls"
+        )
         contents.doubt(path, f"{problem}; {GIVE_FORMAT}. {propose_format(requests[0])}")
 
 
@@ -233,7 +235,7 @@ def _extract_calls(
     if is_guessed and len(left):  # messages quote the lines as they were written
         left = lines.join(left, on=LINE, how="semi", maintain_order="left")
     wrong = left.filter(~pl.col("text").str.contains(form.others))
-    skip_lines(path, wrong, "not a request in the format of the others", contents)
+    skip_lines(path, wrong, "the line does not match the format of the other requests", contents)
     others = len(left) - len(wrong)
     contents.count(path, "lines left out because they are comments or other messages", others)
     if others and form in options.formats:

@@ -98,7 +98,7 @@ def _samples(
     for position, line in _lines(text):
         found = pattern.match(line)
         if found is None:
-            contents.skip(path, position, f"not a sample: {line[:100]!r}")
+            contents.skip(path, position, f"expected a metric sample, got {line[:100]!r}")
             series = None if "=>" in line else series  # the values below are of another series
             continue
         series = found["series"] or series
@@ -107,11 +107,15 @@ def _samples(
             continue
         time = None if found["time"] is None else _nanoseconds(found["time"], in_seconds=in_seconds)
         if series is None:
-            contents.skip(path, position, "a value without a series above it")
+            contents.skip(path, position, "the value is not preceded by a series name")
         elif time is None and samples[answer, series]:
-            contents.skip(path, position, f"{series.strip()} occurs again, and has no time")
+            contents.skip(
+                path, position, f"duplicate sample of {series.strip()} without a timestamp"
+            )
         elif time is not None and abs(time) > LATEST:
-            contents.skip(path, position, f"{found['time']} is not in seconds or milliseconds")
+            contents.skip(
+                path, position, f"timestamp {found['time']} is not in seconds or milliseconds"
+            )
         else:
             samples[answer, series].append((time, float(found["value"])))
     return samples

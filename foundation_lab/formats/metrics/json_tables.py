@@ -130,12 +130,12 @@ def json_tables(path: Path, text: bytes, kind: Any, contents: Contents) -> Itera
                 contents.note(path, f"{each.label} may lack values ({each.status_code})")
         for part in document.parts() if kind is _Grafana else ():
             if part.error:
-                contents.skip(path, position, f"a query that failed: {part.error}")
+                contents.skip(path, position, f"the query failed: {part.error}")
             notices = part.schema and part.schema.meta and part.schema.meta.notices
             contents.note(path, *(f"the server notes: {each.text}" for each in notices or ()))
         for columns in document.tables():
             if len(set(map(len, columns.values()))) > 1:
-                contents.skip(path, position, f"columns of different lengths: {', '.join(columns)}")
+                contents.skip(path, position, f"the columns differ in length: {', '.join(columns)}")
             elif any(columns.values()):
                 yield _frame(columns)
 

@@ -99,12 +99,12 @@ def read_metric_table(table: Table, options: Options, contents: Contents) -> Non
     numeric = [heading for heading in numeric if heading not in ids]
     if ids and not numeric:
         raise InvalidFile(
-            f"{table.path}: a log of events: its only numbers are ids ({', '.join(ids)}). For "
-            "calls, use one row per call with its start and end; for metrics, use read_series "
-            "or import --series"
+            f"{table.path}: this looks like an event log, because its only numeric columns are ids "
+            f"({', '.join(ids)}). For calls, use one row per call with its start and end. For "
+            "metrics, use read_series or import --series."
         )
     if not numeric:
-        message = "no column with durations of calls or values of a metric. There are"
+        message = "no column contains call durations or metric values. Available columns"
         raise InvalidFile(f"{table.path}: {message}: {', '.join(table.headings)}")
     labels = [each for each in others if each not in numeric and texts[each].count()]
     how = f"time={time}, values: {', '.join(numeric)}; labels: {', '.join(labels) or 'none'}"
@@ -226,7 +226,7 @@ def _values(table: Table, column: pl.Series, contents: Contents) -> pl.Series:
 def _in_base_unit(table: Table, cells: pl.Series, units: pl.Series) -> pl.Series:
     """Return cells such as ``900 MiB`` and ``1.1 GiB`` in their unit without a prefix."""
     bases = units.str.replace(_PREFIX, "${2}${4}")
-    problem = "has another unit than the first value; export the data without formatting"
+    problem = "has a different unit from the first value. Export the data without formatting."
     table.refuse_value(cells, bases != bases[0], problem)
     table.note(f"{cells.name!r} is in {bases[0] or 'plain numbers'}")
     prefixes = units.str.replace(_PREFIX, "${1}${3}").set(bases == units, "")
@@ -238,7 +238,10 @@ def _without_repetitions(table: Table, rows: pl.DataFrame, contents: Contents) -
     """Return the rows with a value; of several for one series and time, the last."""
     present = pl.col("value").is_not_null()
     earlier = rows.select(present & ~pl.struct(pl.exclude("value"), present).is_last_distinct())
-    reason = "a later row has a value for the same time; if the rows are calls, name duration="
+    reason = (
+        "a later row has the same timestamp; if the rows are calls, specify their duration column "
+        "with duration="
+    )
     contents.skip_rows(table, earlier.to_series(), lambda _: reason)
     return rows.filter(present & ~earlier.to_series())
 

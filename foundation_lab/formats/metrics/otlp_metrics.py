@@ -87,7 +87,9 @@ def read_metric(
     metric = _METRICS.decode(raw)
     data = metric.gauge or metric.sum or metric.histogram or metric.summary
     if not metric.name or data is None:
-        raise ValueError(f"{metric.name or 'a metric'}: no gauge, sum, histogram or summary")
+        raise ValueError(
+            f"{metric.name or 'unnamed metric'}: expected a gauge, sum, histogram or summary"
+        )
     are_changes = data.aggregation_temporality in CHANGES
     service, target = resource.get("service.name"), target_labels(resource)
     kind = "counter" if data.is_monotonic else "gauge" if metric.gauge else "other"
@@ -95,7 +97,7 @@ def read_metric(
     source, process = Source(path, "export"), pairs_of(resource)
     for point in data.data_points or ():
         if not 0 < point.time_unix_nano <= LATEST:
-            raise ValueError(f"{metric.name}: a value without a time")
+            raise ValueError(f"{metric.name}: a data point has no timestamp")
         labels = {"service": service, **target, **plain(point.attributes)}
         # Forked workers have equal attributes, but each counts from its own start.
         start = None if are_changes or metric.gauge else point.start_time_unix_nano

@@ -55,7 +55,7 @@ def read_prometheus(path: Path, text: bytes, contents: Contents) -> None:
     for position, data in documents(path, text, _Data, contents):
         contents.count(path, "answers without a series", not data.result)
         if data.result and data.result_type not in {"matrix", "vector"}:
-            contents.skip(path, position, f"a result of the type {data.result_type} has no series")
+            contents.skip(path, position, f"result type {data.result_type} contains no time series")
             continue
         # The vectors in a file are the steps of one period.
         source = Source(path, "answer", position if data.result_type == "matrix" else "")
@@ -87,13 +87,16 @@ def _add(
     name = labels.pop("__name__", UNNAMED)
     native = len(series.histograms or ()) + (series.histogram is not None)
     if native:
-        reason = f"native histograms of {name}; query histogram_quantile or histogram_count"
+        reason = (
+            f"{name} is a native histogram, which is not supported; query histogram_quantile or "
+            "histogram_count instead"
+        )
         contents.skip(source.path, where, reason, native)
     points: Iterable[Any] = series.values or ()
     unit, per_unit = "seconds", 1000
     if series.timestamps is not None:
         if len(series.timestamps) != len(series.values or ()):
-            contents.skip(source.path, where, "the numbers of values and timestamps differ")
+            contents.skip(source.path, where, "the values and timestamps differ in length")
             return
         points = zip(series.timestamps, ("NaN" if v is None else v for v in points), strict=True)
         unit, per_unit = "milliseconds", 1
@@ -105,7 +108,7 @@ def _add(
         try:
             time, value = _sample(point, per_unit)
         except (TypeError, ValueError, LookupError, OverflowError):
-            reason = f"{point!r} is not a pair of a time in {unit} and a value"
+            reason = f"expected a timestamp in {unit} and a value, got {point!r}"
             contents.skip(source.path, f"{where}, value {place}", reason)
         else:
             times.append(time)
@@ -117,5 +120,5 @@ def _sample(point: Any, milliseconds_per_unit: int) -> tuple[int, float]:
     """Return the time in nanoseconds, and the value."""
     time = round(float(point[0]) * milliseconds_per_unit) * 1_000_000
     if abs(time) > LATEST:
-        raise ValueError("a time after the year 2262")
+        raise ValueError("the timestamp is after the year 2262")
     return time, float(point[1])

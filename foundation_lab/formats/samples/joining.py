@@ -96,9 +96,9 @@ def _check_overlaps(series: Sequence[Sequence[Part]], contents: Contents) -> Non
         for earlier, later in pairwise(answers):
             if contradict(earlier, later):
                 problem = (
-                    f"{later.key.metric} has other samples for the same labels and period in "
-                    f"{earlier.key.source.path}, and both are mixed; if they are of two servers or "
-                    "queries, read each alone"
+                    f"{later.key.metric} has different samples for the same labels and period in "
+                    f"{earlier.key.source.path}, and the two were merged; if they come from "
+                    "different servers or queries, import them separately"
                 )
                 contents.doubt(later.key.source.path, problem)
                 return

@@ -117,15 +117,16 @@ def address_of(source: object) -> httpx.URL:
     text = re.sub(r":/+", "://", str(source).replace("\\", "/"), count=1).rstrip("/")
     if re.search("[@?#]", text):
         raise InvalidFile(
-            "the URL has a user, a password or a query; pass only the server's address, such as "
-            f"http://localhost:9090, and put credentials in {HEADERS}='Authorization=Basic ...'"
+            "the URL contains a user name, password or query. Pass only the server's address, "
+            f"such as http://localhost:9090, and put credentials in {HEADERS}='Authorization=Basic "
+            "...'"
         )
     try:
         address = httpx.URL(text)
     except httpx.InvalidURL:
         address = httpx.URL()
     if not is_url(text) or not address.host or not 0 < (address.port or 1) < 2**16:
-        raise InvalidFile("the URL is invalid; write it as http://localhost:9090")
+        raise InvalidFile("the URL is invalid. Use the form http://localhost:9090")
     return address
 
 
@@ -168,8 +169,8 @@ class Connection:
             if not (file := os.environ.get("SSL_CERT_FILE")):
                 raise
             raise InvalidFile(
-                f"SSL_CERT_FILE={file}: {error.strerror}; name a file with the certificate of the "
-                "server's authority in the PEM format, or unset the variable"
+                f"SSL_CERT_FILE={file}: {error.strerror}. Set it to a PEM file with the server's "
+                "CA certificate, or unset it."
             ) from None
         self._client.headers.update({"Accept-Encoding": "gzip", **self._headers})
 
@@ -219,7 +220,7 @@ class Connection:
             body = self._body(path, query, document or _if_successful)
             answer = msgspec.json.decode(body, type=kind)
         except (ValueError, RecursionError):
-            raise Refused(self.url, 200, f"the answer to /{path} is not that of the API") from None
+            raise Refused(self.url, 200, f"unexpected response from /{path}") from None
         may_be_kept = is_settled and getattr(answer, "is_whole", True)
         if may_be_kept and not any(secret.encode() in body for secret in self._secrets):
             self._cache.put(key, body)
@@ -242,7 +243,7 @@ class Connection:
             except httpx.RequestError as error:
                 problem = with_tls_remedy(self.shown(str(error))) or type(error).__name__
                 if not self._has_answered and isinstance(error, httpx.ConnectError):
-                    raise RequestFailed(f"{self.url}: no connection: {problem}") from None
+                    raise RequestFailed(f"{self.url}: cannot connect: {problem}") from None
             else:
                 self._has_answered = True
                 if (found := document(status, body)) is not None:
@@ -250,18 +251,22 @@ class Connection:
                 problem = self._problem(status, body)
             if pause is not None:
                 sleep(min(float(wanted), _LONGEST_PAUSE) if wanted.isdecimal() else pause)
-        raise RequestFailed(f"{self.url}: {len(_PAUSES) + 1} attempts failed; the last: {problem}")
+        raise RequestFailed(
+            f"{self.url}: {len(_PAUSES) + 1} attempts failed. Last error: {problem}"
+        )
 
     def _problem(self, status: int, body: bytes) -> str:
         """Return what is wrong with an answer if another attempt may help; otherwise, raise it."""
         if status in (401, 403):
-            remedy = "the server does not accept" if self._headers else "set credentials in"
+            remedy = (
+                "The server rejected the credentials in" if self._headers else "Set credentials in"
+            )
             raise Denied(
-                f"{self.url}: HTTP {status}; {remedy} {HEADERS}, which has the form "
+                f"{self.url}: HTTP {status}. {remedy} {HEADERS}, which has the form "
                 "'Authorization=Bearer TOKEN,X-Scope-OrgID=TENANT'"
             )
         if 300 <= status < 400:
-            reason = f"HTTP {status}; redirects are not followed, so use the address of the API"
+            reason = f"HTTP {status}; redirects are not followed, so pass the API's own URL"
             raise Refused(self.url, status, reason)
         words = _error_in(body)
         reason = f"HTTP {status}: {self.shown(words)}".removesuffix(": ")
@@ -283,10 +288,13 @@ class Connection:
                 parts.append(part)
                 size += len(part)
                 if size > LARGEST_ANSWER:
-                    reason = f"an answer has more than {LARGEST_ANSWER:,} bytes"
+                    reason = f"the response exceeds {LARGEST_ANSWER:,} bytes"
                     raise TooMuch(self.url, answer.status_code, reason)
                 if monotonic() > deadline:
-                    raise RequestFailed(f"{self.url}: an answer takes over {_PATIENCE:g} s")
+                    raise RequestFailed(
+                        f"{self.url}: the response took more than {_PATIENCE:g} s. Try a shorter "
+                        "period."
+                    )
         return _Reply(answer.status_code, b"".join(parts), answer.headers.get("Retry-After", ""))
 
 
@@ -298,7 +306,7 @@ def _headers() -> dict[str, str]:
         name, _, value = (unquote(part).strip() for part in entry.partition("="))
         if not _HEADER.fullmatch(f"{name}={value}"):
             raise InvalidFile(
-                f"{HEADERS}: entry {number} is not NAME=VALUE in ASCII; write it as "
+                f"{HEADERS}: entry {number} is not NAME=VALUE in ASCII. Use the form "
                 "'Authorization=Bearer TOKEN,X-Scope-OrgID=TENANT'"
             )
         headers[name] = value

@@ -81,11 +81,16 @@ def read_server(
         server, file = _server_at(connection, services), Path(folder, name)
         if isinstance(server, Prometheus):
             if services:
-                raise InvalidFile(f"{connection.url} has metrics; choose services by their labels")
+                raise InvalidFile(
+                    f"{connection.url} is a metrics server, so service does not apply. Select "
+                    "services by label in metric instead."
+                )
             _add_samples(server, period, metrics, Source(file, "answer"), contents)
             recording, notes, problems = recording_of_samples([file], contents), [], []
         elif metrics:
-            raise InvalidFile(f"{connection.url} is Jaeger, which has no metrics; omit metric")
+            raise InvalidFile(
+                f"{connection.url} is Jaeger, which has no metrics. Remove the metric option."
+            )
         else:
             _write_traces(server, connection.url, period, file)
             recording, notes, problems = read_file(file), server.notes, server.problems
@@ -103,8 +108,9 @@ def _server_at(connection: Connection, services: Sequence[str]) -> Prometheus | 
             if isinstance(first, Denied):
                 raise first from None
             raise RequestFailed(
-                f"{connection.url} has neither the API of Prometheus nor that of Jaeger "
-                f"({second.reason}); use the address in front of /api, or save an answer as a file"
+                f"{connection.url} serves neither the Prometheus API nor the Jaeger API "
+                f"({second.reason}). Pass the part of the URL before /api, or save a response and "
+                "import the file."
             ) from None
 
 
@@ -117,8 +123,8 @@ def _add_samples(
         names = server.names(period)
         listed = ", ".join(names[:LISTED]) + (", ..." if len(names) > LISTED else "")
         raise InvalidFile(
-            f"{url} has {len(names):,} metrics in this period; choose some with --metric, such as "
-            f"--metric \"up{{job='shop'}}\". They are: {listed or 'none'}"
+            f"{url} has {len(names):,} metrics in this period. Select some with --metric, such as "
+            f"--metric \"up{{job='shop'}}\". Available metrics: {listed or 'none'}"
         )
     contents.note(path, f"samples from {server.name}")
     room = int(_SHARE * free_bytes() / _PER_SAMPLE)
@@ -136,15 +142,15 @@ def _add_samples(
                         room -= len(times)
                 if room < 0:
                     raise TooLarge(
-                        f"{url}: the samples of {selector} would not fit in memory; use a "
-                        "shorter period, or labels that fewer series have"
+                        f"{url}: the samples of {selector} would not fit in memory. Use a shorter "
+                        "period or a narrower selector."
                     )
                 share = (chunk.last - period.start) / (period.end - period.start)
                 progress.update(100 * (number + share) / len(metrics), 100)
             if not is_found:
                 contents.skip(path, selector, _why_empty(server, selector, period))
     for problem, selector in server.problems.items():
-        contents.skip(path, selector, f"the server's answer may be incomplete: {problem}")
+        contents.skip(path, selector, f"the server's response may be incomplete: {problem}")
     contents.note(path, *(f"the server notes: {each}" for each in server.remarks))
     if not contents.has_samples:
         raise InvalidFile(*(each.replace(str(path), url) for each in contents.skipped))
@@ -166,7 +172,7 @@ def _write_traces(server: Jaeger, url: str, period: Period, file: Path) -> None:
             if lines.tell() > room:
                 raise TooLarge(
                     f"{url}: the traces need more than {room:,.0f} bytes, half of the free space "
-                    f"in {file.parent.parent}; use a shorter period"
+                    f"in {file.parent.parent}. Use a shorter period."
                 )
         if not lines.tell():
             nothing = f"{url}: Jaeger has no traces {_text(period)}"

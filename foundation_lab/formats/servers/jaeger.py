@@ -153,8 +153,8 @@ class Jaeger:
 
     def _note_crowded(self, instant: _Search, count: int) -> None:
         self.problems.append(
-            f"at least {_burst(instant, count)}, and the server returns no more for one instant; "
-            "any others are missing"
+            f"at least {_burst(instant, count)}, which is the server's limit for a single "
+            "timestamp; any further traces are missing"
         )
 
     def _ask(self, search: _Search) -> Generator[bytes, None, _Page]:
@@ -175,16 +175,20 @@ class Jaeger:
         try:
             traces, errors = self._api.search(query)
         except ValueError as error:
-            raise RequestFailed(f"{self._connection.url}: an invalid trace: {error}") from None
+            raise RequestFailed(
+                f"{self._connection.url}: the server returned an invalid trace: {error}"
+            ) from None
         for error_text in errors:
-            problem = f"the server says that its answer may be incomplete: {error_text}"
+            problem = f"the server reports that its response may be incomplete: {error_text}"
             self.problems.append(self._connection.shown(problem))
         for trace in sorted(traces):  # some storages shuffle them, which would change the digest
             if trace.id not in self._seen:
                 self._seen.add(trace.id)
                 if cut := _TRUNCATED.search(trace.text):
                     most = f"{int(cut[1]):,} spans"
-                    self.problems.append(f"the server cuts traces after {most} (max_trace_size)")
+                    self.problems.append(
+                        f"the server truncates traces after {most} (max_trace_size)"
+                    )
                 yield trace.text
         return {trace.id: _matching(trace.starts, search) for trace in traces}
 

@@ -45,8 +45,9 @@ class Period(NamedTuple):
         """
         if (last is None) == (start is None):
             raise InvalidFile(
-                "a server needs a period: pass either last, such as --last 1h, or start, such as "
-                "--start 2026-03-02T12:00; learn and compare take them as --set last=1h"
+                "a server query needs a time range. Pass either last, such as --last 1h, or "
+                "start, such as --start 2026-03-02T12:00. For learn and compare, use --set "
+                "last=1h."
             )
         present = datetime.fromtimestamp(now(), UTC)
         try:
@@ -59,7 +60,9 @@ class Period(NamedTuple):
             length = (_millisecond(until) - _millisecond(first)) / 1000
         if not 0.001 <= length <= _LONGEST:
             argument = f"start={start!r}" if last is None else f"last={last!r}"
-            raise InvalidFile(f"{argument}: use a period in the past, of at most five years")
+            raise InvalidFile(
+                f"{argument} is out of range. Use a period in the past, of at most five years."
+            )
         return cls(_millisecond(until) - round(length * 1000), _millisecond(until))
 
     @property
@@ -72,7 +75,8 @@ def _dates(asked: AskedPeriod, present: datetime) -> tuple[datetime | None, date
     """Return the limits as dates. A time of day is the latest one, or the first after the start."""
     if asked.has_lengths:
         raise ValueError(
-            "for a server, start and end are dates, such as 2026-03-02T12:00, 12:00 or now-1h"
+            "for a server, start and end must be points in time, such as 2026-03-02T12:00, 12:00 "
+            "or now-1h"
         )
     first = latest(asked.start, asked.zone, present)
     a_day_later = None if first is None else first + timedelta(days=1, microseconds=-1)

@@ -38,7 +38,9 @@ _SHORTEST: Final = 60_000
 _SEARCHES: Final = 300
 """The further requests that may be spent on finding the steps at which an expression fails."""
 
-_FAILS_OFTEN: Final = "an expression fails so often that steps near its failures are left out, too"
+_FAILS_OFTEN: Final = (
+    "an expression fails so often that the steps around its failures are also skipped"
+)
 
 _INVALID: Final = 400
 _CANNOT_EXECUTE: Final = 422
@@ -240,7 +242,9 @@ class Prometheus:
         query = {"query": expression, **period, "nocache": "1"}
         found = self._matrix("query_range", query, expression, last)
         if any(((each.times - first) % step).any() for each in found):
-            problem = "it moved the steps to other times, so alerts may be off by one interval"
+            problem = (
+                "the server shifted the evaluation times, so alerts may be off by one interval"
+            )
             self.problems.setdefault(problem, expression)
         return [
             each._replace(labels={name: self._label(text) for name, text in each.labels.items()})
@@ -268,9 +272,9 @@ class Prometheus:
         result = answer.data.result or []
         problems = list(answer.warnings or ())
         if answer.is_partial:
-            problems.append("it is partial, because a storage node did not answer")
+            problems.append("the result is partial, because a storage node did not respond")
         if any(each.histograms for each in result):
-            problems.append("native histograms are left out; use histogram_quantile or _count")
+            problems.append("native histograms are skipped; use histogram_quantile or _count")
         for text in problems:
             self.problems.setdefault(self.connection.shown(text), about)
         for text in answer.infos or ():
@@ -278,7 +282,7 @@ class Prometheus:
         try:
             return [_points(each) for each in result]
         except (ValueError, TypeError):
-            message = f"{self.connection.url}: the answer for {about} has invalid samples"
+            message = f"{self.connection.url}: the response for {about} contains invalid samples"
             raise RequestFailed(message) from None
 
     def _optional(self, path: str, kind: type[Data]) -> Data | None:

@@ -156,7 +156,9 @@ def without_gaps(
     whole = pl.select(pl.all_horizontal(*map(has_number, columns))).to_series()
     whole = whole if kept is None else whole | kept
     contents.skip_rows(
-        table, ~whole, lambda row: f"no time or duration in {[each[row] for each in columns]}"
+        table,
+        ~whole,
+        lambda row: f"missing timestamp or duration in {[each[row] for each in columns]}",
     )
     return table.where(whole)
 
@@ -175,7 +177,9 @@ def instants_of(table: Table, heading: str, role: str) -> tuple[pl.Series, bool]
     """
     times, column = _read_times(table, heading, role), table.column(heading, role)
     beyond = ~times.seconds.is_between(-LATEST / 1e9, LATEST / 1e9)
-    table.refuse_value(column, beyond, "is not within the years 1678 to 2261; leave the row out")
+    table.refuse_value(
+        column, beyond, "is outside the years 1678 to 2261. Correct or remove the row."
+    )
     clock = column.dtype == pl.Time or (column.dtype == pl.String and ":" in column[0])
     local = clock and re.search(
         r"(?i)(?:^|[ T:])\d\d?:[\d:.,]+\s*(?:[ap]m|\d{4})?$", str(column[0])
@@ -308,28 +312,30 @@ def _may_be_samples(rows: pl.DataFrame, found: Mapping[str, str]) -> bool:
 
 def _require_times(table: Table, found: Mapping[str, str], *, timed: bool) -> None:
     if "start" not in found and "time" not in found:
-        missing = "times; name it with time= or start= of read_calls"
+        missing = "timestamp column found. Specify it with time= or start= in read_calls"
     elif timed and sum(role in found for role in TIMES) < 2:
-        other = "the ends with time=" if "start" in found else "the starts with start="
+        other = (
+            "an end time column with time="
+            if "start" in found
+            else "a start time column with start="
+        )
         missing = (
-            f"durations; name it with duration=, or {other}, or set duration={NO_COLUMN}, all of "
-            "which are arguments of read_calls"
+            f"duration column found. In read_calls, specify it with duration=, specify {other}, or "
+            f"set duration={NO_COLUMN}"
         )
     else:
         return
     headings = ", ".join(table.headings)[:1000]
     if not found and any(len(each.split()) >= _SENTENCE for each in table.headings):
         raise InvalidFile(
-            f"{table.path}: not a known format; use an access log, JSON lines or logfmt, or, if "
-            f"this is a table, name the heading of its times with time=. It begins with {headings}"
+            f"{table.path}: unknown format. Use an access log, JSON lines or logfmt. If this is a "
+            f"table, specify its timestamp column with time=. The file begins with {headings}"
         )
     if found.keys().isdisjoint(TIMES) and re.match(r"\d{4}", headings):
-        remedy = f"write the headings above the first row, which is {headings[:80]}"
-        remedy += "; if this is a log, set format"
-        raise InvalidFile(f"{table.path}: no column with times; {remedy}")
-    raise InvalidFile(
-        f"{table.path}: no column with {missing}. There are: {headings}. {_IF_METRICS}"
-    )
+        remedy = f"Add a header above the first row, which is {headings[:80]}"
+        remedy += ". If this is a log, set format."
+        raise InvalidFile(f"{table.path}: no timestamp column found. {remedy}")
+    raise InvalidFile(f"{table.path}: no {missing}. Available columns: {headings}. {_IF_METRICS}")
 
 
 def _calls_only(table: Table, dialect: Dialect) -> Table:
@@ -396,10 +402,12 @@ def _times(
         if has_end.any():
             ends, are_dated = instants_of(table.where(has_end), found["time"], "time")
             if dated != are_dated:
-                message = f"{found['start']!r} and {found['time']!r} are a date and a number"
-                table.refuse(0, f"{message}; omit one of them, and pass duration=")
+                message = f"{found['start']!r} and {found['time']!r} mix dates with plain numbers"
+                table.refuse(0, f"{message}. Omit one of them, and pass duration=.")
             end = ends if has_end.all() else first.clone().scatter(has_end.arg_true(), ends)
-        table.refuse_first(end < first, "the call ends before it starts; correct start or time")
+        table.refuse_first(
+            end < first, "the call ends before it starts. Check the start and time columns."
+        )
         start = first if has_end.all() else first.set(~has_end, None)
         return pl.DataFrame({"start": start, "end": end}), dated
     duration = first.clear(len(first))
@@ -532,11 +540,13 @@ def _durations(table: Table, heading: str, unit: str | None, *, edited: bool) ->
         numbers = table.numbers(heading, "duration") if numbers is None else numbers
         length = named_unit(unit or heading)
         if length is None:
-            remedy = f"set unit to {', '.join(UNITS)}" + (f". {_IF_METRICS}" if edited else "")
-            table.refuse(0, f"{column[0]!r} in {heading!r} has no unit; {remedy}")
+            remedy = f"Set unit to one of {', '.join(UNITS)}" + (
+                f". {_IF_METRICS}" if edited else ""
+            )
+            table.refuse(0, f"{column[0]!r} in {heading!r} has no unit. {remedy}")
         seconds = in_unit(numbers, length)
-    table.refuse_first(seconds < 0, f"a negative duration in {heading!r}; leave the row out")
-    table.refuse_value(column, seconds > 1e9, "is more than 30 years; correct it, or set unit")
+    table.refuse_first(seconds < 0, f"negative duration in {heading!r}. Correct or remove the row.")
+    table.refuse_value(column, seconds > 1e9, "is more than 30 years. Correct it, or set unit.")
     return (seconds * 1e9).round().cast(pl.Int64)
 
 
@@ -634,10 +644,10 @@ def _with_outcomes(
     remedy = "set unknown_outcome to ok, error, timeout, rejected, cancelled or skip"
     if choice == "refuse" or (choice is None and dialect is TABLE and are_all_unknown):
         table.refuse_value(
-            statuses, unknown, f"is not an outcome; name another column, or {remedy}"
+            statuses, unknown, f"is not a known outcome. Choose another column, or {remedy}."
         )
     if choice is None:
-        problem = f"in {heading!r} is not an outcome, so the call counts as an error; {remedy}"
+        problem = f"in {heading!r} is not a known outcome, so the call counts as an error; {remedy}"
         contents.skip_rows(table, unknown, lambda row: f"{statuses[row][:100]!r} {problem}")
     result = "left out" if choice == "skip" else f"counted as {choice or 'error'}"
     contents.count(table.path, f"calls with an unknown status, {result}", int(unknown.sum()))

@@ -84,7 +84,7 @@ def read_details(
         spans = [reader.read(row) for row in block.iter_rows(named=True)]
         of_outcomes.append(_of_outcomes(spans))  # before unwanted attributes are removed
         columns.append(details_of(spans, contents.attributes, reader.dropped))
-    problem = "the span lacks attributes, links or events, because their cell is damaged"
+    problem = "the span's attributes, links or events were dropped, because their cell is malformed"
     contents.skip_rows(table, pl.Series(reader.are_damaged), lambda _: problem)
     return Details(pl.concat(columns, how="diagonal"), pl.concat(of_outcomes), headings)
 

@@ -33,7 +33,9 @@ def _read_trace(path: Path, trace: _Trace, contents: Contents) -> None:
         if event.ph in {"M", "i"}:
             continue
         if event.ph != "X" or not event.args.keys() >= {"sequence", "service", "kind"}:
-            contents.skip(path, f"event {number}", "no call of foundation-lab")
+            contents.skip(
+                path, f"event {number}", "the event is not a call exported by foundation-lab"
+            )
             continue
         begin = origin + round(event.ts * 1000)
         end = begin + round(event.dur * 1000)

@@ -140,7 +140,7 @@ class _Event(msgspec.Struct, kw_only=True):
         stamp = self.timestamp or 0
         time = nanoseconds(stamp) if isinstance(stamp, str) else round(stamp) * 1000
         if not 0 < time <= LATEST:
-            raise ValueError(f"{self.event}: no timestamp in microseconds")
+            raise ValueError(f"{self.event}: expected a timestamp in microseconds")
         return time
 
 
@@ -192,7 +192,7 @@ def _events(path: Path, text: bytes, contents: Contents) -> Iterator[_Event]:
             elif event == "metric":
                 contents.count(path, "documents with metrics, left out", 1)
             else:
-                raise ValueError("not a transaction, span, error or set of metrics")  # noqa: TRY301  (listed like the others)
+                raise ValueError("expected a transaction, span, error or metric set")  # noqa: TRY301  (listed like the others)
         except (ValueError, OverflowError, RecursionError) as error:  # includes msgspec's
             contents.skip(path, position, error)
 
@@ -250,7 +250,7 @@ def _span(call: _Event, start: int, *, is_sample: bool) -> Span:
     elif call.duration_ms is not None:
         duration = round(call.duration_ms * 1e6)
     else:
-        raise ValueError(f"a {call.event} without a duration")
+        raise ValueError(f"the {call.event} has no duration")
     rate = 1 / call.represents if call.represents else call.sample_rate
     return Span(
         trace=identifier(call.trace),

@@ -71,7 +71,7 @@ class LogRecords:
             ValueError: It has no time.
         """
         if not 0 < record.time <= LATEST:
-            raise ValueError("a log record without a time")
+            raise ValueError("the log record has no timestamp")
         name = record.event_name or record.attributes.get(_NAME)
         stamps = (record.time, service, record.trace or None)
         is_event = isinstance(name, str) and self._accepts(name)

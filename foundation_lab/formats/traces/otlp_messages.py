@@ -61,7 +61,7 @@ _ITEMS: Final = {"traces": "span", "metrics": "metric", "logs": "log record"}
 
 _ERROR: Final = Status.STATUS_CODE_ERROR
 
-_DAMAGED: Final = "the protobuf is damaged"
+_DAMAGED: Final = "the protobuf message is corrupt"
 
 
 def checked_request(signal: Signal, body: bytes) -> bytes:

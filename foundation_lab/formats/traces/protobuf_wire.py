@@ -26,7 +26,7 @@ _CONTINUES: Final = 0x80
 _ENCODING_BITS: Final = 3
 """The lowest bits of a tag, which name the encoding; the others are the number of the field."""
 
-CUT_SHORT: Final = "the protobuf is damaged or cut short"
+CUT_SHORT: Final = "the protobuf message is corrupt or truncated"
 
 
 def varint_at(data: bytes, offset: int) -> tuple[int, int]:

@@ -195,7 +195,7 @@ def _add(
     segment: _Segment, service: str, exceptions: Mapping[str, _Exception], spans: Spans
 ) -> None:
     if segment.end_time is None:
-        raise ValueError("a segment that is still in progress")
+        raise ValueError("the segment is still in progress")
     http, aws = segment.http or _Http(), segment.aws or {}
     status = http.response and http.response.status
     is_client = segment.is_subsegment and segment.namespace in {"aws", "remote"}
@@ -252,7 +252,7 @@ def _as_segment(summary: _Summary) -> _Segment:
     """Return the outermost segment of a trace. Its `Duration` includes work after the response."""
     length = summary.duration if summary.response_time is None else summary.response_time
     if length is None:
-        raise ValueError("a trace without a duration")
+        raise ValueError("the trace has no duration")
     start, http = _start(summary), summary.http or {}
     host = urlsplit(str(http.get("HttpURL") or "")).hostname
     fields = {
@@ -280,5 +280,5 @@ def _start(summary: _Summary) -> float:
         return summary.start_time
     second = re.match(r"1-([0-9a-f]{8})-", summary.id)
     if second is None:
-        raise ValueError("a trace without a time")
+        raise ValueError("the trace has no timestamp")
     return int(second[1], 16)

@@ -363,7 +363,7 @@ _process = lru_cache(PROCESSES)(Process)
 def _converted(shared: _Shared, span: _Span) -> Span:
     start, kind, endpoint = span.timestamp, span.kind, span.local_endpoint
     if not start or (span.duration is None and kind in {"CLIENT", "SERVER"}):
-        raise ValueError("a span that has not begun or not ended")
+        raise ValueError("the span has no start time or no end time")
     tags = dict(span.tags or {}) if shared else span.tags or {}  # shared spans are compared
     if kind == "CLIENT" and span.remote_endpoint and span.remote_endpoint.service_name:
         tags.setdefault("peer.service", span.remote_endpoint.service_name)

@@ -154,7 +154,7 @@ def test_login_page_in_place_of_results_is_an_error(server):
         is_rule = "100" in parse_qs(urlsplit(request.path).query).get("query", [""])[0]
         return (200, b"<html>") if is_rule else passed_on(server, request.path)
 
-    with front(expired) as (url, _), pytest.raises(OSError, match="not that of the API"):
+    with front(expired) as (url, _), pytest.raises(OSError, match="unexpected response from"):
         of(url, FULL)
 
 

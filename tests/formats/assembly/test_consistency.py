@@ -43,7 +43,7 @@ def test_durations_longer_than_the_log_get_smaller_units(role):
     frame = table(range(10), [70_500] * 10)
     assert doubt(read, frame, role, "ms") == (
         "dataframe: most durations are longer than the whole log (median 70.5 s, log 9 s); "
-        "check that 'took' is the duration, and set unit to us or ns if it has that unit"
+        "check that 'took' is the duration column, and set unit to us or ns if that is its unit"
     )
     read(frame, role, "us")
 
@@ -90,7 +90,7 @@ def test_start_and_end_leave_no_unit_to_doubt():
 def test_coarse_durations_are_doubted(durations, text):
     message = doubt(read, table(range(len(durations)), durations))
     assert text in message
-    assert message.endswith("name a finer column with duration=")
+    assert message.endswith("select a more precise column with duration=")
 
 
 @pytest.mark.parametrize(
@@ -136,7 +136,7 @@ STARTS, DURATIONS = zip(*CALLS, strict=True)
 )
 def test_order_of_lines_shows_role_and_unit(role, unit, remedy):
     frame = table(STARTS, [1000 * each for each in DURATIONS])
-    assert doubt(read, frame, role, unit).endswith(f"the order fits if you {remedy}")
+    assert doubt(read, frame, role, unit).endswith(f"to make the order consistent, {remedy}")
     read(frame, "start", "ms")
 
 
@@ -155,7 +155,7 @@ def test_files_may_be_sorted_or_joined(role, order):
 def test_two_steps_back_are_too_few():
     calls = [(5, 0.1), (0, 5.5), (15, 0.1), (10, 5.5), (25, 0.1), (20, 5.5)]
     read(table(*zip(*calls[:4], strict=True)))
-    assert "3 calls end before" in doubt(read, table(*zip(*calls, strict=True)))
+    assert "3 calls end earlier" in doubt(read, table(*zip(*calls, strict=True)))
 
 
 # -- Children and parents --------------------------------------------------------------------------
@@ -179,8 +179,8 @@ def spans_in_table(logged, heading="at"):
 def test_children_show_that_start_and_end_were_exchanged(logged, right, wrong, word):
     frame = spans_in_table(logged)
     assert doubt(formats.read_calls, frame, **{wrong: "at"}).endswith(
-        "100 % of the inner calls lie outside their parents, but they fit if "
-        f"'at' is the {word} of a call; set {right}=at"
+        "100 % of child calls fall outside their parents, but would fit if "
+        f"'at' were the {word} time; set {right}=at"
     )
     formats.read_calls(frame, **{right: "at"})
 
@@ -221,7 +221,7 @@ def traces(tmp_path):
 def test_children_far_outside_show_a_wrong_clock(traces, offset, kinds, text):
     message = doubt(traces, [offset] * 5 + [10] * 19, kinds)
     assert (
-        f"5 of 24 calls from web to db lie outside their parents, and begin about {text}" in message
+        f"5 of 24 calls from web to db fall outside their parents, starting about {text}" in message
     )
 
 

@@ -50,7 +50,7 @@ def test_call_has_the_client_of_its_request_and_its_last_inner_call_as_cause():
 
 def test_only_an_equal_span_counts_as_delivered_twice():
     first, again_later = ("t", "a", None, "web", 0.0, 1.0), ("t", "a", None, "web", 0.0, 2.0)
-    with pytest.warns(formats.NotAllRead, match="read: 2;.*2 spans occur again"):
+    with pytest.warns(formats.NotAllRead, match="items: 2 .*2 spans are duplicates"):
         recording = spans(first, first, first, again_later, ("u", *first[1:]))
     assert len(recording.calls) == 3
 

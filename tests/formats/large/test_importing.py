@@ -180,7 +180,7 @@ def test_an_import_that_cannot_fit_is_refused_before_it_is_read(tmp_path, monkey
     with pytest.raises(TooLarge, match=r"a\.json: needs about .* as \d or more files"):
         formats.read(path, workers=0)
     path = traces(tmp_path, 0)
-    with pytest.raises(TooLarge, match=r"even in parts.* sample_rate=0\.1"):
+    with pytest.raises(TooLarge, match=r"even in chunks.* sample_rate=0\.1"):
         formats.read(path, workers=0)
     assert formats.read(path, workers=0, sample_rate=0.1).facts.sample_rate == 0.1
 
@@ -188,7 +188,7 @@ def test_an_import_that_cannot_fit_is_refused_before_it_is_read(tmp_path, monkey
 def test_a_disk_that_is_too_small_is_named(tmp_path, monkeypatch):
     usage = importing.shutil.disk_usage(tmp_path)._replace(free=1_000)
     monkeypatch.setattr(importing.shutil, "disk_usage", lambda _: usage)
-    with pytest.raises(TooLarge, match=f"in {re.escape(str(tmp_path))}, .* use another disk"):
+    with pytest.raises(TooLarge, match=f"in {re.escape(str(tmp_path))}, .* Use another disk"):
         formats.read(traces(tmp_path, 0), workers=1, scratch=tmp_path)
 
 

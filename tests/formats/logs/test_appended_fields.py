@@ -60,7 +60,7 @@ def test_lists_are_recognised_if_all_examined_requests_were_retried(read_lines, 
 
 @pytest.mark.parametrize("retried", ["0.401, - : 0.404", '"0.401, 0.404"', "-, 0.805"])
 def test_only_field_is_doubted_if_it_has_the_lists_of_upstream_servers(read_lines, retried):
-    with pytest.warns(formats.DoesNotFit, match="time of an upstream server.*server's format"):
+    with pytest.warns(formats.DoesNotFit, match="upstream response time.*server's log format"):
         assert durations(read_lines(lines("0.101", "0.101", retried))) == [0.101, 0.101, 0.805]
 
 
@@ -92,7 +92,7 @@ def test_time_of_the_upstream_server_may_come_first(read_lines):
     ],
 )
 def test_duration_in_an_unusual_place_is_not_lost_silently(read_lines, log):
-    with pytest.warns(formats.DoesNotFit, match="no duration was read.*server's format"):
+    with pytest.warns(formats.DoesNotFit, match="durations were not imported.*server's log format"):
         read_lines(log)
     read_lines(log, duration="none")
 
@@ -107,13 +107,13 @@ def test_addresses_are_not_possible_durations(read_lines, rest):
 @pytest.mark.parametrize("before", ["shop.test", "0.250", "612", '"shop.test"', "-"])
 def test_field_between_request_and_status_is_refused(read_lines, before):
     log = [line(n, "- - 0.250", f"{before} 200") for n in range(5)]
-    with pytest.raises(InvalidFile, match=r"server's format.*status=200"):
+    with pytest.raises(InvalidFile, match=r"server's log format.*status=200"):
         read_lines(log)
 
 
 def test_two_statuses_that_differ_are_doubted(read_lines):
     log = [line(0, "", "200 200"), line(1, "", "502 504")]
-    with pytest.warns(formats.DoesNotFit, match="does not seem to be the status"):
+    with pytest.warns(formats.DoesNotFit, match="does not look like a status code"):
         read_lines(log, duration="none")
 
 
@@ -230,7 +230,7 @@ def test_wrong_unit_does_not_turn_starts_into_ends(read_lines):
     varied = [line(n, 900_000 if n % 2 else 1000) for n in range(100, 300)]
     with pytest.warns(formats.DoesNotFit) as seen:
         recording = read_lines(overlapping(logs_end=False) + varied, unit="ms")
-    assert any(str(each.message).endswith("if you set unit=us") for each in seen)
+    assert any(str(each.message).endswith("consistent, set unit=us") for each in seen)
     assert "start=time, duration" in recording.describe()
 
 
@@ -250,12 +250,12 @@ def test_log_of_apache_that_was_sorted_keeps_its_starts(read_lines, key):
     log = others + overlapping(logs_end=False)
     log = [f"::{n * 7 % 5}{each[3:]}" for n, each in enumerate(log)]
     log = sorted(sorted(log, key=key), key=lambda text: text.split()[3])
-    with pytest.warns(formats.DoesNotFit, match="seem to be sorted.*start=time.*time=time"):
+    with pytest.warns(formats.DoesNotFit, match="appear to be sorted.*start=time.*time=time"):
         assert largest_error(read_lines(log, unit="us")) == 0
 
 
 def test_ends_are_doubted_if_the_log_may_have_been_sorted(read_lines):
-    with pytest.warns(formats.DoesNotFit, match="read as the end.*start=time.*time=time"):
+    with pytest.warns(formats.DoesNotFit, match="read as request end times.*start=time.*time=time"):
         read_lines(sorted(overlapping(logs_end=False)), unit="us")
 
 
@@ -266,7 +266,7 @@ def test_open_meaning_is_noted_if_it_matters(read_lines):
 
 def test_starts_beside_decimals_are_doubted(read_lines):
     log = [line(start, f"{took - 0.45:.3f}") for start, took in CALLS]
-    with pytest.warns(formats.DoesNotFit, match="the order fits if you set start=time$"):
+    with pytest.warns(formats.DoesNotFit, match="to make the order consistent, set start=time$"):
         read_lines(log)
     read_lines(log, start="time")
 
@@ -274,7 +274,7 @@ def test_starts_beside_decimals_are_doubted(read_lines):
 def test_quoted_field_before_the_status_must_name_a_request(read_lines):
     log = lines(*["0.020"] * 10)
     assert len(read_lines([each.replace("GET ", "shop.test") for each in log]).calls) == 10
-    with pytest.warns(formats.DoesNotFit, match="is no request"):
+    with pytest.warns(formats.DoesNotFit, match="does not look like a request"):
         read_lines([each.replace("GET /cart HTTP/1.1", "curl/8.1") for each in log])
 
 

@@ -12,7 +12,11 @@ from foundation_lab.formats.logs.line_formats import COMMON
 from foundation_lab.formats.options import Options
 from foundation_lab.tables.parse_options import ParseOptions
 
-SLOW, SEVERAL, GAPS = "seem too slow", "several fields may be", "it has lists or gaps"
+SLOW, SEVERAL, GAPS = (
+    "too large to be seconds",
+    "several fields may be",
+    "it contains lists or gaps",
+)
 
 
 def log(ends, request="GET /a HTTP/1.1", host="10.0.0.1"):
@@ -92,7 +96,9 @@ def test_seconds_are_doubted_if_many_requests_are_overdue_or_none_is_fast(
 
 @pytest.mark.parametrize("value", ["1.0001", "0.25", "250"])
 def test_number_that_need_not_be_seconds_needs_a_unit(value):
-    with pytest.raises(InvalidFile, match=f"'{value}' in field_8 may be a duration; set unit"):
+    with pytest.raises(
+        InvalidFile, match=f"'{value}' in field_8 may be a duration, but has no unit"
+    ):
         examine(find_duration, after_size(value))
     assert examine(find_duration, after_size(value), unit="ms")[0].dialect.unit is None
 
@@ -100,7 +106,7 @@ def test_number_that_need_not_be_seconds_needs_a_unit(value):
 def test_field_that_the_user_names_is_not_doubted_but_must_have_numbers():
     ends = after_size("0.100 7", "- 8", "0.100 9")
     assert examine(find_duration, ends, headings={"duration": "field_8"})[1] == ""
-    with pytest.raises(InvalidFile, match=r"there are: field_8 \(0.100\), field_9 \(7\)$"):
+    with pytest.raises(InvalidFile, match=r"Available fields: field_8 \(0.100\), field_9 \(7\)$"):
         examine(find_duration, ends, headings={"duration": "field_10"})
 
 
@@ -109,15 +115,15 @@ def test_field_that_the_user_names_is_not_doubted_but_must_have_numbers():
     [
         (['"-" "curl"'], None),
         (['"-" "a/1"', '"-" "curl" a/0.123'], None),
-        (['"-" "curl" a/0.123'], "set duration=none, or give"),
-        (["word"], "set duration=none, or give"),
+        (['"-" "curl" a/0.123'], "set duration=none, or set format"),
+        (["word"], "set duration=none, or set format"),
         (['"-" "curl" 1 2'], "set duration and unit for one of field_10 (1), field_11 (2), set"),
     ],
 )
 def test_log_without_a_duration_is_doubted_if_a_number_may_be_one(rests, remedy):
     form, doubts = examine(find_duration, after_size(*rests))
     assert form is (remedy and COMMON)
-    assert f"may be one; {remedy}" in doubts if remedy else not doubts
+    assert f"may be the duration; {remedy}" in doubts if remedy else not doubts
 
 
 @pytest.mark.parametrize(
@@ -136,12 +142,12 @@ def test_log_without_a_duration_is_doubted_if_a_number_may_be_one(rests, remedy)
 )
 def test_statuses_are_doubted_if_over_a_tenth_are_none_or_a_second_one_differs(ends, is_doubted):
     _, doubts = examine(check_statuses, ends)
-    assert "does not seem to be the status" in doubts if is_doubted else not doubts
+    assert "does not look like a status code" in doubts if is_doubted else not doubts
 
 
 def test_log_with_mostly_other_statuses_is_refused_unless_the_user_allows_them():
     ends = ["200 5", "998 5", "999 5"]
-    with pytest.raises(InvalidFile, match=r"does not seem to be the status.*number_1=998"):
+    with pytest.raises(InvalidFile, match=r"does not look like a status code.*number_1=998"):
         examine(check_statuses, ends)
     assert examine(check_statuses, ends, unknown_outcome="error") == (None, "")
 
@@ -149,7 +155,7 @@ def test_log_with_mostly_other_statuses_is_refused_unless_the_user_allows_them()
 @pytest.mark.parametrize(("count", "is_doubted"), [(9, False), (10, True)])
 def test_ten_lines_without_a_request_are_doubted(count, is_doubted):
     _, doubts = examine(check_statuses, ["200 5"] * count, request="curl")
-    assert ("the field before the status is no request" in doubts) is is_doubted
+    assert ("the field before the status does not look like a request" in doubts) is is_doubted
 
 
 @pytest.mark.parametrize(

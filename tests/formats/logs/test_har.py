@@ -65,7 +65,7 @@ def test_entries_without_a_server_are_counted(read):
 
 @pytest.mark.parametrize("wrong", [{"startedDateTime": "0001-01-01T00:00:00Z"}, {"time": 1e30}])
 def test_wrong_entry_is_reported(read, wrong):
-    with pytest.warns(formats.NotAllRead, match="entry 2: a request at"):
+    with pytest.warns(formats.NotAllRead, match="entry 2: the request at"):
         assert len(read(entry(), entry() | wrong)) == 1
 
 
@@ -75,5 +75,5 @@ def test_request_may_take_no_time_and_have_an_informational_status(read):
 
 
 def test_request_at_the_beginning_of_1970_was_never_sent(read):
-    with pytest.warns(formats.NotAllRead, match="entry 1: a request at 1970"):
+    with pytest.warns(formats.NotAllRead, match="entry 1: the request at 1970"):
         read(entry() | {"startedDateTime": "1970-01-01T00:00:00.000Z"}, entry())

@@ -109,12 +109,14 @@ def test_lines_that_were_not_read_are_quoted_without_secrets(read_lines, log):
 
 
 def test_quoted_line_is_shortened(read_lines):
-    with pytest.warns(formats.NotAllRead, match=f"line 2: not a request .*: '{'x' * 100}'$"):
+    with pytest.warns(
+        formats.NotAllRead, match=f"line 2: the line does not match .*: '{'x' * 100}'$"
+    ):
         read_lines([COMBINED.format("/"), "x" * 500])
 
 
 def test_few_lines_of_another_format_do_not_decide(read_lines):
-    with pytest.warns(formats.NotAllRead, match="read: 1;.*line 1"):
+    with pytest.warns(formats.NotAllRead, match="items: 1 .*line 1"):
         recording = read_lines([haproxy(200, "--"), *[COMBINED.format("/")] * 3])
     assert len(recording.calls) == 3
 

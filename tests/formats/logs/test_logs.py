@@ -365,7 +365,7 @@ def test_damaged_line_is_listed_with_its_number_in_any_block(read, name, monkeyp
     monkeypatch.setattr(files, "PART", 333)
     text = LOGS[name] * 9
     number = text.count("\n") + 2
-    with pytest.warns(formats.NotAllRead, match=f"read: 1;.*line {number}: .*cut"):
+    with pytest.warns(formats.NotAllRead, match=f"items: 1 .*line {number}: .*cut"):
         assert len(read(text.encode() + b"\ncut \xff\n" + text.encode()).calls) == 36
 
 
@@ -402,7 +402,7 @@ def test_json_with_varying_keys_keeps_its_line_numbers_through_many_blocks(read,
     ]
     lines[100]["trace_id"] = "new"
     lines[390]["status"] = 0
-    with pytest.warns(formats.NotAllRead, match="read: 1;.*line 391: '0'"):
+    with pytest.warns(formats.NotAllRead, match="items: 1 .*line 391: '0'"):
         calls = read("\n".join(map(json.dumps, lines))).calls
     assert calls["operation"].to_list() == [each["path"] for each in lines]
     assert calls["correlation_id"].to_list() == [each.get("trace_id") for each in lines]
@@ -420,7 +420,7 @@ def test_lines_of_an_application_that_are_no_requests_are_log_records(read):
 
 
 def test_logfmt_without_times_is_refused_with_its_keys(read):
-    with pytest.raises(InvalidFile, match=r"name the keys with time=.*: at, path, took"):
+    with pytest.raises(InvalidFile, match=r"specify their keys with time=.*: at, path, took"):
         read("at=1 path=/ took=5\n")
 
 
@@ -506,14 +506,16 @@ def test_numbers_after_the_user_agent_are_not_taken_for_status_and_duration(read
 def test_access_log_in_an_unknown_format_gets_a_remedy(tmp_path, line, is_access_log):
     path = tmp_path / "shop.log"
     path.write_text("".join(f"2026-03-09T10:00:0{n}+01:00 {line}\n" for n in range(3)))
-    expected = pytest.warns(formats.DoesNotFit, match="did not become calls.*--set .?format=")
+    expected = pytest.warns(formats.DoesNotFit, match="not imported as calls.*--set .?format=")
     with expected if is_access_log else nullcontext():
         assert formats.read(path).frame("log.record").height == 3
 
 
 def test_whole_number_after_the_combined_format_needs_a_unit(read):
     text = log(APACHE + " {s}000000")
-    with pytest.raises(InvalidFile, match="'2000000' in field_10 may be a duration; set unit"):
+    with pytest.raises(
+        InvalidFile, match="'2000000' in field_10 may be a duration, but has no unit"
+    ):
         read(text)
     assert_both_requests(read(text, unit="us"))
     assert read(text, duration="none").calls["duration"].count() == 0
@@ -524,7 +526,9 @@ def test_user_chooses_among_several_whole_numbers(read):
     with pytest.warns(formats.DoesNotFit, match=r"field_10 \(77\), field_11 \(2000\)"):
         read(text)
     assert_both_requests(read(text, duration="field_11", unit="ms"))
-    with pytest.raises(InvalidFile, match="no field 'x' with numbers; there are: field_10"):
+    with pytest.raises(
+        InvalidFile, match=r"numeric field 'x' not found. Available fields: field_10"
+    ):
         read(text, duration="x")
 
 
@@ -586,9 +590,9 @@ def test_journal_becomes_log_records(read):
 
 def test_keys_of_json_can_be_named(read):
     text = log(as_json(at=END, http={"took": "#{s}", "answer": "#{status}"}, route="GET {path}"))
-    with pytest.raises(InvalidFile, match="first object has: at, http, route"):
+    with pytest.raises(InvalidFile, match="Keys in the first object: at, http, route"):
         read(text)
-    with pytest.raises(InvalidFile, match="there is no key 'took'"):
+    with pytest.raises(InvalidFile, match="key 'took' not found"):
         read(text, time="at", duration="took")
     with pytest.warns(formats.NotAllRead, match="line 3: no duration, status or message"):
         recording = read(
@@ -619,12 +623,12 @@ def test_binary_log_of_gatling_is_read_up_to_a_cut(read):
         )
     )
     assert_both_requests(read(content))
-    with pytest.warns(formats.NotAllRead, match="cut short"):
+    with pytest.warns(formats.NotAllRead, match="truncated"):
         assert len(read(content[:-2]).calls) == 1
 
 
 def test_xml_of_an_interrupted_test_is_read(read):
-    with pytest.warns(formats.NotAllRead, match="cut short"):
+    with pytest.warns(formats.NotAllRead, match="truncated"):
         assert_both_requests(read(LOGS["JMeter, XML"][:-5]))
 
 
@@ -633,7 +637,7 @@ def test_xml_of_an_interrupted_test_is_read(read):
     [
         ("Type,Name,Request Count,Failure Count\nGET,/,4,0\n", "stats_history.csv"),
         ('{"root_group": {}, "metrics": {}}', "--out json"),
-        ('<!DOCTYPE a [<!ENTITY b "c">]><testResults/>', "remove the DOCTYPE"),
+        ('<!DOCTYPE a [<!ENTITY b "c">]><testResults/>', "Remove the DOCTYPE"),
     ],
 )
 def test_unreadable_file_of_a_known_tool_gets_a_remedy(read, text, remedy):
@@ -642,7 +646,7 @@ def test_unreadable_file_of_a_known_tool_gets_a_remedy(read, text, remedy):
 
 
 def test_wrong_arguments_are_named(read):
-    with pytest.raises(InvalidFile, match="no encoding 'zip'"):
+    with pytest.raises(InvalidFile, match="unknown encoding 'zip'"):
         read(LOGS["nginx"], encoding="zip")
     with pytest.raises(ValueError, match="time_zone='Berlin' is unknown"):
         read(LOGS["nginx"], time_zone="Berlin")

@@ -65,5 +65,5 @@ def test_answer_at_the_default_limit_gets_a_note(read):
 
 @pytest.mark.parametrize("wrong", [["noon", "a"], [str(NOON), 5], [f"{NOON}0", "a"]])
 def test_wrong_entry_is_reported(read, wrong):
-    with pytest.warns(formats.NotAllRead, match="entry 2: .* is not a pair of a time"):
+    with pytest.warns(formats.NotAllRead, match="entry 2: expected a nanosecond timestamp"):
         assert len(read(stream("a"), {"stream": {}, "values": [wrong]})) == 1

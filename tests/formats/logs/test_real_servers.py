@@ -59,7 +59,7 @@ def test_nginx_with_a_retry(exercise):
     assert check.backend.requests["/retry"].attempts == 2
     for log in ("first.log", "last.log", "ltsv.log"):
         check(log, time_step=1)
-    with pytest.warns(formats.DoesNotFit, match="the time of an upstream server"):
+    with pytest.warns(formats.DoesNotFit, match="an upstream response time"):
         check("upstream.log", time_step=1)
 
 
@@ -103,7 +103,7 @@ def test_caddy(exercise):
 
 @pytest.mark.server
 # The log looks sorted if the slow request and the next one happen to end in different seconds.
-@pytest.mark.filterwarnings("ignore:.*the logged time was read as the end of a request")
+@pytest.mark.filterwarnings("ignore:.*timestamps were read as request end times")
 def test_tomcat(exercise):
     check = exercise(servers.TOMCAT)
     check("access.log", time_step=1, unit="us")

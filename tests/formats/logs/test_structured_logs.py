@@ -76,13 +76,13 @@ def test_line_without_pairs_is_listed_and_the_others_keep_their_numbers(read):
     lines = [f"time={T} path=/a duration=1s status={status}" for status in (200, 200, 7)]
     with pytest.warns(formats.NotAllRead):
         unread = read(lines[0], "panic", *lines[1:]).facts.unread
-    assert "line 2: no pairs such as key=value: 'panic'" in unread[0]
+    assert "line 2: expected key=value pairs: 'panic'" in unread[0]
     assert "line 4: '7' in 'status'" in unread[1]
 
 
 def test_sentences_with_two_pairs_are_not_logfmt(tmp_path):
     path = write_lines(tmp_path / "notes", f"started with time={T} msg=up")
-    with pytest.raises(InvalidFile, match="not a known format; use"):
+    with pytest.raises(InvalidFile, match=r"unknown format. "):
         formats.read(path)
 
 
@@ -245,7 +245,7 @@ def test_table_of_calls_may_have_messages():
     rows = pl.DataFrame({"time": [T], "message": "a=1 b=2 c=3"})
     assert len(formats.read_calls(rows, duration="none").calls) == 1
     assert len(formats.read(rows.with_columns(duration_ms=5)).calls) == 1
-    with pytest.raises(InvalidFile, match="no column with durations"):
+    with pytest.raises(InvalidFile, match="no duration column found"):
         formats.read(rows.with_columns(status=200))
 
 

@@ -59,6 +59,6 @@ def test_order_of_tomcats_lines_comes_before_its_version(read_lines, version, ti
 
 
 def test_line_with_too_few_values_is_listed(read_lines):
-    with pytest.warns(formats.NotAllRead, match="line 2: not the 5 values of #Fields"):
+    with pytest.warns(formats.NotAllRead, match="line 2: expected 5 values, as listed in #Fields"):
         recording = read_lines([FIELDS, "2026-03-02 12:00:05 /", "2026-03-02 12:00:05 / 200 5"])
     assert len(recording.calls) == 1

@@ -231,7 +231,7 @@ def test_missing_date_is_guessed_across_midnight(read):
 
 
 def test_log_without_times_is_refused_with_a_remedy(read):
-    with pytest.raises(InvalidFile, match=r"a log without times; .* --timestamps"):
+    with pytest.raises(InvalidFile, match=r"the log has no timestamps; .* --timestamps"):
         read("INFO:     Started server process [7]", "WARNING:shop:low stock")
 
 

@@ -45,7 +45,9 @@ def test_downloads_of_one_expression_stay_one_series(tmp_path, begin):
 
 def test_same_series_of_two_servers_gives_a_warning(tmp_path):
     files = [save(tmp_path / name, constant(n, 0, 30, "up")) for n, name in enumerate("ab")]
-    with pytest.warns(formats.DoesNotFit, match=r"b: up has other samples .* in .*a, and both"):
+    with pytest.warns(
+        formats.DoesNotFit, match=r"b: up has different samples .* in .*a, and the two"
+    ):
         recording = formats.read(*files)
     assert "values with the same metric, labels and time as another: 2" in notes(recording)
 

@@ -109,9 +109,9 @@ def test_values_that_are_left_out_are_listed(read, row, reason):
     ("text", "reason"),
     [
         (f"Time,free\n{A},900 rpm\n{B},15 req/s", "line 3: .*without formatting"),
-        (f"time,svc,ms\n{A},shop,250", "name it with duration=.*read_series"),
-        ('{"MetricDataResults": [{"Timestamps": [1], "Values": []}]}', "different lengths"),
-        (f"Time,who\n{A},Ada", "no column with durations of calls or values"),
+        (f"time,svc,ms\n{A},shop,250", "specify it with duration=.*read_series"),
+        ('{"MetricDataResults": [{"Timestamps": [1], "Values": []}]}', "differ in length"),
+        (f"Time,who\n{A},Ada", "no column contains call durations or metric values"),
     ],
 )
 def test_table_without_plain_numbers_is_refused(read, text, reason):
@@ -182,7 +182,9 @@ def test_ids_and_runs_are_labels():
 def test_log_of_events_is_refused_unless_it_is_read_as_series():
     steps = [(n * 9 + k, n, event) for n in range(5) for k, event in enumerate(("in", "out"))]
     rows = pl.DataFrame(steps, ["time", "patient", "event"], orient="row")
-    with pytest.raises(InvalidFile, match=r"a log of events: its only numbers are ids \(patient\)"):
+    with pytest.raises(
+        InvalidFile, match=r"event log, because its only numeric columns are ids \(patient\)"
+    ):
         formats.read(rows)
     assert len(formats.read_series(rows)) == 10
     assert len(formats.read(rows.with_columns(patient=pl.col("time") % 2))) == 10

@@ -140,7 +140,7 @@ def test_histogram_without_a_count_keeps_all_digits_of_its_bounds(tmp_path):
 def test_native_histograms_are_listed_beside_other_answers(tmp_path):
     plain = answer({"metric": {}, "values": [[1, "1"]]})
     native = answer({"metric": {}, "histograms": [[1, {}], [2, {}]]})
-    with pytest.warns(formats.NotAllRead, match="read: 2;.*line 2, series 1: native histograms"):
+    with pytest.warns(formats.NotAllRead, match="items: 2 .*line 2, series 1: .* native histogram"):
         assert len(formats.read(write_lines(tmp_path / "m", plain, native))) == 1
 
 
@@ -173,9 +173,15 @@ def test_zero_is_a_value_and_a_point_without_one_is_not(tmp_path):
 @pytest.mark.parametrize(
     ("wrong", "reason"),
     [
-        ({"name": "a", "exponentialHistogram": {}}, "a: no gauge, sum, histogram or summary"),
-        ({"gauge": {"dataPoints": points({"asInt": 1})}}, "a metric: no gauge"),
-        ({"name": "a", "gauge": {"dataPoints": [{"asInt": 1}]}}, "a: a value without a time"),
+        (
+            {"name": "a", "exponentialHistogram": {}},
+            "a: expected a gauge, sum, histogram or summary",
+        ),
+        ({"gauge": {"dataPoints": points({"asInt": 1})}}, "unnamed metric: expected a gauge"),
+        (
+            {"name": "a", "gauge": {"dataPoints": [{"asInt": 1}]}},
+            "a: a data point has no timestamp",
+        ),
     ],
 )
 def test_metric_that_cannot_be_read_is_reported(tmp_path, wrong, reason):

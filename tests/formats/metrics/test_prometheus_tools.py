@@ -87,9 +87,9 @@ def test_sample_without_a_time_gets_the_latest(read):
 @pytest.mark.parametrize(
     ("line", "reason"),
     [
-        ('up{job="a} 1', "not a sample"),
-        ("up 2", "up occurs again, and has no time"),
-        (f"down 1 {T0}000000000", f"{T0}000000000 is not in seconds or milliseconds"),
+        ('up{job="a} 1', "expected a metric sample"),
+        ("up 2", "duplicate sample of up without a timestamp"),
+        (f"down 1 {T0}000000000", f"timestamp {T0}000000000 is not in seconds or milliseconds"),
     ],
 )
 def test_wrong_line_is_reported(read, line, reason):
@@ -102,7 +102,7 @@ def test_values_below_a_damaged_series_are_not_added_to_the_one_above(read):
     with pytest.warns(formats.NotAllRead):
         recording = read("{} =>", f"1 @[{T0}]", "b{ =>", f"2 @[{T0 + 1}]")
     assert samples(recording) == [(0, "value", {}, 1)]
-    assert "line 4: a value without a series above it" in recording.facts.unread[1]
+    assert "line 4: the value is not preceded by a series name" in recording.facts.unread[1]
 
 
 def test_scrapes_of_two_targets_stay_apart(tmp_path):
@@ -112,7 +112,7 @@ def test_scrapes_of_two_targets_stay_apart(tmp_path):
 
 
 def test_list_of_words_and_numbers_is_not_a_scrape(read):
-    with pytest.raises(InvalidFile, match="not a known format"):
+    with pytest.raises(InvalidFile, match="unknown format"):
         read("apples 3", "pears 4")
 
 
@@ -133,7 +133,7 @@ def test_export_of_victoria_metrics_has_markers(read, stale, infinite):
 
 
 def test_export_with_too_few_timestamps_is_refused(read):
-    with pytest.raises(InvalidFile, match="line 1: the numbers of values and timestamps differ"):
+    with pytest.raises(InvalidFile, match="line 1: the values and timestamps differ in length"):
         read({"metric": UP, "values": [1, 2], "timestamps": [1]})
 
 

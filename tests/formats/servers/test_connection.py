@@ -80,7 +80,7 @@ def test_neither_a_redirect_nor_a_proxy_gets_a_request(monkeypatch):
 def test_missing_credentials_are_named():
     with (
         front(lambda _: (401, b"")) as (url, _),
-        pytest.raises(RequestFailed, match="HTTP 401; set credentials in FOUNDATION_LAB_HEADERS"),
+        pytest.raises(RequestFailed, match=r"HTTP 401. Set credentials in FOUNDATION_LAB_HEADERS"),
     ):
         formats.read(url, last="1h")
 
@@ -88,7 +88,7 @@ def test_missing_credentials_are_named():
 def test_other_server_is_refused():
     with (
         front(lambda _: (200, b"<html>")) as (url, _),
-        pytest.raises(RequestFailed, match="neither the API of Prometheus nor that of Jaeger"),
+        pytest.raises(RequestFailed, match="neither the Prometheus API nor the Jaeger API"),
     ):
         formats.read(url, last="1h")
 
@@ -107,7 +107,7 @@ def test_attempts_end(pauses):
 
 
 def test_closed_port_fails_at_once(pauses):
-    with pytest.raises(RequestFailed, match="no connection"):
+    with pytest.raises(RequestFailed, match="cannot connect"):
         get(f"http://{free_addresses(1)[0]}")
     assert not pauses
 

@@ -48,7 +48,7 @@ def test_recording_covers_the_period_that_was_asked_for(metrics):
 
 
 @pytest.mark.parametrize(
-    ("metric", "words"), [((), "They are: depth, odd"), ("dept", "did you mean 'depth'")]
+    ("metric", "words"), [((), "Available metrics: depth, odd"), ("dept", "did you mean 'depth'")]
 )
 @pytest.mark.server
 def test_missing_metric_is_answered_with_the_names(metrics, metric, words):

@@ -173,7 +173,7 @@ def changed(change):
         (lambda body: body + b"\n" + failure(500, "a shard is down")[1], "a shard is down"),
         (
             lambda body: body.replace(b"get", b"trace has more than 2 spans, showing first 2"),
-            "cuts traces after 2 spans",
+            "truncates traces after 2 spans",
         ),
     ],
 )
@@ -187,7 +187,7 @@ def test_incomplete_answer_gets_a_warning(change, words):
     [
         (failure(500, "storage is down"), "HTTP 500: storage is down$"),
         ((404, b"no such route"), "HTTP 404: no such route"),
-        ((200, b'{"result": {"resourceSp'), "is not that of the API"),
+        ((200, b'{"result": {"resourceSp'), "unexpected response from"),
     ],
 )
 def test_failed_search_is_not_taken_for_an_empty_one(answer, words):

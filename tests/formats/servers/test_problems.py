@@ -33,14 +33,14 @@ def problems(answer, status=200):
     ("answer", "problem"),
     [
         (matrix(warnings=["a store is down"]), "a store is down"),
-        (matrix(isPartial=True), "it is partial, because a storage node did not answer"),
+        (matrix(isPartial=True), "the result is partial, because a storage node did not respond"),
         (
             matrix(SERIES | {"histograms": [[60, {}]]}),
-            "native histograms are left out; use histogram_quantile or _count",
+            "native histograms are skipped; use histogram_quantile or _count",
         ),
         (
             matrix(SERIES | {"values": [[45, "1"]]}),
-            "it moved the steps to other times, so alerts may be off by one interval",
+            "the server shifted the evaluation times, so alerts may be off by one interval",
         ),
     ],
     ids=["warning", "partial", "histograms", "moved"],
@@ -56,4 +56,4 @@ def test_complete_answer_has_no_problem():
 def test_search_for_failing_steps_says_that_it_was_given_up(monkeypatch):
     monkeypatch.setattr(prometheus, "_SEARCHES", 0)
     (problem,) = problems({"status": "error", "error": "many-to-many matching"}, 422)
-    assert problem.endswith("steps near its failures are left out, too")
+    assert problem.endswith("steps around its failures are also skipped")

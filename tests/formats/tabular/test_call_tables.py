@@ -101,7 +101,7 @@ def test_unit_of_durations_is_taken_from(tmp_path, heading, values, unit, second
 def test_duration_without_a_unit_is_refused(tmp_path):
     path = write(tmp_path / "log.csv", "time,took\n10,250\n")
     with pytest.raises(
-        InvalidFile, match=r"line 2: '250' in 'took' has no unit; set unit to s, ms"
+        InvalidFile, match=r"line 2: '250' in 'took' has no unit. Set unit to one of s, ms"
     ):
         formats.read_calls(path, duration="took")
 
@@ -110,16 +110,16 @@ def test_successes_without_a_duration_are_reported(tmp_path):
     path = write(
         tmp_path / "log.csv", LOG.replace("80.5,504", "-,200").replace("\n2026", "\n\n2026")
     )
-    with pytest.warns(formats.NotAllRead, match="not read: 1;"):
+    with pytest.warns(formats.NotAllRead, match="items: 1 "):
         recording = read_log(path)
     assert len(recording.calls) == 2
     (text,) = recording.facts.unread
-    assert text.startswith(f"{path}: line 5: no time or duration")
+    assert text.startswith(f"{path}: line 5: missing timestamp or duration")
 
 
 def test_unknown_outcome_is_refused_on_request(tmp_path):
     path = write(tmp_path / "log.csv", LOG.replace("404", "odd"))
-    with pytest.raises(InvalidFile, match="line 4: 'odd' in 'status' is not an outcome"):
+    with pytest.raises(InvalidFile, match="line 4: 'odd' in 'status' is not a known outcome"):
         read_log(path, unknown_outcome="refuse")
 
 
@@ -130,13 +130,15 @@ def test_missing_column_is_refused_with_the_nearest(tmp_path):
 
 def test_table_without_times_is_refused(tmp_path):
     path = write(tmp_path / "people.csv", "name,age\nAda,36\n")
-    with pytest.raises(InvalidFile, match="no column with times; name it with time= or start="):
+    with pytest.raises(
+        InvalidFile, match=r"no timestamp column found. Specify it with time= or start="
+    ):
         formats.read(path)
 
 
 def test_log_without_durations_is_refused(tmp_path):
     path = write(tmp_path / "log.csv", "time,status\n1,200\n2,500\n")
-    with pytest.raises(InvalidFile, match="no column with durations; name it with duration=, or"):
+    with pytest.raises(InvalidFile, match=r"no duration column found.* with duration=, specify"):
         formats.read(path)
 
 
@@ -162,7 +164,7 @@ def test_written_calls_can_be_read_again(tmp_path):
 
 
 def test_unknown_unit_is_refused():
-    with pytest.raises(ValueError, match="unit='min' is none of s, ms, us, ns"):
+    with pytest.raises(ValueError, match=r"unit='min' is not valid. Use one of: s, ms, us, ns"):
         formats.read_calls("log.csv", unit="min")
 
 
@@ -181,7 +183,7 @@ def test_start_and_time_need_no_duration(tmp_path):
 
 def test_table_without_any_duration_is_refused(tmp_path):
     path = write(tmp_path / "log.csv", "time,duration_ms\n12:00:01,\n12:00:02,-\n")
-    with pytest.raises(InvalidFile, match="line 2: no time or duration in"):
+    with pytest.raises(InvalidFile, match="line 2: missing timestamp or duration in"):
         formats.read(path)
 
 
@@ -200,7 +202,7 @@ def test_odd_status_is_counted_and_an_argument_decides(tmp_path, odd):
 
 
 def test_column_without_any_known_status_is_refused(tmp_path):
-    with pytest.raises(InvalidFile, match="line 2: '/cart' in 'path' is not an outcome"):
+    with pytest.raises(InvalidFile, match="line 2: '/cart' in 'path' is not a known outcome"):
         read_log(write(tmp_path / "log.csv", LOG), outcome="path")
 
 
@@ -215,7 +217,7 @@ def test_dataframes_give_the_calls_of_the_file(tmp_path):
     indexed = frame.to_pandas().set_index("timestamp").assign(status=[200, "504", 404.0])
     for each in (frame, frame.lazy(), indexed):
         assert read_log(each).calls.equals(read_log(path).calls)
-    with pytest.raises(TypeError, match="not a list"):
+    with pytest.raises(TypeError, match="got list"):
         read_log([path])
 
 
@@ -276,13 +278,13 @@ def test_http_statuses_beside_a_status_in_words_are_noted(tmp_path, status, give
 def test_lines_of_text_are_not_blamed_for_a_missing_column(tmp_path, line):
     path = tmp_path / "shop.log"
     path.write_text(f"{line}\n" * 3)
-    with pytest.raises(InvalidFile, match="not a known format"):
+    with pytest.raises(InvalidFile, match="unknown format"):
         formats.read(path)
 
 
 def test_table_with_only_a_known_start_is_asked_for_its_end():
     rows = pl.DataFrame({"start": [1], "complete": [3]})
-    with pytest.raises(InvalidFile, match="or the ends with time="):
+    with pytest.raises(InvalidFile, match="an end time column with time="):
         formats.read_calls(rows)
     assert formats.read_calls(rows, time="complete").calls["duration"].to_list() == [2]
 

@@ -167,11 +167,11 @@ def test_tools_name_further_columns(tmp_path, line, expected):
     ("columns", "message"),
     [
         ({"start": [5], "time": [4]}, "row 1: the call ends before it starts"),
-        ({"start": [NOON], "time": [4]}, "are a date and a number"),
-        ({"time": [1, 2], "duration_s": [0, -1]}, "row 2: a negative duration"),
+        ({"start": [NOON], "time": [4]}, "mix dates with plain numbers"),
+        ({"time": [1, 2], "duration_s": [0, -1]}, "row 2: negative duration"),
         ({"time": [1], "duration_s": [2e9]}, "more than 30 years"),
         ({"time": [datetime(2300, 1, 1, tzinfo=UTC)], "duration_s": [1]}, "1678 to 2261"),
-        ({"2026-03-02": [NOON], "5": [7]}, "write the headings above the first row"),
+        ({"2026-03-02": [NOON], "5": [7]}, "Add a header above the first row"),
     ],
 )
 def test_impossible_times_are_refused(columns, message):
@@ -181,7 +181,7 @@ def test_impossible_times_are_refused(columns, message):
 
 def test_row_whose_duration_is_not_a_number_is_listed():
     rows = pl.DataFrame({"time": [1, 2], "duration_s": [1.0, float("nan")]})
-    with pytest.warns(formats.NotAllRead, match="row 2: no time or duration"):
+    with pytest.warns(formats.NotAllRead, match="row 2: missing timestamp or duration"):
         assert len(formats.read(rows).calls) == 1
 
 
@@ -224,7 +224,7 @@ def test_index_of_dates_without_a_name_is_the_time():
 
 @pytest.mark.parametrize("argument", ["unknown_outcome", "decimal", "date_order", "time_unit"])
 def test_argument_with_an_unknown_value_is_refused(argument):
-    with pytest.raises(ValueError, match=f"{argument}='odd' is none of"):
+    with pytest.raises(ValueError, match=f"{argument}='odd' is not valid"):
         formats.read("a.log", **{argument: "odd"})
 
 

@@ -119,7 +119,9 @@ def test_client_errors_of_grpc_are_like_those_of_http():
 
 
 def test_unknown_choice_for_client_errors_is_refused():
-    with pytest.raises(ValueError, match="client_errors='skip' is none of ok, error"):
+    with pytest.raises(
+        ValueError, match=r"client_errors='skip' is not valid. Use one of: ok, error"
+    ):
         formats.read("shop.log", client_errors="skip")
 
 

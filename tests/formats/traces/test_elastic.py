@@ -148,9 +148,9 @@ def test_metrics_of_agents_are_series(read):
 @pytest.mark.parametrize(
     ("wrong", "reason"),
     [
-        (event("span", 2, timestamp=None), "span: no timestamp"),
-        (event("span", 2, duration=None), "a span without a duration"),
-        ({"profile": {}}, "not a transaction, span, error or set of metrics"),
+        (event("span", 2, timestamp=None), "span: expected a timestamp"),
+        (event("span", 2, duration=None), "the span has no duration"),
+        ({"profile": {}}, "expected a transaction, span, error or metric set"),
     ],
 )
 def test_wrong_event_is_reported(read, wrong, reason):

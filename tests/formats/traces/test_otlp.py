@@ -121,18 +121,18 @@ def test_unreadable_parts_are_reported_with_their_position(tmp_path):
     path = write_lines(
         tmp_path / "t.jsonl", shop_trace(), '{"resourceSpans":[{', backwards, {"a": 1}
     )
-    with pytest.warns(formats.NotAllRead, match="not read: 3;"):
+    with pytest.warns(formats.NotAllRead, match="items: 3 "):
         recording = formats.read(path)
     assert len(recording.calls) == 5
     cut, turned, other = recording.facts.unread
-    assert cut.startswith(f"{path}: line 2: no JSON, was it cut short?")
-    assert turned == f"{path}: line 3, span 1: a span that ends 0.006 s before it starts"
-    assert other == f"{path}: line 4: no resourceSpans, resourceMetrics or resourceLogs"
+    assert cut.startswith(f"{path}: line 2: invalid JSON")
+    assert turned == f"{path}: line 3, span 1: the span ends 0.006 s before it starts"
+    assert other == f"{path}: line 4: expected resourceSpans, resourceMetrics or resourceLogs"
 
 
 def test_a_file_without_readable_lines_is_refused(tmp_path):
     path = write_lines(tmp_path / "t.jsonl", '{"resourceSpans": [', '{"resourceSpans": 5}')
-    with pytest.raises(InvalidFile, match=r"line 1: no JSON[\s\S]*line 2: unexpected content"):
+    with pytest.raises(InvalidFile, match=r"line 1: invalid JSON[\s\S]*line 2: unexpected content"):
         formats.read(path)
 
 
@@ -151,7 +151,7 @@ def test_compressed_and_indented_files_are_read(tmp_path):
 
 def test_spans_that_were_delivered_twice_count_once(tmp_path):
     path = write_lines(tmp_path / "t.jsonl", shop_trace(), shop_trace())
-    with pytest.warns(formats.NotAllRead, match="not read: 4;"):
+    with pytest.warns(formats.NotAllRead, match="items: 4 "):
         recording = formats.read(path)
     assert len(recording.calls) == 4
 
@@ -240,11 +240,11 @@ def test_severity_numbers_have_their_names(tmp_path):
 @pytest.mark.parametrize(
     ("fields", "reason"),
     [
-        ({"spanId": "0" * 16}, "a span without an id"),
-        ({"traceId": ""}, "a span without an id"),
-        ({"startTimeUnixNano": 0}, "a span that has not begun or not ended"),
-        ({"endTimeUnixNano": 0}, "a span that has not begun or not ended"),
-        ({"endTimeUnixNano": 2**63}, "a span that has not begun or not ended"),
+        ({"spanId": "0" * 16}, "the span has no id"),
+        ({"traceId": ""}, "the span has no id"),
+        ({"startTimeUnixNano": 0}, "the span has no start time or no end time"),
+        ({"endTimeUnixNano": 0}, "the span has no start time or no end time"),
+        ({"endTimeUnixNano": 2**63}, "the span has no start time or no end time"),
     ],
 )
 def test_impossible_span_is_reported_and_one_without_length_is_read(tmp_path, fields, reason):
@@ -255,7 +255,7 @@ def test_impossible_span_is_reported_and_one_without_length_is_read(tmp_path, fi
 
 def test_log_record_without_a_time_is_reported(tmp_path):
     line = {"resourceLogs": [of_service("shop", logRecords=[{"timeUnixNano": NOON}, {}])]}
-    with pytest.warns(formats.NotAllRead, match="log record 2: a log record without a time"):
+    with pytest.warns(formats.NotAllRead, match="log record 2: the log record has no timestamp"):
         assert len(formats.read(write_lines(tmp_path / "logs.json", line))) == 1
 
 

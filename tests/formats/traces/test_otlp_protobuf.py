@@ -83,12 +83,12 @@ def test_several_bodies_of_any_signal_are_read(read, frame):
 @pytest.mark.parametrize("frame", [bytes, framed(4)], ids=["bare", "collector"])
 def test_file_that_is_cut_short_gives_its_whole_resources_and_a_warning(read, frame):
     content = frame(traces().SerializeToString()) + frame(logs().SerializeToString())[:-9]
-    with pytest.warns(formats.NotAllRead, match="resource 2.*cut short"):
+    with pytest.warns(formats.NotAllRead, match="resource 2.*truncated"):
         assert len(read(content)) == 3
 
 
 def test_file_without_a_whole_resource_is_refused_with_the_cause(read):
-    with pytest.raises(InvalidFile, match="cut short"):
+    with pytest.raises(InvalidFile, match="truncated"):
         read(traces().SerializeToString()[:-1])
 
 

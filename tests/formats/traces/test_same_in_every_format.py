@@ -126,7 +126,7 @@ def test_attribute_has_two_names_and_answers_use_one(writer, above, tmp_path):
 
 
 def test_damaged_cell_is_named(tmp_path):
-    with pytest.warns(UserWarning, match="line 2: the span lacks attributes"):
+    with pytest.warns(UserWarning, match="line 2: the span's attributes"):
         one_span(a="b").read(tmp_path, lambda s: write.clickhouse_csv(s).replace("'b'}", "'b"))
 
 

@@ -117,7 +117,9 @@ def test_zipkin_v1_has_both_sides_in_one_span(calls):
         for n, value in enumerate(("cs", "sr", "ss", "cr"))
     ]
     spans = [{"traceId": "a", "id": str(n), "annotations": marks[:n]} for n in (4, 1)]
-    with pytest.warns(formats.NotAllRead, match="item 2: a span that has not begun or not ended"):
+    with pytest.warns(
+        formats.NotAllRead, match="item 2: the span has no start time or no end time"
+    ):
         found = calls(spans)
     assert callers(found) == {"client c": None, "server s": "client c"}
     assert found["duration"].to_list() == [0.001, 0.003]
@@ -198,7 +200,7 @@ def test_some_columns_of_clickhouse_are_enough(calls):
 
 
 def test_export_without_headings_is_refused_with_the_remedy(calls):
-    with pytest.raises(InvalidFile, match="write the headings above the first row, which is 2026"):
+    with pytest.raises(InvalidFile, match="Add a header above the first row, which is 2026"):
         calls("2026-03-02 12:00:00,shop,get,5\n2026-03-02 12:00:01,shop,get,7")
 
 

@@ -95,7 +95,7 @@ def test_cause_may_name_the_exception_of_a_subsegment(read):
 
 def test_segment_in_progress_counts_only_when_it_is_complete(read):
     begun = [segment(n, "shop", end_time=None, in_progress=True) for n in (1, 2)]
-    with pytest.warns(formats.NotAllRead, match="read: 1;.*line 4, id 0+2: .* still in progress"):
+    with pytest.warns(formats.NotAllRead, match="items: 1 .*line 4, id 0+2: .* still in progress"):
         recording = read(begun[0], segment(1, "shop"), *begun)
     assert recording.calls["duration"].to_list() == [0.5]
 
@@ -136,7 +136,7 @@ def test_summaries_are_requests(read):
 
 
 def test_traces_that_the_server_did_not_process_are_reported(read):
-    with pytest.warns(formats.NotAllRead, match="traces that were not processed: 2"):
+    with pytest.warns(formats.NotAllRead, match="unprocessed traces: 2"):
         read(FILES["batch-get-traces"][0] | {"UnprocessedTraceIds": ["a", "b"]})
 
 
@@ -148,5 +148,5 @@ def test_only_a_4xx_excuses_an_error(read, status, outcome):
 def test_wrong_segment_and_summary_are_reported_by_their_numbers(read):
     with pytest.warns(formats.NotAllRead, match="line 1, TraceSegmentDocuments 2: "):
         read({"TraceSegmentDocuments": [json.dumps(STOCK), "{"]})
-    with pytest.warns(formats.NotAllRead, match="summary 2: a trace without a time"):
+    with pytest.warns(formats.NotAllRead, match="summary 2: the trace has no timestamp"):
         read({"TraceSummaries": [{"Id": TRACE, "Duration": 1}, {"Id": "b", "Duration": 1}]})

@@ -143,7 +143,7 @@ def test_plain_outcomes_are_counted_without_a_caution(carrier, usual, other):
     assert (result.frame["count", "error_rate"].row(0), list(result.cautions)) == ((10, 0.3), [])
 
 
-@pytest.mark.filterwarnings("ignore:.*no time or duration")
+@pytest.mark.filterwarnings("ignore:.*missing timestamp or duration")
 @pytest.mark.parametrize("carrier", [events, imported])
 @pytest.mark.parametrize(("last", "count"), [("ok", 7), ("timeout", 11)])
 def test_untimed_successes_count_only_beside_an_untimed_failure(carrier, last, count):

@@ -104,10 +104,10 @@ def read_formats(given: str | os.PathLike[str] | None) -> tuple[LineFormat, ...]
         raise InvalidFile(f"format is not a valid pattern: {error}") from None
     if not formats:
         raise InvalidFile(
-            f"format={text[:200]!r} is neither a file nor a string with variables; pass the format "
-            "of nginx, Apache, gunicorn, HAProxy or Envoy, its file as in nginx.conf:main, or a "
-            "pattern such as '{method} {path} {status} in {duration}ms'. In a shell, put it in "
-            "single quotes"
+            f"format={text[:200]!r} is neither a file nor a format string with variables. Pass an "
+            "nginx, Apache, gunicorn, HAProxy or Envoy log format, a configuration file as in "
+            "nginx.conf:main, or a pattern such as '{method} {path} {status} in "
+            "{duration}ms'. In a shell, use single quotes."
         )
     return formats
 
@@ -130,7 +130,10 @@ def _find_in_file(text: str) -> list[_Found]:
         return []
     path = expanded(file)
     if path.stat().st_size > _LARGEST:
-        raise InvalidFile(f"{path}: too large for a configuration; pass the server's, not its log")
+        raise InvalidFile(
+            f"{path}: too large for a configuration file. Set format to the server's "
+            "configuration, not its log."
+        )
     raw = path.read_bytes()
     content = raw.decode(unicode_encoding(raw), "replace").strip()
     is_only_format = "\n" not in content or content.startswith(("'", '"'))
@@ -140,8 +143,12 @@ def _find_in_file(text: str) -> list[_Found]:
         return _find_in_text(PREDEFINED[name])
     if not chosen:
         names = ", ".join(dict.fromkeys(each.name for each in found if each.name))
-        hint = f"there are: {names}" if names else "pass a file that it includes, or the format"
-        raise InvalidFile(f"{path}: no format of a log{name and f' named {name!r}'}; {hint}")
+        hint = (
+            f"Available formats: {names}"
+            if names
+            else "Includes are not followed, so pass the included file or the format string."
+        )
+        raise InvalidFile(f"{path}: no log format{name and f' named {name!r}'} found. {hint}")
     return chosen
 
 

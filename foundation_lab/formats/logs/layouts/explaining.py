@@ -35,7 +35,9 @@ STATUSES: Final = frozenset(
 )
 """The registered statuses of HTTP, those of nginx, and those of Cloudflare."""
 
-GIVE_FORMAT: Final = "give the server's format as it stands, or as in --set format=nginx.conf:main"
+GIVE_FORMAT: Final = (
+    "set format to the server's log format or configuration, as in --set format=nginx.conf:main"
+)
 
 _TIME: Final = ANY_TIME.replace("(?-u:", "(?:") + r"|\b1[0-9]{9}(?:\.[0-9]+|[0-9]{3,9})?\b"
 _TOKEN: Final = re.compile(
@@ -80,23 +82,23 @@ def propose_format(line: str) -> str:
     """Return what the fields of a line seem to be, and a pattern that the user can complete.
 
     >>> print(propose_format("ann GET /cart -> 200 0.25"))  # doctest: +NORMALIZE_WHITESPACE
-    A line seems to have method=GET | path=/cart | status=200 | number_1=0.25; to read it so, add
-    --set "format={method} {path} {} {status} {number_1}", and call a duration {duration_ms},
-    {duration_us} or {duration_s}
+    A line seems to have method=GET | path=/cart | status=200 | number_1=0.25; to parse it this way,
+    add --set "format={method} {path} {} {status} {number_1}", and rename any duration field to
+    {duration_ms}, {duration_us} or {duration_s}
     """
     # `without_secrets` would take the fields after a query string for a part of it.
     line = without_secrets(re.sub(r'(?<=\S)\?[^\s"|]*', "", line[:_LONGEST_LINE]))
     fields, pattern = _sketch(line)
     if not fields:
         return (
-            f"It begins with {line[:80]!r}. A pattern can describe its lines, as in "
-            '--set "format={time} {method} {path} {status} in {duration}ms"'
+            f"The line begins with {line[:80]!r}. Describe it with a pattern, as in --set "
+            '"format={time} {method} {path} {status} in {duration}ms"'
         )
     pattern = pattern.replace("***", "{}")  # the log has the secret in this place
     option = "--set " + quoted("format=" + pattern.replace("\t", " ").replace("'", "..."))
     if "duration" not in fields:
-        option += ", and call a duration {duration_ms}, {duration_us} or {duration_s}"
-    return f"A line seems to have {show_fields(fields, fields)}; to read it so, add {option}"
+        option += ", and rename any duration field to {duration_ms}, {duration_us} or {duration_s}"
+    return f"A line seems to have {show_fields(fields, fields)}; to parse it this way, add {option}"
 
 
 def has_time(line: str) -> bool:
@@ -137,7 +139,7 @@ def _follow(form: LineFormat, line: str) -> tuple[int, str]:
     if not form.steps:
         return 0, propose_format(line)
     pattern = START_OF_WORD if form.is_searched else ANY_PREFIX
-    fields, rest, expected = {}, line, "its end"
+    fields, rest, expected = {}, line, "the end of the line"
     for label, step in form.steps:
         pattern += step
         (found,) = pl.Series([line]).str.extract_groups(f"{pattern}(?<_rest>.*)")
@@ -146,9 +148,9 @@ def _follow(form: LineFormat, line: str) -> tuple[int, str]:
             break
         rest, fields = found.pop("_rest"), found
     fitting = show_fields(fields, form.dialect.headings())
-    beginning = f"A line begins with {fitting}; then the" if fitting else "The"
+    beginning = f"After matching {fitting}, the" if fitting else "The"
     shown = shown_error(without_secrets(rest))[:_LONGEST_VALUE]
-    return len(fields), f"{beginning} format has {expected}, but the line has {shown!r}"
+    return len(fields), f"{beginning} format expects {expected}, but the line has {shown!r}"
 
 
 def _sketch(line: str) -> tuple[dict[str, str], str]:

@@ -95,13 +95,23 @@ def test_file_has_its_own_formats_before_the_predefined_ones(found, tmp_path, co
 @pytest.mark.parametrize(
     ("content", "name", "reason"),
     [
-        (TWO, ":b", "no format of a log named 'b'; there are: a, common"),
+        (TWO, ":b", "no log format named 'b' found. Available formats: a, common"),
         (
             "root $a;\nroot $b;",
             "",
-            "no format of a log; pass a file that it includes, or the format",
+            (
+                "no log format found. Includes are not followed, so pass the included file or the "
+                "format string."
+            ),
         ),
-        (TWO + "\n", "", "too large for a configuration; pass the server's, not its log"),
+        (
+            TWO + "\n",
+            "",
+            (
+                "too large for a configuration file. Set format to the server's configuration, "
+                "not its log."
+            ),
+        ),
     ],
 )
 def test_file_without_the_format_is_refused(monkeypatch, tmp_path, content, name, reason):

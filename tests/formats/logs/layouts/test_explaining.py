@@ -14,7 +14,7 @@ from foundation_lab.formats.logs.layouts.explaining import (
 )
 from foundation_lab.formats.logs.layouts.variables import NGINX
 
-ASKS_FOR_UNIT = ", and call a duration {duration_ms}, {duration_us} or {duration_s}"
+ASKS_FOR_UNIT = ", and rename any duration field to {duration_ms}, {duration_us} or {duration_s}"
 
 
 def test_only_public_fields_and_measurements_are_shown():
@@ -57,12 +57,14 @@ def test_proposal_names_the_fields_that_their_forms_show(line, fields, pattern):
     rest = "" if "duration" in fields else ASKS_FOR_UNIT
     option = quoted(f"format={pattern}")
     assert propose_format(line) == (
-        f"A line seems to have {fields}; to read it so, add --set {option}{rest}"
+        f"A line seems to have {fields}; to parse it this way, add --set {option}{rest}"
     )
 
 
 def test_line_without_known_fields_is_quoted_up_to_80_characters():
-    assert propose_format("word " * 20).startswith(f"It begins with '{'word ' * 16}'. A pattern")
+    assert propose_format("word " * 20).startswith(
+        f"The line begins with '{'word ' * 16}'. Describe it"
+    )
 
 
 def test_time_is_sought_in_the_first_2000_characters():
@@ -94,18 +96,18 @@ def test_durations_have_decimals_or_differ_in_most_lines(key, values, is_possibl
         (
             "[200|ann|slow]",
             (
-                "A line begins with status=200 | user=...; then the format has request_time, "
+                "After matching status=200 | user=..., the format expects request_time, "
                 "but the line has 'slow]'"
             ),
         ),
         (
             "[200|ann|0.5] more",
             (
-                "A line begins with status=200 | user=... | request_time=0.5; then the format has "
-                "its end, but the line has ' more'"
+                "After matching status=200 | user=... | request_time=0.5, the format expects "
+                "the end of the line, but the line has ' more'"
             ),
         ),
-        ("other", "The format has '<', but the line has 'other'"),
+        ("other", "The format expects '<', but the line has 'other'"),
     ],
 )
 def test_misfit_is_shown_for_the_format_that_fits_furthest(line, sentence):

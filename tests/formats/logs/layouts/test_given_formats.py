@@ -195,10 +195,12 @@ def test_file_gives_the_named_format_or_the_one_that_fits(read, tmp_path):
         f"http {{\n# log_format old '$a';\nlog_format a '$msec';\nlog_format b '{NGINX}';}}"
     )
     assert "format 'b'" in read(LINE, format=file).describe()
-    with pytest.raises(InvalidFile, match=r"named 'old'; there are: a, b$"):
+    with pytest.raises(InvalidFile, match=r"named 'old' found. Available formats: a, b$"):
         read(LINE, format=f"{file}:old")
     file.write_text(f"log_format b '{NGINX}';\nlog_format c '{swapped}';")
-    with pytest.raises(InvalidFile, match=r"format 'b' or .* format 'c'; add the name"):
+    with pytest.raises(
+        InvalidFile, match=r"format 'b' or .* format 'c'\). Append the format's name"
+    ):
         read(LINE, format=file)
     assert "server_name" in read(LINE, format=f"{file}:c").with_attributes()
 
@@ -231,18 +233,18 @@ def test_duration_of_only_the_upstream_server_is_noted(read):
 
 def test_wrong_format_is_refused_where_it_stops_to_fit(read):
     with pytest.raises(
-        InvalidFile, match=r"HTTP/1.1; then the format has status, .* 'shop.test 504"
+        InvalidFile, match=r"HTTP/1.1, the format expects status, .* 'shop.test 504"
     ):
         read(LINE, format=NGINX.replace("$host ", ""))
 
 
 def test_line_in_another_format_is_listed(read):
-    with pytest.warns(formats.NotAllRead, match="line 2: not a request"):
+    with pytest.warns(formats.NotAllRead, match="line 2: the line does not match"):
         assert len(read(LINE, LINE[:-6], format=NGINX).calls) == 1
 
 
 def test_format_that_no_record_has_is_doubted(read):
-    with pytest.warns(formats.DoesNotFit, match="no line has the given format"):
+    with pytest.warns(formats.DoesNotFit, match="no line matches the given format"):
         read("2026-03-02 12:00:00 INFO took 5 s", format="took {duration}ms")
 
 
@@ -321,10 +323,10 @@ def test_proposed_format_reads_the_log(read, line):
 @pytest.mark.parametrize(
     ("lines", "cause"),
     [
-        (['INFO:     ::1:5 - "GET /a HTTP/1.1" 200 OK'] * 3, "without times"),
+        (['INFO:     ::1:5 - "GET /a HTTP/1.1" 200 OK'] * 3, "has no timestamps"),
         (["use shop;", "# Query_time: 1.5  Lock_time: 0.1", "SELECT a, b, c"], "MySQL"),
-        (["Rendered a, b in 5 ms", "Loaded c, d, e, f", "Done"], "not a known format.*format="),
-        (["::1,1772452802,GET /a,200,a", "::1,1772452803,GET /a,200,a, b"], "name requests"),
+        (["Rendered a, b in 5 ms", "Loaded c, d, e, f", "Done"], "unknown format.*format="),
+        (["::1,1772452802,GET /a,200,a", "::1,1772452803,GET /a,200,a, b"], "look like requests"),
     ],
 )
 def test_refusal_of_a_log_names_its_cause(read, lines, cause):
@@ -364,7 +366,7 @@ def test_call_with_a_traceback_remains_a_record(read, others):
         *["started"] * len(others),
         "GET /a 500 in 5ms\nTraceback (most recent call last):",
     ]
-    assert "did not become calls" not in recording.describe()
+    assert not re.search("did not become calls|not imported as calls", recording.describe())
 
 
 @pytest.mark.parametrize("text", ["[$time_local] $uri$args $status", "%(t)s %(U)s%(q)s %(s)s"])
@@ -404,7 +406,7 @@ def test_configuration_of_nginx_may_use_the_default_format(read, tmp_path):
     ],
 )
 def test_unknown_layout_is_doubted_without_its_format(read, line):
-    with pytest.warns(formats.DoesNotFit, match="server's format.*status=200"):
+    with pytest.warns(formats.DoesNotFit, match="server's log format.*status=200"):
         read(line, line)
 
 

@@ -97,20 +97,20 @@ def test_section_has_the_format_that_haproxy_gives_it(read, tmp_path, configurat
 def test_new_defaults_replace_the_earlier_ones(read, tmp_path):
     path = tmp_path / "haproxy.cfg"
     path.write_text("defaults\n option tcplog\ndefaults\nfrontend edge", encoding="utf-8")
-    with pytest.raises(InvalidFile, match="no format of a log named 'edge'"):
+    with pytest.raises(InvalidFile, match="no log format named 'edge'"):
         read(TCP, format=f"{path}:edge")
 
 
 def test_format_of_objects_is_refused_where_it_stops_to_fit(read):
-    with pytest.raises(InvalidFile, match=r"accept_date=02/Mar.*; then the format has .*pool"):
+    with pytest.raises(InvalidFile, match=r"accept_date=02/Mar.*, the format expects .*pool"):
         read(logged('{"at":"%t", "spent":"%Tt"}'), format='{"at":"%t", "pool":"%b %Tt"}')
 
 
 def test_objects_that_only_begin_as_the_format_does_are_doubted(read):
     text = '{"time":"%t", "message":"%b", "total":"%Tt"}'
-    with pytest.warns(formats.DoesNotFit, match="then the format has .*total"):
+    with pytest.warns(formats.DoesNotFit, match="the format expects .*total"):
         read(logged('{"time":"%t", "message":"web", "spent":"%Tt"}'), format=text)
-    with pytest.warns(formats.DoesNotFit, match="read without the format"):
+    with pytest.warns(formats.DoesNotFit, match="the format was ignored"):
         read(logged('{"time":"%t", "level":"info", "message":"web"}'), format=text)
     other = read('{"time":"2026-03-02T12:00:00Z", "message":"started"}', format=text)
     assert not other.facts.doubts
