@@ -524,7 +524,7 @@ def test_run_of_langsmith_has_times_in_milliseconds_and_tokens_in_its_outputs(tm
     assert analytics.model_usage(recording)["tokens"].to_list() == [9]
 
 
-@pytest.mark.filterwarnings("ignore:.*not ended")
+@pytest.mark.filterwarnings("ignore:.*no end time")
 def test_run_of_langsmith_that_has_not_ended_is_named(tmp_path):
     recording = langsmith(tmp_path, RUNS[0], RUNS[1] | {"end_time": None})
     assert len(recording.calls) == 1
