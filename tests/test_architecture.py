@@ -92,9 +92,8 @@ def test_readme_example_loads_no_add_on(tmp_path: Path) -> None:
 
 
 def test_every_module_with_a_process_wide_hook_is_documented() -> None:
-    page = (ROOT / "ARCHITECTURE.md").read_text(encoding="utf-8")
-    listed = re.findall(r"`([\w/]+(?:\.py|/))`", page.partition("## Process-wide hooks")[2])
-    places = [ROOT / PACKAGE / path for path in listed if not path.startswith("tests/")]
+    page = (ROOT / "docs/internals.md").read_text(encoding="utf-8")
+    places = paths_in(page.partition("## Process-wide hooks")[2].partition("\n## ")[0])
     with_hooks = [
         module
         for module in (ROOT / PACKAGE).rglob("*.py")
@@ -102,8 +101,12 @@ def test_every_module_with_a_process_wide_hook_is_documented() -> None:
     ]
 
     assert with_hooks
-    assert [place for place in places if not place.exists()] == []
     assert [each for each in with_hooks if not any(map(each.is_relative_to, places))] == []
+
+
+def test_documented_hooks_and_private_interfaces_name_existing_modules() -> None:
+    places = paths_in((ROOT / "docs/internals.md").read_text(encoding="utf-8"))
+    assert [place for place in places if not place.exists()] == []
 
 
 def test_only_the_command_line_imports_the_top_level_package() -> None:
@@ -184,6 +187,12 @@ def test_diagram_with_grouped_nodes_is_parsed_into_single_arrows() -> None:
 def test_unsupported_arrow_is_rejected() -> None:
     with pytest.raises(ValueError, match=r"a -\.-> b"):
         arrows_drawn("flowchart TD\n    a -.-> b\n")
+
+
+def paths_in(text: str) -> list[Path]:
+    """Return the modules and folders of the package that a Markdown text names."""
+    listed = re.findall(r"`([\w/]+(?:\.py|/))`", text)
+    return [ROOT / PACKAGE / path for path in listed if not path.startswith("tests/")]
 
 
 def diagram(text: str) -> str:

@@ -12,6 +12,7 @@ Start with `analyses/percentiles`, the shortest analysis. To add one, see ``docs
 - `metrics`: the definitions of error rate, latency and the other stream metrics.
 - `stats`: shared statistical methods.
 - `changes`, `replays`: comparisons of runs, for `what_changed` and `lab.impact`.
+- `objectives`: which settings meet which objectives.
 - `named_series`: time windows, and a run as a table of time series.
 - `calls`, `usage`, `queues`: call trees and messages, resource utilisation, and queueing theory.
 - `frames_api`: the older dataframe analyses, which are supported, not extended.

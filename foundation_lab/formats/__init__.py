@@ -5,6 +5,7 @@ Start with `reading`.
 - `recognition`: detects the format of each file and passes it to a reader.
 - `logs`, `traces`, `metrics`, `tabular`: the readers.
 - `schema`, `samples`: the rows and metric samples that readers return.
+- `spans`: gives the spans of every format their links and attributes.
 - `assembly`: validates the rows and converts them to events.
 - `large`: imports that do not fit in memory.
 - `servers`: imports from a running Prometheus or Jaeger.

@@ -10,6 +10,7 @@ with telemetry, a recording, components and coroutines.
 - `concurrency`: keeps runs in different threads apart.
 - `disturbances`: the hooks that the race search uses.
 - `simpy_models`, `watching`: record plain SimPy models and resources.
+- `mistakes`, `overrides`: explain common errors in a model, and warn about ignored overrides.
 - `completion`: runs a simulation to its end.
 - `ending`: then checks the run for defects in the model.
 

@@ -5,6 +5,7 @@ Start with `event`, then read `bus`.
 - `events`: the built-in event classes.
 - `metrics`: derives time series from events.
 - `application`: `emit` and `span`, for code that has no reference to a simulation.
+- `pattern`, `unmatched`: decide which events a name selects, and warn about misspelt names.
 - `call_parts`: how an event declares that it starts or ends a call.
 - `resource_facts`, `store_facts`, `entity_facts`: metadata that the events do not carry.
 """

@@ -1,4 +1,4 @@
-"""Handlers may log, and the package takes its locks in the order that ARCHITECTURE.md gives."""
+"""Handlers may log, and the package takes its locks in the order of docs/internals.md."""
 
 import logging
 import threading

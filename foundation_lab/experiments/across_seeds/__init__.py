@@ -3,6 +3,7 @@
 A sweep keeps no events, so each seed is rerun and reduced to a small summary on its worker.
 
 - `reruns`: performs those reruns.
+- `warm_up`: finds where a sweep's warm-up ends.
 - `studies`: passes the summaries to the `lab` analyses.
 
 The remaining modules mostly serve `analytics.frames_api`, and are supported, not extended.

@@ -8,6 +8,7 @@ modules find the work items:
 - `stores`, `visits`: work at SimPy stores, and resource usage that resumes after preemption.
 - `custom_events`: user-defined events that have a duration.
 - `custom_services`: the services whose waiting and service cannot be separated.
+- `service_calls`: the calls that count towards each service.
 - `declared`: the spans of an application, and the entities that a SimPy model marks.
 - `from_aggregates`: work in runs that kept only aggregates.
 - `journeys`: each request together with the work that it caused.

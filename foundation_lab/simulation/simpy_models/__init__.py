@@ -8,6 +8,7 @@ its behaviour. Start with `block`, which detects new resources and processes.
 - `assigned_items`: tracks the lists that a model assigns to ``store.items``.
 - `lineage`: tracks work that is handed from one process to another.
 - `relations`: records the relationships needed to reconstruct journeys.
+- `races`: decides whether a process gave up because of a timer.
 - `model_bus`: records the events and spans that a plain SimPy model emits itself.
 - `script`: runs a model that is a Python script.
 """

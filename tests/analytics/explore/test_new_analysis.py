@@ -90,3 +90,8 @@ def test_result_with_only_text_has_an_empty_plot():
 
 def test_plot_states_the_scope_of_the_result(jitter):
     assert "seed 731" in lab.plot(jitter(lab.run("first_run", seed=731, until=1))).svg()
+
+
+def test_path_of_a_saved_run_is_opened(jitter, tmp_path):
+    run = lab.run("first_run", until=1)
+    assert jitter(run.save(tmp_path / "run")).frame.equals(jitter(run).frame)
