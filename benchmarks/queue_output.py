@@ -179,7 +179,6 @@ KINDS = {
 
 EFFECTS = {  # the factor of the service time, by the share of the run that has passed
     None: np.ones_like,
-    "slightly slower": lambda passed: np.full_like(passed, 1.05),
     "slower": lambda passed: np.full_like(passed, 1.2),
     "ramp": lambda passed: 1 + 0.4 * passed,
     "step": lambda passed: np.where(passed < 0.5, 1, 1.5),
@@ -206,7 +205,7 @@ def run(kind: Kind, chance: Generator, count: int, effect: str | None = None) ->
 
 @cache
 def truth(kind: Kind) -> dict[str, float]:
-    """Return the mean, the percentiles and the slope of the durations in the long run."""
+    """Return the percentiles and the slope of the durations in the long run."""
     if kind.course == "overload":  # the slope is per second of the requests' ends
         return {"slope": 1 - 1 / kind.load}
     if kind.load is not None:  # the durations of M/M/1 are exponential
@@ -216,5 +215,5 @@ def truth(kind: Kind) -> dict[str, float]:
         chance = np.random.default_rng(0)
         runs = [kind.generate(chance, np.ones(_LONG_RUN)) for _ in range(3)]
         durations = np.concatenate([requests.durations[_BURN_IN:] for requests in runs])
-        mean, percentiles = durations.mean(), np.quantile(durations, list(QUANTILES.values()))
-    return {"mean": mean, "slope": 0.0, **dict(zip(QUANTILES, percentiles, strict=True))}
+        percentiles = np.quantile(durations, list(QUANTILES.values()))
+    return {"slope": 0.0, **dict(zip(QUANTILES, percentiles, strict=True))}

@@ -48,7 +48,7 @@ def test_every_service_has_a_page(name: str) -> None:
 
 def links(page: Path) -> list[tuple[Path, str]]:
     """Return the files and anchors that a page links to."""
-    prose = re.sub(r"```.*?```", "", PAGES[page], flags=re.DOTALL)
+    prose = re.sub(r"```.*?```", "", page.read_text(encoding="utf-8"), flags=re.DOTALL)
     targets = [each.partition("#") for each in re.findall(r"\]\((?!https?:)([^)\s]+)\)", prose)]
     return [
         ((page.parent / path).resolve() if path else page, anchor) for path, _, anchor in targets
@@ -69,17 +69,26 @@ def headings(text: str) -> set[str]:
     return {re.sub(r"[^\w\- ]", "", title.lower()).replace(" ", "-") for title in titles}
 
 
+def broken_links(page: Path) -> list[tuple[Path, str]]:
+    return [
+        (file, anchor)
+        for file, anchor in links(page)
+        if not file.exists() or (anchor and anchor not in headings(file.read_text("utf-8")))
+    ]
+
+
 def test_links_between_pages_resolve() -> None:
-    for page in PAGES:
-        for file, anchor in links(page):
-            assert file.exists(), page
-            assert not anchor or anchor in headings(file.read_text(encoding="utf-8")), page
+    assert {page: broken for page in PAGES if (broken := broken_links(page))} == {}
 
 
 def test_links_of_the_readme_resolve() -> None:
-    targets = re.findall(r"\]\(([^)#\s]+)", (DOCS.parent / "README.md").read_text("utf-8"))
-    assert "docs/report.png" in targets
-    assert [target for target in targets if not (DOCS.parent / target).exists()] == []
+    assert (DOCS / "report.png", "") in links(DOCS.parent / "README.md")
+    assert broken_links(DOCS.parent / "README.md") == []
+
+
+def test_every_picture_is_shown() -> None:
+    shown = {file for page in [*PAGES, DOCS.parent / "README.md"] for file, _ in links(page)}
+    assert {*DOCS.rglob("*.svg"), *DOCS.rglob("*.png")} - shown == set()
 
 
 def test_key_that_several_kinds_share_is_described_once_and_named_by_each():

@@ -6,7 +6,7 @@ import nbformat
 import pytest
 
 from tests.manual import outputs
-from tests.manual.blocks import PAGES, README, ROOT, blocks_of, run_command, run_page
+from tests.manual.blocks import PAGES, README, ROOT, blocks_of, run_page
 
 TEXT = (ROOT / "README.md").read_text(encoding="utf-8")
 
@@ -17,14 +17,12 @@ def test_readme_shows_what_its_examples_give(tmp_path, monkeypatch):
 
     assert names["change"].findings
     assert not names["change"].regressions
-    picture = outputs.picture_line(tmp_path / outputs.REPORT)
-    assert picture in TEXT, "the picture is out of date: run `make outputs`"
+    assert (tmp_path / "library.html").exists()
 
 
-def test_installation_ends_with_a_command_that_runs(tmp_path):
-    command = blocks_of(README)[0].text.splitlines()[-1]
-    code, printed = run_command(f"{command} --until 5 --no-report", tmp_path)
-    assert code == 0, printed
+def test_picture_shows_the_report_of_the_first_command(tmp_path):
+    picture = outputs.picture_line(outputs.first_report(tmp_path))
+    assert picture in TEXT, "the picture is out of date: run `make outputs PAGES=../README`"
 
 
 def test_powershell_does_what_the_posix_shell_does():

@@ -47,10 +47,13 @@ def test_overview_links_each_main_name_to_its_reference_page(tmp_path):
     stage(tmp_path)
     text = (tmp_path / "pages/api.md").read_text(encoding="utf-8")
     links = dict(re.findall(r"\[`([\w.]+)`\]\((.*?)\)", text))
-    assert all((tmp_path / "pages" / page).exists() for page in links.values())
+    assert all((tmp_path / "pages" / link.partition("#")[0]).exists() for link in links.values())
     for name in (name for names in overview.MAIN_NAMES.values() for name in names):
-        page = (tmp_path / "pages" / links[name]).read_text(encoding="utf-8")
+        path, _, method = links[name].partition("#")
+        page = (tmp_path / "pages" / path).read_text(encoding="utf-8")
         shown = resolve_name(re.search(r"(?m)^::: (.*)", page)[1])
+        if method:
+            shown = getattr(shown, method.rpartition(".")[2])
         assert inspect.unwrap(shown) is inspect.unwrap(overview.value_of(name))
 
 
@@ -81,8 +84,8 @@ def test_no_signature_has_parameters_that_its_source_does_not_show():
 
 
 def test_link_whose_text_has_brackets_is_rewritten():
-    link = "[`lab[full]`](docs/start/installation.md)"
-    assert _linked(link, ROOT / "README.md", {}, set()) == "[`lab[full]`](start/installation.md)"
+    link = "[`lab[full]`](docs/guide/install.md)"
+    assert _linked(link, ROOT / "README.md", {}, set()) == "[`lab[full]`](guide/install.md)"
 
 
 def test_every_page_is_in_the_navigation(tmp_path):
@@ -90,6 +93,13 @@ def test_every_page_is_in_the_navigation(tmp_path):
     navigation = str(YAML(typ="safe").load(tmp_path / "mkdocs.yml")["nav"])
     pages = [path_in_site(page) for page in ROOT.glob("docs/**/*.md")]
     assert [page for page in pages if f"'{page}'" not in navigation] == []
+
+
+def test_navigation_and_index_list_the_guide_in_the_same_order():
+    sections = YAML(typ="safe").load(ROOT / "docs/site/site.yml")["nav"]
+    (guide,) = (each["Guide"] for each in sections if "Guide" in each)
+    index = (ROOT / "docs/README.md").read_text(encoding="utf-8")
+    assert re.findall(r"\((guide/\w+\.md)\)", index) == guide
 
 
 def test_reference_lists_the_methods_of_base_classes_without_a_page() -> None:
@@ -100,17 +110,17 @@ def test_reference_lists_the_methods_of_base_classes_without_a_page() -> None:
 
 
 QUESTIONS = {
-    "how do I test a retry with my own client?": "start/test_without_sleep/",
-    "what broke?": "start/what_broke/",
-    "did the deployment make an endpoint slower?": "start/slower_endpoint/",
-    "how many nurses does my clinic need?": "start/simpy_clinic/",
-    "would this rule have paged?": "start/alert_rule/",
-    "how do I write a nightly batch?": "workloads/",
-    "what does half_open_rule do?": "services/circuit_breaker/",
-    "how many replicas?": "start/replicas/",
-    "can I import nginx logs from our kiosks?": "telemetry_files/",  # no page has all these words
-    "why does my test hang?": "testing/virtual_time/",
-    "bulkhaed": "services/bulkhead/",
+    "how do I test a retry with my own client?": "guide/test/",
+    "what broke?": "incidents/",
+    "did the deployment make an endpoint slower?": "incidents/",
+    "how many nurses does my clinic need?": "guide/simpy/",
+    "would this rule have paged?": "guide/alerts/",
+    "how do I write a nightly batch?": "components/",
+    "what does half_open_rule do?": "circuit_breaker/",
+    "how many replicas?": "forecasts/",
+    "can I import nginx logs from our kiosks?": "inputs/",  # no page has all these words
+    "why does my test hang?": "virtual_time/",
+    "bulkhaed": "components/",
 }
 
 

@@ -69,8 +69,7 @@ def stage(folder: Path) -> None:
     sections = {title: entries for each in settings["nav"] for title, entries in each.items()}
     sections["API reference"] += _api_navigation(names)
     sections["Start"].append({"Notebooks": _below("project/notebooks/with_outputs/", pages)})
-    sections["Models"].append({"Services": _below("services/", pages)})
-    sections["CLI and formats"] += [
+    sections["Reference"] += [
         {"Scenario keys": _below("reference/keys/", pages)},
         {"Events": _below("reference/events/", pages)},
     ]
@@ -80,8 +79,14 @@ def stage(folder: Path) -> None:
 def _api_navigation(names: list[reference.Name]) -> list[object]:
     """Return the sidebar of the API reference: `lab`, the main names by task, other packages."""
     page_of = {each.value: each.page for each in names}
+    # A method, such as `Simulation.add_objectives`, has no page of its own.
+    pages = {
+        name: page_of.get(overview.value_of(name))
+        for main in overview.MAIN_NAMES.values()
+        for name in main
+    }
     tasks = [
-        {task: [{name: page_of[overview.value_of(name)]} for name in main]}
+        {task: [{name: pages[name]} for name in main if pages[name]]}
         for task, main in overview.MAIN_NAMES.items()
     ]
     # An index page is merged into the section that contains it, so each one gets its own section.
@@ -123,8 +128,13 @@ def _with_reference_links(text: str, names: list[reference.Name]) -> str:
 
     def replace(found: re.Match[str]) -> str:
         name = found["name"]
-        page = page_of.get(overview.value_of(name), f"reference/{name}/index.md")
-        return f"[`{name}`]({page})"
+        value = overview.value_of(name)
+        if value in page_of:
+            return f"[`{name}`]({page_of[value]})"
+        if name in reference.PACKAGES:
+            return f"[`{name}`](reference/{name}/index.md)"
+        owner = overview.value_of(name.rpartition(".")[0])
+        return f"[`{name}`]({page_of[owner]}#{value.__module__}.{value.__qualname__})"
 
     return re.sub(r"\[`(?P<name>[\w.]+)`\]\(\.\./foundation_lab/[^)]+\)", replace, text)
 

@@ -32,13 +32,13 @@ EXAMPLES_SECTION = re.compile(r"^Examples?:\n((?:(?: .*)?\n)+)", re.MULTILINE)
 EVENTS_INTRODUCTION = """# Events
 
 These pages list the built-in events, with one page for each family. `foundation-lab events` prints
-the same list. To get the events of a run as a dataframe, pass a name or a family to
-`recording.frame`, as in `recording.frame("retry.backoff")`. A recording stores each name with the
+the same list. To get the events of a run as a dataframe, pass a name or a pattern to
+`run.frame`, such as `"retry.backoff"` or `"retry.*"`. A recording stores each name with the
 prefix `foundation.`, which you may leave out. The events of agents are in the family `mabeam`.
 
 A field with a unit in brackets is a measurement: `s` means seconds, `By` bytes, `1` a plain number,
 and `{time}` the unit of time of a SimPy model. The other fields are metadata, such as names and
-reasons. Each event also has the [fields that all events share](../../services/README.md#events).
+reasons. Each event also has the [fields that all events share](../../components.md#events).
 """
 
 

@@ -12,84 +12,109 @@ from textwrap import wrap
 
 from docs.site.reference import PACKAGES, summary
 
-DOCS = Path(__file__).parents[1]
-
 MAIN_NAMES = {
     "Build a model": {
-        "Simulation": "model_functions.md",
-        "Backend": "services/backend.md",
-        "Workload": "workloads.md",
-        "poisson": "workloads.md",
-        "exponential": "workloads.md",
-        "Retry": "services/retry.md",
-        "CircuitBreaker": "services/circuit_breaker.md",
-        "inject": "faults.md",
-        "agents.AgentRegistry": "agents.md",
-        "agents.Coordinator": "agents.md",
+        "Simulation": "guide/model",
+        "Backend": "guide/model",
+        "Workload": "guide/model",
+        "poisson": "guide/model",
+        "exponential": "guide/model",
+        "inject": "guide/model",
+        "Retry": "guide/services",
+        "CircuitBreaker": "guide/services",
+        "CustomService": "guide/custom",
+        "agents.AgentRegistry": "guide/agents",
+        "agents.Coordinator": "guide/agents",
     },
     "Run and record": {
-        "lab.run": "model_functions.md",
-        "lab.record": "start/simpy_clinic.md",
-        "Recording": "analyses/run_tables.md",
+        "lab.run": "guide/model",
+        "lab.record": "guide/application",
+        "telemetry.emit": "guide/application",
+        "telemetry.span": "guide/application",
+        "Recording": "guide/dataframes",
+        "lab.load": "files",
     },
     "Explore": {
-        "lab.percentiles": "analyses/percentiles.md",
-        "lab.histogram": "analyses/percentiles.md",
-        "lab.trends": "analyses/trends.md",
-        "lab.correlations": "analyses/correlations.md",
-        "lab.anomalies": "analyses/anomalies.md",
-        "lab.breakdown": "analyses/journeys.md",
-        "lab.Analysis": "analytics.md",
+        "lab.percentiles": "guide/explore",
+        "lab.histogram": "guide/explore",
+        "lab.trends": "guide/explore",
+        "lab.correlations": "guide/explore",
+        "lab.anomalies": "guide/explore",
+        "lab.breakdown": "guide/latency",
+        "lab.Analysis": "guide/explore",
     },
     "Replay and compare": {
-        "lab.replay": "start/one_change.md",
-        "lab.compare": "start/one_change.md",
-        "lab.impact": "faults.md",
-        "lab.sweep": "experiments.md",
-        "lab.find": "experiments.md",
+        "lab.replay": "guide/replay",
+        "lab.compare": "guide/replay",
+        "lab.impact": "guide/replay",
+        "lab.sweep": "guide/experiments",
+        "lab.find": "guide/experiments",
     },
     "Test": {
-        "testing.assert_event": "testing/assertions.md",
-        "testing.refute_event": "testing/assertions.md",
-        "testing.virtual_time": "testing/virtual_time.md",
-        "lab.gate": "objectives.md",
-        "telemetry.emit": "start/own_application.md",
+        "Simulation.add_objectives": "guide/slos",
+        "lab.gate": "guide/slos",
+        "testing.assert_event": "guide/test",
+        "testing.refute_event": "guide/test",
+        "testing.virtual_time": "virtual_time",
     },
     "Report": {
-        "lab.plot": "plots.md",
-        "lab.report": "views.md",
+        "lab.plot": "plots",
+        "lab.report": "guide/report",
     },
     "Add-ons": {
-        "lab.read": "telemetry_files.md",
-        "lab.investigate": "analyses/investigate.md",
+        "lab.read": "inputs",
+        "lab.investigate": "incidents",
+        "lab.backtest": "guide/alerts",
+        "lab.learn": "forecasts",
     },
 }
 """For each task, the names as users write them, each with the manual page that explains it."""
 
+FURTHER_ANALYSES = {
+    "Tables of a run": ["time_series", "resource_usage", "worker_pools", "service_map", "journeys"],
+    "Following requests": [
+        "critical_path",
+        "self_times",
+        "causes",
+        "effects",
+        "affected",
+        "correlate",
+    ],
+    "Simulation output": [
+        "warm_up",
+        "steady_state",
+        "run_length",
+        "batch_means",
+        "confidence_interval",
+    ],
+    "Queueing theory": ["mmc", "erlang_c", "littles_law"],
+}
+"""Functions of `analytics` that few programs need, and that are therefore only named."""
+
 INTRODUCTION = """# API reference
 
-Most programs need only the names on this page, which are grouped by task. Follow a name for its
-parameters and examples, or call `help` on it, as in `help(lab.run)`. Everything else is in the
-[packages](#packages) listed at the end.
+Most programs need only the names on this page. Import them, or their packages, from
+`foundation_lab`. Follow a name for its parameters and examples, or call `help` on it, as in
+`help(lab.run)`.
 """
 OTHER_NAMES = """## Packages
 
-Import a package from the top level, as in `from foundation_lab import services`. The complete
-reference, with a page for every public class and function, is part of the documentation site that
-`make docs` builds.
+The site that `make docs` builds has a page for every public class and function of these packages:
 """
 
 
 def page() -> str:
     """Return the Markdown of the page."""
-    lines = [INTRODUCTION]
+    names = [name for guides in MAIN_NAMES.values() for name in guides]
+    lines = [INTRODUCTION, f"```python\n{_import_of(names)}\n```\n"]
     for task, guides in MAIN_NAMES.items():
-        lines += [f"## {task}\n", f"```python\n{_import_of(list(guides))}\n```\n"]
-        lines += ["| Name | Summary | Guide |", "|---|---|---|"]
-        lines += [f"{_row(name)} [{_title(guide)}]({guide}) |" for name, guide in guides.items()]
+        lines += [f"## {task}\n", "| Name | Summary | Page |", "|---|---|---|"]
+        lines += [_row(name, guide) for name, guide in guides.items()]
         lines.append("")
-    lines += [OTHER_NAMES, "| Package | Summary |", "|---|---|"]
-    lines += [_row(package) for package in PACKAGES if "." not in package]
+    lines.append("## Further analyses\n")
+    for subject, functions in FURTHER_ANALYSES.items():
+        lines.append(f"- {subject}: {', '.join(_link(f'analytics.{each}') for each in functions)}")
+    lines += ["", OTHER_NAMES, ", ".join(_link(each) for each in PACKAGES if "." not in each)]
     return "\n".join(lines) + "\n"
 
 
@@ -98,15 +123,14 @@ def value_of(name: str) -> object:
     return resolve_name(f"foundation_lab:{name}")
 
 
-def _row(name: str) -> str:
-    value = value_of(name)
-    path = Path(inspect.getfile(inspect.unwrap(value))).parts
+def _row(name: str, guide: str) -> str:
+    return f"| {_link(name)} | {summary(value_of(name))} | [{Path(guide).name}]({guide}.md) |"
+
+
+def _link(name: str) -> str:
+    path = Path(inspect.getfile(inspect.unwrap(value_of(name)))).parts
     source = "/".join(path[-path[::-1].index("foundation_lab") - 1 :])
-    return f"| [`{name}`](../{source}) | {summary(value)} |"
-
-
-def _title(guide: str) -> str:
-    return (DOCS / guide).read_text(encoding="utf-8").partition("\n")[0].removeprefix("# ")
+    return f"[`{name}`](../{source})"
 
 
 def _import_of(names: list[str]) -> str:

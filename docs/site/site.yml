@@ -1,4 +1,4 @@
-# The settings of Zensical. __main__.py adds the pages of notebooks, services, keys, events and Python names.
+# The settings of Zensical. __main__.py adds the pages of notebooks, keys, events and Python names.
 site_name: foundation_lab
 docs_dir: pages
 extra_css: [site/site.css]
@@ -6,98 +6,56 @@ extra: {generator: false}
 nav:
   - Start:
       - index.md
-      - start/installation.md
       - manual.md
       - evidence.md
       - glossary.md
-  - Questions:
-      - start/explore.md
-      - start/declare.md
-      - start/one_change.md
-      - start/test_without_sleep.md
-      - start/own_application.md
-      - instrumenting_libraries.md
-      - start/find_a_race.md
-      - start/report.md
-      - start/simpy_clinic.md
-  - Analysis:
-      - analytics.md
-      - analyses/metrics.md
-      - analyses/run_tables.md
-      - analyses/series.md
-      - analyses/percentiles.md
-      - analyses/journeys.md
-      - analyses/trends.md
-      - analyses/correlations.md
-      - analyses/anomalies.md
-      - analyses/seeds.md
-      - analyses/failed_request.md
-      - analyses/rows.md
-      - analyses/frames.md
-      - analyses/clock_times.md
-      - analyses/sliders.md
-      - plots.md
-      - views.md
-  - Models:
+  - Guide:
+      - guide/install.md
+      - guide/model.md
+      - guide/explore.md
+      - guide/latency.md
+      - guide/dataframes.md
+      - guide/replay.md
+      - guide/experiments.md
+      - guide/slos.md
+      - guide/report.md
+      - guide/test.md
+      - guide/races.md
+      - guide/services.md
+      - guide/agents.md
+      - guide/custom.md
+      - guide/simpy.md
+      - guide/application.md
+      - guide/alerts.md
+  - Reference:
+      - components.md
       - scenarios.md
-      - model_functions.md
-      - threads.md
-      - systems.md
-      - workloads.md
-      - faults.md
-      - simpy.md
-      - own_component.md
-  - Agents:
-      - agents.md
-      - own_protocol.md
-  - Experiments:
-      - gallery.md
-      - experiments.md
-      - studies.md
-      - cluster.md
-  - Alerts:
+      - failure_modes.md
+      - verdicts.md
+      - journeys.md
+      - plots.md
+      - pytest.md
+      - virtual_time.md
       - alerting.md
-      - metrics.md
-      - promql.md
-      - notifications.md
-  - Tests:
-      - testing/README.md
-      - testing/pytest.md
-      - testing/assertions.md
-      - testing/waits.md
-      - testing/properties.md
-      - testing/virtual_time.md
-      - testing/asyncio.md
-      - testing/hosts.md
-      - testing/sleeps.md
-      - objectives.md
-      - gates.md
+      - inputs.md
+      - files.md
+      - runtime.md
+      - platforms.md
+      - reference/commands.md
   - Add-ons:
-      - start/what_broke.md
-      - start/slower_endpoint.md
-      - start/replicas.md
-      - start/alert_rule.md
-      - start/running_application.md
-      - analyses/investigate.md
-      - telemetry_files.md
-      - large_files.md
-      - servers.md
-      - learning.md
-      - replay.md
+      - incidents.md
+      - forecasts.md
+      - collecting.md
       - agent_frameworks.md
   - API reference:
       - Overview: api.md
       - older_analyses.md
-  - CLI and formats:
-      - reference/commands.md
-      - tables.md
-      - output.md
-      - speed.md
   - Project:
       - project/CHANGELOG.md
       - project/benchmarks/results.md
       - project/notebooks/data/README.md
       - project/ARCHITECTURE.md
+      - internals.md
       - project/CONTRIBUTING.md
       - extending.md
 theme:

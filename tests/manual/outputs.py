@@ -38,8 +38,6 @@ from tests.manual.blocks import (
 PICTURE = "docs/report.png"
 PICTURE_SIZE = "1300,857"
 """The window, in pixels, that shows a report's answer, its main figures and its first chart."""
-REPORT = "library.html"
-"""The report that the README's example writes."""
 GAP = re.compile(r"^(\.\.\.\n)", re.MULTILINE)
 
 
@@ -63,9 +61,10 @@ def update(page, folder):
         else:
             take_picture(folder / f"{picture.stem}.html", picture)
     if page == README:
-        take_picture(folder / REPORT, ROOT / PICTURE)
+        report = first_report(folder)
+        take_picture(report, ROOT / PICTURE)
         line = re.compile(rf"^!\[.*\]\({PICTURE}\)$", re.MULTILINE)
-        text = line.sub(lambda _: picture_line(folder / REPORT), text)
+        text = line.sub(lambda _: picture_line(report), text)
     path_of(page).write_text(text, encoding="utf-8", newline="\n")
 
 
@@ -114,6 +113,14 @@ def most_similar(excerpt, lines):
     length = excerpt.count("\n")
     candidates = ["".join(lines[start : start + length]) for start in range(len(lines))]
     return difflib.get_close_matches(excerpt, candidates, n=1, cutoff=0)[0]
+
+
+def first_report(folder):
+    """Run the command that ends the README's installation, and return the report that it writes."""
+    code, printed = run_command(blocks_of(README)[0].text.splitlines()[-1], folder)
+    assert code == 0, printed
+    (report,) = folder.glob("runs/*/report.html")
+    return report
 
 
 def picture_line(report):

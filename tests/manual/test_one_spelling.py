@@ -62,7 +62,7 @@ def text_of(path):
 
 def test_texts_teach_only_the_spelling_of_lab():
     found = {str(path.relative_to(ROOT)): misspelt(text_of(path)) for path in TEXTS}
-    assert len(found) > 50
+    assert len(found) > 40
     assert {name: spellings for name, spellings in found.items() if spellings} == {}
 
 
@@ -77,6 +77,18 @@ def test_older_analyses_are_listed_on_one_page_and_taught_nowhere_else():
     names = "|".join(older - {"heat_map"})
     use = re.compile(rf"analytics\.({names})\(|analytics import .*\b({names})\b")
     assert [path for path in TEXTS if use.search(text_of(path))] == [reference]
+
+
+def test_texts_use_the_words_that_results_print():
+    printed = {"caveat": "caution", "inconclusive": "undecided"}
+    pages = [path for path in TEXTS if path.suffix == ".md"]
+    found = [
+        f"{path.name}: write {word!r} for {other!r}"
+        for path in pages
+        for other, word in printed.items()
+        if other in re.sub(r"```.*?```|`.*?`", "", text_of(path).lower(), flags=re.DOTALL)
+    ]
+    assert found == []
 
 
 @pytest.mark.parametrize(

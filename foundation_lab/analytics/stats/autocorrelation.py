@@ -15,7 +15,7 @@ its textbook error says. An analysis takes its allowance from here, in one of th
   for a queue that grows without end.
 
 None of the three can replace another. Sections alone miss nearly all ramps that the lags find, and
-the lags alone cannot tell a growing queue from chance; see `benchmarks/calibration.py`.
+the lags alone cannot tell a growing queue from chance.
 """
 
 from __future__ import annotations
