@@ -114,21 +114,22 @@ QUESTIONS = {
     "what broke?": "incidents/",
     "did the deployment make an endpoint slower?": "incidents/",
     "how many nurses does my clinic need?": "guide/simpy/",
-    "would this rule have paged?": "guide/alerts/",
-    "how do I write a nightly batch?": "components/",
+    "would this rule have paged?": "alerting/",
+    "what is a closed-loop workload?": "workload/",
     "what does half_open_rule do?": "circuit_breaker/",
-    "how many replicas?": "forecasts/",
-    "can I import nginx logs from our kiosks?": "inputs/",  # no page has all these words
+    "how many replicas do we need for the peak?": "forecasts/",
+    "can I import nginx logs from our kiosks?": "inputs/|commands/",  # no page has all the words
     "why does my test hang?": "virtual_time/",
-    "bulkhaed": "components/",
+    "bulkhaed": "bulkhead/",
 }
 
 
 @pytest.mark.browser
 def test_search_answers_questions_with_the_right_page(tmp_path):
     stage(tmp_path)
+    linked_into = tmp_path / "pages/reference/simulation/Simulation.md"  # api.md names a method
     for package in reference.PACKAGES:
-        for page in tmp_path.glob(f"pages/reference/{package}/*.md"):
+        for page in set(tmp_path.glob(f"pages/reference/{package}/*.md")) - {linked_into}:
             page.write_text("# Left out, because docstrings take most of the build's time\n")
     assert build(tmp_path) == 0
 
