@@ -1,6 +1,6 @@
-"""Draw the figures for docs/failure_modes.md and the analytics pages: `make gallery`.
+"""Draw the figures for the failure modes in docs/gallery.md: `make gallery`.
 
-The figures in `plots/` come from the code blocks in docs/plots.md: `make outputs PAGES=plots`.
+The figures in `plots/` come from the code blocks on that page: `make outputs PAGES=gallery`.
 """
 
 import sys

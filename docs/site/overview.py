@@ -58,7 +58,7 @@ MAIN_NAMES = {
         "testing.virtual_time": "virtual_time",
     },
     "Report": {
-        "lab.plot": "plots",
+        "lab.plot": "gallery",
         "lab.report": "guide/report",
     },
     "Add-ons": {

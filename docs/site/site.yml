@@ -30,10 +30,9 @@ nav:
   - Reference:
       - components.md
       - scenarios.md
-      - failure_modes.md
       - verdicts.md
       - journeys.md
-      - plots.md
+      - gallery.md
       - pytest.md
       - virtual_time.md
       - alerting.md

@@ -1,7 +1,7 @@
 """Update the outputs and pictures of README.md, the recipes and the plot gallery.
 
     make outputs
-    make outputs PAGES="plots guide/explore"
+    make outputs PAGES="gallery guide/explore"
 
 An output is shown in excerpts, with a line `...` for what is left out. Each excerpt that is out of
 date is replaced by the most similar lines that its command prints now. Read the result in the diff.

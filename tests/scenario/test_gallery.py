@@ -303,7 +303,7 @@ def test_service_recovers_with_restart_backoff_or_a_parent_supervisor(
 
 
 def test_gallery_page_shows_every_scenario_with_variants() -> None:
-    page = (FOLDER.parent / "docs" / "failure_modes.md").read_text(encoding="utf-8")
+    page = (FOLDER.parent / "docs" / "gallery.md").read_text(encoding="utf-8")
     for path in FOLDER.glob("*.yaml"):
         if load_scenario(path).variants:
             assert f"\n`{path.stem}`: " in page
