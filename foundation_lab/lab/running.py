@@ -129,6 +129,9 @@ def run(
         its simulation itself and return it or its recording, which makes `until` optional. One that
         returns a number, list or dict works only in experiments, which treat the result as metrics.
 
+        A function without a `seed` parameter runs, but rejects ``seed=``. One with ``**keywords``
+        receives every override, with a warning if a name resembles one of its parameters.
+
         **Scripts.** A script runs as it would with ``python model.py``, but in the current process
         and inside `record`. If it runs several environments, the last one is returned.
 

@@ -111,6 +111,11 @@ def write_report(
         outlast their response. Everything else is in a collapsed appendix. Up to 24 imported
         metrics get a chart each, with counters shown as rates per second.
 
+        A bottleneck is named only in the appendix if it is under 50% busy, causes under half of the
+        time in the system, and loses no work. The appendix's trends and anomalies measure their own
+        intervals, so their numbers can differ from those of the fault table. A link to a section,
+        such as ``report.html#errors``, opens the appendix.
+
         **Reruns.** A run is short if it has at most a million events and 50,000 requests or
         messages. A model function is rerun only if it is known to this process and has not been
         edited, and the result is cached. Displaying a run in a notebook never calls the function.

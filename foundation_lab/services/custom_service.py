@@ -58,9 +58,9 @@ class CustomService(Service):
     - On a crash, stop or outage, both in-flight and new calls fail with `ServiceDown`. In-flight
       calls are interrupted wherever they are waiting, so release resources using ``with`` or
       ``finally``.
-    - `Latency`, `ErrorRate`, `Outage`, `Hang`, `LostRequest`, `LostResponse` and `Partition` take
-      effect before or after your method. Slowdowns apply to `work`, so they require a class that
-      calls it.
+    - `Latency`, `Hang` and `LostRequest` strike before your method starts, so the call holds none
+      of your slots meanwhile. `ErrorRate` and `LostResponse` strike after it has returned, and
+      `Partition` at both points. Slowdowns apply to `work`, so they require a class that calls it.
     - In `main`, pass ``jobs=`` to `work`. The service then has waits and a utilisation, like a
       `Backend`. This works for a batch, for preemptible work, and in several worker processes.
     - `kind` defaults to the class name in snake_case. If that clashes with a built-in service, a

@@ -277,6 +277,17 @@ def timestamps(seconds: Sequence[Seconds], *, period: PositiveSeconds | None = N
         >>> times = timestamps([1, 3], period=10).times(Simulation(seed=1).stream("web"), 0)
         >>> [next(times) for _ in range(4)]
         [1, 3, 11, 13]
+
+        A nightly batch of eight jobs at 02:00, of which four run at a time:
+
+        >>> from foundation_lab import Backend, Workload
+        >>> sim = Simulation(seed=1)
+        >>> db = Backend(sim, "db", service_time=3, concurrency=8)
+        >>> nightly = timestamps([2 * 3600] * 8, period="1d")
+        >>> batch = Workload(sim, "batch", nightly, db.request, max_in_flight=4)
+        >>> sim.run(until="2d")
+        >>> sim.recording.requests["time"].unique().sort().to_list()
+        [7203.0, 7206.0, 93603.0, 93606.0]
     """
     if as_number(seconds) is not None:
         raise TypeError(f"seconds={seconds!r} is a single number. Pass a list of arrival times.")

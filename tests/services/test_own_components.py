@@ -16,6 +16,9 @@ from foundation_lab import (
     Slots,
     Ticket,
     TimedOut,
+    Workload,
+    lab,
+    poisson,
     request,
 )
 from foundation_lab.simulation.queues.disciplines import ticket_for
@@ -54,6 +57,31 @@ def test_budget_without_the_other_methods_is_told_its_base_class():
     budget = type("Bare", (), {"withdraw": Answering.withdraw})()
     with pytest.raises(TypeError, match="RetryBudget"):
         Retry(Simulation(), "db", budget=budget)
+
+
+class StaleBestOf(Algorithm):
+    """Picks the least loaded of `k` hosts, by loads that it reads only every 40 s."""
+
+    def __init__(self, k):
+        self.k, self.loads, self.epoch = k, {}, None
+
+    def pick(self, hosts, now, key, stream):
+        if now // 40 != self.epoch:
+            self.epoch, self.loads = now // 40, {host: host.active for host in hosts}
+        return min(stream.sample(hosts, self.k), key=self.loads.get)
+
+
+def test_algorithm_with_state_can_be_swept_and_stale_loads_favour_two_choices():
+    def cluster(seed, k):
+        sim = Simulation(seed=seed)
+        hosts = [Backend(sim, f"host{number}", service_time=8) for number in range(10)]
+        balancer = LoadBalancer(sim, "front", hosts, algorithm=StaleBestOf(k))
+        Workload(sim, "web", poisson(1), balancer.request)
+        return sim
+
+    results = lab.sweep(cluster, {"k": [2, 10]}, seeds=3, until="15m", workers=0)
+    best_of_two, best_of_all = results.summary("mean")["estimate"]
+    assert best_of_two < best_of_all / 2
 
 
 @pytest.mark.parametrize(

@@ -49,7 +49,8 @@ class Gossip:
 
     Each rumour is a session, which states how many agents it has reached. It completes when all
     `members` know the rumour. It fails with ``died_out`` if, before that, no agent passes the
-    rumour on any more and none of its messages is under way.
+    rumour on any more and none of its messages is under way. Its result is ``all informed``,
+    or else a count such as ``reached 17 of 50``.
 
     Args:
         fanout: The number of neighbours that an agent sends to in a round.

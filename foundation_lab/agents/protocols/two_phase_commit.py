@@ -56,6 +56,7 @@ class TwoPhaseCommit:
 
     Each transaction is a session, which ends when the coordinator commits or fails with
     ``aborted``. If the coordinator crashes before that, the session stays open until it returns.
+    The result of a successful session is ``commit``.
 
     Args:
         participants: The ids of the participants; the coordinator may be one of them.

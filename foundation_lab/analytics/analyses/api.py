@@ -102,6 +102,9 @@ def percentiles(
 
         A sweep's interval needs five values above the percentile. If `start` or `end` selects a
         backlog, the footer also states the completion rate, once it differs by over 20%.
+
+        With `series`, a span's field is dated by the start of the span. Events in which the field
+        is not a number are skipped, with a caution.
     """
     quantiles = tuple(as_quantiles(q))
     quantile_names(quantiles)  # rejects invalid ones before a sweep is rerun

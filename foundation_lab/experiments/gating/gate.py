@@ -163,6 +163,9 @@ def gate(
         starts without a request. A client is judged only on the runs in which it sent something.
 
         The warning repeats `Verdicts.cautions`, and the filter ``ignore:The gate passed`` hides it.
+
+        If you pass no limits, a model function is called one extra time, to see whether it declares
+        any objectives.
     """
     _require_valid_options(each, options)
     setting = {} if variant is None else {VARIANT: variant}

@@ -55,6 +55,7 @@ class EventLoop(Responder):
     even if its caller gives up, unless the event loop itself goes down.
 
     - An `Io` step starts immediately, and is cancelled immediately if its caller gives up.
+    - `max_in_flight` is checked on arrival, so a later step never rejects an accepted request.
     - Other requests may run between two `Cpu` steps, as with an ``await`` that yields.
     - A slowdown affects the `Cpu` and `Io` steps that start while it is active.
     - In a `ReplicaSet`, utilisation is the fraction of busy threads, and the queue consists of the

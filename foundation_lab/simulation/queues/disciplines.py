@@ -84,6 +84,7 @@ class Fifo(deque["Waiter"]):
     It is a deque of the waiting requests, each with its `ticket`. A discipline of your own can
     override `append` to choose where a request joins, or `popleft` to choose the next one. A
     request whose caller gave up stays in the deque for a while and is skipped; it is `triggered`.
+    `append` must keep every request, and `popleft` must remove the one that it returns.
 
     Examples:
         >>> from foundation_lab import Backend, Fifo, Simulation, Workload, timestamps

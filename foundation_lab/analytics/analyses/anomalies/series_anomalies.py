@@ -49,6 +49,7 @@ WARM_UP: Final = 0.05
 """A high start up to this fraction of the length is a warm-up, unless the series then collapses."""
 
 _COLLAPSE: Final = 10
+"""A drop by this factor is a collapse, even if it comes early enough to end a warm-up."""
 
 _FINE: Final = OF_LOGARITHMS._replace(least_rise=math.log(1.05))
 """A finer scale for steady metrics such as availability, where changes far below 25 % matter."""

@@ -87,6 +87,9 @@ def anomalies(
     Flagged rows are grouped into episodes. An episode starts at a flagged row and includes those in
     the next `refractory` seconds, so a sustained fault starts a new episode at that interval.
 
+    A sweep lists the periods that its seeds share, and counts those seeds in `found_in`. A row has
+    no `time` if most seeds have such a period, but at different times.
+
     Args:
         frame: A recording, or a polars or pandas dataframe with rows in any order. The rows are
             sorted by time if any group is out of order. Pass a dict of runs to analyse each one,
