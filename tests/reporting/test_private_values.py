@@ -11,6 +11,7 @@ from foundation_lab import analytics, formats
 from foundation_lab.recording.recording import Recording
 from foundation_lab.recording.texts.redaction import is_label, shown_error, shown_operation
 from foundation_lab.reporting import charts, export, views, write_report
+from foundation_lab.reporting.documents.run_parts import unquoted
 
 START = 1_767_225_600
 MARK = "qqz"
@@ -167,6 +168,30 @@ def test_report_of_a_log_hides_fields_and_damaged_lines(tmp_path):
     assert leaks(page) == set()
     assert "line 71: expected a JSON object, got ***" in page
     assert "r1" in page
+
+
+@pytest.mark.parametrize("entry", ["qqzwords", "qqz" * 50, ["soon", "qqzwords"]])
+def test_report_hides_a_malformed_entry_of_loki(tmp_path, entry):
+    values = [[str(START * 10**9), "started"], entry]
+    (tmp_path / "push.json").write_text(json.dumps({"streams": [{"stream": {}, "values": values}]}))
+    with pytest.warns(formats.NotAllRead, match=MARK):
+        recording = formats.read(tmp_path / "push.json")
+    page = text_of(write_report(recording, tmp_path / "r.html"))
+    assert "entry 2" in page
+    assert leaks(page) == set()
+
+
+@pytest.mark.parametrize(
+    "reason",
+    [
+        "no JSON object: {}",  # as saved by version 0.8.0
+        "expected a JSON object, got {}",
+        "{} is not a pair of a time in seconds and a value",  # as saved by version 0.8.0
+        "the server's response may be incomplete: {}",
+    ],
+)
+def test_quotations_are_hidden_whatever_the_wording_around_them(reason):
+    assert unquoted([reason.format(repr("ann's qqzwords"))]) == [reason.format("***")]
 
 
 def test_labels_of_metrics_are_numbered_unless_they_are_known_or_kept(tmp_path):

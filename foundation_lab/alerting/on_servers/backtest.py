@@ -253,7 +253,7 @@ class _Backtest:
     def _of_server(self, groups: Sequence[RuleGroup]) -> Iterator[str]:
         yield from on_missing_series(self._server, groups, Period(*self._span()))
         for problem, query in self._server.problems.items():
-            yield f"the server's answer may be incomplete: {problem} (for {query})"
+            yield f"the server's response may be incomplete: {problem} (for {query})"
         for remark, query in self._server.remarks.items():
             yield f"the server notes: {remark} (for {query})"
 

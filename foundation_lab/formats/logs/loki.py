@@ -54,7 +54,7 @@ def read_loki(path: Path, text: bytes, options: Options, contents: Contents) -> 
     lines = defaultdict(list)
     for number, (labels, value) in enumerate(_entries(path, text, contents), start=1):
         if (entry := _entry(value)) is None:
-            reason = f"expected a nanosecond timestamp and a log line, got {str(value)[:100]}"
+            reason = f"expected a nanosecond timestamp and a log line, got {repr(value)[:100]}"
             contents.skip(path, f"entry {number}", reason)
         else:
             service = _label(labels, _SERVICES) or name_of(path)
