@@ -371,7 +371,7 @@ class Results(Result):
 
             Percentiles come from the merged quantile sketches of all runs, accurate to 1.6%, and
             use a Woodruff interval widened for skewness. For a single run, the value from `frame`
-            is used.
+            is used. With fewer than five samples beyond the percentile, there is no interval.
 
             Differences are paired by seed, and tested with a jackknife for percentiles, McNemar's
             test for Boolean metrics, and a t-test otherwise. `significant` applies Holm's

@@ -195,7 +195,8 @@ def sweep(
         the calling process writes all results. Each executor thread runs its simulations in a
         separate process. If the executor fails or has different code from the caller, local workers
         finish the sweep with a warning. Killing the calling process stops local workers, but not an
-        executor.
+        executor. On a cluster, install the modules that your model imports on every worker, or send
+        them with Dask's ``client.upload_file``.
 
         **Learned models** run three times per seed to produce a forecast range. See
         `Results.summary` and `Results.trust`.

@@ -212,6 +212,8 @@ def read(
         Prometheus name in `alias` (see `ImportedSeries`). Exponential and native histograms are
         skipped. To analyse each series separately, pass ``by=["metric", "labels"]`` to an analysis.
         Unnamed results of different queries for one period take the names of their files.
+        If there are only metrics, a report takes its request totals from Locust's history, or from
+        a counter with a status label, such as ``http_requests_total``.
     """
     if not more and _is_saved(path):
         selecting = (start, end, last, metric or None, service or None, sample_rate)
@@ -336,6 +338,10 @@ def read_calls(
     With a server's `format`, a variable of your own supplies the path if its name ends in `path`,
     `uri` or `url`. HAProxy's `%Tt`, `%t`, `%T` and `%Ts` include keep-alive idle time, which is
     removed if other timers reveal it. Logging `%tr` and `%Ta` avoids the problem.
+    If an HAProxy format has no time variable, the syslog timestamp is used.
+
+    With an application's pattern, a matching line that has a traceback below it becomes both a call
+    and a log record.
 
     In a **table of spans**, attributes and links may be JSON or Python literals. An attribute can
     be named by its key (``db.system``) or by its heading (``attributes.db.system``).

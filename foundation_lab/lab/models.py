@@ -69,6 +69,7 @@ def record(
         name: Name for the recordings of plain SimPy environments, or of the application.
         row_limit: Maximum number of events that these recordings keep in memory. Older events are
             spilled to temporary files. Defaults to 100,000 with `out`, and otherwise to no limit.
+            An application spills in the background, so it may briefly hold twice as many.
         keep_fields: Application event fields whose values may appear in reports, in addition to
             well-known labels such as route and version. Names may contain ``*`` wildcards.
         out: A new or empty directory for `lab.load`. The recording is saved there every second, on
@@ -123,7 +124,14 @@ def record(
         issued.
 
         **Applications.** An event's `process` is the name of its thread. Inside `virtual_time`, the
-        recording has all events of that simulation, and takes its name and row limit.
+        recording has all events of that simulation, and takes its name and row limit. Under
+        ``--lab-virtual``, its times are virtual too. If Ctrl-C stops a server with
+        `KeyboardInterrupt`, wrap the block in `contextlib.suppress`, and the events remain in
+        ``runs``.
+
+        **Handlers** must be regular functions, not generators or coroutines. A handler runs in the
+        thread that emitted the event. It may log, and the events that it emits are recorded once it
+        has returned.
 
         **Signals.** With `out`, SIGTERM saves the events and then takes effect as usual. A handler
         from before the block runs after a checkpoint. One that is installed inside the block must
@@ -136,6 +144,8 @@ def record(
         **Disk space.** `out` needs room for three times the final recording. Nothing is synced, so
         a power cut can corrupt it. On a full disk, checkpoints resume once there is room. A model
         is checkpointed between steps, and a `Simulation` at most every 4,096 steps.
+        Loading an incomplete recording reads all of it into memory. Save it again to get one that
+        is read on demand.
 
     See Also:
         `analytics.resource_usage` returns the utilisation and wait times of each resource.

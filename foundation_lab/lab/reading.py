@@ -17,6 +17,9 @@ from foundation_lab.scenario.alerts.alertmanager import recipients_in
 def read_rules(path: str | Path, note: Callable[[str], object] = warnings.warn) -> list[Any]:
     """Read alert rules from a file, for `backtest`, `watch` or `feed_events`.
 
+    The keys are the arguments of `AlertRule`, `RecordingRule` and `RuleGroup`, and each rule gets
+    the ``labels`` of its group. An unknown key or an invalid duration rejects the whole file.
+
     Args:
         path: A Prometheus rule file, a file of ``PrometheusRule`` or ``ConfigMap`` resources, or a
             file with a ``rules`` list in the format of a scenario's ``alerts``.

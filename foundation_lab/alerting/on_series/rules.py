@@ -45,6 +45,9 @@ class AlertRule:
     the grammar of Prometheus: ``[1h30m]``, not ``[1.5h]``. A regular expression that Prometheus
     would refuse, such as a lookahead, gives a warning.
 
+    Annotations are expanded at each change of an alert's state. A template that fails at that point
+    produces the text ``<error expanding template: ...>``, as it does in Prometheus.
+
     Args:
         name: The rule's unique name.
         expr: The expression, such as ``errors.increase("5m").sum() > 10``, or a text in PromQL.

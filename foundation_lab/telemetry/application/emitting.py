@@ -162,6 +162,18 @@ def span(name: str, /, **fields: Any) -> ApplicationSpan:
     until it is closed or the enclosing span ends, so use `contextlib.closing` or ``aclosing``.
 
     To mark a span as failed without raising, pass an outcome or error to `ApplicationSpan.set`.
+    A span that has not ended when the recording does counts as in flight.
+
+    To time SQLAlchemy's queries, execute them inside a span in its ``do_execute`` hook::
+
+        @sqlalchemy.event.listens_for(engine, "do_execute")
+        def execute_in_span(cursor, statement, parameters, context):
+            with telemetry.span("db.query"):
+                engine.dialect.do_execute(cursor, statement, parameters, context)
+            return True  # otherwise SQLAlchemy executes the statement a second time
+
+    Bulk statements are timed only if you wrap ``do_executemany`` as well. The span does not record
+    the SQL, but the driver's error messages may quote it and its parameters.
 
     Args:
         name: A fixed name, such as ``shop.checkout`` or ``GET /orders/{id}``.
