@@ -167,6 +167,7 @@ def read(
         **Privacy.** Query strings and passwords in URLs never appear in names, labels, errors or
         notes. Spans and log records keep their attributes and those of their process, such as
         version and pod, subject to `keep_fields` and `drop_fields`. Messages are kept verbatim.
+        Unknown ``gen_ai.`` fields could hold prompts, so their strings are dropped by default.
 
         **Time ranges.** A trace belongs to the range in which it starts, and is kept whole if it
         lasts no more than five minutes. Bounds without a date require an extra pass over files that
@@ -183,7 +184,12 @@ def read(
         **Large files.** Data that would need more than 1.5 GB, or half of the free memory, is read
         in chunks with the same result. Passing `workers` or `executor` forces this for small files
         too. The chunks stay in `scratch` while the recording is in use, and `Recording.save` makes
-        them permanent. Metrics are always combined in memory.
+        them permanent. Metrics are always combined in memory. Formats and conventions are settled
+        per file, so earlier chunks are reread if a later one shows that dates are day-first, for
+        example. Clock skew and a table's legacy encoding are the exceptions, detected per chunk.
+
+        **Sample rates** are taken from ``ot=th:`` in the trace state, Jaeger's ``sampler.param``
+        and Elastic's ``sample_rate``.
 
         **Spans** become calls, keeping their `service.name` and `kind`. The span name becomes
         `operation`, the trace id becomes `correlation_id`, and the root span's service becomes
@@ -205,6 +211,9 @@ def read(
         **Metrics** become `metric.sample` events with `metric`, `labels`, `value` and the
         Prometheus name in `alias` (see `ImportedSeries`). Exponential and native histograms are
         skipped. To analyse each series separately, pass ``by=["metric", "labels"]`` to an analysis.
+        Unnamed results of different queries for one period take the names of their files.
+        If there are only metrics, a report takes its request totals from Locust's history, or from
+        a counter with a status label, such as ``http_requests_total``.
     """
     if not more and _is_saved(path):
         selecting = (start, end, last, metric or None, service or None, sample_rate)
@@ -212,8 +221,8 @@ def read(
         of_texts = (encoding, decimal, date_order, time_unit, time_zone)
         if any(each is not None for each in (*selecting, *of_values, *of_texts)):
             raise InvalidFile(
-                f"{path} was saved by foundation-lab, so the options for reading files cannot act; "
-                "leave them out, and select a period with Recording.between"
+                f"{path} was saved by foundation-lab, so import options do not apply. Remove them, "
+                "and use Recording.between to select a period."
             )
         return cast("Recording", opened_result(path))
     parsing = ParseOptions(encoding, decimal, date_order, time_unit, time_zone)
@@ -245,11 +254,14 @@ def read(
         )
     if not any(map(is_url, (path, *more))):
         if last is not None or metric:
-            raise InvalidFile("last and metric apply to the URL of a server; for files, use start")
+            raise InvalidFile(
+                "last and metric only apply to a server URL. For files, select a period with "
+                "start and end."
+            )
         if service:
             raise InvalidFile(
-                "service chooses traces at the URL of Jaeger; to name the column of a table, use "
-                "read_calls or --set service=COLUMN"
+                "service only applies to a Jaeger URL. To specify a table's service column, use "
+                "read_calls or --set service=COLUMN."
             )
     asked = AskedPeriod(start, end, time_zone)
     return _read([path, *more], options, asked, sample_rate, execution)
@@ -322,6 +334,17 @@ def read_calls(
     | `250ms` | its unit | what the order of the lines shows, else the start |
     | a whole number | refused without `unit` | likewise |
     | several whole numbers | no duration, until `duration="field_11"` chooses | likewise |
+
+    With a server's `format`, a variable of your own supplies the path if its name ends in `path`,
+    `uri` or `url`. HAProxy's `%Tt`, `%t`, `%T` and `%Ts` include keep-alive idle time, which is
+    removed if other timers reveal it. Logging `%tr` and `%Ta` avoids the problem.
+    If an HAProxy format has no time variable, the syslog timestamp is used.
+
+    With an application's pattern, a matching line that has a traceback below it becomes both a call
+    and a log record.
+
+    In a **table of spans**, attributes and links may be JSON or Python literals. An attribute can
+    be named by its key (``db.system``) or by its heading (``attributes.db.system``).
 
     Args:
         path: The file, which may be compressed, or a dataframe of polars or pandas.
@@ -438,7 +461,8 @@ def read_series(
     Each numeric column is a metric, and each text column is a label. The heading ``Requests/s``
     becomes ``Requests_s``, ``95%`` becomes ``p95``, and ``up{job="shop"}`` keeps its labels.
     Columns that share a heading are distinguished by the label ``column``. Cells such as ``12 ms``
-    are converted to seconds, and cells such as ``1.1 GiB`` to bytes.
+    are converted to seconds, and cells such as ``1.1 GiB`` to bytes. A pair such as
+    ``13.9MiB / 20MiB`` gives two series.
 
     `time` is the heading of the time column; by default a common time heading is used, or else a
     column of dates, or the first column if its numbers can be times.
@@ -474,7 +498,10 @@ def _read(
     execution: Execution,
 ) -> Recording:
     if any(map(is_url, sources)):
-        raise InvalidFile("pass a server URL on its own, without table options")
+        raise InvalidFile(
+            "a server URL cannot be combined with other sources or table options. Pass it on its "
+            "own."
+        )
     with Pipes() as pipes:
         try:
             inputs: list[File | pl.DataFrame] = distinct(
@@ -494,8 +521,8 @@ def _read(
     recording.facts = msgspec.structs.replace(facts, name=name, **renamed)
     if contents.unread:
         message = (
-            f"parts that were not read: {contents.unread:,}; recording.facts.unread lists them. "
-            f"The first: {recording.facts.unread[0]}"
+            f"unreadable items: {contents.unread:,} (see recording.facts.unread). The first: "
+            f"{recording.facts.unread[0]}"
         )
         warn(message, NotAllRead)
     for doubt in contents.doubts:
@@ -554,7 +581,9 @@ def _read_server(
         scratch=execution.scratch,
     )
     if unread := recording.facts.unread:
-        message = f"parts were not read; recording.facts.unread lists them. The first: {unread[0]}"
+        message = (
+            f"some data was not read (see recording.facts.unread). The first problem: {unread[0]}"
+        )
         warn(message, NotAllRead)
     for doubt in recording.facts.doubts:
         warn(doubt, DoesNotFit)
@@ -615,6 +644,6 @@ def _execution(
 def _frame(source: object) -> pl.DataFrame:
     if not dataframes.is_frame(source):
         raise TypeError(
-            f"pass paths, or polars or pandas dataframes, not a {type(source).__name__}"
+            f"expected a path or a polars or pandas dataframe, got {type(source).__name__}"
         )
     return dataframes.to_polars(source)

@@ -17,12 +17,15 @@ from tests.manual.blocks import BLOCKS, run_command, shell_lines
 
 GROUP = get_command(app)
 TESTED_ELSEWHERE = {
-    "cluster": "tests/manual/test_servers.py",
-    "servers": "tests/manual/test_servers.py",
-    "start/running_application": "tests/collecting/test_real_sdk.py",
+    "runtime": "tests/manual/test_servers.py",
+    "collecting": "tests/collecting/test_real_sdk.py",
 }
 SCRIPTS = [
-    block for block in BLOCKS if block.language == "sh" and block.page not in TESTED_ELSEWHERE
+    block
+    for block in BLOCKS
+    if block.language == "sh"
+    and block.page not in TESTED_ELSEWHERE
+    and "http://localhost" not in block.text  # test_servers.py starts the servers for these
 ]
 
 SHOP = """
@@ -99,9 +102,6 @@ def shortened(arguments):
 @pytest.mark.grid
 def test_commands_run(block, prepared, tmp_path, monkeypatch):
     folder = shutil.copytree(prepared, tmp_path / "work")
-    if block.page == "objectives":
-        with (folder / "shop.yaml").open("a") as model:
-            model.write("objectives: [{client: front_get, metric: success, at_least: 0.9}]\n")
     monkeypatch.setattr(sys, "stdin", io.TextIOWrapper(io.BytesIO(FILES["before.log"].encode())))
     for line in shell_lines(block):
         program, *arguments = shlex.split(line.rpartition(" | ")[2])

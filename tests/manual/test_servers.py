@@ -1,7 +1,4 @@
-"""The commands of the manual and of `--help` that name a server run against a real one.
-
-The commands that save the answers of ClickHouse, Loki and Tempo do not run: CI lacks these servers.
-"""
+"""The commands of the manual and of `--help` that name a server run against a real one."""
 
 # lab: allow-sleep-in-file real servers start in real time
 import re
@@ -23,7 +20,8 @@ from tests.manual.blocks import blocks_of, run_command, shell_lines
 PROMETHEUS, JAEGER = "http://localhost:9090", "http://localhost:16686"
 """The addresses in the examples. The tests replace them with those of their own servers."""
 
-EXPORT, *OF_MANUAL = shell_lines(blocks_of("servers")[0])
+(WITH_SERVERS,) = (block for block in blocks_of("inputs") if PROMETHEUS in block.text)
+EXPORT, *OF_MANUAL = shell_lines(WITH_SERVERS)
 COMMANDS = sorted({*OF_MANUAL, *(f"foundation-lab {example}" for example in SERVER_EXAMPLES)})
 RULES = "groups: [{name: shop, rules: [{alert: ShopDown, expr: up == 0, for: 1m}]}]"
 SAMPLES, TRACES = 80, 200
@@ -121,7 +119,7 @@ def test_experiment_runs_on_the_dask_cluster_of_the_manual(run, tmp_path):
     own = {"127.0.0.1:8786": scheduler, "127.0.0.1:8787": dashboard}
     start_scheduler, start_workers, experiment = (
         re.sub("|".join(own), lambda found: own[found[0]], line).removesuffix(" &")
-        for line in shell_lines(blocks_of("cluster")[0])
+        for line in shell_lines(blocks_of("runtime")[0])
     )
     start_scheduler += f" --port {scheduler.rpartition(':')[2]}"
     quick = "--seeds 2 --until 1s --json"

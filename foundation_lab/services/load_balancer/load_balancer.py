@@ -53,11 +53,20 @@ class LoadBalancer(Service):
     load, roughly to the square roots of the weights. Every host gets requests, however small its
     weight.
 
+    With very many hosts, note that ``weighted``, ``least_loaded`` and bounded ``consistent_hash``
+    look at all of them for each request. The same holds for ``power_of_two`` and ``peak_ewma`` with
+    unequal weights, and for ``random`` in a slow start.
+
     Health checks and the outlier detector eject hosts independently. A host that both have ejected
     returns to rotation only when both have readmitted it.
 
     Panic mode and slow start follow Envoy, and the health check thresholds correspond to HAProxy's
     ``fall`` and ``rise``. A health check takes no time and sends no request.
+
+    ``weighted`` is nginx's smooth weighted round robin. ``least_loaded`` corresponds to HAProxy's
+    ``leastconn`` and breaks ties at random, and ``power_of_two`` and ``peak_ewma`` follow Finagle.
+    ``round_robin`` accepts no weights. Envoy's priority levels and locality weights are not
+    modelled.
 
     Args:
         sim: The simulation.

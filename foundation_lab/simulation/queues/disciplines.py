@@ -84,6 +84,7 @@ class Fifo(deque["Waiter"]):
     It is a deque of the waiting requests, each with its `ticket`. A discipline of your own can
     override `append` to choose where a request joins, or `popleft` to choose the next one. A
     request whose caller gave up stays in the deque for a while and is skipped; it is `triggered`.
+    `append` must keep every request, and `popleft` must remove the one that it returns.
 
     Examples:
         >>> from foundation_lab import Backend, Fifo, Simulation, Workload, timestamps
@@ -117,6 +118,8 @@ class Fifo(deque["Waiter"]):
 
 class Lifo(Fifo):
     """Last in, first out: the newest request is the least likely to be abandoned soon.
+
+    Modelled on Dropbox's proxy Bandaid.
 
     Args:
         longest: Maximum queue length, beyond which the oldest request is shed. Unlimited by
