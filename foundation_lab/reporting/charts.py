@@ -72,7 +72,7 @@ __all__ = [
 @wraps(plots.plot)
 def _any_plot(result: Any, *arguments: Any, **options: Any) -> Chart:
     """Let the results of a sweep draw themselves."""
-    if hasattr(type(result), "_chart"):
+    if callable(getattr(type(result), "_chart", None)):  # that of a figure is no method
         chart: Chart = result._chart(*arguments, **options)
         return chart
     refuse_unknown_keywords(plots.plot, options)

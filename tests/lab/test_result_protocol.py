@@ -121,3 +121,9 @@ def test_a_run_that_crashed_is_a_miss_in_the_frame_of_a_gate():
     assert frame.drop("objective").rows() == [(1, 6, True), (2, 12, False), (3, None, False)]
     frame = lab.gate(fragile, seeds=[3], at_most={"cost": 7}, **QUIET).frame
     assert frame.rows() == [(None, 3, None, False)]
+
+
+def test_plotting_a_figure_is_refused_by_its_type():
+    figure = lab.plot(lab.run("first_run", until=1))
+    with pytest.raises(TypeError, match="of type Figure"):
+        lab.plot(figure)
