@@ -302,8 +302,7 @@ def _likelihoods(values: Numbers, weights: Numbers, curves: Numbers, least_noise
         # Projecting out the constant term removes this seed's own level.
         parts.append(_residuals(terms[:, 1:], terms[:, :1]))
     joined = np.concatenate(parts, axis=2)
-    residuals = _residuals(joined[:, :1], joined[:, 1:])
-    errors = np.vecdot(residuals, residuals) / joined.shape[2]
+    errors = np.mean(_residuals(joined[:, :1], joined[:, 1:]) ** 2, axis=2)
     # Without a floor, a curve that happens to fit exactly would be infinitely likely.
     noise = errors.clip(min=least_noise)
     degrees = joined.shape[2] - len(values) - 2
@@ -313,8 +312,8 @@ def _likelihoods(values: Numbers, weights: Numbers, curves: Numbers, least_noise
 
 def _residuals(values: Numbers, term: Numbers) -> Numbers:
     """Subtract the least-squares multiple of `term` from `values`, along the last axis."""
-    squares = np.maximum(np.vecdot(term, term), _ROUNDING)
-    return np.asarray(values - term * (np.vecdot(values, term) / squares)[..., None])
+    squares = np.maximum((term**2).sum(axis=-1, keepdims=True), _ROUNDING)
+    return np.asarray(values - term * (values * term).sum(axis=-1, keepdims=True) / squares)
 
 
 def _sum_of_known(values: Numbers, axis: int | None = None) -> Numbers:
