@@ -153,9 +153,26 @@ def test_a_limit_may_be_a_percentage_or_a_rate(path: Path, keys: str, limit: flo
     assert load_scenario(path, overrides=[objective(keys)]).objectives[0].at_least == limit
 
 
-def test_example_in_the_docs_has_the_stated_verdicts(path: Path) -> None:
-    page = (Path(__file__).parents[2] / "docs/objectives.md").read_text(encoding="utf-8")
-    path.write_text(re.findall(r"```yaml\n(.*?)```", page, re.DOTALL)[0])
+SLOW_MINUTE = """
+name: slow_minute
+description: Is the service fast enough while its database is slow?
+seed: 1
+horizon: 3m
+services:
+  db: {kind: backend, concurrency: 4, service_time: 20ms}
+workloads:
+  web: {arrivals: {kind: poisson, rate: 5}, call: [db]}
+faults:
+  - {kind: slow_down, service: db, start: 1m, duration: 1m, factor: 5}
+objectives:
+  - {client: web, metric: success, at_least: 0.99}
+  - {client: web, metric: p50, at_most: 50ms}
+  - {client: web, metric: p50, at_most: 50ms, from: 1m, until: 2m}
+"""
+
+
+def test_a_limit_is_met_overall_but_missed_during_the_fault(path: Path) -> None:
+    path.write_text(SLOW_MINUTE)
     summary = summary_of(path)
     assert [each.verdict for each in summary.objectives] == ["met", "met", "missed"]
     assert [each.name for each in summary.periods] == ["before", "slow_down db", "after"]

@@ -59,7 +59,7 @@ def is_worse(
     if len(reference) >= FEW and (has_no_work := np.isnan(before)).any():
         usual, _ = pair.whole.levels(measure, *WHOLE_RUN)  # it stands in for such periods
         before = np.where(has_no_work, usual, before)
-    is_both: np.ndarray = _is_large(before, after, measure)
+    is_both = _is_large(before, after, measure)
     if is_both.any():  # most differences are small, and the noise is costly to estimate
         is_both &= pair.within(measure, starts, ends)._replace(before=before).is_clear(deviations)
     return is_both
@@ -67,7 +67,6 @@ def is_worse(
 
 def _is_large(before: np.ndarray, after: np.ndarray, measure: Measure) -> np.ndarray:
     rise = after - before
-    is_large: np.ndarray
     match measure:
         case "rate":
             is_large = -rise > TOLERANCE * before
@@ -79,7 +78,7 @@ def _is_large(before: np.ndarray, after: np.ndarray, measure: Measure) -> np.nda
             is_large = rise > TAIL
         case _:
             is_large = rise > TOLERANCE * before
-    return is_large
+    return np.asarray(is_large)
 
 
 def is_harmed(

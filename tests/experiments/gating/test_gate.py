@@ -1,7 +1,6 @@
 """The gate for CI: its verdicts, exit codes and summaries."""
 
 import re
-import shlex
 from functools import partial
 from importlib import import_module
 from xml.etree import ElementTree as ET
@@ -9,11 +8,11 @@ from xml.etree import ElementTree as ET
 import pytest
 from markdown_it import MarkdownIt
 
-from foundation_lab import lab
+from foundation_lab import Consumer, Queue, Simulation, Workload, lab, poisson
 from foundation_lab.errors import SimulationFailed
 from foundation_lab.experiments.models.scenario import ScenarioModel
 from foundation_lab.summary.objectives import objectives
-from tests.cli.running import ROOT, command_line, refused
+from tests.cli.running import command_line, refused
 from tests.experiments.failing import with_failing_runs
 from tests.experiments.models import shop
 
@@ -21,7 +20,6 @@ gate = partial(lab.gate, workers=0, progress=False)
 
 SUCCESS = "objectives: [{client: web, metric: success, at_least: 0.9}]\n"
 MARKUP = "a|b\\|`c` *d* [e](f) <g>&amp; ]]> ``` @h $i$"
-MANUAL = (ROOT / "docs/gates.md").read_text(encoding="utf-8")
 
 
 def waiting(seed):
@@ -200,14 +198,20 @@ def test_closed_pipe_does_not_hide_a_miss(run, monkeypatch):
     assert run("--variant failing").returncode == 1
 
 
-def test_recipes_of_the_manual_pass(tmp_path):
-    names = {}
-    exec(re.search("```python\n(.*?)```", MANUAL, re.DOTALL)[1], names)
-    names["test_uploads_are_processed"]()
+def test_a_healthy_queue_passes_end_to_end():
+    def uploads(seed=1):
+        sim = Simulation(seed)
+        jobs = Queue(sim, "jobs")
+        Consumer(sim, "worker", jobs, lambda message: sim.sleep(0.1))
+        Workload(sim, "web", poisson(3), lambda: jobs.publish("photo"))
+        return sim
 
-    command = re.search("^foundation-lab (gate .*)", MANUAL, re.MULTILINE)[1]
-    arguments = shlex.split(command)
-    assert command_line(*arguments, folder=tmp_path).returncode == 0
+    assert gate(uploads, each=True, at_most={"error_rate": "1%", "p99": "2s"}, seeds=3, until="1m")
+
+
+def test_each_names_the_journeys_in_the_summary(tmp_path):
+    options = "--seeds 3 --until 10s --each --at-most error_rate=1% --markdown gate.md"
+    assert command_line("gate", "first_run", *options.split(), folder=tmp_path).returncode == 0
     assert "journeys." in (tmp_path / "gate.md").read_text(encoding="utf-8")
 
 
