@@ -4,9 +4,12 @@ import gc
 import pickle
 import sys
 import weakref
+from datetime import datetime
+from zoneinfo import ZoneInfo
 
 import jinja2
 import msgspec
+import numpy as np
 import polars as pl
 import pytest
 
@@ -98,6 +101,21 @@ def test_changing_a_result_does_not_change_the_next(run, analyse):
     first.frame.drop_in_place("outcome")
     first.plot().data[0].y = [0]
     assert (analyse(run).frame.rows(), analyse(run).plot().to_json()) == (rows, drawn)
+
+
+def test_a_time_that_repeats_when_summer_time_ends_is_told_apart():
+    zone = ZoneInfo("Europe/Berlin")
+    sim = Simulation(seed=1, start=datetime(2026, 10, 25, 1, tzinfo=zone))
+    db = Backend(sim, "db", service_time=0.1)
+    Workload(sim, "web", poisson(0.1), db.request)
+    inject(sim, db, ErrorRate(rate=0.8), when=Window(start=6000, duration=1200))
+    run, time = lab.run(sim, until="4h"), datetime(2026, 10, 25, 2, 30, tzinfo=zone)
+    outcomes = [lab.anomalies(run, start=time.replace(fold=fold)).outcome for fold in (0, 1)]
+    assert outcomes == ["found", "not found"]
+
+
+def test_an_argument_need_not_be_hashable(run):
+    assert lab.trends(run, end=np.array(25.0)).frame.equals(lab.trends(run, end=25).frame)
 
 
 def test_a_dataframe_that_changes_in_place_is_analysed_again(run):

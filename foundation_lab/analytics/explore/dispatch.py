@@ -60,7 +60,11 @@ def _examined(analysis: str, source: Source, examine: Callable[[Source], Summary
     # A dataframe can be changed in place, so only a recording remembers anything.
     if analysis not in _REMEMBERED or not isinstance(source.data, Recording):
         return examine(source)
-    key = examine, replace(source.query, call=UserCall())  # the call refers to the run
+    # The period stands for `start` and `end`: in the hour that repeats when summer time ends, two
+    # datetimes are equal although they are an hour apart.
+    arguments = repr(replace(source.query, start=None, end=None))
+    is_open = source.query.start is None, source.query.end is None
+    key = examine, arguments, source.scope.period, is_open
     return remembered(source.data, key, partial(examine, source))
 
 
