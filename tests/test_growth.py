@@ -25,11 +25,13 @@ from foundation_lab import (
     ConnectionManager,
     Consumer,
     Crash,
+    CustomService,
     LoadBalancer,
     Outage,
     Periodic,
     Queue,
     Server,
+    ServiceError,
     Simulation,
     SlowDown,
     Window,
@@ -378,9 +380,11 @@ def test_failures_and_waits_are_not_traced_again_for_each_client(step, monkeypat
     assert passes(6) == passes(2) > 0
 
 
-@pytest.mark.parametrize(("step", "most"), [(cell, 3), (lab.trends, 1), (lab.correlations, 25)])
+@pytest.mark.parametrize(
+    ("step", "most"), [(cell, 3), (lab.trends, 1), (lab.correlations, 25), (lab.breakdown, 50)]
+)
 def test_a_further_failing_client_adds_few_queries(step, most):
-    """Only the origins of failures are counted for each stream, and a client has two streams."""
+    """Origins of failures and mean stages are still added up for each stream; a client has two."""
     few, many = (
         queries_of(step, lab.run(shop, until=40, overrides={"clients": count})) for count in (6, 12)
     )
@@ -407,4 +411,24 @@ def compare(run):
 def test_default_outputs_do_without_the_table_of_all_calls(step):
     run = lab.run(shop, until=40, overrides={"clients": 2})
     step(run)
+    assert run._calls is None
+
+
+def test_failures_that_a_custom_service_passes_on_are_traced_without_all_calls():
+    class Gateway(CustomService):
+        def main(self):
+            while True:
+                for job in (yield from self.wait_for_jobs()):
+                    try:
+                        yield from db.request()
+                        job.finish()
+                    except ServiceError as error:
+                        job.fail(error)
+
+    sim = Simulation(seed=1)
+    db, gateway = Backend(sim, "db", service_time=0.01, error_rate=0.3), Gateway(sim, "gateway")
+    Workload(sim, "web", poisson(10), gateway.request)
+    run = lab.run(sim, until=30)
+    totals = dict(analytics.time_series(run).group_by("series").agg(pl.sum("value")).rows())
+    assert totals["own errors of gateway"] == 0 < totals["errors of gateway"]
     assert run._calls is None

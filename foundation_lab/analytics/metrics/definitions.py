@@ -15,7 +15,6 @@ from collections import namedtuple
 from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
 import numpy as np
-import polars as pl
 
 from foundation_lab.analytics.metrics.ledger import ROUNDING
 from foundation_lab.analytics.metrics.table import METRICS, QUANTILES
@@ -186,16 +185,10 @@ def measure(
     return metrics
 
 
-def measure_windows(work: Pieces, horizon: tuple[float, float], edges: Numbers) -> pl.DataFrame:
-    """Return `start`, `end` and the `Metrics` of each window between consecutive `edges`."""
-    windows = {"start": edges[:-1], "end": edges[1:]}
-    return pl.DataFrame(windows | measure_columns(work, horizon, edges))
-
-
-def measure_columns(
+def measure_windows(
     work: Pieces, horizon: tuple[float, float], edges: Numbers
 ) -> dict[str, Numbers]:
-    """Return each of the `Metrics` as an array, with an entry for each window."""
+    """Return each of the `Metrics` as an array, with an entry between each two `edges`."""
     rows = np.array(measure_between(work, horizon, edges), float).reshape(-1, len(Metrics._fields))
     return {
         name: column.astype(np.int64 if UNITS[name] == COUNT else np.float64)

@@ -20,7 +20,11 @@ from foundation_lab.recording.sessions.table import timeline_of
 from foundation_lab.recording.storage.columnwise import conformed, filtered
 from foundation_lab.recording.storage.lookups import columns_at
 from foundation_lab.recording.traces.call_table import working_calls
-from foundation_lab.recording.traces.failures import fatal_sessions, has_failed_sessions
+from foundation_lab.recording.traces.failures import (
+    fatal_sessions,
+    has_failed_sessions,
+    with_root_errors,
+)
 from foundation_lab.recording.traces.self_times import measure_own_times
 from foundation_lab.recording.traces.trees import NO_ROW, find_parents, rows_of
 from foundation_lab.recording.work.kinds import AGENT_MESSAGES, SESSIONS, work_of
@@ -156,7 +160,7 @@ def _simulated_calls(recording: Recording, resources: _Resources) -> pl.DataFram
     is_unanswered = pl.col("outcome").is_in(["rejected", "timeout"])
     is_lost = (pl.col("kind") == backend.TRANSITS.name) & (pl.col("outcome") == "timeout")
     rows = _with_outcomes(calls, parents).with_columns(
-        pl.col("is_excused") | _failed_by_agents(recording, calls) | _passed_on(recording)
+        pl.col("is_excused") | _failed_by_agents(recording, calls) | _passed_on(recording, calls)
     )
     rows = rows.select(
         *_OF_CALLS,
@@ -186,18 +190,26 @@ def _failed_by_agents(recording: Recording, calls: pl.DataFrame) -> pl.Expr:
     failed = filtered(failed, np.isin(failed["time"], timeline_of(recording)["time"]))
     if failed.is_empty():
         return pl.lit(value=False)
-    ids = columns_at(recording, failed["sequence"], ["correlation_id"])
-    failed = conformed(failed.drop("correlation_id").join(ids, "sequence"), SCHEMA)
-    return pl.col("sequence").is_in(fatal_sessions(recording, failed)["parent"].implode())
+    sessions = fatal_sessions(recording, _as_full_calls(recording, failed))
+    return pl.col("sequence").is_in(sessions["parent"].implode())
 
 
-def _passed_on(recording: Recording) -> pl.Expr:
+def _as_full_calls(recording: Recording, calls: pl.DataFrame) -> pl.DataFrame:
+    """Return compact calls with their real correlation ids, in the schema of `Recording.calls`."""
+    ids = columns_at(recording, calls["sequence"], ["correlation_id"])
+    return conformed(calls.drop("correlation_id").join(ids, "sequence"), SCHEMA)
+
+
+def _passed_on(recording: Recording, calls: pl.DataFrame) -> pl.Expr:
     """Return whether a call failed because of another service, as a job of a main loop may."""
     if custom_service.Finished.event_name not in recording.counts:
         return pl.lit(value=False)
-    calls = recording.calls.filter(kind=custom_service.CALLS.name)
-    is_foreign = (pl.col("outcome") != "ok") & pl.col("root_service").ne_missing(pl.col("service"))
-    return pl.col("sequence").is_in(calls.filter(is_foreign)["sequence"].implode())
+    failed = calls.filter(pl.col("outcome") != "ok", kind=custom_service.CALLS.name)
+    if failed.is_empty():
+        return pl.lit(value=False)
+    traced = with_root_errors(recording, _as_full_calls(recording, failed))
+    foreign = traced.filter(pl.col("root_service").ne_missing(pl.col("service")))
+    return pl.col("sequence").is_in(foreign["sequence"].implode())
 
 
 def _never_started(recording: Recording) -> pl.Expr:

@@ -6,6 +6,7 @@ from typing import TYPE_CHECKING, Final
 
 from foundation_lab.formatting import share_text
 from foundation_lab.presentation.prose import Note, code
+from foundation_lab.recording.remembered import once_per_run
 from foundation_lab.telemetry.events import custom_service
 from foundation_lab.telemetry.resource_facts import CUSTOM_SERVICE, UNDECLARED, WITHOUT_JOBS
 
@@ -35,6 +36,7 @@ def doubtful_utilisations(facts: Facts) -> dict[str, Note]:
     }
 
 
+@once_per_run
 def undeclared_services(recording: Recording) -> frozenset[str]:
     """Return the names of the called services whose waiting and service cannot be separated.
 

@@ -48,15 +48,16 @@ def test_work_belongs_to_the_interval_in_which_it_started():
 
 def test_windows_are_intervals_and_add_up():
     windows = measure_windows(MIXED, RUN, np.array([0.0, 1.5, 11, 20]))
-    assert windows["total"].to_list() == [1, 4, 1]
-    assert windows["in_flight"].to_list() == [0, 3, 2]
-    assert windows.row(1) == (1.5, 11, *measure(MIXED, RUN, 1.5, 11))
+    assert windows["total"].tolist() == [1, 4, 1]
+    assert windows["in_flight"].tolist() == [0, 3, 2]
+    assert windows["total"].dtype == np.int64
+    assert tuple(column[1] for column in windows.values()) == measure(MIXED, RUN, 1.5, 11)
 
 
 def test_windows_beyond_the_run_count_nothing_twice():
     windows = measure_windows(MIXED, RUN, np.array([-10.0, 0, 20, 30]))
-    assert windows["total"].to_list() == [0, 6, 0]
-    assert windows["throughput"].is_nan().to_list() == [True, False, True]
+    assert windows["total"].tolist() == [0, 6, 0]
+    assert np.isnan(windows["throughput"]).tolist() == [True, False, True]
 
 
 def test_a_run_without_length_keeps_its_work():

@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING, Final, NamedTuple
 
 import numpy as np
 
-from foundation_lab.analytics.metrics.definitions import Metrics, measure, measure_columns
+from foundation_lab.analytics.metrics.definitions import Metrics, measure, measure_windows
 from foundation_lab.analytics.metrics.ledger import ROUNDING, Pieces
 from foundation_lab.analytics.metrics.significance import TAIL_LEAD, change_size
 from foundation_lab.analytics.metrics.table import (
@@ -132,7 +132,7 @@ class Timeline(NamedTuple):
         fixed = np.array([horizon, *((each.start, each.end) for each in anomalies)]).ravel()
         is_apart = np.abs(regular[:, None] - fixed).min(axis=1) > step / 2
         edges = np.union1d(regular[is_apart], fixed) if step else np.array(horizon)
-        metrics = measure_columns(work, horizon, edges)
+        metrics = measure_windows(work, horizon, edges)
         return cls(edges, {name: metrics[name] for name in _PLOTTED})
 
 

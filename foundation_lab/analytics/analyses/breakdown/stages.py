@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import math
 from dataclasses import replace
+from itertools import compress
 from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
 import numpy as np
@@ -106,12 +107,15 @@ def examine(source: Source, names: Sequence[str]) -> Summary:
         groups = {stream.group for stream in streams}
         explored = [one for one in explored_streams(run, names) if one.group in groups]
         unfinished = source.unfinished_work(map(subjects.of_stream, explored or streams))
-    found = {}
-    for stream in streams:
+    samples = [_sample_of(stream, source) for stream in streams]
+    traced = [one.chosen for one in compress(samples, map(_has_calls, streams))]
+    steps, found = of_services.steps_of_each(whole_run(run), traced), {}
+    for stream, sample in zip(streams, samples, strict=True):
         # A span may be named after the process that runs it, whose journeys then need a suffix.
         needs_full_name = stream.kind.is_own or stream.group in source.scope.leading
         key = (stream.name if needs_full_name else stream.group,)
-        found[subjects.of_stream(stream).label._replace(key=key)] = _stages(stream, source)
+        own = next(steps) if _has_calls(stream) else _other_steps(stream, sample.chosen)
+        found[subjects.of_stream(stream).label._replace(key=key)] = _stages(stream, sample, own)
     return Summary(found, unfinished)
 
 
@@ -160,7 +164,15 @@ def _on_mixed_time(rows: Sequence[Row], every: Sequence[Stages]) -> Iterator[str
             yield caveat_on(row.values["stage"], reasons[row.values["stage"]])
 
 
-def _stages(stream: Stream, source: Source) -> Stages:
+class _Sample(NamedTuple):
+    """The `chosen` journeys of a stream, each with its band, out of a `total` of successes."""
+
+    chosen: pl.DataFrame
+    total: int
+    is_sampled: bool
+
+
+def _sample_of(stream: Stream, source: Source) -> _Sample:
     subject = subjects.of_stream(stream).between(stream.recording.horizon, *source.scope.period)
     journeys = subject.load_rows().filter(outcome="ok").sort("duration", "start")
     if tree := span_tree(stream.recording):
@@ -170,12 +182,16 @@ def _stages(stream: Stream, source: Source) -> Stages:
     chosen = pl.concat(
         _sample(journeys[ranks]).with_columns(band=pl.lit(band)) for band, ranks in bands.items()
     )
-    steps = _steps(stream, chosen)
+    return _Sample(chosen, len(journeys), is_sampled)
+
+
+def _stages(stream: Stream, sample: _Sample, steps: pl.DataFrame) -> Stages:
+    chosen, tree = sample.chosen, span_tree(stream.recording)
     mixed_stages = unseparated_stages(steps)
     doubts = doubts_about(stream.recording, [stream])
     times = _means(with_delays(whole_run(stream.recording), steps, chosen), chosen)
     workers = {store: staff.functions for store, staff in staff_of(stream.recording).items()}
-    own = Stages(times, is_sampled, len(journeys), mixed_stages, doubts, workers)
+    own = Stages(times, sample.is_sampled, sample.total, mixed_stages, doubts, workers)
     if tree is None:
         return own
     name = stream.kind.name
@@ -183,13 +199,17 @@ def _stages(stream: Stream, source: Source) -> Stages:
     return own._replace(doubts=doubts, are_spans=True, background=frozenset(tree.background[name]))
 
 
-def _steps(stream: Stream, journeys: pl.DataFrame) -> pl.DataFrame:
-    """Return the steps of some journeys, with a `doubt` wherever their phase is uncertain."""
+def _has_calls(stream: Stream) -> bool:
+    """Return whether a stream's journeys pass through services, rather than spans or resources."""
+    run = whole_run(stream.recording)
+    return not span_tree(run) and stream.kind == JOURNEYS and not has_entities(run)
+
+
+def _other_steps(stream: Stream, journeys: pl.DataFrame) -> pl.DataFrame:
+    """Return the steps of spans or entities, with a `doubt` wherever their phase is uncertain."""
     run = whole_run(stream.recording)
     if tree := span_tree(run):
         return tree.steps(journeys).with_columns(doubt=pl.lit(None, pl.String))
-    if stream.kind == JOURNEYS and not has_entities(run):
-        return of_services.steps(run, journeys)
     follow = of_entities.steps if stream.kind in DERIVED.values() else span_steps.steps
     steps = follow(run, journeys)
     if any(work.kind == REQUESTS for work in work_of(run)):  # its processes call services

@@ -11,9 +11,10 @@ waited for, or from the handler that ended a session, back to the first message.
 from __future__ import annotations
 
 import math
-from itertools import dropwhile
-from typing import TYPE_CHECKING
+from itertools import dropwhile, groupby
+from typing import TYPE_CHECKING, Final
 
+import numpy as np
 import polars as pl
 
 from foundation_lab.analytics.analyses.breakdown import doubts
@@ -26,20 +27,32 @@ from foundation_lab.recording.entities.steps import STEP_SCHEMA
 from foundation_lab.recording.work.custom_services import undeclared_services
 
 if TYPE_CHECKING:
-    from collections.abc import Iterable, Iterator
+    from collections.abc import Iterable, Iterator, Sequence
 
     from foundation_lab.recording.recording import Recording
 
+_JOURNEYS_IN_TREE: Final = 2_000
+"""A tree takes 140 queries however small it is, but holds its nodes as Python objects."""
 
-def steps(recording: Recording, journeys: pl.DataFrame) -> pl.DataFrame:
+
+def steps_of_each(recording: Recording, samples: Sequence[pl.DataFrame]) -> Iterator[pl.DataFrame]:
+    """Yield the `_steps` of each sample of journeys. Small samples share a tree."""
+    batches = np.cumsum([len(sample) for sample in samples]) // _JOURNEYS_IN_TREE
+    for _, own in groupby(range(len(samples)), batches.__getitem__):
+        together = [samples[place] for place in own]
+        tree = Tree(recording, pl.concat(sample["origin"] for sample in together))
+        paths = _Paths(tree)
+        yield from (_steps(recording, sample, tree, paths) for sample in together)
+
+
+def _steps(recording: Recording, journeys: pl.DataFrame, tree: Tree, paths: _Paths) -> pl.DataFrame:
     """Split each finished journey into steps that cover it with no gaps or overlaps.
 
     In the result, `journey` is a row index into `journeys`, `time` is the end of the step, and
     `doubt` is null unless its phase is uncertain; see `doubts`. The replicas behind a load balancer
     count as one stage, as in the service map.
     """
-    tree = Tree(recording, journeys["origin"])
-    paths, undeclared = _Paths(tree), undeclared_services(recording)
+    undeclared = undeclared_services(recording)
 
     def stage(step: Node) -> object:
         """Return the name to list a step under. Only known service may get that of its caller."""
@@ -55,7 +68,8 @@ def steps(recording: Recording, journeys: pl.DataFrame) -> pl.DataFrame:
         for number, journey in enumerate(journeys.iter_rows(named=True))
         for step in paths.of_journey(journey)
     ]
-    groups = balancers(recording, tree.calls)
+    calls = tree.calls.filter(pl.col("origin").is_in(journeys["origin"].implode()))
+    groups = balancers(recording, calls)
     balancer_of = {replica: group.name for group in groups for replica in group.members}
     names = ("journey", "stage", "is_waiting", "start", "time")
     schema = {name: STEP_SCHEMA[name] for name in names} | {"doubt": pl.String}

@@ -36,7 +36,7 @@ from foundation_lab.analytics.explore.result import Curve
 from foundation_lab.analytics.explore.source import Source
 from foundation_lab.analytics.explore.study import Row
 from foundation_lab.analytics.explore.wording.phrases import with_variant
-from foundation_lab.analytics.metrics.definitions import measure_columns
+from foundation_lab.analytics.metrics.definitions import measure_windows
 from foundation_lab.analytics.metrics.end_to_end import explored_streams
 from foundation_lab.analytics.named_series import table
 from foundation_lab.analytics.named_series.grid import METRIC, STREAM, Grid, Measured
@@ -238,7 +238,7 @@ def _grid(source: Source, subjects: Iterable[Subject]) -> Grid:
 
 def _metrics(subject: Subject, grid: Grid) -> Iterator[Measured]:
     period = grid.edges[0], grid.edges[-1]
-    name, windows = subject.label.name, measure_columns(subject.work, period, grid.edges)
+    name, windows = subject.label.name, measure_windows(subject.work, period, grid.edges)
     counts = windows["total"]
     yield Measured(name, RATE, STREAM, PER_SECOND, *grid.rates(subject.work.start))
     yield Measured(name, "error_rate", STREAM, SHARE, windows["error_rate"], counts)

@@ -4,7 +4,7 @@ import polars as pl
 
 from foundation_lab import lab
 from foundation_lab.analytics.analyses.breakdown.doubts import unseparated_stages
-from foundation_lab.analytics.analyses.breakdown.steps import steps
+from foundation_lab.analytics.analyses.breakdown.steps import steps_of_each
 
 
 def split(run):
@@ -18,4 +18,5 @@ def split(run):
 
 
 def unseparated(run):
-    return unseparated_stages(steps(run, run.work("journeys").filter(client="web", outcome="ok")))
+    journeys = run.work("journeys").filter(client="web", outcome="ok")
+    return unseparated_stages(*steps_of_each(run, [journeys]))

@@ -8,7 +8,7 @@ import pytest
 
 import foundation_lab as fl
 from foundation_lab.agents import AgentRegistry, Network, PeerSession
-from foundation_lab.analytics.analyses.breakdown.steps import steps
+from foundation_lab.analytics.analyses.breakdown.steps import steps_of_each
 
 LATENCY = 0.01
 
@@ -75,7 +75,7 @@ def totals(run):
     journeys = run.work("journeys")
     length = pl.col("time") - pl.col("start")
     sums = (
-        steps(run, journeys)
+        next(steps_of_each(run, [journeys]))
         .group_by("journey")
         .agg(total=length.sum(), waiting=length.filter("is_waiting").sum(), shortest=length.min())
     )

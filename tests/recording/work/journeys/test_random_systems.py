@@ -6,7 +6,7 @@ from functools import cache
 import polars as pl
 import pytest
 
-from foundation_lab.analytics.analyses.breakdown.steps import steps
+from foundation_lab.analytics.analyses.breakdown.steps import steps_of_each
 from foundation_lab.recording.work.kinds import work_named
 from tests.recording.work.journeys.systems import System
 
@@ -36,7 +36,7 @@ def test_durations_and_outcomes_equal_the_stopwatches(seed):
 def test_steps_cover_each_journey_exactly_once(seed):
     _, run = run_of(seed)
     journeys = run.work("journeys")
-    path = steps(run, journeys).sort("journey", "start", "time")
+    path = next(steps_of_each(run, [journeys])).sort("journey", "start", "time")
     gaps = path.select((pl.col("start") - pl.col("time").shift()).over("journey").abs())
     assert (gaps.to_series().max() or 0) < 1e-6
     totals = path.group_by("journey").agg((pl.col("time") - pl.col("start")).sum())
