@@ -96,6 +96,7 @@ def read(
         *more: Additional files, directories or patterns.
         start: Start of the time range, as in `Recording.between`. Accepts ``"2026-03-02 12:05"`` or
             ``"12:05"`` in `time_zone`, ``"now-1h"``, or an offset from the start such as ``"5m"``.
+            Include the date for large files, since a bare time of day takes a second pass.
         end: End of the time range, in the same formats. For a server, defaults to now.
         last: For a server, the length of the time range, such as ``"1h"``, instead of `start`.
         metric: For Prometheus, one or more selectors whose raw samples to fetch, such as
@@ -339,12 +340,15 @@ def read_calls(
     `uri` or `url`. HAProxy's `%Tt`, `%t`, `%T` and `%Ts` include keep-alive idle time, which is
     removed if other timers reveal it. Logging `%tr` and `%Ta` avoids the problem.
     If an HAProxy format has no time variable, the syslog timestamp is used.
+    Envoy's ``%COMMON_DURATION(DS_RX_BEG:DS_TX_END:us)%`` times the whole request, and may end in
+    ``ms`` or ``ns`` instead.
 
     With an application's pattern, a matching line that has a traceback below it becomes both a call
     and a log record.
 
     In a **table of spans**, attributes and links may be JSON or Python literals. An attribute can
-    be named by its key (``db.system``) or by its heading (``attributes.db.system``).
+    be named by its key (``db.system``) or by its heading (``attributes.db.system``). Results
+    show it once, under one of these names.
 
     Args:
         path: The file, which may be compressed, or a dataframe of polars or pandas.

@@ -113,6 +113,7 @@ def investigate(
     Args:
         recording: A simulated or imported recording, or a polars or pandas frame of calls with a
             time column, `duration` and `outcome`. Other columns are treated as attributes.
+            To examine a simulation's messages instead of its calls, pass ``run.work("messages")``.
         at: Explain the change at this time instead of the worst incident. Accepts seconds or a
             string such as ``"5m"``, and with a wall clock also ``"12:05"``, ``"2026-03-02 12:05"``
             or a `datetime`.
@@ -163,7 +164,8 @@ def investigate(
         downstream of that callee are also suspects. A service's own errors exclude those that it
         merely propagates. A pool is blamed only if nothing downstream of it degraded. If the calls
         show no overall change, the degraded route or version is ranked alone. Replicas count as one
-        service unless one is an outlier.
+        service unless one is an outlier. A load generator, or any other client that only sends
+        requests, is never blamed.
 
         Waiting in a span such as ``pg-pool.connect`` counts against the pool's owner rather than
         the database. When a server freezes, its callee is blamed only if it held all of the

@@ -125,6 +125,8 @@ def write_report(
         charts that need WebGL, such as 3D charts, are not supported. In a workbook, sweeps, gates,
         searches and `lab.impact` results become the last sheets, named after their sections, with
         durations in seconds and rates from 0 to 1. Error budgets get a sheet of their own.
+        A sweep has sheets for its settings, their confidence intervals and its runs. A gate lists
+        its objectives and each seed's values, and a search its tested values and its runs.
         In Markdown, names are escaped so that they cannot become markup or mentions.
 
         **Interaction.** The page is readable without JavaScript. Click an incident to select its

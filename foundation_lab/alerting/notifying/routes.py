@@ -99,6 +99,7 @@ class Route:
             the alert's series. The operators are ``=``, ``!=``, ``=~`` and ``!~``.
         routes: More specific routes.
         continue_: Whether the following routes of the same parent are tried after a match.
+            In a scenario file, the key is ``continue``.
         group_by: The labels whose values make a group; ``"..."`` for all labels. An empty list
             makes one group of all alerts of the route.
         group_wait: Seconds from a group's first alert to its first notification. Defaults to 30.

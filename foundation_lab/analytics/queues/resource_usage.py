@@ -104,6 +104,9 @@ def resource_usage(
     Surplus parts and unread signals are never the bottleneck. If one process acquires a slot or an
     item and another releases it, both count as its holders, as do the stages between them.
 
+    A queue's worker is busy from the moment that it takes its first item, except while it waits for
+    a get, a put or a request. Every ``env.timeout`` therefore counts as work, even a break.
+
     In a `Simulation`, a SimPy resource is found only if an attribute or a function variable of a
     service or workload refers to it when the run starts. `lab.record` captures the others, and
     stores and containers.
