@@ -9,6 +9,7 @@ from foundation_lab.analytics.metrics.ledger import ROUNDING, Ledger, pieces_of
 from foundation_lab.analytics.metrics.streams import Stream, streams_of
 from foundation_lab.recording.entities.processes import entity_kinds
 from foundation_lab.recording.excerpt import whole_run
+from foundation_lab.recording.remembered import once_per_run
 from foundation_lab.recording.work import kinds
 from foundation_lab.recording.work.declared.entities import leading_work
 from foundation_lab.recording.work.journeys.members import unrelated_streams
@@ -149,9 +150,15 @@ def _derived(run: Recording, kind: Kind) -> kinds.Work | None:
 
 def _outlasts_response(journeys: Stream) -> bool:
     """Return whether any journey continued, or failed, after its first part had ended."""
-    ended, unfinished, client = journeys.work.ended, journeys.work.unfinished, journeys.group
+    return journeys.group in _clients_with_longer_journeys(journeys.recording)
+
+
+@once_per_run
+def _clients_with_longer_journeys(run: Recording) -> frozenset[str]:
+    work = kinds.work_named(run, JOURNEYS.name)
+    ended, unfinished = work.ended, work.unfinished
     differs = ended["duration"] > ended["response_time"] + ROUNDING
     if "failed_in" in ended.columns:
-        differs |= ended["failed_in"] != client
-    responses = unfinished["response_time"].filter(unfinished["client"] == client)
-    return ((ended["client"] == client) & differs).any() or responses.count() > 0
+        differs |= ended["failed_in"] != ended["client"]
+    goes_on = unfinished["client"].filter(unfinished["response_time"].is_not_null())
+    return frozenset([*ended["client"].filter(differs).unique(), *goes_on.unique()])
