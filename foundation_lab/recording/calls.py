@@ -91,7 +91,6 @@ def calls_of(recording: Recording, all_of: dict[str, CallPart] | None = None) ->
     if _imported(recording):
         _require_memory(imported_calls(recording))
         return lazy_calls_of(recording).collect()
-    _COMPACT_CALLS.pop(recording, None)  # the full table replaces it
     parts = all_of or call_parts(recording)
     frames = [
         frame if all_of else _traced(frame, part)
@@ -143,6 +142,11 @@ def compact_calls(recording: Recording, *, keep: bool = True) -> pl.DataFrame:
     if keep:
         _COMPACT_CALLS[recording] = calls
     return calls
+
+
+def forget_compact_calls(recording: Recording) -> None:
+    """Free the `compact_calls`, before `Recording.calls` replaces them."""
+    _COMPACT_CALLS.pop(recording, None)
 
 
 def clients_of(recording: Recording, calls: pl.DataFrame, dtype: Any = pl.String) -> pl.Series:

@@ -22,6 +22,7 @@ from foundation_lab.recording.absent_events import NoRows, absent_columns, warn_
 from foundation_lab.recording.calls import (
     ROOT_COLUMNS,
     calls_of,
+    forget_compact_calls,
     has_calls,
     has_consumers,
     imported_calls,
@@ -424,6 +425,7 @@ class Recording:
             TooLarge: If imported calls do not fit in memory. Use `lazy_calls` or `between`.
         """
         if self._calls is None:
+            forget_compact_calls(self)
             calls = calls_of(self)
             calls = calls if "root_error" in calls else with_root_errors(self, calls, calls)
             self._calls = dataframes.with_facts_of(self, calls)
