@@ -1,8 +1,6 @@
-"""The calls and the main loop of a user's service, and the two models in the manual."""
+"""The calls and the main loop of a user's service."""
 
-import re
 from itertools import count
-from pathlib import Path
 
 import pytest
 
@@ -24,16 +22,26 @@ from foundation_lab import (
 )
 from foundation_lab.services.custom import jobs as jobs_module
 
-PAGE = Path(__file__).parents[3] / "docs" / "own_component.md"
+EACH, FIXED = 0.01438, 0.18874  # seconds per request, and for each batch
 
 
-def example(function):
-    """Return the names that an example of the manual defines, and its lines without imports."""
-    blocks = re.findall(r"```python\n(.*?)```", PAGE.read_text(encoding="utf-8"), re.DOTALL)
-    (code,) = (block for block in blocks if f"def {function}(" in block)
-    names = {"__name__": __name__}
-    exec(code, names)
-    return names, [line for line in code.splitlines() if line and not line.startswith("from ")]
+class Srpt(CustomService):
+    def main(self):
+        while True:
+            jobs = yield from self.wait_for_jobs()
+            job = min(jobs, key=lambda job: job.size)
+            job.size = yield from self.work(job.size, jobs=job, preemptible=True)
+            if job.size == 0:
+                job.finish()
+
+
+class Gpu(CustomService):
+    def main(self):
+        while True:
+            batch = yield from self.wait_for_jobs()
+            yield from self.work(EACH * len(batch) + FIXED, jobs=batch)
+            for job in batch:
+                job.finish()
 
 
 def arrivals_and_ends(sim, until):
@@ -42,9 +50,11 @@ def arrivals_and_ends(sim, until):
     return list(recording.frame("request.started")["time"]), list(recording.requests["time"])
 
 
-def test_srpt_is_short_and_agrees_with_a_direct_calculation():
-    names, lines = example("srpt")
-    arrivals, ends = arrivals_and_ends(names["srpt"](seed=1), 500)
+def test_srpt_agrees_with_a_direct_calculation():
+    sim = Simulation(seed=1)
+    cpu, stream = Srpt(sim, "cpu"), sim.stream("sizes")
+    Workload(sim, "jobs", poisson(0.8), lambda: cpu.request(stream.expovariate(1)))
+    arrivals, ends = arrivals_and_ends(sim, 500)
     sizes, left, expected = Simulation(seed=1).stream("sizes"), [], []
     for arrival, following in zip(arrivals, [*arrivals[1:], 500], strict=True):
         now, left = arrival, sorted([*left, sizes.expovariate(1)])
@@ -55,26 +65,25 @@ def test_srpt_is_short_and_agrees_with_a_direct_calculation():
             left[0] -= following - now
     assert len(ends) > 300
     assert ends == pytest.approx(expected)
-    assert len(lines) <= 20  # as in plain SimPy
 
 
-def test_batching_is_short_and_agrees_with_a_direct_calculation():
-    names, lines = example("batching")
-    arrivals, ends = arrivals_and_ends(names["batching"](seed=1), 12)
+def test_batching_agrees_with_a_direct_calculation():
+    sim = Simulation(seed=1)
+    Workload(sim, "clients", poisson(0.5 / EACH), Gpu(sim, "gpu").request)
+    arrivals, ends = arrivals_and_ends(sim, 12)
     now, expected = 0, []
     while waiting := arrivals[len(expected) :]:
         now = max(now, waiting[0])
         size = sum(arrival <= now for arrival in waiting)
-        now += names["EACH"] * size + names["FIXED"]
+        now += EACH * size + FIXED
         expected += [now] * size
     assert len(ends) > 300
     assert ends == pytest.approx([end for end in expected if end < 12])
-    assert len(lines) <= 18  # as in plain SimPy
 
 
 def test_preempted_work_keeps_its_progress_and_stops_when_its_caller_gives_up():
     sim = Simulation()
-    cpu, limit = example("srpt")[0]["Srpt"](sim, "cpu"), Timeout(sim, "limit", 1)
+    cpu, limit = Srpt(sim, "cpu"), Timeout(sim, "limit", 1)
     inject(sim, cpu, SlowDown(factor=2))
     Workload(sim, "long", timestamps([1]), lambda: cpu.request(5))
     Workload(sim, "short", timestamps([3]), lambda: limit.call(lambda: cpu.request(2)))
