@@ -2,7 +2,7 @@
 
 A notebook shows a run's trends, and its report then quotes them. Both get the same value from here.
 
-The events of a recording never change: a simulation that goes on returns a new one each time. Its
+The events of a recording never change: a simulation that continues returns a new one each time. Its
 facts can be replaced, as when the end of a run adds what became of the work in flight, so a value
 is only valid for the facts that it was computed with. The values are kept beside the recording
 rather than in it, and so reach neither pickles nor saved files.
@@ -23,7 +23,7 @@ if TYPE_CHECKING:
 _Value = TypeVar("_Value")
 
 MOST_VALUES: Final = 32
-"""A report uses about half as many. A loop over intervals or streams must not fill the memory."""
+"""A limit on memory, which changes no result. A loop over intervals or streams would fill it."""
 
 _KNOWN: Final[WeakKeyDictionary[Recording, tuple[Facts, dict[Hashable, Any]]]] = WeakKeyDictionary()
 

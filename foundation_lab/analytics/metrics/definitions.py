@@ -210,7 +210,7 @@ def percentiles_of(values: Numbers, quantiles: Sequence[float]) -> list[float]:
     """Return linearly interpolated quantiles, as numpy and pandas do, or NaN for empty input."""
     if not len(values):
         return [math.nan] * len(quantiles)
-    # `np.quantile` is thirty times slower on arrays as small as one window.
+    # `np.quantile` is much slower on arrays as small as one window.
     ordered, found = np.sort(values), []
     for quantile in quantiles:
         place, fraction = divmod(float(quantile) * (len(ordered) - 1), 1)

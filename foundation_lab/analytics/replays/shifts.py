@@ -171,6 +171,7 @@ def _other_harms(pair: Pair, deviations: float, *, in_parts: bool) -> _Harms:
     of_whole_run = [
         measure
         for measure in measures
+        # Margins are costly, so they are only computed for a measure that is worse at all.
         if is_worse(pair, measure, *WHOLE_RUN, deviations=0)
         if is_harmed(pair, measure, *WHOLE_RUN, deviations * _margins(pair, measure, *WHOLE_RUN))
         # Even without noise, a few unlucky pieces among hundreds are no regression.

@@ -27,7 +27,11 @@ def median(values: Numbers) -> float:
 
 
 def quantiles_of(values: Numbers, quantiles: Sequence[float]) -> list[float]:
-    """Return `np.quantile` of one or more finite values."""
+    """Return `np.quantile` of one or more finite values, to the last digit.
+
+    The `percentiles_of` that metrics use rounds as `np.interp` does, so the two are not
+    interchangeable.
+    """
     ordered, found = np.sort(values), []
     for quantile in quantiles:
         place, fraction = divmod(quantile * (len(ordered) - 1), 1)

@@ -108,13 +108,13 @@ def examine(source: Source, names: Sequence[str]) -> Summary:
         explored = [one for one in explored_streams(run, names) if one.group in groups]
         unfinished = source.unfinished_work(map(subjects.of_stream, explored or streams))
     samples = [_sample_of(stream, source) for stream in streams]
-    traced = [one.chosen for one in compress(samples, map(_has_calls, streams))]
+    traced = [one.chosen for one in compress(samples, map(_passes_services, streams))]
     steps, found = of_services.steps_of_each(whole_run(run), traced), {}
     for stream, sample in zip(streams, samples, strict=True):
         # A span may be named after the process that runs it, whose journeys then need a suffix.
         needs_full_name = stream.kind.is_own or stream.group in source.scope.leading
         key = (stream.name if needs_full_name else stream.group,)
-        own = next(steps) if _has_calls(stream) else _other_steps(stream, sample.chosen)
+        own = next(steps) if _passes_services(stream) else _other_steps(stream, sample.chosen)
         found[subjects.of_stream(stream).label._replace(key=key)] = _stages(stream, sample, own)
     return Summary(found, unfinished)
 
@@ -199,7 +199,7 @@ def _stages(stream: Stream, sample: _Sample, steps: pl.DataFrame) -> Stages:
     return own._replace(doubts=doubts, are_spans=True, background=frozenset(tree.background[name]))
 
 
-def _has_calls(stream: Stream) -> bool:
+def _passes_services(stream: Stream) -> bool:
     """Return whether a stream's journeys pass through services, rather than spans or resources."""
     run = whole_run(stream.recording)
     return not span_tree(run) and stream.kind == JOURNEYS and not has_entities(run)
