@@ -215,7 +215,8 @@ def percentiles_of(values: Numbers, quantiles: Sequence[float]) -> list[float]:
     for quantile in quantiles:
         place, fraction = divmod(float(quantile) * (len(ordered) - 1), 1)
         low, high = ordered.item(int(place)), ordered.item(int(place) + (fraction > 0))
-        found.append(float(low if low == high else (high - low) * fraction + low))
+        is_low = low == high or (low == -math.inf and high < math.inf)
+        found.append(float(low if is_low else (high - low) * fraction + low))
     return found
 
 
