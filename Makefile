@@ -5,7 +5,7 @@ BIN ?= $(if $(wildcard .venv/bin/python),.venv/bin/,)
 MANUAL_TESTS = tests/manual tests/test_readme.py tests/cli/test_examples.py \
                tests/agents/recipes/test_recipes.py tests/collecting/test_real_sdk.py
 WITHOUT_MANUAL = $(addprefix --deselect ,$(MANUAL_TESTS))
-ONLY_TRIALS = trials and not (browser or server or download)
+ONLY_TRIALS = --thorough -m 'trials and not (browser or server or download)'
 
 # The README's examples, and the tests that touch the system: child processes, signals, files,
 # encodings, sockets and the plugin. The first list is the short part that CI runs under Wine.
@@ -20,7 +20,7 @@ WINDOWS_PYTEST = .ci/windows -m pytest -q -m 'not special' --timeout 360
 # What `make check-service NAME=...` and its siblings run: the new part's own tests and doctests, and
 # the tests that try every part of its kind. Of costly grids, they run only the new part's cases.
 PART = $(or $(NAME),$(error pass the name of the new module, as in: make $@ NAME=hedge))
-PART_PYTEST = $(BIN)pytest -q --tb=short -k '$(PART) or not grid' \
+PART_PYTEST = $(BIN)pytest -q --tb=short --thorough -k '$(PART) or not grid' \
               $(wildcard foundation_lab/$(1)/$(PART).py foundation_lab/$(1)/*/$(PART).py) \
               $(wildcard tests/$(1)/test_$(PART).py tests/$(1)/*/test_$(PART).py) \
               tests/test_docs.py tests/test_public_names.py
@@ -38,7 +38,7 @@ ACTIONLINT = $(or $(XDG_CACHE_HOME),$(HOME)/.cache)/foundation_lab/actionlint
         check-service check-analysis check-protocol notebooks notebook-pages schema constraints clean
 
 help:  ## list the targets
-	@awk -F ':.*## ' '/^[a-z-]+:.*## / { printf "  %-18s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
+	@awk -F ':.*## ' '/^[a-z%-]+:.*## / { printf "  %-18s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
 
 setup:  ## make .venv with everything that the checks need
 	python3 -m venv .venv
@@ -101,21 +101,24 @@ workflows:  ## check the workflows in .github with actionlint, which micromamba 
 test:  ## the tests, without those that need a browser, a server, a download or many trials
 	$(BIN)pytest -n auto
 
-test-special:  ## the tests that need a browser or a server, and all cases of the notebooks and releases
-	$(BIN)pytest -q -n auto -m '(browser or server) and not download' $(WITHOUT_MANUAL)
-	$(BIN)pytest -q -n auto -m '$(ONLY_TRIALS)' tests/notebooks tests/released
+suite-%:  ## one suite of tests/suites.py: make suite-analysis
+	$(BIN)pytest -q -n auto --suite $*
+
+test-special:  ## the tests that need a browser or a server, and all cases of the notebooks, releases and theory
+	$(BIN)pytest -q -n auto --thorough -m '(browser or server) and not download' $(WITHOUT_MANUAL)
+	$(BIN)pytest -q -n auto $(ONLY_TRIALS) tests/notebooks tests/released tests/theory
 
 test-trials:  ## the tests with many more seeds or cases
-	$(BIN)pytest -q -n auto -m '$(ONLY_TRIALS)' $(WITHOUT_MANUAL)
+	$(BIN)pytest -q -n auto $(ONLY_TRIALS) $(WITHOUT_MANUAL)
 
 test-manual:  ## the examples and commands of README.md, the manual and --help, from the installed wheel
-	CI=true .ci/manual $(BIN)python -n auto $(MANUAL_TESTS)
+	CI=true .ci/manual $(BIN)python -n auto --thorough $(MANUAL_TESTS)
 
 test-light:  ## the light installation: its size, and the plugin in it
 	.ci/light $(BIN)python
 
 test-downloads:  ## the tests that download public packages
-	CI=true $(BIN)pytest -q -n auto -m download $(WITHOUT_MANUAL) $$(grep -rl --include='test_*.py' mark.download tests)
+	CI=true $(BIN)pytest -q -n auto --thorough -m download $(WITHOUT_MANUAL) $$(grep -rl --include='test_*.py' mark.download tests)
 
 test-newer:  ## the interpreter-dependent tests and notebooks, on Python 3.14
 	.ci/pythons runtime 3.14
@@ -133,16 +136,16 @@ test-windows-short:  ## a short part of them; it is skipped, with a warning, if 
 	if .ci/windows --version; then $(WINDOWS_PYTEST) $(WINDOWS_SHORT); else echo 'NO TEST RAN UNDER WINE' >&2; fi
 
 search:  ## search the services and the virtual runtime for races
-	$(BIN)pytest -q -n auto --lab-search=200 tests/races
+	$(BIN)pytest -q -n auto --thorough --lab-search=200 tests/races
 
 # The false-alarm test is left to CI: repeated for each block of systems, it could fail by chance.
 verdicts:  ## hold the verdicts on a thousand random systems against an oracle
-	RANDOM_SYSTEMS=$(or $(RANDOM_SYSTEMS),0:1000) $(BIN)pytest -q -n auto --tb=short tests/verdicts \
+	RANDOM_SYSTEMS=$(or $(RANDOM_SYSTEMS),0:1000) $(BIN)pytest -q -n auto --thorough --tb=short tests/verdicts \
 	    -k 'not test_another_seed_is_seldom_taken_for_a_regression'
 
 coverage:  ## all tests in pure Python, with branch coverage and its gate
 	rm -f .coverage .coverage.*
-	FOUNDATION_LAB_PURE=1 $(BIN)coverage run -m pytest -n auto -m 'special or not special'
+	FOUNDATION_LAB_PURE=1 $(BIN)coverage run -m pytest -n auto --thorough -m 'special or not special'
 	@$(MAKE) --no-print-directory coverage-report
 
 coverage-report:
@@ -180,7 +183,7 @@ gallery:  ## draw the figures of the manual in docs/gallery
 	$(BIN)python docs/gallery/draw.py
 
 notebooks:  ## run every notebook from top to bottom
-	$(BIN)pytest -q -n auto tests/notebooks
+	$(BIN)pytest -q -n auto --thorough tests/notebooks
 
 notebook-pages:  ## write the notebooks with their outputs to notebooks/with_outputs
 	$(BIN)python docs/notebook_pages.py

@@ -18,6 +18,8 @@ from importlib.machinery import PathFinder
 
 import pytest
 
+from tests.selection import is_in_chosen_suites
+
 LARGE_LIBRARIES = ("scipy.stats", "pandas", "openai", "IPython", "polars", "networkx")
 """Those that test modules import, and that take about a second or more to compile."""
 
@@ -83,7 +85,8 @@ def compile_share_of_worker(config: pytest.Config) -> None:
     root = config.rootpath
     for path in sorted(root.glob("foundation_lab/**/*.py"))[share]:
         compileall.compile_file(path, quiet=2)
-    for path in sorted(root.glob("tests/**/test_*.py"))[share]:
+    tests = [path for path in root.glob("tests/**/test_*.py") if is_in_chosen_suites(path, config)]
+    for path in sorted(tests)[share]:
         _rewrite_assertions(".".join(path.relative_to(root).with_suffix("").parts))
     for name in LARGE_LIBRARIES[share]:
         with suppress(Exception):  # the collection reports it

@@ -2,7 +2,6 @@ import gc
 import os
 import random
 import re
-import shutil
 import signal
 import sys
 import threading
@@ -14,13 +13,12 @@ from functools import cache
 from itertools import count
 from pathlib import Path
 from typing import Any
-from zlib import crc32
 
 import pytest
 from hypothesis import HealthCheck, settings
 
 from foundation_lab.testing.following import real_work
-from tests import bytecode, downloads, sizes
+from tests import bytecode, downloads, selection
 from tests.plugins import RARE_COLLECTIONS, WITHOUT_SLOW_PLUGINS
 
 # nbformat imports jsonschema, which spends seconds on this package's parsers if it is installed.
@@ -180,9 +178,6 @@ def without_forks(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(descriptors, Path(__file__).with_name("missing"))
 
 
-NEEDS = ("browser", "server", "download", "trials")
-"""The marks that keep a test out of the default run. Each of them also gives it `special`."""
-
 FIRST = (
     "tests/virtual_runtime/threads/test_preexisting_locks.py",  # waits for leftover threads
     "tests/testing/plugin/",  # these two fork the process, with all its memory
@@ -191,23 +186,14 @@ FIRST = (
 """The tests that run first, in this order, because what other tests leave behind slows them."""
 
 
-def runs_default_tests(config: pytest.Config) -> bool:
-    paths = getattr(config.option, "file_or_dir", None)  # `--help` ends the parsing before them
-    return not (paths or config.option.keyword or config.option.markexpr)
-
-
-def pytest_addoption(parser: pytest.Parser) -> None:
-    parser.addoption(
-        "--all-are-grids",
-        action="store_true",
-        help="treat every parametrized test as if it were marked grid",
-    )
+def pytest_addoption(pluginmanager: pytest.PytestPluginManager) -> None:
+    # As a plugin, unlike in this file, its hooks also apply to the package's doctests.
+    pluginmanager.register(selection)
 
 
 def pytest_configure(config: pytest.Config) -> None:
     # Hypothesis looks for the owner of its generator, which `pytest_collection` may have hidden.
     config.addinivalue_line("filterwarnings", "ignore:It looks like `register_random` was passed")
-    sizes.quick = runs_default_tests(config) or config.option.markexpr == "not special"
     config.pluginmanager.import_plugin(RARE_COLLECTIONS)
     bytecode.share_among_processes(config)
     bytecode.leave_package_unchanged()
@@ -259,38 +245,5 @@ def pytest_runtest_protocol() -> Generator[None, object, object]:
             gc.freeze()
 
 
-@pytest.hookimpl(tryfirst=True)  # before -m selects by the marks that are added here
-def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item]) -> None:
+def pytest_collection_modifyitems(items: list[pytest.Item]) -> None:
     items.sort(key=lambda item: [not item.nodeid.startswith(path) for path in FIRST])
-    for item in further_cases_of_grids(items):
-        item.add_marker(pytest.mark.trials)
-    reasons_to_skip = {
-        "browser": not shutil.which("chromium") and "no chromium here: apt-get install -y chromium",
-        "download": not os.environ.get("CI") and "downloads packages: set CI=true to run it",
-    }
-    ordinary, special = [], []
-    for item in items:
-        needs = [mark.name for mark in item.iter_markers() if mark.name in NEEDS]
-        (special if needs else ordinary).append(item)
-        if needs:
-            item.add_marker(pytest.mark.special)
-        for reason in filter(None, map(reasons_to_skip.get, needs)):
-            item.add_marker(pytest.mark.skip(reason=reason))
-    if runs_default_tests(config):
-        config.hook.pytest_deselected(items=special)
-        items[:] = ordinary
-
-
-def further_cases_of_grids(items: list[pytest.Item]) -> Iterator[pytest.Item]:
-    """Yield four fifths of the cases of each function that is marked `grid`, and never all.
-
-    A checksum of their names chooses them, so that the rest is spread over all parameters.
-    """
-    grids = defaultdict(list)
-    for item in items:
-        if item.get_closest_marker("grid") or item.config.getoption("all_are_grids"):
-            function = item.nodeid.partition("[")[0]
-            grids[function].append(item)
-    for cases in grids.values():
-        cases.sort(key=lambda case: crc32(case.name.encode()))
-        yield from cases[sizes.fifth(len(cases)) :]

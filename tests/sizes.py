@@ -1,23 +1,23 @@
-"""The size of property tests: smaller in runs of the default tests."""
+"""The size of property tests: a fifth of their examples, or all with ``pytest --thorough``."""
 
 from __future__ import annotations
 
 from hypothesis import settings
 
-quick = False
-"""Whether the smaller size applies; `conftest.py` sets it before tests are collected."""
+thorough = False
+"""Whether the full size applies; `selection.py` sets it before tests are collected."""
 
 
 def examples(number: int) -> settings:
-    """Return the settings of a test with `number` examples, or a fifth of them in a quick run."""
+    """Return the settings of a test that has `number` examples in a thorough run."""
     return settings(max_examples=scaled(number))
 
 
 def scaled(number: int) -> int:
-    """Return a number of random cases, or a fifth of it in a quick run."""
-    return fifth(number) if quick else number
+    """Return this run's share of a number of random cases."""
+    return number if thorough else fifth(number)
 
 
 def fifth(number: int) -> int:
-    """Return the size of a quick run's share of this many cases."""
+    """Return a default run's share of this many cases."""
     return max(1, number // 5)

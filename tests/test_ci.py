@@ -1,12 +1,14 @@
 """`.ci/run`, in a project whose jobs only say that they ran."""
 
 import os
+import re
 import shutil
 import subprocess
 from pathlib import Path
 
 import pytest
 
+from tests.suites import SUITES
 from tests.systems import not_on_windows
 
 pytestmark = not_on_windows("`.ci/run` does not run: it is a script for bash")
@@ -66,12 +68,18 @@ def test_the_job_named_test_is_the_command_of_the_readme(ci):
 
 
 @pytest.mark.parametrize(("other", "is_ignored"), [("test-manual", True), ("docs", False)])
-def test_the_manual_is_tested_in_exactly_one_job(ci, tmp_path, other, is_ignored):
-    readme = README.replace("echo '=== 3 passed ==='", "printenv PYTEST_ADDOPTS")
-    (tmp_path / "README.md").write_text(readme, encoding="utf-8")
-    test_log, _, other_log = ci("test", other, cores=1).stdout.partition(f"======== {other}")
-    assert ("--ignore=tests/manual" in test_log) == is_ignored
-    assert "--ignore" not in other_log.partition("last line")[0]
+def test_the_manual_is_tested_in_exactly_one_job(ci, other, is_ignored):
+    output = ci("suite-project", other, cores=1).stdout.partition("last line")[0]
+    project_log, _, other_log = output.partition(f"======== {other}")
+    assert ("--ignore=tests/manual" in project_log) == is_ignored
+    assert "--ignore" not in other_log
+
+
+def test_every_suite_has_one_job(ci):
+    command = subprocess.check_output(["bash", SCRIPT, "--print"], text=True)
+    jobs = ci("--list").stdout.split()
+    suites = [job.removeprefix("suite-") for job in jobs if job.startswith("suite-")]
+    assert sorted([*re.findall(r"--suite (\w+)", command), *suites]) == sorted(SUITES)
 
 
 @pytest.mark.parametrize(("part", "status"), [("runtime", 0), ("internals", 0), ("all", 1)])
@@ -98,7 +106,7 @@ def test_the_jobs_share_the_cores(ci, cores, jobs, workers):
     assert f"docs has {workers} workers" in done.stdout
 
 
-def test_the_default_tests_get_all_cores_before_the_other_jobs_start(ci, tmp_path):
+def test_the_quick_suite_gets_all_cores_before_the_other_jobs_start(ci, tmp_path):
     readme = README.replace("echo '=== 3 passed ==='", "printenv PYTEST_XDIST_AUTO_NUM_WORKERS")
     (tmp_path / "README.md").write_text(readme, encoding="utf-8")
     done = ci("docs", "floors", "test", cores=8)

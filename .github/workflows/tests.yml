@@ -1,4 +1,4 @@
-# The test command of README.md, on each system with the oldest and the newest Python.
+# All test suites, on each system with the oldest and the newest Python.
 name: Tests
 
 on:

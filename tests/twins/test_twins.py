@@ -3,8 +3,9 @@
 `systems` draws a system, `stopwatch` and `truth` work out what happens in it, `ways` lists the ways
 of writing it, and `questions` judges the package's answers.
 
-``RANDOM_TWINS=1000:1200 pytest tests/twins`` tries these seeds. The two costly questions take turns
-unless ``THOROUGH=1`` is set. To study a failure, ``Twin(WAYS[way], seed).run`` gives its recording.
+``RANDOM_TWINS=1000:1200 pytest --thorough tests/twins`` tries these seeds. The two costly questions
+take turns unless ``EVERY_CHECK=1`` is set. To study a failure, ``Twin(WAYS[way], seed).run`` gives
+its recording.
 """
 
 import os
@@ -41,7 +42,7 @@ TWINS = [
 def questions_for(seed, name):
     """Return the questions for one twin. The costly ones and a break rotate by seed and way."""
     turn = (*COSTLY, None)[(seed + list(WAYS).index(name)) % 3]
-    put_off = set() if os.environ.get("THOROUGH") else set(COSTLY) - {turn}
+    put_off = set() if os.environ.get("EVERY_CHECK") else set(COSTLY) - {turn}
     return [each for each in QUESTIONS if each not in {*WAYS[name].skips, *put_off}]
 
 

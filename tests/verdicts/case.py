@@ -51,12 +51,12 @@ class Case:
     """A system as a scenario file or a model function, and the verdicts that were checked.
 
     Pages, commands, sweeps, `find` and defects cost several times as much as all other checks. So
-    only the first systems and every eleventh are checked thoroughly, or all if ``THOROUGH`` is set.
+    only the first systems and every eleventh are checked thoroughly, or all with ``EVERY_CHECK=1``.
     """
 
     def __init__(self, number: int, folder: Path, family: str = "harsh") -> None:
         self.system = system = FAMILIES[family](number)
-        self.is_thorough = number < 4 or number % 11 == 0 or "THOROUGH" in os.environ
+        self.is_thorough = number < 4 or number % 11 == 0 or "EVERY_CHECK" in os.environ
         self.seed = number
         self.folder = folder
         self.checked: list[str] = []

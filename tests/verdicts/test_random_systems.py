@@ -1,6 +1,6 @@
 """On random systems, all entry points agree with the oracle and with each other.
 
-``RANDOM_SYSTEMS=1000:2000 pytest tests/verdicts`` tries the systems with these numbers. To study
+``RANDOM_SYSTEMS=1000:2000 pytest --thorough tests/verdicts`` tries these systems. To study
 one, ``Case(number, folder).faulty.recording`` gives its run. A third as many mild systems are
 tried, here those from 333 to 665; ``Case(number, folder, "mild")`` gives one of them. The
 families ``"stalled"`` and ``"timetabled"`` have a sixth as many each.
