@@ -9,8 +9,10 @@ from __future__ import annotations
 
 from collections import defaultdict
 from contextlib import suppress
+from dis import get_instructions
 from enum import Enum, EnumType
 from functools import partial
+from itertools import takewhile
 from types import BuiltinMethodType, CodeType, FunctionType, MethodType, ModuleType
 from typing import TYPE_CHECKING, Any, Final
 
@@ -26,6 +28,10 @@ if TYPE_CHECKING:
 
 _DEPTH: Final = 4
 """Enough for a lambda that calls a function that reads a set of members from a module."""
+
+_READING: Final = {"LOAD_ATTR", "LOAD_METHOD"}
+_PREPARING: Final = {"PUSH_NULL", "PRECALL", "EXTENDED_ARG", "CONVERT_VALUE"}
+"""The instructions that some Python versions put between a value and its use."""
 
 
 class RecordedEnums:
@@ -96,7 +102,7 @@ def _mentioned(matcher: Any, depth: int, names: Collection[str] = ()) -> Iterato
         inner = (getattr(matcher, "__func__", None), matcher.__self__)
     elif isinstance(matcher, FunctionType):
         names = list(_names_in(matcher.__code__))
-        inner = (*map(matcher.__globals__.get, names), *_captured_by(matcher))
+        inner = (*map(matcher.__globals__.get, names), *_captured_by(matcher, names))
     elif isinstance(matcher, ModuleType | type):
         inner = map(vars(matcher).get, names)
     for each in inner if depth else ():
@@ -104,14 +110,27 @@ def _mentioned(matcher: Any, depth: int, names: Collection[str] = ()) -> Iterato
 
 
 def _names_in(code: CodeType) -> Iterator[str]:
-    yield from code.co_names
+    """Yield the variables and attributes that code uses, except to get a member's recorded form.
+
+    A predicate with ``str(State.LOST)`` or ``State.LOST.name`` was written for the recorded text.
+    """
+    steps = [each for each in get_instructions(code) if each.opname not in _PREPARING]
+    for at, step in enumerate(steps):
+        if step.opname in {"LOAD_GLOBAL", "LOAD_DEREF"}:
+            reads = takewhile(lambda each: each.opname in _READING, steps[at + 1 :])
+            attributes = [each.argval for each in reads]
+            use = steps[at + len(attributes) + 1].opname
+            is_text = use.startswith("FORMAT") or (use == "CALL" and steps[at - 1].argval == "str")
+            if not is_text and {"name", "value"}.isdisjoint(attributes):
+                yield from (step.argval, *attributes)
     for constant in code.co_consts:
         if isinstance(constant, CodeType):
             yield from _names_in(constant)
 
 
-def _captured_by(function: FunctionType) -> Iterator[Any]:
+def _captured_by(function: FunctionType, names: Collection[str]) -> Iterator[Any]:
     yield from function.__defaults__ or ()
-    for cell in function.__closure__ or ():
-        with suppress(ValueError):  # the variable has no value yet
-            yield cell.cell_contents
+    for name, cell in zip(function.__code__.co_freevars, function.__closure__ or (), strict=True):
+        if name in names:
+            with suppress(ValueError):  # the variable has no value yet
+                yield cell.cell_contents

@@ -24,6 +24,10 @@ def same_as(member):
     return lambda value: value is member
 
 
+def named_like(member):
+    return lambda text: member.name in text
+
+
 def emitting(sim, values):
     for value in values:
         sim.telemetry.emit("signal.set", value=value)
@@ -69,3 +73,19 @@ def test_an_assertion_on_past_events_matches_the_member():
     with assert_event(sim, "signal.set", value=Light.RED, since=0) as found:
         pass
     assert found.record.sequence == 1
+
+
+@pytest.mark.parametrize(
+    ("emitted", "matcher"),
+    [
+        (Light.RED, lambda text: text == str(Light.RED)),
+        (Light.RED, lambda text: text == f"{Light.RED}"),
+        (Light.RED, lambda text: text.endswith(Light.RED.name)),
+        (Light.RED, named_like(Light.RED)),
+        (410, lambda status: status.hex() and status == http.HTTPStatus.GONE.value),
+    ],
+    ids=["str", "format", "name", "closure", "value"],
+)
+def test_a_predicate_that_converts_the_member_gets_the_recorded_value(emitted, matcher):
+    run = emitting(Simulation(), [emitted]).recording
+    assert judge(run, eventually("signal.set", value=matcher))[0].holds
