@@ -103,8 +103,8 @@ class Run:
             else Simulation(seed, name=name, initial_time=self._start, row_limit=row_limit)
         )
         if warm_up is not None:  # rates must not count the time before the start
-            warn_if_warm_up_is_idle(warm_up, self.sim._initial_time)
-            warm_up = max(warm_up, self.sim._initial_time)
+            warn_if_warm_up_is_idle(warm_up, self.sim._clock_began_at)
+            warm_up = max(warm_up, self.sim._clock_began_at)
         self.sim.warm_up = warm_up
         self.sim._ending.plausibility.watch(env)
         self.request_numbers, self.event_numbers = count(1), count(1)

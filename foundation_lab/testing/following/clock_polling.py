@@ -114,16 +114,25 @@ def _call_and_watch(sim: Simulation, predicate: Callable[[], Any]) -> tuple[Any,
     So only during this call, the simulation has a subclass in which `now` is a property.
     """
     plain: Any = type(sim)
-    sim.__class__ = watching = _counting_reads(plain)
-    before = watching.clock_reads[0]
+    sim.__class__, reads = _counting_reads(plain)
+    before = reads[0]
     try:
-        return predicate(), watching.clock_reads[0] != before
+        return predicate(), reads[0] != before
     finally:
         sim.__class__ = plain
 
 
+class _Unregistered:
+    """Hides a subclass from a user's `__init_subclass__`, which may register it or need options."""
+
+    __slots__ = ()
+
+    def __init_subclass__(cls) -> None:
+        pass
+
+
 @lru_cache
-def _counting_reads(plain: Any) -> Any:
+def _counting_reads(plain: Any) -> tuple[Any, list[int]]:
     slot, reads = plain._now, [0]  # assigning to a class attribute would flush Python's caches
 
     def read(sim: Simulation) -> Any:
@@ -136,7 +145,7 @@ def _counting_reads(plain: Any) -> Any:
         for name in ("now", "_now")
         if getattr(plain, name) is slot
     }
-    return type(plain.__name__, (plain,), {**members, "__slots__": (), "clock_reads": reads})
+    return type(plain.__name__, (_Unregistered, plain), {**members, "__slots__": ()}), reads
 
 
 def _is_for_the_condition(frame: FrameType | None) -> bool:

@@ -67,3 +67,14 @@ def test_an_end_before_the_start_is_refused():
         lab.run(late, until=300)
     with pytest.raises(TypeError, match="until="):
         lab.run(late)
+
+
+def test_a_subclass_may_keep_an_initial_time_of_its_own():
+    class Office(Simulation):
+        def __init__(self):
+            super().__init__(initial_time=8)
+            self._initial_time = "08:00"
+
+    sim = Office()
+    sim.run(until=9)
+    assert sim.recording.facts.since == 8

@@ -175,3 +175,18 @@ def test_condition_that_emits_is_polled_only_if_no_step_can_help(step, end):
 )
 def test_polls_end_at_the_deadline_or_after_a_week(now, within, expected):
     assert next_poll(1, now, within) == expected
+
+
+def test_a_subclass_keeps_its_own_members_and_hooks():
+    registered = []
+
+    class Registered(Simulation):
+        def __init_subclass__(cls, *, label):
+            registered.append(label)
+
+    class Shop(Registered, label="shop"):
+        clock_reads = 3
+
+    sim = Shop()
+    assert wait_for(sim, lambda: sim.now >= 1 and sim.clock_reads) == 3
+    assert (sim.now, registered) == (1, ["shop"])
