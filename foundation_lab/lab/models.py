@@ -114,8 +114,8 @@ def record(
         store is classified as a ``pool``, ``queue`` or ``stock`` by how the model uses it, which
         you can override by setting its `role` attribute.
 
-        With `time_unit`, frames of SimPy's events have a column `clock_unit`. Keep it, because it
-        tells the analyses that the frame holds seconds.
+        With `time_unit`, frames of SimPy's events have a column `simpy_clock_unit`. Keep it,
+        because it tells the analyses that the frame holds seconds.
 
         Capacity assignments and edits to ``store.items`` are recorded immediately, even if the
         model has assigned its own list. Edits through `heapq`, and changes to a `capacity`

@@ -33,7 +33,7 @@ if TYPE_CHECKING:
 _DURATIONS: Final = ("duration", "wait", "hold", ABANDONED_FOR)
 """The fields that analyses read as durations. A model's other fields stay as they are."""
 
-CLOCK_UNIT: Final = "clock_unit"
+CLOCK_UNIT: Final = "simpy_clock_unit"
 """The column that tells analyses that a frame of SimPy events is in seconds, even when filtered."""
 
 _RECOGNISED: Final = {ResourceChanged.event_name, ProcessChanged.event_name}

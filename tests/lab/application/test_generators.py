@@ -10,7 +10,7 @@ from contextvars import Context, copy_context
 import pytest
 import simpy
 
-from foundation_lab import Simulation, lab
+from foundation_lab import Simulation, lab, telemetry
 from foundation_lab.telemetry import emit, span
 from foundation_lab.telemetry.application.caller import CONTEXTS
 from tests.lab.application.traced import call, recorded
@@ -381,3 +381,9 @@ def test_generator_that_is_a_context_manager_passes_its_id_on(in_a_fixture):
         emit("other")
     emit("test.inside")
     assert ids(in_a_fixture[0]) == {name: {name} for name in ("test", "request", "other")}
+
+
+def test_a_field_of_the_user_is_not_mistaken_for_the_abandonment():
+    with lab.record() as runs, telemetry.span("cart.remind", abandoned_for=3600):
+        pass
+    assert runs[0].work()["abandoned_for"].to_list() == [3600]

@@ -461,3 +461,10 @@ def test_the_warning_fails_no_test():
 def test_a_known_unit_gives_no_warning():
     assert not warnings_of(lambda: lab.run(with_services, until="1m").between("1s"))
     assert not warnings_of(lambda: lab.run(clinic, until="1m", time_unit="seconds").between("1s"))
+
+
+def test_a_users_column_of_clock_units_does_not_rescale_the_plot():
+    frame = pl.DataFrame({"time": [600.0 * n for n in range(60)], "load": [1.0, 2.0] * 30})
+    labelled = frame.with_columns(clock_unit=pl.lit("s"))
+    plain, other = (lab.trends(each).plot().data[0].x for each in (frame, labelled))
+    assert list(other) == list(plain)
