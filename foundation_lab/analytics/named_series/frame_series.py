@@ -89,12 +89,20 @@ def values_of_columns(
 def keys_of(rows: pl.DataFrame, columns: Sequence[str]) -> list[str]:
     """Return the columns of text that tell the series of a frame apart."""
     texts = [name for name, dtype in rows.schema.items() if dtype in _TEXT and name[:2] != "__"]
-    texts = [name for name in texts if not identifies_requests(name)]
+    texts = [name for name in texts if not identifies_requests(name) or _are_sampled(rows, name)]
     keys = [name for name in texts if 1 < rows[name].n_unique() <= len(rows) / FEWEST_VALUES]
     if list(columns) == ["value"]:
         return keys
     # A wide frame has a row for each time, unless it holds the same columns for several subjects.
     return keys if rows["time"].n_unique() * 2 <= len(rows) else []
+
+
+def _are_sampled(rows: pl.DataFrame, key: str) -> bool:
+    """Return whether a key's groups have a row at most times, as an oscilloscope's traces do."""
+    times = rows["time"].n_unique() if "time" in rows else 0
+    if times < FEWEST_VALUES:
+        return False
+    return 2 * rows.n_unique([key, "time"]) > rows[key].n_unique() * times
 
 
 def natural_window(values: pl.DataFrame) -> float:

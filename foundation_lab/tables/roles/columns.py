@@ -11,6 +11,7 @@ from collections.abc import Iterable, Mapping, Sequence
 from functools import lru_cache
 from typing import Final
 
+from foundation_lab.tables.headings import words
 from foundation_lab.tables.layout import plain
 from foundation_lab.tables.roles.dialects import DIALECTS, TABLE, Dialect
 from foundation_lab.tables.roles.statuses import FIELDS
@@ -98,11 +99,12 @@ def find(headings: Sequence[str], names: Iterable[str]) -> str | None:
 def identifies_requests(heading: str) -> bool:
     """Return whether a column has the ids of requests, traces or spans.
 
-    >>> identifies_requests("RequestId"), identifies_requests("sensor_id")
+    >>> identifies_requests("RequestId"), identifies_requests("freq_id")
     (True, False)
     """
-    names = (*HEADINGS["correlation_id"], "span_id", "req_id")
-    return letters(heading).endswith(tuple(map(letters, names)))
+    names = {letters(name) for name in (*HEADINGS["correlation_id"], "span_id", "req_id")}
+    parts = words(heading)
+    return any("".join(parts[first:]) in names for first in range(len(parts)))
 
 
 def choose(headings: Sequence[str], dialect: Dialect, given: Mapping[str, str]) -> dict[str, str]:

@@ -3,6 +3,7 @@
 import re
 
 import pandas as pd
+import polars as pl
 import pytest
 
 from foundation_lab import lab
@@ -63,3 +64,12 @@ def test_request_ids_never_split_a_log_and_many_series_are_disclosed(name, value
     )
     result = lab.percentiles(log)
     assert (len(result.frame), counts_in(result, name)) == (series, counts)
+
+
+@pytest.mark.parametrize(
+    ("key", "times"),
+    [("trace_id", [0, 0, 1, 1, 2, 2]), ("freq_id", range(6)), ("lifespan_id", range(6))],
+)
+def test_the_ids_of_series_still_split_a_frame(key, times):
+    frame = pl.DataFrame({"time": times, key: ["a", "b"] * 3, "value": [1.0, 50.0] * 3})
+    assert sorted(lab.percentiles(frame).frame["p50"]) == [1, 50]
