@@ -1,6 +1,6 @@
-"""Names the files of a recording's event tables, so that any system can store them.
+"""Names the files of a recording's event tables, so that this system can store them.
 
-A file is normally named after its event. If that is not portable, it gets an *escaped* name:
+A file is normally named after its event. If that is impossible, it gets an *escaped* name:
 
     shop.paid                 shop.paid.parquet
     GET /orders/{id}.stop     GET_orders_id_stop~<hash of the name>.parquet
@@ -12,6 +12,7 @@ from __future__ import annotations
 
 import hashlib
 import re
+import sys
 from collections import Counter
 from typing import TYPE_CHECKING, Final
 from unicodedata import normalize
@@ -21,6 +22,7 @@ if TYPE_CHECKING:
 
 DEVICES_OF_WINDOWS: Final = re.compile(r"(con|prn|aux|nul|(com|lpt)[1-9¹²³])(\..*)?", re.IGNORECASE)
 
+_PLATFORM: Final = sys.platform
 _SUFFIX: Final = ".parquet"
 _PORTABLE: Final = re.compile(r"[\w-][\w.-]*")
 _MOST_BYTES: Final = 255
@@ -34,8 +36,11 @@ def table_files(names: Collection[str]) -> dict[str, str]:
     spellings = Counter(map(_folded, names))
     files = {}
     for name in names:
-        is_portable = _PORTABLE.fullmatch(name) and not DEVICES_OF_WINDOWS.fullmatch(name)
-        plain = plain_file(name) if is_portable and spellings[_folded(name)] == 1 else None
+        # Programs read these files by name, so a limit of one system does not apply to the others.
+        is_device = _PLATFORM == "win32" and DEVICES_OF_WINDOWS.fullmatch(name)
+        clashes = _PLATFORM in {"win32", "darwin"} and spellings[_folded(name)] > 1
+        is_plain = _PORTABLE.fullmatch(name) and not (is_device or clashes)
+        plain = plain_file(name) if is_plain else None
         files[name] = plain or escaped_file(name)
     return files
 

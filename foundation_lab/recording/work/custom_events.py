@@ -187,6 +187,11 @@ def _ended(recording: Recording, event: str, *, is_span: bool = False) -> pl.Dat
     outcome = pl.when(error.is_null()).then(pl.lit("ok")).otherwise(pl.lit("error"))
     used = ["event.error"] if has_errors else []
     if meanings := outcomes_by_word(_words(events, "outcome")):
+        # A timeout without a duration does not show that ``hit`` and ``miss`` are errors.
+        is_conventional = are_outcomes(_words(events.drop_nulls("duration"), "outcome"))
+        meanings = {
+            word: each for word, each in meanings.items() if is_conventional or of_word(word)
+        }
         stated = pl.col("event.outcome")
         is_standard = stated.is_in(OUTCOMES)
         others = [word for word in meanings if meanings[word] != "ok" and word not in OUTCOMES]
@@ -199,7 +204,7 @@ def _ended(recording: Recording, event: str, *, is_span: bool = False) -> pl.Dat
             .otherwise(outcome)
         )
         error = pl.coalesce(error, pl.when(is_other).then(stated))
-        used += ["event.outcome"] if are_outcomes(meanings) else []
+        used += ["event.outcome"] if is_conventional else []
     if is_span and (successes := successes_among_errors(_words(events, "error"))):
         is_success = error.is_in(successes) & (outcome == "error")
         outcome = pl.when(is_success).then(pl.lit("ok")).otherwise(outcome)

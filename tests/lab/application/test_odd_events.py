@@ -11,6 +11,7 @@ import simpy
 
 from foundation_lab import Counter, Simulation, lab, reporting, telemetry
 from foundation_lab.lab.application import autosave, termination
+from foundation_lab.output import file_names
 from foundation_lab.recording.storage import table_names
 from foundation_lab.recording.storage.columns import ColumnTypeError
 from foundation_lab.simulation.simpy_models.run import NotRecorded
@@ -64,7 +65,8 @@ def kinds(run):
     ],
     ids=["plain", "routes", "case", "device", "long"],
 )
-def test_names_get_portable_files(names, formats, checkpoint, tmp_path):
+def test_names_get_portable_files(names, formats, checkpoint, tmp_path, monkeypatch):
+    monkeypatch.setattr(file_names, "_PLATFORM", "win32")
     with lab.record(out=tmp_path, row_limit=2) as runs:
         for number, name in enumerate(names):
             telemetry.emit(name, number=number)
@@ -208,3 +210,19 @@ def test_error_filter_raises_only_when_the_block_ends(recwarn):
     with pytest.raises(NotRecorded), lab.record() as runs:
         _ = [telemetry.emit(name) for name in ("till..opened", "till.closed")]
     assert (runs[0].counts, len(recwarn)) == ({"till.closed": 1}, 1)
+
+
+def test_a_name_is_escaped_only_where_the_system_requires_it(monkeypatch):
+    monkeypatch.setattr(file_names, "_PLATFORM", "linux")
+    names = ["aux.started", "shop.Paid", "shop.paid"]
+    assert list(file_names.table_stems(names).values()) == names
+    assert not file_names.has_escaped_files(names)
+
+
+def test_an_untimed_timeout_does_not_turn_other_outcomes_into_errors():
+    with lab.record() as runs:
+        telemetry.emit("cache.get", duration=0.1, outcome="hit")
+        telemetry.emit("cache.get", duration=0.2, outcome="miss")
+        telemetry.emit("cache.get", outcome="timeout")
+    rows = runs[0].work().select("outcome", "event.outcome").rows()
+    assert rows == [("ok", "hit"), ("ok", "miss"), ("timeout", "timeout")]
