@@ -1,6 +1,7 @@
 """A request that fails with a session of agents is traced to that session."""
 
 from collections import Counter
+from contextlib import nullcontext
 
 import polars as pl
 import pytest
@@ -24,6 +25,7 @@ from foundation_lab.agents import (
     SessionFailed,
 )
 from foundation_lab.analytics.calls.groups import work_of_agents
+from foundation_lab.errors import AgentsBusy
 from foundation_lab.reporting import charts
 
 
@@ -53,7 +55,8 @@ def run_of(wrap=lambda sim, decide: decide, *, by_auction=False):
         yield from step()
 
     Workload(sim, "web", poisson(rate=6), api.request)
-    sim.run(until=12)
+    with nullcontext() if by_auction else pytest.warns(AgentsBusy):  # the votes overlap
+        sim.run(until=12)
     return sim.recording, reasons
 
 

@@ -4,7 +4,10 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Any
 
+import pytest
+
 from foundation_lab.agents import Agent, AgentRegistry, Assignment, Coordinator, Message, Network
+from foundation_lab.errors import AgentsBusy
 from foundation_lab.simulation.engine import Simulation
 
 if TYPE_CHECKING:
@@ -58,7 +61,8 @@ def test_agent_that_works_outside_a_session_is_busy() -> None:
     assert (a.state, b.state) == ("busy", "idle")
     sim.check_invariants()
     session = coordinator.coordinate("ab", Assignment("dig"), timeout=5.0)
-    sim.run()
+    with pytest.warns(AgentsBusy):
+        sim.run()
     assert (session.lost, session.error) == ({"a": "busy"}, "agent_lost")
     assert a.state == "idle"
     sim.check_invariants()

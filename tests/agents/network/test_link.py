@@ -1,5 +1,6 @@
 from __future__ import annotations
 
+from contextlib import nullcontext
 from typing import TYPE_CHECKING
 
 import pytest
@@ -8,7 +9,7 @@ from foundation_lab.agents import AgentRegistry, Coordinator, MajorityVote, Netw
 from foundation_lab.agents.network.link import Link
 from foundation_lab.distributions.compositions import Shifted
 from foundation_lab.distributions.distribution import exponential, gamma, lognormal
-from foundation_lab.errors import BackendError
+from foundation_lab.errors import AgentsBusy, BackendError
 from foundation_lab.simulation.engine import Simulation
 from foundation_lab.simulation.streams import stream_seed
 
@@ -48,8 +49,8 @@ def test_link_draws_what_its_streams_give(first: Distribution, later: Distributi
             assert link.happens("loss", 0.5) == is_lost
 
 
-@pytest.mark.parametrize("seed", range(3))
-def test_messages_add_up_at_every_event(seed: int) -> None:
+@pytest.mark.parametrize(("seed", "meets_busy_agents"), [(0, False), (1, True), (2, True)])
+def test_messages_add_up_at_every_event(seed: int, *, meets_busy_agents: bool) -> None:
     sim = Simulation(seed=seed)
     network = Network(sim, latency=exponential(0.2), loss=0.1, duplication=0.2)
     registry = AgentRegistry(sim, network=network)
@@ -84,5 +85,6 @@ def test_messages_add_up_at_every_event(seed: int) -> None:
     sim.call_at(4.0, lambda: network.partition([["a", "b"], ["c", "d", "e"]]))
     sim.call_at(6.0, network.heal)
     sim.call_at(9.0, lambda: registry.unregister(names.pop()))
-    sim.run()
+    with pytest.warns(AgentsBusy) if meets_busy_agents else nullcontext():
+        sim.run()
     assert (network.in_flight, network.duplicated > 0, network.handled > 0) == (0, True, True)

@@ -8,6 +8,7 @@ from hypothesis import given, settings, strategies as st
 from foundation_lab.agents import AgentRegistry, Network
 from foundation_lab.distributions.distribution import Distribution, exponential, uniform
 from foundation_lab.errors import InvariantError, UnknownName
+from foundation_lab.simulation.ending.foreign import ForeignComponent
 from foundation_lab.simulation.engine import Simulation
 
 if TYPE_CHECKING:
@@ -190,7 +191,10 @@ def test_unknown_or_used_address_raises() -> None:
     _, network = make_network(9)
     with pytest.raises(UnknownName, match="unknown address 'c'"):
         network.send("a", "c", "hello")
-    with pytest.raises(ValueError, match="'a' is already in use on network 'net'"):
+    with (
+        pytest.warns(ForeignComponent),
+        pytest.raises(ValueError, match="'a' is already in use on network 'net'"),
+    ):
         AgentRegistry(Simulation(seed=9), network=network).register("a")
 
 

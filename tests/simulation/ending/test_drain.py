@@ -37,7 +37,7 @@ def gate(limits=None, model=shop, **values):
 
 
 def outcome(model=shop, **values):
-    return gate(model=model, **values).results.runs[0].finished[0]
+    return lab.sweep(model, seeds=[1], until=END, overrides=values, workers=0).runs[0].finished[0]
 
 
 @KEEP

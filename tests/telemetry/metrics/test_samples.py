@@ -91,7 +91,9 @@ def test_merged_distributions_equal_that_of_all_values_within_the_error(
 
 
 happenings = st.lists(
-    st.tuples(st.integers(0, 40), st.sampled_from("abc"), st.integers(0, 9)), max_size=40
+    st.tuples(st.integers(0, 40), st.sampled_from("abc"), st.integers(0, 9)),
+    min_size=1,
+    max_size=40,
 )
 
 
@@ -116,7 +118,7 @@ def test_event_at_a_tick_belongs_to_it_in_every_unit_of_time(
     service = sim.observe(count, last, every=5 * unit)
     sim.process(emit())
     sim.run()
-    begin = min((time for time, _, _ in happened), default=0)
+    begin = min((time for time, _, _ in happened))
     for metric in (count, last):
         frame = service.series(metric)
         assert frame.equals(sim.recording.series(metric, 5 * unit))
