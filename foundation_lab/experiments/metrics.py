@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import math
+import re
 from collections.abc import Callable, Collection, Iterable, Sequence
 from typing import Any, Final, Literal, NamedTuple
 
@@ -51,6 +52,9 @@ _TITLES: Final = {
     "throughput": "throughput per second",
     "goodput": "goodput per second",
 }
+_ALWAYS_PERCENTILE: Final = re.compile(r"p(?:\d\d|99\d+)")
+"""Other spellings give way to a user's event, such as ``tickets.p1`` for a priority."""
+
 _SHARES: Final = ("success", "share", ".utilisation")
 """The endings of the names of metrics that are shares, if all their values are from 0 to 1."""
 _ROUNDING: Final = 1e-9
@@ -461,8 +465,7 @@ def note_on_work(outcomes: Sequence[Outcome]) -> str | None:
 def _percentile(name: str, outcomes: Sequence[Outcome]) -> Metric | None:
     whose, key = vocabulary.split(name.removeprefix(BUILT_IN))
     q = vocabulary.percentile_of(key)
-    # A user's event may be named after a priority, as in ``tickets.p1``.
-    if q is None or any(name in each.events and name not in each.figures for each in outcomes):
+    if q is None or (not _ALWAYS_PERCENTILE.fullmatch(key) and _event(name, outcomes)):
         return None
     latencies = vocabulary.join(whose, LATENCY)
     if any(latencies in each.samples for each in outcomes):

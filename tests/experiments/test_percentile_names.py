@@ -1,11 +1,13 @@
 """A percentile has the same names in analyses, objectives and experiments."""
 
 import re
+from types import SimpleNamespace
 
 import pytest
 
 from foundation_lab import Backend, Simulation, Workload, exponential, lab, poisson
 from foundation_lab.errors import UnknownName
+from foundation_lab.experiments import metrics
 from foundation_lab.summary.objectives import objectives
 
 QUANTILES = {"p0": 0, "p0_1": 0.001, "p5": 0.05, "p97_5": 0.975, "p97.5": 0.975, "p100": 1}
@@ -17,6 +19,7 @@ def model(seed=1):
     sim = Simulation(seed=seed)
     Workload(sim, "web", poisson(40), Backend(sim, "db", service_time=exponential(0.01)).request)
     sim.call_at(1, lambda: sim.telemetry.emit("web.p1"))
+    sim.call_at(1, lambda: sim.telemetry.emit("web.p10"))
     return sim
 
 
@@ -41,6 +44,16 @@ def test_name_means_its_quantile(run, results, key, q):
 
 def test_event_keeps_a_name_that_looks_like_a_percentile(results):
     assert results.metrics("web.p1")[0].kind == "events"
+
+
+def test_declared_event_keeps_its_name_although_it_never_occurred(results, monkeypatch):
+    monkeypatch.setattr(metrics, "catalogue", {"web.p2": SimpleNamespace(event_name="web.p2")})
+    assert results.summary("web.p2")["estimate"].item() == 0
+
+
+def test_percentile_with_two_digits_comes_before_an_event(results):
+    (metric,) = results.metrics("web.p10")
+    assert (metric.kind, metric.q) == ("percentile", 0.1)
 
 
 def test_own_limit_of_a_client_applies_in_another_spelling():
