@@ -13,6 +13,7 @@ from __future__ import annotations
 import math
 from collections.abc import Iterable
 from dataclasses import dataclass
+from functools import cached_property
 from statistics import NormalDist
 from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
@@ -131,7 +132,7 @@ class Found(Result):
     def __repr__(self) -> str:
         return self._card.text()
 
-    @property
+    @cached_property  # unlike a property, it lets a program assign a `frame` of its own
     def frame(self) -> pl.DataFrame:
         """The same table as `steps`."""
         return self.steps

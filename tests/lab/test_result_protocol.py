@@ -55,6 +55,13 @@ def test_a_result_has_all_members(name, tmp_path):
     assert "Depot" in result.report(tmp_path / "result.md", title="Depot").read_text("utf-8")
 
 
+@pytest.mark.parametrize("name", ["Verdicts", "Found"])
+def test_a_program_can_keep_its_own_frame_on_a_result(name):
+    result, own = RESULTS[name](), pl.DataFrame({"build": [7]})
+    result.frame = own
+    assert result.frame is own
+
+
 def test_a_run_has_a_summary_a_plot_and_a_report(tmp_path):
     run = depot_run()
     assert run.summary().equals(lab.percentiles(run).frame)

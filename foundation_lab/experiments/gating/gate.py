@@ -393,7 +393,7 @@ class Verdicts(Result, Redirecting):
             return []
         return self._declared() + [self._of_limit(limit) for limit in self.results.limits]
 
-    @property
+    @cached_property  # unlike a property, it lets a program assign a `frame` of its own
     def frame(self) -> pl.DataFrame:
         """One row per seed and objective, with the columns `objective`, `seed`, `value` and `met`.
 
