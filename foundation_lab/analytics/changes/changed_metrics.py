@@ -190,6 +190,7 @@ class Overview:
         has_regression: Whether two single runs differ by enough to fail a comparison.
         run_cautions: The defects and cautions of two single runs.
         skips: The skipped steps that explain some of the `moves`.
+        unmarked: The `moves` as they rank if no skipped step is marked as lost work.
     """
 
     rows: Sequence[Row]
@@ -205,6 +206,7 @@ class Overview:
     has_regression: bool = False
     run_cautions: tuple[str, ...] = ()
     skips: Sequence[Skip] = ()
+    unmarked: Sequence[Move] = ()
 
     @classmethod
     def of(
@@ -225,6 +227,7 @@ class Overview:
             for skip in skips
             if any(_is_skipped(move, skip) or _is_shortened(move, skip) for move in moves)
         ]
+        unmarked = largest_first(moves, declared)
         moves = [
             replace(move, is_lost_work=True)
             if any(_is_skipped(move, one) for one in skips)
@@ -249,9 +252,8 @@ class Overview:
             found.sort(key=lambda move: -move.size)
         rows = sorted(rows, key=lambda row: row.name not in declared)
         moves = largest_first(moves, declared)
-        return cls(
-            rows, moves, doubts, biased, is_inconclusive, write, declared=declared, skips=skips
-        )
+        overview = cls(rows, moves, doubts, biased, is_inconclusive, write, declared=declared)
+        return replace(overview, skips=skips, unmarked=unmarked)
 
     @property
     def table_rows(self) -> list[Row]:
@@ -337,10 +339,14 @@ class Overview:
 
     @property
     def plotted(self) -> list[Move]:
-        """The changes in the order of a plot's panels, which shows small trade-offs too."""
-        if not self.moves or self.moves[0].is_harm is None:
-            return list(self.moves)
-        return [*self._with_opposite(self.moves[0], self.moves), *self.moves]
+        """The changes in the order of a plot's panels, which shows small trade-offs too.
+
+        Programs address panels by position, so a skipped step does not move to the top.
+        """
+        moves = self.unmarked or self.moves  # older pickles have only the latter
+        if not moves or moves[0].is_harm is None:
+            return list(moves)
+        return [*self._with_opposite(moves[0], moves), *moves]
 
     def _with_opposite(self, first: Move, rivals: Sequence[Move]) -> list[Move]:
         """Add the main change in the other direction, or else a larger doubt in the same stream."""

@@ -121,7 +121,7 @@ def _headline_panels(
     """Return a panel for a sweep's most important metric, unless a finding draws it."""
     if overview is None or not overview.moves:
         return []
-    move = overview.moves[0]
+    move = overview.plotted[0]
     if move.metric not in {*KEY_TAILS, "mean"} or not (stream := move.row.stream):
         return []
     key = stream.setting, stream.slice, move.is_harm
