@@ -103,6 +103,24 @@ def test_changing_a_result_does_not_change_the_next(run, analyse):
     assert (analyse(run).frame.rows(), analyse(run).plot().to_json()) == (rows, drawn)
 
 
+@pytest.mark.parametrize("analyse", ANALYSES)
+@pytest.mark.parametrize(
+    ("rows_of", "options"),
+    [
+        (lambda run: run.calls, {"by": "service"}),
+        (lambda run: run.frame("backend.served"), {"series": "backend.served.duration"}),
+    ],
+    ids=["calls", "events"],
+)
+def test_a_frame_of_a_run_that_changes_in_place_is_analysed_again(run, analyse, rows_of, options):
+    fresh = lab.run(shop, until=60)
+    analyse(run, **options)
+    for rows in (rows_of(run), rows_of(fresh)):
+        slower = (rows["duration"] + (rows["time"] > 45).cast(pl.Float64)).alias("duration")
+        rows.replace_column(rows.get_column_index("duration"), slower)
+    assert analyse(run, **options).frame.equals(analyse(fresh, **options).frame)
+
+
 def test_a_time_that_repeats_when_summer_time_ends_is_told_apart():
     zone = ZoneInfo("Europe/Berlin")
     sim = Simulation(seed=1, start=datetime(2026, 10, 25, 1, tzinfo=zone))

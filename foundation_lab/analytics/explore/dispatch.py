@@ -57,13 +57,16 @@ def study_of(
 
 
 def _examined(analysis: str, source: Source, examine: Callable[[Source], Summary]) -> Summary:
-    # A dataframe can be changed in place, so only a recording remembers anything.
-    if analysis not in _REMEMBERED or not isinstance(source.data, Recording):
+    # A dataframe can be changed in place. So can `run.calls` and the frames of events, from which
+    # groups, columns and series are read.
+    query = source.query
+    reads_frames = query.groups or query.column or query.series or query.offered
+    if analysis not in _REMEMBERED or not isinstance(source.data, Recording) or reads_frames:
         return examine(source)
     # The period stands for `start` and `end`: in the hour that repeats when summer time ends, two
     # datetimes are equal although they are an hour apart.
-    arguments = repr(replace(source.query, start=None, end=None))
-    is_open = source.query.start is None, source.query.end is None
+    arguments = repr(replace(query, start=None, end=None))
+    is_open = query.start is None, query.end is None
     key = examine, arguments, source.scope.period, is_open
     return remembered(source.data, key, partial(examine, source))
 
