@@ -93,6 +93,10 @@ _PREFERENCE: Final = 0.75
 
 _DRIFT_PARTS: Final = 15
 
+_MIDDLE_DECILES: Final = (0.2, 0.3, 0.4, 0.5, 0.6, 0.7, 0.8)
+_GAP_BETWEEN_MODES: Final = math.log(2.5)
+"""Neighbouring deciles in that range differ by a factor of up to 1.6 in exponential durations."""
+
 _LARGEST_LOGARITHM: Final = 700.0
 """`math.exp` overflows a little above 709."""
 
@@ -248,11 +252,26 @@ def without_drift(values: Numbers, drift: Numbers, level: Callable[[Numbers], Nu
     is_known, residuals = ~np.isnan(values), values - drift
     if is_known.sum() < FEWEST_VALUES or np.ptp(drift) < OF_LOGARITHMS.least_rise:
         return np.asarray(residuals)
+    # In a busy queue both series are unsteady, and the choice between them would be chance.
+    if not _has_two_modes(values[is_known]):
+        return np.asarray(residuals)
 
     def unsteadiness(series: Numbers) -> float:
         return _deviation(of_parts(series[is_known], _DRIFT_PARTS, level))
 
     return min(residuals, values, key=unsteadiness)
+
+
+def _has_two_modes(logarithms: Numbers) -> bool:
+    """Return whether fast and far slower values are mixed at a typical time.
+
+    An incident also gives the whole series two modes, but one after the other.
+    """
+
+    def widest_gaps(rows: Numbers) -> Numbers:
+        return np.array([np.diff(quantiles_of(row, _MIDDLE_DECILES)).max() for row in rows])
+
+    return median(of_parts(logarithms, _DRIFT_PARTS, widest_gaps)) > _GAP_BETWEEN_MODES
 
 
 def find_candidates(blocks: Numbers, bounds: Numbers, usual: float, scale: Scale) -> list[slice]:

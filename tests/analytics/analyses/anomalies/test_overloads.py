@@ -74,3 +74,17 @@ def test_a_longer_incident_takes_the_headline_from_a_cold_start():
         assert result.frame["stream"].to_list() == ["loans", "returns"]
         assert result.frame["start"].to_list() == pytest.approx([0, 40], abs=1)
         assert result.headline.startswith("`returns`")
+
+
+def busy_queue(seed=1):
+    sim = Simulation(seed)
+    db = Backend(sim, "db", concurrency=1, service_time=exponential(0.1))
+    Workload(sim, "web", poisson(8), db.request)
+    inject(sim, db, SlowDown(factor=3), when=Window(start=40, duration=15))
+    return sim
+
+
+def test_the_drift_of_a_busy_queue_is_not_taken_for_a_mix_of_hits_and_misses():
+    found = lab.anomalies(lab.run(busy_queue, until=120, seed=5))
+    assert found.outcome == "found"
+    assert found.frame["start"].item() == pytest.approx(40, abs=1.5)
