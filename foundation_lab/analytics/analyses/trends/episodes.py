@@ -19,6 +19,9 @@ if TYPE_CHECKING:
 _SAME_HEIGHT: Final = 0.2
 """Peaks whose heights differ by a smaller fraction are drawn alike, as those of a daily cycle."""
 
+_OTHER_HEIGHT: Final = 0.5
+"""Peaks whose heights differ by a larger fraction are drawn apart, however noisy the values."""
+
 _NOISE: Final = 5
 """An episode lies this many times further out than nine in ten other windows."""
 
@@ -47,7 +50,12 @@ def with_own_heights(levels: Numbers, values: Numbers, baseline: float) -> Numbe
     if heights.max() <= 0:
         return levels
     factors = (heights / heights.max()).clip(min=0)
-    factors[factors > 1 - _SAME_HEIGHT] = 1
+    # The noise in a latency grows with its level. If calm windows stray by 25 %, so does each peak,
+    # and equal faults would be drawn at random heights.
+    calm = measured[~is_peak & np.isfinite(measured)]
+    noise = float(calm.std()) / baseline * np.nanmax(levels) if len(calm) and baseline > 0 else 0.0
+    by_chance = 2 * noise * math.sqrt(2 / top) / heights.max()  # two standard errors of the gap
+    factors[factors > 1 - np.clip(by_chance, _SAME_HEIGHT, _OTHER_HEIGHT)] = 1
     return np.asarray(np.where(factors[nearest] < 1, baseline + drawn * factors[nearest], levels))
 
 

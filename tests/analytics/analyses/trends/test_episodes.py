@@ -59,6 +59,14 @@ def test_each_peak_is_drawn_at_its_own_height():
     assert not found.episodes
 
 
+@pytest.mark.parametrize("seed", [2, 3])
+def test_peaks_that_differ_only_by_noise_are_drawn_alike(seed):
+    faults = [(SlowDown(factor=3), start, 18) for start in (25, 85, 145)]
+    found = first_finding(kiosk(*faults, seed=seed, rate=8, service=0.1))
+    peaks = [np.nanmax(part) for part in np.array_split(found.fitted, 3)]
+    assert min(peaks) > 0.85 * max(peaks)
+
+
 @pytest.mark.parametrize("seed", [2, 7, 16, 18])
 def test_a_busy_queue_has_no_further_incident(seed):
     rate = (3, 5, 7)[seed % 3]
