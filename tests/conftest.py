@@ -15,8 +15,10 @@ from pathlib import Path
 from typing import Any
 
 import pytest
+from _pytest import pytester
 from hypothesis import HealthCheck, settings
 
+from foundation_lab._user_code.own_code import is_own_module
 from foundation_lab.testing.following import real_work
 from tests import bytecode, downloads, selection
 from tests.plugins import RARE_COLLECTIONS, WITHOUT_SLOW_PLUGINS
@@ -186,6 +188,16 @@ FIRST = (
 """The tests that run first, in this order, because what other tests leave behind slows them."""
 
 
+class SnapshotOfOwnModules(pytester.SysModulesSnapshot):
+    """Makes pytester keep the libraries that an inner run has imported first.
+
+    A second import of numpy or polars fails, and one of pydantic's lazy modules duplicates classes.
+    """
+
+    def __init__(self, **_: object) -> None:
+        super().__init__(preserve=lambda name: not is_own_module(name))
+
+
 def pytest_addoption(pluginmanager: pytest.PytestPluginManager) -> None:
     # As a plugin, unlike in this file, its hooks also apply to the package's doctests.
     pluginmanager.register(selection)
@@ -195,6 +207,7 @@ def pytest_configure(config: pytest.Config) -> None:
     # Hypothesis looks for the owner of its generator, which `pytest_collection` may have hidden.
     config.addinivalue_line("filterwarnings", "ignore:It looks like `register_random` was passed")
     config.pluginmanager.import_plugin(RARE_COLLECTIONS)
+    pytester.SysModulesSnapshot = SnapshotOfOwnModules
     bytecode.share_among_processes(config)
     bytecode.leave_package_unchanged()
     bytecode.pause_collector_while_parsing()

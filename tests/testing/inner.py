@@ -4,24 +4,15 @@ from __future__ import annotations
 
 import os
 import sys
-from importlib import import_module
-from importlib.util import find_spec
 from typing import TYPE_CHECKING
 from unittest import mock
 
-# An inner run unloads modules that it imported first, and numpy cannot be imported twice.
-import foundation_lab.recording.recording
-import foundation_lab.simulation.asyncio_loop.clocks.preparation
-import foundation_lab.simulation.engine  # noqa: F401
 from foundation_lab.telemetry.event import catalogue
 from foundation_lab.testing import plugin
 from tests.plugins import RARE_COLLECTIONS
 
 if TYPE_CHECKING:
     from pytest import Pytester, RunResult  # noqa: PT013  (types alone)
-
-for name in filter(find_spec, ("numpy", "numpy.fft", "polars", "pandas")):
-    import_module(name)
 
 PLUGIN = plugin.__name__
 

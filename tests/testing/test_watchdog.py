@@ -4,8 +4,6 @@
 
 from __future__ import annotations
 
-# An inner run would unload it, and it cannot be imported twice.
-import multiprocessing.synchronize  # noqa: F401
 import signal
 import threading
 import time

@@ -2,7 +2,6 @@
 
 from pathlib import PurePath
 
-import jinja2  # noqa: F401  (an inner run unloads modules that it imported first)
 import pytest
 
 from foundation_lab.testing.plugin.long_tracebacks import _is_of_a_framework
