@@ -8,6 +8,7 @@ from contextlib import suppress
 from functools import partial
 from typing import TYPE_CHECKING, Any
 
+import pytest
 import simpy
 
 from foundation_lab import CustomService
@@ -364,7 +365,8 @@ def fault(sim: Simulation) -> None:
 
 def telemetry(sim: Simulation) -> None:
     sim.telemetry.attach("broken", Service.Started, lambda _record: fail())
-    Service(sim, "one")
+    with pytest.warns(RuntimeWarning, match="'broken'"):
+        Service(sim, "one")
 
 
 def plain_scene(wrapper: type[Any], sim: Simulation) -> None:

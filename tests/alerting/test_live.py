@@ -236,7 +236,8 @@ def test_alerts_continue_after_a_handler_raised() -> None:
         raise RuntimeError(record.name)
 
     sim.telemetry.attach("broken", "alert.firing", broken)
-    sim.run()
+    with pytest.warns(RuntimeWarning, match="'broken'"):
+        sim.run()
     assert [name for _, name in alert_events(sim)] == ["firing", "notified", "resolved", "notified"]
 
 

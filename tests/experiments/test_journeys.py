@@ -9,6 +9,7 @@ import simpy
 
 from foundation_lab import Backend, Consumer, Queue, Simulation, Workload, lab, poisson
 from foundation_lab.errors import UnknownName
+from foundation_lab.experiments.gating.gate import IncompleteGate
 from foundation_lab.recording.work.overdue import OpenWork, SlowWork
 from foundation_lab.summary.judge import Reading, objection
 from foundation_lab.summary.measures import Latency
@@ -236,7 +237,8 @@ def test_gate_mentions_failed_journeys_that_have_no_limit(shop):
         verdicts = lab.gate(shop(), at_most={"journeys.p99": 1}, **limits, **options)
         return [each for each in verdicts.cautions if ".success`" in each]
 
-    assert cautions()
+    with pytest.warns(IncompleteGate):
+        assert cautions()
     assert not cautions(at_least={"journeys.web.success": 0.5})
 
 

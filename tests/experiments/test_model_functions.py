@@ -87,7 +87,7 @@ def test_find_gate_sensitivity_and_aggregate_run_the_simulation():
     options = {"until": 5, "workers": 0, "overrides": {"rate": 20}}
     assert lab.find(model, "concurrency", [1, 4], "mean", at_most=0.1, **options).value == 4
     assert not lab.gate(model, seeds=2, at_most={"mean": 0.1}, **options)
-    assert lab.gate(model, seeds=2, at_most={"mean": 10}, **options)
+    assert lab.gate(model, seeds=2, at_most={"mean": 4}, **options)
     assert lab.aggregate(model, until=3).counts == lab.run(library, until=3).counts
     with pytest.raises(EventsNotKept, match=r"lab\.aggregate"):
         lab.run(model, until=3)

@@ -89,4 +89,4 @@ def test_only_requests_that_hang_from_the_last_tenth_count_against_the_end():
 
 def test_gate_keeps_events_for_a_warm_up():
     options = {"overrides": {"keep": "aggregates"}, "seeds": 1, "until": 1, "workers": 0}
-    assert lab.gate("first_run", warm_up=0.5, at_most={"mean": 9}, **options)
+    assert lab.gate("first_run", warm_up=0.5, at_most={"mean": 0.4}, **options)

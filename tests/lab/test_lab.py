@@ -22,6 +22,7 @@ from foundation_lab.errors import (
     EventsNotKept,
     InvalidFile,
     InvalidRecording,
+    RunInterrupted,
     SimulationFailed,
     UnknownName,
 )
@@ -270,7 +271,8 @@ def test_sealed_recording_ignores_later_events() -> None:
 
 def test_first_ctrl_c_ends_the_run_and_keeps_the_recording(busy: Path) -> None:
     before = signal.getsignal(signal.SIGINT)
-    recorded = lab.run(busy, progress=once_after(20))
+    with pytest.warns(RunInterrupted):
+        recorded = lab.run(busy, progress=once_after(20))
     assert recorded.facts.status == "interrupted"
     assert 20 < recorded.facts.until < 60
     assert recorded.events.filter(pl.col("time") > recorded.facts.until).is_empty()
@@ -295,7 +297,8 @@ def test_run_outside_of_the_main_thread_handles_no_signals(path: Path) -> None:
 
 
 def test_interrupted_run_can_be_saved_and_reproduced(busy: Path, tmp_path: Path) -> None:
-    recorded = lab.run(busy, progress=once_after(20))
+    with pytest.warns(RunInterrupted):
+        recorded = lab.run(busy, progress=once_after(20))
     loaded = Recording.load(recorded.save(tmp_path / "run"))
     assert loaded.facts.status == "interrupted"
     again = lab.reproduce(loaded)
@@ -308,7 +311,8 @@ def test_run_interrupted_within_an_instant_can_be_reproduced(tmp_path: Path, nam
     scenario = load_scenario(quiet_shop(tmp_path)).model_copy(update={"alerts": []})
     sim = build(scenario)
     sim.telemetry.attach("interrupt", name, once_after(10), on_error="raise")
-    recorded = lab.finish(sim, 60)
+    with pytest.warns(RunInterrupted):
+        recorded = lab.finish(sim, 60)
     assert recorded.facts.status == "interrupted"
     assert recorded.events["event"][-1] != "foundation.request.finished"
     assert lab.reproduce(recorded).identical

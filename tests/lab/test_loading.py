@@ -20,7 +20,7 @@ OF_MODELS = {
     "aggregate": lambda model, **given: lab.aggregate(model, **given).digest,
     "sweep": lambda model, **given: lab.sweep(model, seeds=2, **HERE, **given).digest,
     "gate": lambda model, **given: str(
-        lab.gate(model, seeds=2, at_most={"p99": 1}, **HERE, **given)
+        lab.gate(model, seeds=2, at_most={"p99": 1, "error_rate": 0.5}, **HERE, **given)
     ),
     "find": lambda model, **given: lab.find(
         model, "rate", [2], at_most={"mean": 1}, **HERE, **given

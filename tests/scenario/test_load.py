@@ -46,9 +46,10 @@ def arrivals(scenario: Scenario) -> CountArrivals:
 
 def test_seed_and_until_arguments_take_precedence_over_overrides(tmp_path: Path) -> None:
     path = shop(tmp_path)
-    scenario = load_scenario(
-        path, overrides=["seed=1", "services.db.concurrency=9"], seed=2, until=5
-    )
+    with pytest.warns(UserWarning, match="seed=1"):
+        scenario = load_scenario(
+            path, overrides=["seed=1", "services.db.concurrency=9"], seed=2, until=5
+        )
     assert (scenario.seed, scenario.horizon) == (2, 5)
     assert scenario.services["db"].model_dump()["concurrency"] == 9
 

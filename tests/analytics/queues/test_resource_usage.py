@@ -71,7 +71,7 @@ def test_mistakes_name_their_remedy(tmp_path):
         analytics.resource_usage(runs[0], start=18)
     with pytest.raises(ValueError, match="the whole recording"):
         analytics.resource_usage(lab.load(runs[0].between(2, 9).save(tmp_path / "period")))
-    with pytest.raises(ValueError, match="model's time unit"):
+    with pytest.warns(match="time_unit="), pytest.raises(ValueError, match="model's time unit"):
         analytics.resource_usage(runs[0], start="5m")
 
 
@@ -91,7 +91,7 @@ def test_windows_of_a_model_are_in_its_own_unit_and_have_no_groups():
     (run,) = recorded()
     assert analytics.resource_usage(run, window=8)["utilisation"].to_list() == [1, 0.5, 0]
     assert about_of(analytics.resource_usage(run, by="owner")).groups == ("owner",)
-    with pytest.raises(ValueError, match="model's time unit"):
+    with pytest.warns(match="time_unit="), pytest.raises(ValueError, match="model's time unit"):
         analytics.resource_usage(run, window="8s")
     with pytest.raises(ValueError, match="combined with window"):
         analytics.resource_usage(run, window=8, by="owner")

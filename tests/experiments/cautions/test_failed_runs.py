@@ -5,6 +5,7 @@ import pytest
 from foundation_lab import Backend, ClosedLoop, Consumer, Queue, Simulation, Workload, lab, poisson
 from foundation_lab.agents import AgentRegistry, Coordinator, MajorityVote, Network, PeerSession
 from foundation_lab.experiments.cautions.failed_runs import bad_news, on_open_work
+from foundation_lab.experiments.gating.gate import IncompleteGate
 from foundation_lab.experiments.outcome import Outcome
 from foundation_lab.recording.schema import Defect
 from tests.experiments import made_up
@@ -141,7 +142,7 @@ def test_backlog_of_a_queue_meets_no_limit_even_without_a_consumer(keep):
             Consumer(sim, "worker", jobs, lambda message: db.request(), concurrency=workers)
         return each_second(sim, jobs.publish)
 
-    for limits in ({"at_least": {"success": 0.9}}, {"at_most": {"p99": 100}}):
+    for limits in ({"at_least": {"success": 0.9}}, {"at_most": {"p99": 30}}):
         passed = [bool(gate(broker, keep, limits, workers=count)) for count in (0, 1, 4)]
         assert passed == [False, False, True]
 
@@ -182,7 +183,8 @@ def test_verdict_and_plot_lead_with_the_work_that_changed_most(keep):
 @KEEP
 def test_gate_and_find_mention_other_work_that_fails(keep):
     limits = {"at_least": {"success": 0.99}}
-    passed = gate(library, keep, limits, loss=0.7)
+    with pytest.warns(IncompleteGate):
+        passed = gate(library, keep, limits, loss=0.7)
     assert passed
     assert "set a limit on `sessions.success`" in passed.cautions[-1]
     assert "votes" not in str(gate(library, keep, limits))
@@ -218,7 +220,8 @@ def users(seed, hang_from=FOREVER, *, has_others=False):
 
 def test_warm_up_hides_no_work_that_hangs_and_the_gate_names_its_client():
     options = {"overrides": {"hang_from": 5, "has_others": True}, "seeds": 1, "workers": 0}
-    verdicts = lab.gate(users, until=40, warm_up=20, at_least={"app.success": 1}, **options)
+    with pytest.warns(IncompleteGate):
+        verdicts = lab.gate(users, until=40, warm_up=20, at_least={"app.success": 1}, **options)
     assert verdicts.results.frame["web.success"].item() == 0
     assert "set a limit on `web.success`" in str(verdicts)
 

@@ -1,5 +1,7 @@
 """An experiment says when its figures depend on the length of its runs."""
 
+from contextlib import nullcontext
+
 import polars as pl
 import pytest
 import simpy
@@ -8,6 +10,7 @@ import foundation_lab as fl
 from foundation_lab import analytics, lab
 from foundation_lab.experiments.cautions import run_length
 from foundation_lab.experiments.experiment import SameRuns
+from foundation_lab.experiments.gating.gate import IncompleteGate
 from foundation_lab.experiments.load import Load
 from foundation_lab.experiments.outcome import Outcome
 from tests.experiments.made_up import client
@@ -105,7 +108,8 @@ def test_objectives_and_stored_runs_respect_the_warm_up(tmp_path):
     options = {"seeds": 1, "until": 4, "overrides": changes, "keep": "events", "out": tmp_path}
     seen = set()
     for warm_up in (None, 3):
-        verdicts = lab.gate("first_run", warm_up=warm_up, workers=0, **options)
+        with pytest.warns(IncompleteGate) if warm_up else nullcontext():  # it hides the outage
+            verdicts = lab.gate("first_run", warm_up=warm_up, workers=0, **options)
         (observed,) = verdicts.objectives[0].observations.values()
         assert observed.value == verdicts.results.frame["throughput"].item()
         seen.add(observed.value)
