@@ -65,7 +65,9 @@ class ForeignUse:
             (link, other._runs) for link in _THREAD.simulations if (other := link()) is not None
         ]
         if current_call() is None:  # those of a model function end with its run
-            _THREAD.simulations.append(ref(sim))
+            # Collecting a simulation runs its processes' cleanup code, which looks like activity.
+            # Python 3.15 clears a reference before that only if the reference has a callback.
+            _THREAD.simulations.append(ref(sim, lambda _: None))
 
     @contextmanager
     def watching(self) -> Iterator[None]:

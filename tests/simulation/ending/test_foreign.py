@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import gc
 from functools import partial
 
 import pytest
@@ -158,4 +159,17 @@ def test_a_run_may_schedule_work_in_a_simulation_that_has_yet_to_run(recwarn):
     downstream, upstream = Simulation(), Simulation()
     upstream.call_at(1, lambda: downstream.timeout(2))
     upstream.run(until=3)
+    assert not recwarn
+
+
+@pytest.mark.usefixtures("no_garbage_collection")
+def test_collecting_an_earlier_simulation_during_a_run_is_no_use_of_it(recwarn):
+    def run(sim):
+        Workload(sim, "web", constant_rate(20), backend(sim).request)
+        sim.run(until=3)  # ends with requests in flight, whose cleanup emits events
+
+    run(Simulation())
+    later = Simulation()
+    later.call_at(1, gc.collect)
+    run(later)
     assert not recwarn
