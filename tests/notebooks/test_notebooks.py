@@ -3,6 +3,7 @@ import re
 import shutil
 from base64 import b64decode
 from pathlib import Path
+from xml.etree import ElementTree as ET
 
 import nbformat
 import polars as pl
@@ -55,7 +56,7 @@ def displayed(notebook: nbformat.NotebookNode) -> list[dict[str, object]]:
 def views(notebook: nbformat.NotebookNode) -> list[str]:
     """Return the text in the picture of each view."""
     pictures = re.findall(r'svg\+xml;base64,([^"]+)"', str(displayed(notebook)))
-    return [re.sub("<.*?>", "", b64decode(each).decode()) for each in pictures]
+    return ["".join(ET.fromstring(b64decode(each)).itertext()) for each in pictures]
 
 
 def cells(bundle: dict[str, object]) -> list[list[str]]:

@@ -247,7 +247,7 @@ def test_gate_names_its_setting_in_every_format_without_secrets():
         *gate.tables().notes[:1],
     ):
         assert "seconds=0.125" in text
-        assert "4 s" in text.replace("&nbsp;", " ").replace("\xa0", " ")
+        assert "4 s" in text.replace("&#160;", " ").replace("\xa0", " ")
         assert "s3cret" not in text
         assert "errors=0.2" not in text
     cases = ET.fromstring(gate.junit()).iter("testcase")
@@ -351,3 +351,7 @@ def test_workbook_gets_numbers_only_on_request(results, tmp_path):
     book = sheets(lab.report(results, tmp_path / "b.xlsx", sections=[table]))
     ((headings, *rows),) = (book[name] for name in book.keys() - plain.keys())
     assert [row[headings.index("worst")] for row in rows] == pytest.approx(list(table["worst"]))
+
+
+def test_picture_of_a_sweep_with_objectives_is_well_formed(results):
+    assert "≤ 250\N{NO-BREAK SPACE}ms" in "".join(ET.fromstring(results.view().svg()).itertext())
