@@ -38,6 +38,8 @@ def results():
             "run of agents": votes,
             "summary of agents": reporting.summarise(votes),
             "gate": lab.gate(members.shop, at_most={"p99": 9}, until=25, seeds=2, workers=0),
+            "lab histogram": lab.histogram(run),
+            "lab percentiles over time": lab.percentiles(run, window=10),
             "what_changed of a sweep": analytics.what_changed(sweep),
             "what_changed of logs": analytics.what_changed(log.head(60), log.tail(-60)),
             "resource_usage": analytics.resource_usage(run),
