@@ -18,6 +18,10 @@ def test_plain(): pass
 @pytest.mark.server
 def test_server(): pass
 
+@pytest.mark.server
+@pytest.mark.trials
+def test_both(): pass
+
 @pytest.mark.trials
 def test_trial(): pass
 
@@ -93,8 +97,12 @@ def test_suites_add_up_to_the_default_tests(collected):
         (["-m", "special"], {"server": 1}, 20),
         (["-m", "not special", "tests"], {"plain": 1, "grid": 2}, 20),
         (["--thorough"], {"plain": 1, "grid": 10, "trial": 1}, 100),
-        (["--thorough", "tests"], {"plain": 1, "grid": 10, "trial": 1, "server": 1}, 100),
-        (["--thorough", "-m", "trials"], {"grid": 8, "trial": 1}, 100),
+        (
+            ["--thorough", "tests"],
+            {"plain": 1, "grid": 10, "trial": 1, "server": 1, "both": 1},
+            100,
+        ),
+        (["--thorough", "-m", "trials"], {"grid": 8, "trial": 1, "both": 1}, 100),
     ],
 )
 def test_only_thorough_switches_on_trials(collected, options, tests, examples):
