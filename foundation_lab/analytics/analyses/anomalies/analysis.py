@@ -163,7 +163,7 @@ class Verdict(NamedTuple):
     def main(self) -> Entry | None:
         """The anomaly for the headline: usually the first row, or else an undecided backlog."""
         if self.entries:
-            return _past_cold_start(self.entries)
+            return _leading(self.entries)
         backlogs = [each for each in self.dismissed if each.anomaly.outcome is Outcome.UNDECIDED]
         return next(iter(backlogs), None)
 
@@ -200,7 +200,7 @@ class Verdict(NamedTuple):
     @property
     def recurrence(self) -> tuple[int, float | None]:
         """How often the main anomaly occurs in total, and its period if it recurs regularly."""
-        subject, first = _past_cold_start(self.entries)
+        subject, first = _leading(self.entries)
         starts = [
             each.start
             for own, each in self.entries
@@ -333,10 +333,15 @@ def _ranked(entries: Sequence[Entry]) -> list[Entry]:
         tier = list(group)
         main = max((each.anomaly for each in tier), key=_weight)
         place = next(place for place, each in enumerate(tier, 1) if each.anomaly is main)
-        tier = [*sorted(tier[:place], key=partial(_is_blip, beside=main)), *tier[place:]]
-        first = _with_most_failures(tier)
-        ranked += [first, *(each for each in tier if each is not first)]
+        ranked += [*sorted(tier[:place], key=partial(_is_blip, beside=main)), *tier[place:]]
     return ranked
+
+
+def _leading(entries: Sequence[Entry]) -> Entry:
+    """Return the anomaly for the headline. It keeps its row, as programs read rows by position."""
+    tier = [each for each in entries if _tier(each) == _tier(entries[0])]
+    is_of_errors = tier[0].anomaly.kind == ERROR_RATE
+    return _with_most_failures(tier) if is_of_errors else _past_cold_start(tier)
 
 
 def _with_most_failures(entries: Sequence[Entry]) -> Entry:
@@ -345,9 +350,7 @@ def _with_most_failures(entries: Sequence[Entry]) -> Entry:
     An overload's error rate is highest for a few seconds of it, but 63 % of 113 requests must not
     hide 48 % of 860.
     """
-    subject, first = entries[0]
-    if first.kind != ERROR_RATE:
-        return entries[0]
+    subject = entries[0].subject
     own = [each for each in entries if each.subject is subject and each.anomaly.kind == ERROR_RATE]
     most = max(0, *(each.anomaly.extra_failures for each in own))
     rivals = (each for each in own if not is_far_less_work(each.anomaly.extra_failures, most))
@@ -375,7 +378,7 @@ def _past_cold_start(entries: Sequence[Entry]) -> Entry:
     incidents = (
         each
         for each in entries
-        if _tier(each) == _tier(first) and each.anomaly.is_large and not _is_cold_start(each)
+        if each.anomaly.is_large and not _is_cold_start(each)
         if each.anomaly.end - each.anomaly.start > length
     )
     return next(incidents, first) if _is_cold_start(first) else first

@@ -17,6 +17,7 @@ from foundation_lab import (
     lognormal,
     poisson,
 )
+from foundation_lab.formatting import share_text
 
 
 def depot(seed=1, load=0.3, spells=()):
@@ -28,10 +29,11 @@ def depot(seed=1, load=0.3, spells=()):
     return sim
 
 
-@pytest.mark.parametrize(("duration", "start"), [(70, 100), (25, 30)])
-def test_the_most_failures_lead_only_if_they_are_far_more(duration, start):
-    run = lab.run(depot(spells=[(1, 30, 9), (0.6, 100, duration)]), until=400)
-    assert lab.anomalies(run).frame["start"][0] == pytest.approx(start, abs=5)
+@pytest.mark.parametrize(("duration", "leading_row"), [(70, 1), (25, 0)])
+def test_far_more_failures_take_the_headline_but_keep_their_row(duration, leading_row):
+    result = lab.anomalies(lab.run(depot(spells=[(1, 30, 9), (0.6, 100, duration)]), until=400))
+    assert result.frame["start"].to_list() == pytest.approx([30, 100], abs=5)
+    assert share_text(result.frame["value"][leading_row]) in result.headline
 
 
 @pytest.mark.parametrize(("load", "is_overloaded"), [(0.3, False), (1.6, True)])
