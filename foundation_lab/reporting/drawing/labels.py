@@ -7,7 +7,7 @@ entry in the legend. So the names of one axis or legend are shortened together.
 from __future__ import annotations
 
 from collections import defaultdict
-from os.path import commonprefix
+from itertools import takewhile
 from typing import TYPE_CHECKING, Final
 
 from foundation_lab.reporting.drawing.texts import LONGEST_NAME, shortened
@@ -33,12 +33,17 @@ def labels_of(names: Iterable[str], longest: int = LONGEST_NAME) -> dict[str, st
     for name, label in labels.items():
         alike[label].append(name)
     for label, group in alike.items():
-        shared = commonprefix(group)  # noqa: RUF071  (of texts, not paths)
+        shared = _shared_prefix(group)
         # Start at a word, or a little before the difference if the word is long.
         start = max(shared.rfind(" ") + 1, len(shared) - _LONGEST_ENDING // 2, longest - 1)
         for name in group if len(group) > 1 else ():
             labels[name] = label + shortened(name[start:], _LONGEST_ENDING)
     return dict(zip(labels, numbered([*labels.values()]), strict=True))
+
+
+def _shared_prefix(names: Sequence[str]) -> str:
+    columns = takewhile(lambda letters: len(set(letters)) == 1, zip(*names, strict=False))
+    return "".join(letters[0] for letters in columns)
 
 
 def row_labels(names: Sequence[str], longest: int = LONGEST_NAME) -> list[str]:
