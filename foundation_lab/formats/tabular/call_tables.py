@@ -35,7 +35,7 @@ from foundation_lab.tables.roles import jmeter_samples
 from foundation_lab.tables.roles.columns import HEADINGS, NO_COLUMN, TIMES, choose, find, letters
 from foundation_lab.tables.roles.dialects import JMETER, TABLE
 from foundation_lab.tables.roles.failure_marks import marks_in
-from foundation_lab.tables.roles.statuses import STATUS_HEADING
+from foundation_lab.tables.roles.statuses import STATUS_HEADING, suggests_failure
 from foundation_lab.tables.times.seconds import Times
 
 if TYPE_CHECKING:
@@ -217,8 +217,10 @@ def _untimed_calls(
         texts = pl.DataFrame({role: texts_of(rows, found[role], role) for role in roles})
         rules = Rules(found.get("outcome", ""), dialect, "id" in found, options.client_errors)
         outcomes = outcomes_of(texts, pl.DataFrame(), rules)["outcome"]
-        if "outcome" in texts:  # an unknown status is left to `unknown_outcome`
-            outcomes = outcomes.set(outcomes.is_null() & texts["outcome"].is_not_null(), "error")
+        if "outcome" in texts:  # an unknown failure is left to `unknown_outcome`
+            statuses = texts["outcome"]
+            failures = list(filter(suggests_failure, statuses.drop_nulls().unique()))
+            outcomes = outcomes.set(outcomes.is_null() & statuses.is_in(failures), "error")
     further = further_columns(rows, found, dialect)
     for mark in marks_in(further):
         outcomes = outcomes.set(mark.of(further), "error")

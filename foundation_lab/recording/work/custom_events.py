@@ -14,7 +14,12 @@ from foundation_lab.recording.calls import IMPORTED
 from foundation_lab.recording.declared_failures import verdicts_on, with_outcomes
 from foundation_lab.recording.entities.tables import once_per_recording
 from foundation_lab.recording.work.rows import CORE, TIME_UNIT
-from foundation_lab.tables.roles.statuses import describe_endings, means_failure, of_word
+from foundation_lab.tables.roles.statuses import (
+    describe_endings,
+    means_failure,
+    of_word,
+    suggests_failure,
+)
 from foundation_lab.telemetry.call_parts import OUTCOMES
 from foundation_lab.telemetry.context import ABANDONED_FOR, OUTCOME_OF_EXCEPTION
 from foundation_lab.telemetry.event import NAMESPACE, SUBJECT_FIELDS
@@ -195,7 +200,9 @@ def _ended(recording: Recording, event: str, *, is_span: bool = False) -> pl.Dat
         stated = pl.col("event.outcome")
         is_standard = stated.is_in(OUTCOMES)
         others = [word for word in meanings if meanings[word] != "ok" and word not in OUTCOMES]
-        is_other = stated.is_in(others)
+        # Without a duration, a word such as ``started`` reports progress.
+        has_ended = duration.is_not_null() | stated.is_in(list(filter(suggests_failure, others)))
+        is_other = stated.is_in(others) & has_ended
         outcome = (
             pl.when(is_standard)
             .then(stated)
@@ -229,7 +236,7 @@ def _without_untimed(recording: Recording, work: OwnWork, ends: pl.DataFrame) ->
         return ends.filter(is_timed)
     is_explicit = verdicts_on(recording.facts.failures, ends["sequence"]).is_not_null()
     events = recording.frame(StoredName(work.end))
-    if words := list(outcomes_by_word(_words(events, "outcome"))):
+    if words := list(filter(of_word, outcomes_by_word(_words(events, "outcome")))):
         stated = events.filter(pl.col("outcome").is_in(words))["sequence"]
         is_explicit |= ends["sequence"].is_in(stated.implode())
     return ends.filter(is_timed | has_failed | is_explicit)

@@ -86,6 +86,10 @@ BOOLEANS = {"true": True, "yes": True, "1": True, "false": False, "no": False, "
 SUCCESS = {**BOOLEANS, "success": True, "failure": False, "ok": True, "ko": False}
 
 _ENUM_MEMBER: Final = re.compile(r"[A-Z]\w*\.(\w+)")
+_SIGN_OF_FAILURE: Final = re.compile(
+    r"^(0+|-\d+)$"  # what clients log in place of a status if there was no response
+    r"|error|fail|exception|timed?_?out|cancel|abort|kill|crash|econn|reset|refused|reject|denied"
+)
 
 
 def of_word(text: str) -> str | None:
@@ -108,6 +112,17 @@ def means_failure(word: str) -> bool:
     (True, False, False)
     """
     return of_word(word) not in {"ok", None}
+
+
+def suggests_failure(text: str) -> bool:
+    """Return whether a status, even an unknown one, tells of a failure rather than of progress.
+
+    Work without a duration may have failed, but it may just as well be waiting or running.
+
+    >>> suggests_failure("ECONNRESET"), suggests_failure("000"), suggests_failure("running")
+    (True, True, False)
+    """
+    return means_failure(text) or _SIGN_OF_FAILURE.search(as_word(text)) is not None
 
 
 def describe_endings(texts: Iterable[str]) -> bool:

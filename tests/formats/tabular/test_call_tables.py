@@ -117,6 +117,24 @@ def test_successes_without_a_duration_are_reported(tmp_path):
     assert text.startswith(f"{path}: line 5: missing timestamp or duration")
 
 
+@pytest.mark.parametrize("unknown_outcome", [None, "refuse", "ok", "error"])
+@pytest.mark.parametrize("status", ["running", "PENDING", "deferred", "skipped"])
+def test_call_that_has_not_ended_is_no_failure(tmp_path, status, unknown_outcome):
+    path = write(tmp_path / "log.csv", f"{LOG}2026-03-02 12:00:04.000,shop,,{status},/pay\n")
+    with pytest.warns(formats.NotAllRead):
+        recording = read_log(path, unknown_outcome=unknown_outcome)
+    assert recording.calls["duration"].sort().to_list() == pytest.approx([0.007, 0.0805, 0.25])
+
+
+@pytest.mark.parametrize("status", ["504", "0", "ECONNRESET", "ReadTimeout"])
+def test_only_the_failure_counts_among_calls_without_a_duration(tmp_path, status):
+    rows = "".join(f"2026-03-02 12:00:04.000,shop,,{each},/new\n" for each in ("running", status))
+    with pytest.warns(formats.NotAllRead):
+        calls = read_log(write(tmp_path / "log.csv", LOG + rows)).calls
+    (outcome,) = calls.filter(pl.col("duration").is_null())["outcome"]
+    assert outcome != "ok"
+
+
 def test_unknown_outcome_is_refused_on_request(tmp_path):
     path = write(tmp_path / "log.csv", LOG.replace("404", "odd"))
     with pytest.raises(InvalidFile, match="line 4: 'odd' in 'status' is not a known outcome"):

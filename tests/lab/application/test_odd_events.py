@@ -226,3 +226,20 @@ def test_an_untimed_timeout_does_not_turn_other_outcomes_into_errors():
         telemetry.emit("cache.get", outcome="timeout")
     rows = runs[0].work().select("outcome", "event.outcome").rows()
     assert rows == [("ok", "hit"), ("ok", "miss"), ("timeout", "timeout")]
+
+
+@pytest.mark.parametrize(
+    ("untimed", "count", "failures"),
+    [
+        (["started", "started"], 2, 0),
+        (["started", "timeout"], 3, 1),
+        (["queued", "connection reset"], 3, 1),
+    ],
+)
+def test_progress_report_without_a_duration_is_no_failure(untimed, count, failures):
+    with lab.record() as runs:
+        for outcome in untimed:
+            telemetry.emit("shop.job", outcome=outcome)
+            telemetry.emit("shop.job", outcome="ok", duration=0.1)
+    found = lab.percentiles(runs[0]).frame.select("count", "error_rate").rows()
+    assert found == [(count, pytest.approx(failures / count))]
