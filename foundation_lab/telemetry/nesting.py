@@ -35,7 +35,7 @@ class Block:
     `application.caller` extends this to stacks that tasks inherit through a context variable.
 
     Attributes:
-        parent_id: The enclosing span. It changes if that is a generator's, and ends first.
+        parent_id: The enclosing span. It changes if that is another generator's, and ends first.
         abandoned_at: When the consumer's other spans went on without this one, if known.
     """
 
@@ -76,8 +76,9 @@ class Block:
 
     def leave(self) -> None:
         """End the period."""
-        self._generator = self._watches = None
+        self._watches = None
         self._remove()
+        self._generator = None
 
     @property
     def _is_suspended(self) -> bool:
@@ -91,7 +92,11 @@ class Block:
         elif self in stack:
             place, context = stack.index(self), self._before
             for newer in stack[place + 1 :]:
+                parent_id = newer.parent_id
                 context = newer._move_into(context)
+                # One generator, such as a SimPy process, may overlap its own spans on purpose.
+                if self._generator is not None and newer._generator is self._generator:
+                    newer.parent_id = parent_id
             self._store(context, stack[:place] + stack[place + 1 :])
 
     def _move_into(self, outer: Context) -> Context:

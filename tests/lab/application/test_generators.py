@@ -383,6 +383,25 @@ def test_generator_that_is_a_context_manager_passes_its_id_on(in_a_fixture):
     assert ids(in_a_fixture[0]) == {name: {name} for name in ("test", "request", "other")}
 
 
+@pytest.mark.parametrize("environment", [simpy.Environment, Simulation])
+def test_overlapping_spans_of_one_process_keep_their_parent(environment):
+    def part(env):
+        with ExitStack() as first_station:
+            first_station.enter_context(span("drill"))
+            yield env.timeout(1)
+            with span("paint"):
+                first_station.close()
+                yield env.timeout(1)
+
+    with lab.record() as runs:
+        env = environment()
+        env.process(part(env))
+        env.run()
+    (parent,) = runs[0].frame("drill.start")["span_id"]
+    for event in ("paint.start", "paint.stop"):
+        assert runs[0].frame(event)["parent_span_id"].to_list() == [parent]
+
+
 def test_a_field_of_the_user_is_not_mistaken_for_the_abandonment():
     with lab.record() as runs, telemetry.span("cart.remind", abandoned_for=3600):
         pass
