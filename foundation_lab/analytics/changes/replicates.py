@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING, Final, NamedTuple
 import numpy as np
 
 from foundation_lab.analytics.changes.cells import BLOCKS
-from foundation_lab.analytics.metrics.backlog import backlog_of
+from foundation_lab.analytics.metrics.backlog import ends_with_backlog
 from foundation_lab.analytics.metrics.definitions import Metrics, measure_intervals, places_between
 from foundation_lab.analytics.metrics.table import KEY_PERCENTILES, QUANTILES
 from foundation_lab.analytics.metrics.unfinished import Unfinished, unfinished_in
@@ -128,7 +128,7 @@ class Contrast:
 def _values(work: Pieces, metrics: Metrics, start: float, end: float) -> dict[str, float]:
     """Return the `Summary.values` of the work that started in an interval."""
     ended, waits = metrics.total - metrics.stuck, work.wait[~work.is_failed]
-    has_backlog = not metrics.stuck and backlog_of(work, start, end).has_built_up
+    has_backlog = not metrics.stuck and ends_with_backlog(work, start, end)
     return metrics._asdict() | {
         "started": len(work),
         "ended": ended,

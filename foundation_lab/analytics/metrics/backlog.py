@@ -3,7 +3,7 @@
 `backlog_of` makes that decision for gates, sweeps, comparisons, analyses and reports. If only a
 stream's totals are known, `estimate_backlog` applies the one step of it that needs no events. The
 queue of a service is not a stream, and has `is_backlog_in_queue`. A long queue is no backlog if its
-stream `is_served_in_batches`.
+stream `is_served_in_batches`. `ends_with_backlog` asks only about the end, whatever came before.
 """
 
 from __future__ import annotations
@@ -114,6 +114,20 @@ def backlog_of(work: Pieces, start: float, end: float) -> Backlog:
     if ends_high and (not len(durations) or mean_age > _GROWTH * np.median(durations)):
         return Backlog.UNCLEARED
     return Backlog.HELD_UP if _is_held_up(work) else Backlog.NONE
+
+
+def ends_with_backlog(work: Pieces, start: float, end: float) -> bool:
+    """Return whether far more work is left than was in flight on average, other than for a batch.
+
+    `backlog_of` misses a mild overload that had an early peak: the work that is left is then about
+    as old as the typical latency, as it is for a batch consumer.
+    """
+    if end <= start or not work.is_open.any():
+        return False
+    ages, durations = work.wait[work.is_open], work.wait[~work.is_open]
+    mean_age, mean_duration = float(ages.mean()), float(durations.mean()) if len(durations) else 0
+    ends_high = _ends_high(len(ages), mean_age, len(durations), mean_duration, end - start)
+    return ends_high and not is_served_in_batches(work, start, end)
 
 
 def estimate_backlog(work: Totals) -> Backlog:

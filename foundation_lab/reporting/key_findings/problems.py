@@ -9,7 +9,7 @@ import numpy as np
 
 from foundation_lab.analytics.metrics.backlog import (
     SMALLEST_BACKLOG,
-    backlog_of,
+    ends_with_backlog,
     is_backlog_in_queue,
     is_served_in_batches,
 )
@@ -198,7 +198,7 @@ def _backlogs_of_rerun(evidence: Evidence) -> Iterator[Problem]:
     kinds, pieces, (start, end) = evidence.faults.counterfactual.ledger
     for name, work in pieces.items():
         is_judged = name not in _DESCRIBED_ELSEWHERE and not work.is_overdue.any()
-        if is_judged and backlog_of(work, start, end).has_built_up:
+        if is_judged and ends_with_backlog(work, start, end):
             waiting = int(work.is_open.sum())
             yield Problem("backlog", kinds[name], None, waiting, len(work), scope="rerun")
 

@@ -229,3 +229,18 @@ def test_failures_come_before_the_outliers_that_they_removed():
     before = lab.run(fleet, until=120, seed=1)
     found = analytics.what_changed(before, lab.run(before, overrides={"timeout": 1}))
     assert moves(found)[0] == ("app", "error_rate", True)
+
+
+def till(seed=1, load=0.5):
+    sim = fl.Simulation(seed)
+    db = fl.Backend(sim, "db", concurrency=1, service_time=fl.exponential(load / 5))
+    fl.Workload(sim, "web", fl.poisson(5), db.request)
+    return sim
+
+
+@pytest.mark.parametrize("seed", [2, 5, 9])
+def test_a_mild_overload_keeps_its_panel_of_work_in_flight(seed):
+    runs = (lab.run(till, until=100, seed=seed, overrides={"load": load}) for load in (0.5, 1.05))
+    found = analytics.what_changed(*runs)
+    assert ("web", "in_flight", True) in moves(found, "moves")
+    assert [trace.yaxis for trace in lab.plot(found).data] == ["y", "y", "y2", "y2"]

@@ -6,6 +6,7 @@ import pytest
 from foundation_lab.analytics.metrics.backlog import (
     Backlog,
     backlog_of,
+    ends_with_backlog,
     is_backlog_in_queue,
     is_served_in_batches,
 )
@@ -50,6 +51,7 @@ def test_a_growing_backlog_far_exceeds_those_of_the_first_half(first, earlier, e
 def test_work_that_waits_for_the_next_batch_is_no_backlog():
     pieces = pieces_of([*range(40, 0, -1)] * 3, starts=range(120), waiting=range(80, 120))
     assert backlog_of(pieces, 0, 120) is Backlog.NONE
+    assert not ends_with_backlog(pieces, 0, 120)
 
 
 @pytest.mark.parametrize(
