@@ -1,9 +1,10 @@
 """Decides whether the work that a stream left unfinished is a backlog.
 
-`backlog_of` makes that decision for gates, sweeps, comparisons, analyses and reports. If only a
-stream's totals are known, `estimate_backlog` applies the one step of it that needs no events. The
-queue of a service is not a stream, and has `is_backlog_in_queue`. A long queue is no backlog if its
-stream `is_served_in_batches`. `ends_with_backlog` asks only about the end, whatever came before.
+`backlog_of` makes that decision for gates, sweeps, analyses and reports. If only a stream's totals
+are known, `estimate_backlog` applies the one step of it that needs no events. The queue of a
+service is not a stream, and has `is_backlog_in_queue`. A long queue is no backlog if its stream
+`is_served_in_batches`. Comparisons, and a report's rerun without faults, use `ends_with_backlog`,
+which asks only about the end.
 """
 
 from __future__ import annotations

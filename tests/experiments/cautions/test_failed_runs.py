@@ -142,9 +142,12 @@ def test_backlog_of_a_queue_meets_no_limit_even_without_a_consumer(keep):
             Consumer(sim, "worker", jobs, lambda message: db.request(), concurrency=workers)
         return each_second(sim, jobs.publish)
 
-    for limits in ({"at_least": {"success": 0.9}}, {"at_most": {"p99": 30}}):
-        passed = [bool(gate(broker, keep, limits, workers=count)) for count in (0, 1, 4)]
-        assert passed == [False, False, True]
+    def passed(**limits):
+        return [bool(gate(broker, keep, limits, workers=count)) for count in (0, 1, 4)]
+
+    assert passed(at_least={"success": 0.9}) == [False, False, True]
+    with pytest.warns(IncompleteGate):  # no latency can exceed a limit that is longer than the run
+        assert passed(at_most={"p99": 100}) == [False, False, True]
 
 
 def test_find_on_requests_that_only_publish_points_to_the_messages():
