@@ -86,10 +86,13 @@ BOOLEANS = {"true": True, "yes": True, "1": True, "false": False, "no": False, "
 SUCCESS = {**BOOLEANS, "success": True, "failure": False, "ok": True, "ko": False}
 
 _ENUM_MEMBER: Final = re.compile(r"[A-Z]\w*\.(\w+)")
+_NO_RESPONSE: Final = re.compile(r"0+|-\d+")
+"""What clients log in place of a status if there was no response."""
 _SIGN_OF_FAILURE: Final = re.compile(
-    r"^(0+|-\d+)$"  # what clients log in place of a status if there was no response
-    r"|error|fail|exception|timed?_?out|cancel|abort|kill|crash|econn|reset|refused|reject|denied"
+    r"(error|fail|failure|exception|timed?_?out|cancell?|abort|crash|reject)(ed)?(?![a-z])"
+    r"|killed|refused|denied|conn(ection)?_?reset|reset_by"
 )
+"""A sign must end its word, which finds ``ETIMEDOUT``, but not ``failover`` or ``cancellable``."""
 
 
 def of_word(text: str) -> str | None:
@@ -122,7 +125,9 @@ def suggests_failure(text: str) -> bool:
     >>> suggests_failure("ECONNRESET"), suggests_failure("000"), suggests_failure("running")
     (True, True, False)
     """
-    return means_failure(text) or _SIGN_OF_FAILURE.search(as_word(text)) is not None
+    words = as_word(re.sub(r"(?<=[a-z])(?=[A-Z])", " ", text))  # TimeoutExpired is two words
+    has_sign = _NO_RESPONSE.fullmatch(text) or _SIGN_OF_FAILURE.search(words)
+    return means_failure(text) or has_sign is not None
 
 
 def describe_endings(texts: Iterable[str]) -> bool:
