@@ -143,7 +143,8 @@ def from_scipy(distribution: Any, name: str) -> FromScipy:
 
 def scipy_text(distribution: Any) -> str:
     """Return a label such as ``gamma(4, scale=0.02)``, which is the same in every process."""
-    if not hasattr(distribution, "ppf"):
+    author = getattr(type(distribution).__repr__, "__module__", "scipy.")  # `object` names none
+    if not author.startswith("scipy.") or not hasattr(distribution, "ppf"):
         return repr(distribution)
     family = getattr(distribution, "dist", distribution)
     name = type(family).__name__ if family.name == "Distribution" else family.name  # the default

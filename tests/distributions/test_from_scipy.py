@@ -141,6 +141,16 @@ def test_sweep_labels_and_reuses_distributions_by_value(tmp_path):
     assert first.recording(0).facts.function.arguments == {"work": "gamma(4, scale=0.02)"}
 
 
+def test_subclass_is_labelled_by_its_own_repr():
+    class Ramp(stats.rv_continuous):
+        def __repr__(self):
+            return f"Ramp({self.b})"
+
+    vary = {"work": [Ramp(a=0, b=1), Ramp(a=0, b=5)]}
+    results = lab.sweep(lambda seed, work: work.b, vary, seeds=1, workers=0)
+    assert results.frame["work", "value"].rows() == [("Ramp(1)", 1), ("Ramp(5)", 5)]
+
+
 def test_model_that_calls_rvs_on_an_override_depends_on_its_seed():
     def model(seed, work):
         return work.rvs()
