@@ -7,12 +7,12 @@ name, and a check that expects the text still gets it.
 
 from __future__ import annotations
 
-from collections import defaultdict
+from collections import ChainMap, defaultdict
 from contextlib import suppress
 from dis import get_instructions
 from enum import Enum, EnumType
 from functools import partial
-from itertools import takewhile
+from itertools import pairwise, takewhile
 from types import BuiltinMethodType, CodeType, FunctionType, MethodType, ModuleType
 from typing import TYPE_CHECKING, Any, Final
 
@@ -22,6 +22,7 @@ from foundation_lab.telemetry.record import AdHoc
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Collection, Iterable, Iterator
+    from dis import Instruction
 
     from foundation_lab.telemetry.record import Record
     from foundation_lab.testing.expecting.expected_event import Wanted
@@ -32,6 +33,12 @@ _DEPTH: Final = 4
 _READING: Final = {"LOAD_ATTR", "LOAD_METHOD"}
 _PREPARING: Final = {"PUSH_NULL", "PRECALL", "EXTENDED_ARG", "CONVERT_VALUE"}
 """The instructions that some Python versions put between a value and its use."""
+
+_CONVERTING: Final = {"name", "value", "__members__"}
+"""The attributes that give a member's text or value, rather than the member."""
+
+_PARSING: Final = {"split", "rsplit", "rpartition", "removeprefix", "startswith", "endswith"}
+"""The methods with which a predicate takes ``"State.LOST"`` apart. A member lacks them."""
 
 
 class RecordedEnums:
@@ -50,6 +57,8 @@ class RecordedEnums:
         self._members: dict[str | None, dict[object, Enum]] = defaultdict(dict)
         for wanted in filters:
             for field, matcher in (*wanted.conditions.items(), (None, wanted.where)):
+                if isinstance(matcher, FunctionType) and _parses_its_argument(matcher.__code__):
+                    continue
                 for member in _mentioned(matcher, _DEPTH):
                     stored = member.value if _is_stored_by_value(member) else str(member)
                     self._members[field][stored] = member
@@ -90,7 +99,7 @@ def _mentioned(matcher: Any, depth: int, names: Collection[str] = ()) -> Iterato
     inner: Iterable[Any] = ()
     if isinstance(matcher, Enum):
         yield from (*type(matcher), matcher)  # a combination of flags is not listed
-    elif isinstance(matcher, EnumType):
+    elif isinstance(matcher, EnumType) and not _only_supplies_texts(matcher, names):
         yield from matcher
     elif isinstance(matcher, dict):
         inner = (*matcher, *matcher.values())
@@ -101,36 +110,75 @@ def _mentioned(matcher: Any, depth: int, names: Collection[str] = ()) -> Iterato
     elif isinstance(matcher, MethodType | BuiltinMethodType):
         inner = (getattr(matcher, "__func__", None), matcher.__self__)
     elif isinstance(matcher, FunctionType):
-        names = list(_names_in(matcher.__code__))
-        inner = (*map(matcher.__globals__.get, names), *_captured_by(matcher, names))
+        captured = _captured_by(matcher)
+        names = list(_names_in(matcher.__code__, captured))
+        inner = map(ChainMap(captured, matcher.__globals__).get, names)
     elif isinstance(matcher, ModuleType | type):
         inner = map(vars(matcher).get, names)
     for each in inner if depth else ():
         yield from _mentioned(each, depth - 1, names)
 
 
-def _names_in(code: CodeType) -> Iterator[str]:
-    """Yield the variables and attributes that code uses, except to get a member's recorded form.
+def _only_supplies_texts(kind: EnumType, names: Collection[str]) -> bool:
+    """Return whether code calls `str` and names no member, as ``map(str, State)`` does."""
+    return "str" in names and kind.__members__.keys().isdisjoint(names)
+
+
+def _parses_its_argument(code: CodeType) -> bool:
+    """Return whether a function treats its first argument as text, as ``state.split(".")`` does."""
+    return any(
+        _loaded_by(step)[-1:] == code.co_varnames[:1]
+        and after.opname in _READING
+        and after.argval in _PARSING
+        for step, after in pairwise(_steps_of(code))
+    )
+
+
+def _names_in(code: CodeType, captured: Collection[str]) -> Iterator[str]:
+    """Yield the outer variables and their attributes that code uses, except to get a recorded form.
 
     A predicate with ``str(State.LOST)`` or ``State.LOST.name`` was written for the recorded text.
     """
-    steps = [each for each in get_instructions(code) if each.opname not in _PREPARING]
+    steps = _steps_of(code)
     for at, step in enumerate(steps):
-        if step.opname in {"LOAD_GLOBAL", "LOAD_DEREF"}:
-            reads = takewhile(lambda each: each.opname in _READING, steps[at + 1 :])
-            attributes = [each.argval for each in reads]
-            use = steps[at + len(attributes) + 1].opname
-            is_text = use.startswith("FORMAT") or (use == "CALL" and steps[at - 1].argval == "str")
-            if not is_text and {"name", "value"}.isdisjoint(attributes):
-                yield from (step.argval, *attributes)
+        *others, variable = _loaded_by(step)
+        yield from (other for other in others if other in captured)
+        if step.opname != "LOAD_GLOBAL" and variable not in captured:
+            continue
+        reads = takewhile(lambda each: each.opname in _READING, steps[at + 1 :])
+        attributes = [each.argval for each in reads]
+        is_text = _makes_text(steps[at - 1], steps[at + len(attributes) + 1])
+        if not is_text and _CONVERTING.isdisjoint(attributes):
+            yield from (variable, *attributes)
     for constant in code.co_consts:
         if isinstance(constant, CodeType):
-            yield from _names_in(constant)
+            yield from _names_in(constant, captured)
 
 
-def _captured_by(function: FunctionType, names: Collection[str]) -> Iterator[Any]:
-    yield from function.__defaults__ or ()
-    for name, cell in zip(function.__code__.co_freevars, function.__closure__ or (), strict=True):
-        if name in names:
-            with suppress(ValueError):  # the variable has no value yet
-                yield cell.cell_contents
+def _steps_of(code: CodeType) -> list[Instruction]:
+    return [each for each in get_instructions(code) if each.opname not in _PREPARING]
+
+
+def _loaded_by(step: Instruction) -> tuple[str, ...]:
+    """Return the variables that an instruction loads (two at most), or else an empty name."""
+    if step.opname not in {"LOAD_GLOBAL", "LOAD_DEREF"} and "LOAD_FAST" not in step.opname:
+        return ("",)
+    return step.argval if isinstance(step.argval, tuple) else (step.argval,)
+
+
+def _makes_text(before: Instruction, after: Instruction) -> bool:
+    """Return whether two instructions turn the value between them into text."""
+    if after.opname == "CALL":
+        return bool(before.argval == "str")
+    return after.opname.startswith("FORMAT") or after.argrepr == "%"
+
+
+def _captured_by(function: FunctionType) -> dict[str, Any]:
+    """Return a function's defaults and enclosed variables by name."""
+    code = function.__code__
+    parameters = reversed(code.co_varnames[: code.co_argcount])
+    captured = dict(zip(parameters, reversed(function.__defaults__ or ()), strict=False))
+    for name, cell in zip(code.co_freevars, function.__closure__ or (), strict=True):
+        with suppress(ValueError):  # the variable has no value yet
+            captured[name] = cell.cell_contents
+    return captured | (function.__kwdefaults__ or {})

@@ -3,6 +3,7 @@
 import http
 from enum import Enum, Flag, StrEnum
 from functools import partial
+from itertools import count
 from operator import is_
 
 import pytest
@@ -22,6 +23,10 @@ def is_stopping(light):
 
 def same_as(member):
     return lambda value: value is member
+
+
+def is_red_on_a_trunk_road(road, light):
+    return road.startswith("A") and light is Light.RED
 
 
 def named_like(member):
@@ -83,9 +88,38 @@ def test_an_assertion_on_past_events_matches_the_member():
         (Light.RED, lambda text: text.endswith(Light.RED.name)),
         (Light.RED, named_like(Light.RED)),
         (410, lambda status: status.hex() and status == http.HTTPStatus.GONE.value),
+        (Light.RED, lambda text: text == "%s" % Light.RED),  # noqa: UP031
+        (Light.RED, lambda text, red=Light.RED: text == str(red)),
+        (Light.RED, lambda text, red=Light.RED: text == f"{red}"),
+        (Light.RED, lambda text: text in [str(light) for light in Light]),
+        (Light.RED, lambda text: text in map(str, Light)),
+        (Light.RED, lambda text: text[6:] in Light.__members__),
+        (Light.RED, lambda text: Light[text.split(".")[1]] is Light.RED),
+        (Light.RED, lambda STOPPING: STOPPING == "Light.RED"),  # noqa: N803
+        (Light.RED, lambda text, STOPPING="Light.RED": text == STOPPING),  # noqa: N803
     ],
-    ids=["str", "format", "name", "closure", "value"],
+    ids=map(str, count()),
 )
 def test_a_predicate_that_converts_the_member_gets_the_recorded_value(emitted, matcher):
     run = emitting(Simulation(), [emitted]).recording
+    assert judge(run, eventually("signal.set", value=matcher))[0].holds
+
+
+@pytest.mark.parametrize(
+    "matcher",
+    [
+        lambda light, red=Light.RED: light is red,
+        lambda light, red=Light.RED, name="": red is light and not str(name),
+        lambda light, *, red=Light.RED: light is red,
+        lambda light: any(light is each for each in Light),
+        lambda light: light is Light.RED and str(light) == "Light.RED",
+        lambda light: light is Light.RED and light.name.startswith("R"),
+        lambda light, road="A1": road.startswith("A") and light is Light.RED,
+        lambda light: is_(light, Light.RED),
+        lambda light: is_red_on_a_trunk_road("A1", light),
+    ],
+    ids=map(str, count()),
+)
+def test_a_predicate_that_handles_other_text_still_gets_the_member(matcher):
+    run = emitting(Simulation(), [Light.RED]).recording
     assert judge(run, eventually("signal.set", value=matcher))[0].holds
