@@ -89,10 +89,10 @@ def values_of_columns(
 def keys_of(rows: pl.DataFrame, columns: Sequence[str]) -> list[str]:
     """Return the columns of text that tell the series of a frame apart."""
     texts = [name for name, dtype in rows.schema.items() if dtype in _TEXT and name[:2] != "__"]
-    texts = [name for name in texts if not identifies_requests(name) or _are_sampled(rows, name)]
     keys = [name for name in texts if 1 < rows[name].n_unique() <= len(rows) / FEWEST_VALUES]
     if list(columns) == ["value"]:
-        return keys
+        return keys  # nothing else says what a long frame measures, so even an id may be a name
+    keys = [name for name in keys if not identifies_requests(name) or _are_sampled(rows, name)]
     # A wide frame has a row for each time, unless it holds the same columns for several subjects.
     return keys if rows["time"].n_unique() * 2 <= len(rows) else []
 

@@ -73,3 +73,15 @@ def test_request_ids_never_split_a_log_and_many_series_are_disclosed(name, value
 def test_the_ids_of_series_still_split_a_frame(key, times):
     frame = pl.DataFrame({"time": times, key: ["a", "b"] * 3, "value": [1.0, 50.0] * 3})
     assert sorted(lab.percentiles(frame).frame["p50"]) == [1, 50]
+
+
+@pytest.mark.parametrize("key", ["trace_id", "pull_request_id"])
+@pytest.mark.parametrize(
+    "times",
+    [[n // 3 + n % 3 / 100 for n in range(12)], [3 * (n % 3) + n // 3 for n in range(12)]],
+    ids=["jittered", "consecutive"],
+)
+def test_a_long_frame_is_split_by_its_ids_even_if_their_times_differ(key, times):
+    frame = pl.DataFrame({"time": times, key: ["a", "b", "c"] * 4, "value": [1.0, 7.0, 50.0] * 4})
+    result = lab.percentiles(frame)
+    assert (sorted(result.frame["p50"]), counts_in(result, key)) == ([1, 7, 50], [3])
