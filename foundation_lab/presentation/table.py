@@ -112,8 +112,7 @@ class TextTable:
                 side += ";min-width:7em"
             content = f"<b>{escaped(text)}</b>" if isinstance(text, Strong) else escaped(text)
             if isinstance(text, Phrase):
-                # Not `&nbsp;`, which XML lacks: a view's picture may contain this table.
-                content = re.sub(r"(?<=\d) (?=%|(m?s|min|h|d)\b)", "&#160;", content)
+                content = re.sub(r"(?<=\d) (?=%|(m?s|min|h|d)\b)", "&nbsp;", content)
             # This matches Jupyter's padding, since other front ends such as marimo add none.
             cells.append(f'<{tag} style="padding:.5em;text-align:{side}">{content}</{tag}>')
         return f"<tr>{''.join(cells)}</tr>"

@@ -27,7 +27,7 @@ NOT_READ = (
 def untruths_of_cell(cell: str, scene: Scene) -> list[str]:
     """Return the untrue rows of a cell. `fault_rows` checks the fields behind its fault table."""
     cell = re.sub(rf"<details><summary[^>]*>(?:{'|'.join(NOT_READ)}) ·.*?</details>", "", cell)
-    tables, found, cell = [], [], re.sub("</?b>", "", cell).replace("&#160;", " ")
+    tables, found, cell = [], [], re.sub("</?b>", "", cell).replace("&nbsp;", " ")
     text = html.unescape(re.sub("</?code[^>]*>", "", cell))
     scene.objections = dict(re.findall(r"No verdict on (.*?): (.*?)\.<", text))
     for table in re.findall("<table.*?</table>", cell):

@@ -156,8 +156,9 @@ class View:
         """Return a picture without controls. It contains HTML, so only browsers can show it."""
         height = self.height + (0 if self.opening is None else self.opening.height)
         size = f'width="{PICTURE_WIDTH}" height="{height}"'
-        # In XML, each inner picture needs its namespace.
+        # In XML, each inner picture needs its namespace, and there is no `&nbsp;`.
         body = self._whole_body().replace(_SVG, "<svg ").replace("<svg ", _SVG)
+        body = body.replace("&nbsp;", "&#160;")
         return (
             f'{_SVG}{size} viewBox="0 0 {PICTURE_WIDTH} {height}">'
             f"<foreignObject {size}>"

@@ -247,7 +247,7 @@ def test_gate_names_its_setting_in_every_format_without_secrets():
         *gate.tables().notes[:1],
     ):
         assert "seconds=0.125" in text
-        assert "4 s" in text.replace("&#160;", " ").replace("\xa0", " ")
+        assert "4 s" in text.replace("&nbsp;", " ").replace("\xa0", " ")
         assert "s3cret" not in text
         assert "errors=0.2" not in text
     cases = ET.fromstring(gate.junit()).iter("testcase")
