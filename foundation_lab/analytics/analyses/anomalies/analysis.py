@@ -333,12 +333,27 @@ def _ranked(entries: Sequence[Entry]) -> list[Entry]:
         tier = list(group)
         main = max((each.anomaly for each in tier), key=_weight)
         place = next(place for place, each in enumerate(tier, 1) if each.anomaly is main)
-        ranked += [*sorted(tier[:place], key=partial(_is_blip, beside=main)), *tier[place:]]
+        tier = [*sorted(tier[:place], key=partial(_is_blip, beside=main)), *tier[place:]]
+        ranked += _with_overload_first(tier)
     return ranked
 
 
+def _with_overload_first(entries: list[Entry]) -> list[Entry]:
+    """Put the period with far more failures first, if the first row is part of the same overload.
+
+    A separate outage keeps its row, as programs read rows by position.
+    """
+    subject, first = entries[0]
+    if first.kind != ERROR_RATE:
+        return entries
+    most = _with_most_failures(entries)
+    if not all(seed.timeline.is_one_overload(first, most.anomaly) for seed in subject.seeds):
+        return entries
+    return [most, *(each for each in entries if each is not most)]
+
+
 def _leading(entries: Sequence[Entry]) -> Entry:
-    """Return the anomaly for the headline. It keeps its row, as programs read rows by position."""
+    """Return the anomaly for the headline, which need not have the first row."""
     tier = [each for each in entries if _tier(each) == _tier(entries[0])]
     is_of_errors = tier[0].anomaly.kind == ERROR_RATE
     return _with_most_failures(tier) if is_of_errors else _past_cold_start(tier)

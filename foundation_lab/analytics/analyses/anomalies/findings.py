@@ -135,6 +135,24 @@ class Timeline(NamedTuple):
         metrics = measure_windows(work, horizon, edges)
         return cls(edges, {name: metrics[name] for name in _PLOTTED})
 
+    def is_one_overload(self, burst: Anomaly, main: Anomaly) -> bool:
+        """Return whether two periods of failures come from a queue that stays near its limit.
+
+        The median latency is then near its peak and far above its usual level, both between the
+        periods and during the main one. As an overload may last long, the lower quartile is usual.
+        """
+        between = self._latency_in(min(burst.end, main.end), max(burst.start, main.start))
+        level = float(np.minimum(between, self._latency_in(main.start, main.end)))
+        if math.isnan(level):
+            return False
+        usual, peak = np.nanquantile(self.metrics["p50"], [0.25, 1]).tolist()
+        return is_large_change(usual, level) and not is_large_change(level, peak)
+
+    def _latency_in(self, start: float, end: float) -> float:
+        medians = self.metrics["p50"][(start < self.edges[1:]) & (self.edges[:-1] < end)]
+        medians = medians[~np.isnan(medians)]
+        return float(np.median(medians)) if len(medians) else math.nan
+
 
 class Findings(NamedTuple):
     """The findings for one subject in one run.

@@ -8,6 +8,7 @@ from foundation_lab import (
     ErrorRate,
     Simulation,
     SlowDown,
+    Timeout,
     Window,
     Workload,
     analytics,
@@ -16,6 +17,7 @@ from foundation_lab import (
     lab,
     lognormal,
     poisson,
+    ramp,
 )
 from foundation_lab.formatting import share_text
 
@@ -34,6 +36,33 @@ def test_far_more_failures_take_the_headline_but_keep_their_row(duration, leadin
     result = lab.anomalies(lab.run(depot(spells=[(1, 30, 9), (0.6, 100, duration)]), until=400))
     assert result.frame["start"].to_list() == pytest.approx([30, 100], abs=5)
     assert share_text(result.frame["value"][leading_row]) in result.headline
+
+
+@pytest.mark.parametrize("load", [0.3, 0.9])
+@pytest.mark.parametrize("seed", range(1, 7))
+def test_a_separate_outage_keeps_its_row_however_busy_the_queue_is(load, seed):
+    model = depot(seed, load, spells=[(1, 30, 9), (0.6, 130, 75)])
+    rows = lab.anomalies(lab.run(model, until=400)).frame.filter(metric="error_rate")
+    assert rows["start"].to_list() == pytest.approx([30, 130], abs=10)
+
+
+def ferry(seed=1):
+    """The load passes the capacity at 436 s, and from then on most cars wait close to the limit."""
+    sim = Simulation(seed)
+    gate = Backend(sim, "gate", service_time=exponential(0.1), concurrency=1)
+    patience = Timeout(sim, "patience", 1.5)
+    Workload(sim, "cars", ramp(2, 13, 600), lambda: patience.call(gate.request))
+    return sim
+
+
+@pytest.mark.parametrize("seed", [58, 31])  # the scrap precedes the overload, or follows it
+def test_an_overload_takes_the_first_row_from_a_scrap_of_itself(seed):
+    result = lab.anomalies(lab.run(ferry, until=600, seed=seed))
+    overload, scrap = result.frame.head(2).rows(named=True)
+    assert overload["end"] - overload["start"] > 80
+    assert scrap["end"] - scrap["start"] < 20
+    assert scrap["value"] > overload["value"]
+    assert share_text(overload["value"]) in result.headline
 
 
 @pytest.mark.parametrize(("load", "is_overloaded"), [(0.3, False), (1.6, True)])
