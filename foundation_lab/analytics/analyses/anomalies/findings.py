@@ -140,18 +140,24 @@ class Timeline(NamedTuple):
 
         The median latency is then near its peak and far above its usual level, both between the
         periods and during the main one. As an overload may last long, the lower quartile is usual.
+        A long slowdown looks the same, except that failures pause for longer than the burst lasts.
         """
-        between = self._latency_in(min(burst.end, main.end), max(burst.start, main.start))
-        level = float(np.minimum(between, self._latency_in(main.start, main.end)))
-        if math.isnan(level):
+        gap = min(burst.end, main.end), max(burst.start, main.start)
+        latencies = self._values("p50", *gap), self._values("p50", main.start, main.end)
+        if not all(map(len, latencies)):
             return False
+        level = min(float(np.median(each)) for each in latencies)
         usual, peak = np.nanquantile(self.metrics["p50"], [0.25, 1]).tolist()
-        return is_large_change(usual, level) and not is_large_change(level, peak)
+        is_near_limit = is_large_change(usual, level) and not is_large_change(level, peak)
+        baseline = main.levels[0]
+        worst = float(self._values("error_rate", *gap).max(initial=baseline))
+        is_pause_brief = gap[1] - gap[0] < burst.end - burst.start
+        return is_near_limit and (is_pause_brief or is_large_change_of_share(baseline, worst))
 
-    def _latency_in(self, start: float, end: float) -> float:
-        medians = self.metrics["p50"][(start < self.edges[1:]) & (self.edges[:-1] < end)]
-        medians = medians[~np.isnan(medians)]
-        return float(np.median(medians)) if len(medians) else math.nan
+    def _values(self, metric: str, start: float, end: float) -> Numbers:
+        """Return the known values of a metric in the windows that overlap a period."""
+        values = self.metrics[metric][(start < self.edges[1:]) & (self.edges[:-1] < end)]
+        return values[~np.isnan(values)]
 
 
 class Findings(NamedTuple):

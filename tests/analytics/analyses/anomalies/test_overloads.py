@@ -46,6 +46,28 @@ def test_a_separate_outage_keeps_its_row_however_busy_the_queue_is(load, seed):
     assert rows["start"].to_list() == pytest.approx([30, 130], abs=10)
 
 
+@pytest.mark.parametrize("load", [0.3, 0.9])
+@pytest.mark.parametrize("seed", range(1, 7))
+def test_failures_between_two_outages_do_not_make_them_one_overload(load, seed):
+    model = depot(seed, load, spells=[(1, 30, 12), (0.3, 80, 10), (0.6, 130, 95)])
+    assert lab.anomalies(lab.run(model, until=400)).frame["start"][0] == pytest.approx(30, abs=10)
+
+
+@pytest.mark.parametrize(
+    ("fault", "start", "duration"), [(SlowDown(factor=3), 180, 220), (ErrorRate(rate=0.3), 235, 20)]
+)
+@pytest.mark.parametrize("seed", [1, 2, 3])
+def test_separate_outages_keep_their_rows_at_a_steady_latency(seed, fault, start, duration):
+    sim = Simulation(seed)
+    pump = Backend(sim, "pump", service_time=lognormal(0.05, 0.3), concurrency=50)
+    Workload(sim, "boats", poisson(8), pump.request)
+    inject(sim, pump, fault, when=Window(start=start, duration=duration))
+    inject(sim, pump, ErrorRate(rate=1), when=Window(start=200, duration=9))
+    inject(sim, pump, ErrorRate(rate=0.6), when=Window(start=280, duration=75))
+    rows = lab.anomalies(lab.run(sim, until=400)).frame
+    assert rows["start"].to_list() == pytest.approx([200, 280, start], abs=5)
+
+
 def ferry(seed=1):
     """The load passes the capacity at 436 s, and from then on most cars wait close to the limit."""
     sim = Simulation(seed)
@@ -63,6 +85,15 @@ def test_an_overload_takes_the_first_row_from_a_scrap_of_itself(seed):
     assert scrap["end"] - scrap["start"] < 20
     assert scrap["value"] > overload["value"]
     assert share_text(overload["value"]) in result.headline
+
+
+def test_a_brief_pause_in_its_failures_does_not_end_an_overload():
+    sim = Simulation(17)
+    db = Backend(sim, "db", service_time=lognormal(0.05, 0.6), concurrency=1)
+    limit = Timeout(sim, "d", 1)
+    Workload(sim, "p", ramp(5, 20, 600), lambda: limit.call(db.request))
+    rows = lab.anomalies(lab.run(sim, until=600)).frame
+    assert rows["start"].head(2).to_list() == pytest.approx([530, 513], abs=2)
 
 
 @pytest.mark.parametrize(("load", "is_overloaded"), [(0.3, False), (1.6, True)])
