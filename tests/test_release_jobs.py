@@ -21,7 +21,17 @@ echo "ran $*"
 if [ "$*" = "$PART" ]; then eval "$ACTION"; fi
 """
 BLOCKS = [f"verdicts RANDOM_SYSTEMS={start}:{start + 200}" for start in range(0, 1000, 200)]
-PARTS = ["search", "latest", "test-newer-all", "coverage", "floors-all", "test-trials", *BLOCKS]
+JOBS = [
+    "size",
+    "values",
+    "search",
+    "latest",
+    "test-newer-all",
+    "coverage",
+    "floors-all",
+    "test-trials",
+]
+PARTS = [*JOBS, *BLOCKS]
 COMMIT = "git add --all && git -c user.name=test -c user.email=test@example.com commit -m test"
 
 
@@ -63,8 +73,8 @@ def test_only_failed_parts_run_again():
 
 
 def test_interrupted_run_resumes_at_the_unfinished_part():
-    assert release(part="coverage", action="kill -INT $PPID") == (130, PARTS[:4])
-    assert release() == (0, PARTS[3:])
+    assert release(part="coverage", action="kill -INT $PPID") == (130, PARTS[:6])
+    assert release() == (0, PARTS[5:])
 
 
 @pytest.mark.parametrize("change", ["echo 2 >source", "touch new", "rm source", "mv source moved"])

@@ -1,8 +1,8 @@
 """Save the files of a release for compatibility tests.
 
 Run ``python -m tests.released.add VERSION`` with that version. It writes the interface, the changed
-scenarios, pickles and some recordings to a folder of that name. The scenario keys and the programs
-must be written by hand first: see README.md.
+scenarios, pickles, values, word lists, the size and some recordings to a folder of that name. The
+scenario keys and the programs must be written by hand first: see README.md.
 """
 
 from __future__ import annotations
@@ -18,10 +18,11 @@ from pathlib import Path
 from tempfile import TemporaryDirectory
 
 from foundation_lab import Event, Label, Recording, Seconds, Simulation, formats, lab
-from tests.released import members, pickles
+from tests.released import members, pickles, size, word_lists
 from tests.released.interface import described
 from tests.released.recordings import fingerprints
 from tests.released.releases import parts
+from tests.released.values import stored
 
 ROOT = Path(__file__).parents[2]
 
@@ -39,6 +40,9 @@ def add(release: Path) -> None:
     reachable = json.dumps(members.described(), sort_keys=True).encode()
     (release / "members.json.gz").write_bytes(gzip.compress(reachable, mtime=0))
     pickles.save(pickles.results(), release / "pickles.tar.xz")
+    stored.save(release)
+    word_lists.save(release)
+    size.save(release)
     with TemporaryDirectory() as temporary:
         folder = Path(temporary)
         save_samples(release, folder)
