@@ -93,7 +93,7 @@ def test_commit_of_the_tested_tree_keeps_results():
 
 
 def test_edit_during_a_part_discards_its_result():
-    assert release(part="search", action="echo 2 >source") == (1, ["search"])
+    assert release(part="search", action="echo 2 >source") == (1, PARTS[:3])
     shell("git checkout source")
     assert release("search") == (0, ["search"])
 

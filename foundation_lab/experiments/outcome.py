@@ -42,6 +42,7 @@ from foundation_lab.experiments.load import (
 from foundation_lab.experiments.requested import add_requested
 from foundation_lab.experiments.resources import resource_figures, service_figures, usage_of
 from foundation_lab.output.reservation import whole_or_interrupted
+from foundation_lab.recording.advisories import advisories_on
 from foundation_lab.recording.aggregates.aggregates import Aggregates, merged
 from foundation_lab.recording.aggregates.sketch import Sample
 from foundation_lab.recording.failures.cautions import caution_on_totals, cautions_on_failures
@@ -187,6 +188,7 @@ class Outcome(msgspec.Struct, omit_defaults=True):
         freezes: The closed-loop clients whose users were frozen, if the run is judged.
         time_unit: The unit that a SimPy model declared. Built-in figures are then in seconds.
         since: The time at which its clock started.
+        advisories: The advice to display with its metrics.
     """
 
     error: str | None = None
@@ -241,6 +243,7 @@ class Outcome(msgspec.Struct, omit_defaults=True):
     freezes: tuple[Freeze, ...] = ()
     time_unit: TimeUnit | None = None
     since: float = 0.0
+    advisories: tuple[str, ...] = ()
 
     @property
     def unit_of_clock(self) -> TimeUnit | None:
@@ -337,6 +340,7 @@ def run_once(
             if isinstance(result, Recording):
                 outcome.stream_backlogs = dict(_stream_backlogs(outcome, result))
                 outcome.cautions += tuple(on_hidden_faults(result, outcome.verdicts))
+                outcome.advisories = advisories_on(result, _shown_kinds(outcome))
                 if metrics or outcome.verdicts or outcome.journeys:
                     _add_traces(outcome, result)
                     outcome.freezes = tuple(freezes_in(result))
@@ -642,6 +646,14 @@ def _kinds_of_simpy_model(run: Recording) -> tuple[list[_KindOfWork], list[_Kind
     own = [_measured(work) for work in work_of(run) if work.kind not in OF_SIMPY_MODELS]
     mains = int(len(leading) == 1)  # `work_of` has the leading work first
     return own[:mains], own[mains:]
+
+
+def _shown_kinds(outcome: Outcome) -> list[Kind]:
+    """Return the kinds of work that have metrics or objectives in an outcome."""
+    names = [*outcome.readings, *(verdict.name for verdict in outcome.verdicts)]
+    has_journeys = outcome.journeys or uses_name(names)
+    kinds = [REQUESTS, *(kind for kind, _ in outcome.kinds)]
+    return [*kinds, JOURNEYS] if has_journeys else kinds
 
 
 def _add_declarations(outcome: Outcome, run: Recording) -> None:

@@ -761,6 +761,10 @@ class Results(Result):
         return [*map(printable_note, cautions_of(self._by_label)), *on_terms]
 
     @property
+    def _advisories(self) -> list[str]:
+        return [text for outcome in self._outcomes for text in outcome.advisories]
+
+    @property
     def _scope(self) -> str:
         """The model, the numbers of runs and settings, and notes on how they were run."""
         runs = count_text(len(self), "run")

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import math
-from collections.abc import Sequence
+from collections.abc import Iterable, Sequence
 from dataclasses import dataclass, field, replace
 from functools import partial
 
@@ -23,6 +23,8 @@ class Card:
         cautions: Caveats, as clauses that explain why this particular result may be misleading.
         details: Clauses shown between the headline and the table, for findings not in the table.
         findings: Clauses shown below the table, for facts that have no column.
+        advisories: Advice that is displayed, also in reports, but is not among a result's
+            `cautions`; see `recording.advisories`.
     """
 
     headline: str
@@ -31,6 +33,7 @@ class Card:
     cautions: Sequence[str] = ()
     details: Sequence[str] = ()
     findings: Sequence[str] = ()
+    advisories: Sequence[str] = ()
 
     @property
     def footer_line(self) -> str:
@@ -38,7 +41,7 @@ class Card:
         return sentences(self.footer)
 
     def without_advice(self) -> Card:
-        """Return a copy without advice, for readers of a report who cannot run code."""
+        """Return a copy without the advice of its `Note`s, for readers who cannot run code."""
         return replace(
             self,
             footer=statements_of(self.footer),
@@ -47,9 +50,11 @@ class Card:
         )
 
     def without_cautions_of(self, other: Card) -> Card:
-        """Return a copy without the caveats that `other` has already shown."""
+        """Return a copy without the caveats and advisories that `other` has already shown."""
         return replace(
-            self, cautions=[each for each in self.cautions if each not in other.cautions]
+            self,
+            cautions=[each for each in self.cautions if each not in other.cautions],
+            advisories=[each for each in self.advisories if each not in other.advisories],
         )
 
     def text(self, width: float = math.inf) -> str:
@@ -58,6 +63,7 @@ class Card:
         notes = [
             *map(sentence, self.findings),
             *map(_labelled, self.cautions),
+            *advisory_lines(self.advisories),
             self.footer_line,
         ]
         ending = "\n".join(map(fit, filter(None, notes)))
@@ -72,6 +78,7 @@ class Card:
             self.table.html(),
             *(markup.paragraph(sentence(text)) for text in self.findings),
             *(markup.paragraph(f"⚠ {sentence(text)}") for text in self.cautions),
+            *map(markup.paragraph, advisory_lines(self.advisories)),
             markup.small_print(self.footer_line),
         )
 
@@ -79,6 +86,11 @@ class Card:
 def html_of(cards: Sequence[Card]) -> str:
     """Render cards one below the other."""
     return '<div style="height:1em"></div>'.join(card.html() for card in cards)
+
+
+def advisory_lines(advisories: Iterable[str]) -> list[str]:
+    """Return advisories as labelled sentences, each once."""
+    return [f"Note: {sentence(text)}" for text in dict.fromkeys(advisories)]
 
 
 def _labelled(caution: str) -> str:

@@ -12,6 +12,7 @@ from operator import itemgetter
 from typing import TYPE_CHECKING, Final
 
 from foundation_lab.formatting import printable
+from foundation_lab.presentation.card import advisory_lines
 from foundation_lab.presentation.prose import CODE, sentence, sentences
 from foundation_lab.presentation.table import Strong
 
@@ -107,6 +108,7 @@ def card(result: Card) -> str:
         table(result.table),
         *(paragraphs(sentence(text)) for text in result.findings),
         *(f"⚠ {inline(sentence(text))}" for text in result.cautions),
+        *map(paragraphs, advisory_lines(result.advisories)),
         paragraphs(result.footer_line),
     )
 

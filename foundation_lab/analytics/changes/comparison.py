@@ -29,6 +29,7 @@ from foundation_lab.analytics.runs import Sweep
 from foundation_lab.analytics.subjects import other_work
 from foundation_lab.formatting import share_text
 from foundation_lab.presentation.prose import Note, prefixed
+from foundation_lab.recording.advisories import advisories_on
 from foundation_lab.recording.failures.cautions import cautions_on_failures
 from foundation_lab.recording.inputs import opened_result
 from foundation_lab.recording.recording import Recording
@@ -157,7 +158,12 @@ def what_changed(
     compare = _of_runs if _is_whole_run(before) and _is_whole_run(after) else _of_requests
     found = compare(before, after, by, wanted, confidence)
     edits = found._overview.edits if found._overview else ""
-    return replace(found, _objectives=Objectives.of_runs(before, after, edits))
+    runs = [side for side in (before, after) if isinstance(side, Recording)]
+    return replace(
+        found,
+        _objectives=Objectives.of_runs(before, after, edits),
+        _advisories=tuple(text for run in runs for text in advisories_on(run)),
+    )
 
 
 def _of_requests(

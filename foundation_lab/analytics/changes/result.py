@@ -26,7 +26,7 @@ from foundation_lab.formatting import (
     printable,
     share_text,
 )
-from foundation_lab.presentation.card import Card, html_of
+from foundation_lab.presentation.card import Card, advisory_lines, html_of
 from foundation_lab.presentation.values import COUNT, PER_SECOND, SECONDS, SHARE, TEXT, Formatter
 
 if TYPE_CHECKING:
@@ -248,6 +248,7 @@ class Changes(Tabular):
     _overview: Overview | None = field(default=None, kw_only=True, compare=False)
     _without_outcomes: tuple[str, ...] = field(default=(), kw_only=True, compare=False)
     _objectives: Objectives | None = field(default=None, kw_only=True, compare=False)
+    _advisories: tuple[str, ...] = field(default=(), kw_only=True, compare=False)
 
     @property
     def headline(self) -> str:
@@ -312,7 +313,8 @@ class Changes(Tabular):
         is_identical = self.replay is not None and not self.replay.differs
         headline = wording.headline(found, is_identical=is_identical)
         details = wording.on_ignored_failures(found.ignored_failures or {})
-        return Card(headline, wording.table(found), wording.footer(found), self.cautions, details)
+        card = Card(headline, wording.table(found), wording.footer(found), self.cautions, details)
+        return replace(card, advisories=self._advisories)
 
     @property
     def _cards(self) -> list[Card]:
@@ -397,6 +399,11 @@ class Changes(Tabular):
         basis = f"The comparison covers {counts}{by}. Its measures are: {', '.join(self.measures)}."
         return [*lines, *self.notes, basis]
 
+    @property
+    def _lines(self) -> list[str]:
+        """The text that is displayed if there is no `_card`."""
+        return [*self.sentences, *advisory_lines(self._advisories)]
+
     def _sentences_across_seeds(self, about: About) -> list[str]:
         lines = [str(change) for change in self.findings]
         lines += [f"Undecided: {change}" for change in self.undecided]
@@ -413,14 +420,14 @@ class Changes(Tabular):
     def __repr__(self) -> str:
         texts = [card.text() for card in self._cards]
         if self._overview is None:
-            texts.append("\n".join(map(printable, self.sentences)))
+            texts.append("\n".join(map(printable, self._lines)))
         return for_stdout("\n\n".join(texts))
 
     def _repr_html_(self) -> str:
         cards = html_of(self._cards)
         if self._overview is not None:
             return cards
-        evidence = map(html.escape, self.sentences if self.measures else [])
+        evidence = map(html.escape, self._lines if self.measures else [])
         heading = [] if self._objectives and not self._objectives.flips else [verdict(self)]
         return cards + "<br>".join(
             [*(f"<b>{html.escape(text)}</b>" for text in heading), *evidence]

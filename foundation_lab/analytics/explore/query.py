@@ -87,6 +87,7 @@ class Scope:
         peers: The series that are groups of a dataframe's main column, and hence comparable.
         unfinished: Pairs of a stream and its unfinished work. A sweep has a pair for each seed.
         omits_late_work: Whether the analysis needs events, which the drain phase does not record.
+        advisories: Advice that every analysis of this data displays.
     """
 
     keys: tuple[str, ...]
@@ -105,6 +106,7 @@ class Scope:
     peers: tuple[str, ...] = ()
     unfinished: tuple[tuple[Label, Unfinished], ...] = ()
     omits_late_work: bool = False
+    advisories: tuple[str, ...] = ()
 
     def leads(self, label: Label) -> bool:
         """Return whether a subject ranks before others with the same outcome."""

@@ -39,6 +39,7 @@ from foundation_lab.errors import UnknownName
 from foundation_lab.presentation.prose import Note, code
 from foundation_lab.presentation.values import NUMBER, SECONDS, Formatter
 from foundation_lab.recording import dataframes
+from foundation_lab.recording.advisories import advisories_on
 from foundation_lab.recording.call_roles import has_role
 from foundation_lab.recording.calls import has_calls
 from foundation_lab.recording.excerpt import whole_run
@@ -259,6 +260,7 @@ def _of_run(run: Recording, query: Query) -> Source:
         omits_stuck_work=bool(omitted),
         leading=tuple(stream.name for stream in leading_streams(run)),
         doubts=tuple(doubts_about(run, shown).items()),
+        advisories=advisories_on(run, [stream.kind for stream in shown]),
     )
     behind = list(map(subjects.of_stream, parents))
     return Source(run, query, scope, found, parents=behind, horizon=horizon, pooled=pooled)

@@ -156,11 +156,17 @@ class Study(Generic[Summary]):
             footer.append(Note(truncation, "`.frame` has all"))
         cautions = [*self.cautions, *self._cautions_of_variants(), *caveats, *cautions]
         table = _table(frame[places] if excerpt else frame, columns, [rows[at] for at in places])
+        advisories = [text for variant in self.variants for text in variant.scope.advisories]
         return Analysis(
             frame,
             None if outcome is None else outcome.value,
             _card=Card(
-                sentence(headline), table, footer, tuple(dict.fromkeys(cautions)), findings=findings
+                sentence(headline),
+                table,
+                footer,
+                tuple(dict.fromkeys(cautions)),
+                findings=findings,
+                advisories=advisories,
             ),
             _plot=self._plot_data(analysis, columns, rows, curves)._replace(truncation=truncation),
         )

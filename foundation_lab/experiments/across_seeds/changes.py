@@ -38,6 +38,7 @@ from foundation_lab.experiments.across_seeds.work import STREAM, Part, Subject, 
 from foundation_lab.experiments.models.scenario import ScenarioModel
 from foundation_lab.presentation.prose import code, plain, prefixed
 from foundation_lab.presentation.values import Formatter
+from foundation_lab.recording.advisories import advisories_on
 from foundation_lab.recording.aggregates import intervals
 from foundation_lab.recording.recording import Recording
 from foundation_lab.recording.work.kinds import Kind, words_for
@@ -74,6 +75,7 @@ class _OfRun(NamedTuple):
     end_to_end: dict[tuple[Any, ...], _Stream]
     no_work: Profile
     reach: Mapping[str, Reach]
+    advisories: tuple[str, ...]
 
 
 _Pairs: TypeAlias = Sequence[tuple[_OfRun, _OfRun]]
@@ -148,6 +150,7 @@ def what_changed(
         found,
         _overview=found._overview and replace(found._overview, edits=edits),
         _objectives=_objectives(before, after, steps, (old_values, edits)),
+        _advisories=tuple(text for run in earlier.every + later.every for text in run.advisories),
     )
 
 
@@ -362,7 +365,9 @@ def _of_run(run: Run, by: str | Sequence[str] | None) -> _OfRun:
             key = (stream.name,)
             streams[key] = streams[key]._replace(source=(stream.kind, stream.group))
         end_to_end, reach = dict(_end_to_end(run, work.period)), reach_in(run)
-    return _OfRun(work.subject, streams, end_to_end, Profile.of(_NO_WORK, work.period), reach)
+    no_work = Profile.of(_NO_WORK, work.period)
+    advisories = advisories_on(run) if isinstance(run, Recording) else ()
+    return _OfRun(work.subject, streams, end_to_end, no_work, reach, advisories)
 
 
 def _end_to_end(

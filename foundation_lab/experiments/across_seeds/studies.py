@@ -83,6 +83,7 @@ def _rerun(results: Results, query: Query, examine: _Examiner) -> Study[_Examine
                 omits_stuck_work=omits,
                 doubts=doubts,
                 unfinished=unfinished,
+                advisories=tuple(text for run in runs for text in run.scope.advisories),
             )
             is_same = results.runs[index].are_all_the_same
             variants.append(

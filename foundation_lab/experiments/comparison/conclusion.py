@@ -69,13 +69,15 @@ def cards_of(
     """
     problem, finding = _problem(results), main_finding(results, columns)
     metrics = _card_of_metrics(results, columns, text, cli=cli)
+    metrics = replace(metrics, advisories=results._advisories)
     table, skipped = results._objectives, on_skipped_work(results)
     if not table.targets:
         headline = sentence(problem or finding or _level(results, columns)) + _on_overload(results)
         unsaid = "" if skipped in finding else skipped
         further = [finding if problem else "", unsaid, *metrics.findings, results.shortfall]
         footer, findings = [results._scope, *metrics.footer], list(filter(None, further))
-        return [Card(headline, metrics.table, footer, results.cautions, findings=findings)]
+        card = replace(metrics, headline=headline, footer=footer, findings=findings)
+        return [replace(card, cautions=results.cautions)]
     if table.contested and finding == _doubt(columns, list(map(code, _labels(results)))):
         finding = ""  # the verdicts are conclusive, and need no more seeds
     card = _card_of_objectives(results)

@@ -152,7 +152,8 @@ def of_search(found: Found, *, cli: bool = False) -> Card:
     remarks = [remark for remark in found.remarks if remark not in cautions]
     remarks += filter(None, [note_on_limits(results.limits, results._outcomes)])
     table = Table.of(found.name, rows).layout()
-    return Card(found.headline, table, footer, cautions, findings=remarks)
+    advisories = results._advisories
+    return Card(found.headline, table, footer, cautions, findings=remarks, advisories=advisories)
 
 
 def of_effects(effects: pl.DataFrame) -> Tables:

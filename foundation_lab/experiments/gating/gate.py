@@ -55,7 +55,7 @@ from foundation_lab.experiments.results import Results
 from foundation_lab.experiments.settings import SEEDS, VARIANT, Overrides, listed, printable
 from foundation_lab.experiments.sweep import sweep
 from foundation_lab.formatting import count_text, first_few
-from foundation_lab.presentation.card import Card
+from foundation_lab.presentation.card import Card, advisory_lines
 from foundation_lab.presentation.prose import plain, sentence
 from foundation_lab.presentation.table import TextTable
 from foundation_lab.presentation.titled_tables import Table, Tables
@@ -467,6 +467,9 @@ class Verdicts(Result, Redirecting):
         """The caveats, followed by notes on what the result is based on."""
         return [*self.cautions, *self._setting(), *self._footer()]
 
+    def _displayed_notes(self) -> list[str]:
+        return [*self.notes, *advisory_lines(self.results._advisories)]
+
     def _setting(self) -> list[str]:
         if self._is_recorded or self._overrides is None:
             return []
@@ -505,7 +508,7 @@ class Verdicts(Result, Redirecting):
         if self._is_recorded:
             rows = ({key: row[key] for key in ("objective", "verdict", "observed")} for row in rows)
         tables = [Table.of("Objectives", rows)] if self.objectives else []
-        return Tables(tables, self.headline, [*self.errors, *self.notes])
+        return Tables(tables, self.headline, [*self.errors, *self._displayed_notes()])
 
     def objective_table(self) -> pl.DataFrame:
         """Return one row per objective and limit, as in `Results.objective_table`."""
@@ -530,7 +533,7 @@ class Verdicts(Result, Redirecting):
             noun = "seed" if len(each.misses) == 1 else "seeds"
             seeds = f" (not met with {noun} {missed})" if missed and not self._is_recorded else ""
             lines.append(f"{self._label(each)}: {each.verdict}, {each.observed}{seeds}")
-        return printable("\n".join([*lines, *self.errors, *self.notes]))
+        return printable("\n".join([*lines, *self.errors, *self._displayed_notes()]))
 
     def _repr_html_(self) -> str:
         return self._card.html()
@@ -539,7 +542,13 @@ class Verdicts(Result, Redirecting):
     def _card(self) -> Card:
         table = next((table.layout() for table in self.tables().tables), TextTable())
         return Card(
-            self.headline, table, self._footer(), self.cautions, self._setting(), self.errors
+            self.headline,
+            table,
+            self._footer(),
+            self.cautions,
+            self._setting(),
+            self.errors,
+            self.results._advisories,
         )
 
     # -- Private -------------------------------------------------------------------------------

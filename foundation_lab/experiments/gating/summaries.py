@@ -28,7 +28,7 @@ def markdown(verdicts: Verdicts) -> str:
             marked = row | {"objective": Code(row["objective"]), "verdict": verdict}
             rows.append(list(marked.values()))
         parts.append(table(TextTable(objectives.headings, rows)))
-    return blocks(*parts, code_block("\n".join([*verdicts.errors, *verdicts.notes]))) + "\n"
+    return blocks(*parts, code_block("\n".join(verdicts.tables().notes))) + "\n"
 
 
 def junit(verdicts: Verdicts) -> str:

@@ -36,6 +36,7 @@ def card_of(ranking: Ranking) -> Card:
         footer=list(_footer(ranking)),
         cautions=list(map(printable_note, filter(None, _cautions(ranking)))),
         findings=[*islice(_evidence(ranking), _MOST_EXPLAINED), *_next_steps(ranking)],
+        advisories=ranking.results._advisories,
     )
 
 

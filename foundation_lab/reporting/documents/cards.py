@@ -5,6 +5,7 @@ from __future__ import annotations
 from dataclasses import replace
 from typing import TYPE_CHECKING
 
+from foundation_lab.presentation.card import advisory_lines
 from foundation_lab.presentation.prose import plain, sentence
 from foundation_lab.presentation.table import TextTable
 from foundation_lab.reporting.svg.page import picture
@@ -42,6 +43,7 @@ def text_without_table(card: Card) -> str:
     lines = [
         card.headline,
         *map(sentence, [*card.details, *card.findings, *card.cautions]),
+        *advisory_lines(card.advisories),
         card.footer_line,
     ]
     return "\n".join(map(plain, filter(None, lines)))

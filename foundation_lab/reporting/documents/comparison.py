@@ -27,7 +27,7 @@ def comparison(result: Changes, title: str = "What changed?") -> View:
     result = for_pages(result)
     result = replace(result, notes=tuple(sentence(statement_of(note)) for note in result.notes))
     chart = changes(result)
-    evidence = [("Evidence", "\n".join(result.sentences))] if result.measures else []
+    evidence = [("Evidence", "\n".join(result._lines))] if result.measures else []
     sheets = {"changes": _findings_sheet(result)}
     if result.of_streams and result.measures:
         units = {name: unit_of_name(name) for name in result.streams.columns}
@@ -36,8 +36,9 @@ def comparison(result: Changes, title: str = "What changed?") -> View:
     cards = [card.without_advice() for card in result._cards]
     if has_metrics := result._overview is not None:
         evidence = [("Caution", plain(sentence(text))) for text in cards[-1].cautions]
+        evidence += [("Note", plain(sentence(text))) for text in dict.fromkeys(result._advisories)]
     elif cards:  # an opening with a card omits its reasons
-        cards.append(Card("", findings=result.sentences))
+        cards.append(Card("", findings=result._lines))
     has_new_miss = bool(result._objectives and result._objectives.new_misses)
     opening = Opening(
         plain(result.headline) if cards else result.headline,

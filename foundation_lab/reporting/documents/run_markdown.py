@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from dataclasses import replace
 from typing import TYPE_CHECKING
 
 from foundation_lab.presentation import markdown
@@ -56,7 +57,10 @@ def run_markdown(
         _section("Key metrics", _key_metrics(tiles(evidence, summary))),
         sections.markdown(),
         _section("Findings", _findings(findings)),
-        _section("Latency breakdown", markdown.card(breakdown._card.without_advice()))
+        _section(
+            "Latency breakdown",
+            markdown.card(replace(breakdown._card, advisories=()).without_advice()),
+        )
         if breakdown
         else "",
         _section("Appendix", _appendix(run, summary, details, clock)) if appendix else "",

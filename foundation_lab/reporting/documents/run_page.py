@@ -22,7 +22,7 @@ from foundation_lab.clock import Clock
 from foundation_lab.formatting import event_text, number_text
 from foundation_lab.output.ownership import REPORT_AUTHOR
 from foundation_lab.presentation import markup
-from foundation_lab.presentation.card import Card
+from foundation_lab.presentation.card import Card, advisory_lines
 from foundation_lab.presentation.prose import sentence
 from foundation_lab.recording.overview import sample_text
 from foundation_lab.recording.recording import Recording
@@ -118,6 +118,7 @@ def render(
         "unbroken": lambda text: re.sub(r"(?<=\d) (?=[mµ]?s\b|%)", "\u00a0", text),
         "inline": markup.inline,
         "sentence": sentence,
+        "advisory_lines": advisory_lines,
         "number": number_text,
         "event": event_text,
     }
@@ -173,7 +174,8 @@ def _breakdown(evidence: Evidence, clock: Clock) -> tuple[list[Section], list[Se
         return [], []
     chart = _drawn("breakdown", replace(analysis_chart(result), notes=()), evidence, clock)
     card = result._card.without_advice()
-    brief = without_table(result)  # its footer defines the chart's "typical" and "slowest"
+    # The footer defines the chart's "typical" and "slowest". The opening has the advisories.
+    brief = replace(without_table(result), advisories=())
     table = Card("", card.table, card.footer)
     return (
         [Section("breakdown", "Latency breakdown", brief.html() + chart.html)],

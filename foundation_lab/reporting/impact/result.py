@@ -13,6 +13,7 @@ from foundation_lab.analytics.replays.fault_table import FaultRow, fault_rows
 from foundation_lab.analytics.tabular import Tabular
 from foundation_lab.presentation.card import Card
 from foundation_lab.presentation.prose import sentence
+from foundation_lab.recording.advisories import advisories_on
 from foundation_lab.recording.failures.cautions import cautions_on_failures
 from foundation_lab.recording.overview import cautions_on_run
 from foundation_lab.recording.recording import Recording
@@ -188,7 +189,8 @@ class Impact(Tabular):
         reactions = reaction_lines(self.episodes, formatter_of(self.recording))
         of_run = [*cautions_on_run(self.recording.facts), *cautions_on_failures(self.recording)]
         cautions = [*filter(None, [self.caution]), *of_run, *card.cautions]
-        return replace(card, findings=[*card.findings, *reactions], cautions=cautions)
+        findings, advisories = [*card.findings, *reactions], advisories_on(self.recording)
+        return replace(card, findings=findings, cautions=cautions, advisories=advisories)
 
     def __repr__(self) -> str:
         return self._card.text()

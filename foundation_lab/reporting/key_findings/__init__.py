@@ -13,6 +13,7 @@ from dataclasses import replace
 from typing import TYPE_CHECKING, Final
 
 from foundation_lab.presentation.prose import statement_of, statements_of
+from foundation_lab.recording.advisories import advisories_on
 from foundation_lab.recording.failures.cautions import cautions_on_failures
 from foundation_lab.recording.objectives.stored import objectives_in
 from foundation_lab.reporting.agent_sections import findings as of_agents
@@ -73,7 +74,8 @@ def _with_caution_on_failures(
     found, own = _answer(evidence, summary), cautions_on_failures(evidence.recording)
     others = [each for each in found.card.cautions if statement_of(each) not in statements_of(own)]
     cautions = [*(each for each in own if each not in shown), *others]
-    return found._replace(card=replace(found.card, cautions=cautions))
+    advisories = advisories_on(evidence.recording)
+    return found._replace(card=replace(found.card, cautions=cautions, advisories=advisories))
 
 
 def _answer(evidence: Evidence, summary: Summary) -> Answer:
