@@ -4,6 +4,8 @@ Start with `recorder`, which writes events, and `recording`, which reads them.
 
 - `storage`: the in-memory and on-disk formats.
 - `calls`, `traces`: derive calls and requests from the events.
+- `backoffs`: the pauses between retries, which are not calls.
+- `advisories`: the advice that results display beside their cautions.
 - `relays`: services that pass on a failure or a result from elsewhere.
 - `work`: everything that users wait for, such as requests and messages.
 - `failures`, `declared_failures`: work whose fields or user contradict its recorded outcome.

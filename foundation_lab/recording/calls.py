@@ -186,6 +186,25 @@ def calls_without_clients(recording: Recording) -> pl.DataFrame:
     return calls.with_columns(parent=pl.lit(None, pl.Int64))
 
 
+def callers_of(recording: Recording, work: pl.DataFrame, calls: pl.DataFrame) -> pl.DataFrame:
+    """Return the `parent` of work that is no call: the innermost one of its request at the time.
+
+    `work` has a `sequence`, a `correlation_id`, a `start`, and the event that `opened` it.
+    """
+    runs_code = pl.any_horizontal(
+        has_role(role, recording) for role in ("client", "server", "wrapper", "consumer")
+    )
+    callers = calls.filter(runs_code, pl.col("kind") != "backend").select(
+        "correlation_id", parent="sequence", since="start"
+    )
+    around = work.join(callers, on="correlation_id").filter(
+        pl.col("parent") > pl.col("opened"),  # a call has the number of the event that ends it
+        (pl.col("start") - pl.col("since")).round(9) >= 0,
+    )
+    innermost_first = around.sort("since", "parent", descending=[True, False])
+    return innermost_first.unique("sequence", keep="first").select("sequence", "parent")
+
+
 def lazy_calls_of(recording: Recording) -> pl.LazyFrame:
     """Return the calls of a recording; see `Recording.lazy_calls`."""
     frames = []

@@ -12,7 +12,7 @@ import polars as pl
 
 from foundation_lab.formatting import count_text
 from foundation_lab.recording.call_roles import has_role
-from foundation_lab.recording.calls import SCHEMA
+from foundation_lab.recording.calls import SCHEMA, callers_of
 from foundation_lab.recording.sessions.table import NO_PROTOCOL, sessions_of, with_ids_of_requests
 from foundation_lab.recording.traces.balancers import balanced_hosts
 from foundation_lab.telemetry.events import coordination, load_balancer
@@ -130,7 +130,7 @@ def _sessions(recording: Recording) -> pl.DataFrame:
 
 
 def _as_calls(recording: Recording, work: pl.DataFrame, calls: pl.DataFrame) -> pl.DataFrame:
-    work = work.join(_callers(recording, work, calls), on="sequence", how="left").with_columns(
+    work = work.join(callers_of(recording, work, calls), on="sequence", how="left").with_columns(
         kind=pl.lit(AGENTS), duration=pl.col("time") - pl.col("start")
     )
     unknown = dict.fromkeys(SCHEMA.keys() - work.columns)
@@ -164,19 +164,3 @@ def _single_messages(recording: Recording, sent: pl.DataFrame) -> pl.DataFrame:
     single = sent.filter(pl.col("number").is_null())
     starts = single.select("message_id", "correlation_id", opened="sequence", start="time")
     return starts.join(ends.unique("message_id", keep="first"), on="message_id")
-
-
-def _callers(recording: Recording, work: pl.DataFrame, calls: pl.DataFrame) -> pl.DataFrame:
-    """Return the `parent` of agents' work: the innermost call of its request that was under way."""
-    runs_code = pl.any_horizontal(
-        has_role(role, recording) for role in ("client", "server", "wrapper", "consumer")
-    )
-    callers = calls.filter(runs_code, pl.col("kind") != "backend").select(
-        "correlation_id", parent="sequence", since="start"
-    )
-    around = work.join(callers, on="correlation_id").filter(
-        pl.col("parent") > pl.col("opened"),  # a call has the number of the event that ends it
-        (pl.col("start") - pl.col("since")).round(9) >= 0,
-    )
-    innermost_first = around.sort("since", "parent", descending=[True, False])
-    return innermost_first.unique("sequence", keep="first").select("sequence", "parent")

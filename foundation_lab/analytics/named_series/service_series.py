@@ -14,6 +14,7 @@ import polars as pl
 from foundation_lab.analytics.named_series.grid import SERVICE, Grid, Measured
 from foundation_lab.analytics.usage.reading import Usage, release_large_history
 from foundation_lab.presentation.values import NUMBER, PER_SECOND, SECONDS, SHARE
+from foundation_lab.recording.backoffs import backoffs_within
 from foundation_lab.recording.call_roles import call_parts, kinds_with_role
 from foundation_lab.recording.calls import SCHEMA, calls_without_clients, incoming_among
 from foundation_lab.recording.sessions.table import timeline_of
@@ -156,7 +157,8 @@ def _simulated_calls(recording: Recording, resources: _Resources) -> pl.DataFram
     """Return the calls of services, with their own time and how they ended."""
     calls = calls_without_clients(recording)
     parents = find_parents(calls)
-    own_times = measure_own_times(calls, parents) - _waits_for_slots(recording, calls, resources)
+    waits = _waits_for_slots(recording, calls, resources)
+    own_times = _own_times(recording, calls, parents) - waits
     is_unanswered = pl.col("outcome").is_in(["rejected", "timeout"])
     is_lost = (pl.col("kind") == backend.TRANSITS.name) & (pl.col("outcome") == "timeout")
     rows = _with_outcomes(calls, parents).with_columns(
@@ -180,6 +182,16 @@ def _simulated_calls(recording: Recording, resources: _Resources) -> pl.DataFram
         is_refusal=True,
     )
     return pl.concat([rows, denials], how="diagonal")
+
+
+def _own_times(recording: Recording, calls: pl.DataFrame, parents: Numbers) -> pl.Series:
+    """Return the time in which each call waited neither for another call nor in a backoff."""
+    backoffs = backoffs_within(recording, calls)
+    if backoffs.is_empty():
+        return measure_own_times(calls, parents)
+    times = pl.concat(rows["start", "time", "duration"] for rows in (calls, backoffs))
+    callers = rows_of(backoffs["parent"].to_numpy(), calls["sequence"].to_numpy())
+    return measure_own_times(times, np.append(parents, callers)).head(len(calls))
 
 
 def _failed_by_agents(recording: Recording, calls: pl.DataFrame) -> pl.Expr:
@@ -232,8 +244,8 @@ def _of_simulated_calls(
             spans = filtered(own, own["works"] | own["is_transit"])
             yield from _of_server(name, working, spans, grid)
         elif name not in with_queues and 2 * is_delayed.sum() > is_delayed.count():
-            # It delays most of its calls, as a network does. The rare own time of other wrappers
-            # is the backoff of a retry within them.
+            # It delays most of its calls, as a network does. Other wrappers have own time only
+            # while they wait for a call that is not recorded, such as one that never ended.
             yield _own_time(name, passing, passing, grid)
         # A gate has no rows for the calls that pass at once, so a share is not known.
         for measure, column in ((REFUSALS, "is_refusal"), (TIMEOUTS, "is_lost")):

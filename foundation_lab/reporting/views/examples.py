@@ -15,6 +15,7 @@ import polars as pl
 from foundation_lab.analytics.calls.call_trees import add_inner_calls, by_parent, path_steps
 from foundation_lab.analytics.calls.groups import sessions_within
 from foundation_lab.formatting import duration_text
+from foundation_lab.recording.backoffs import backoffs_within
 from foundation_lab.recording.call_roles import ends_of_waits, kinds_with_role
 from foundation_lab.recording.storage.row_numbers import NO_ROW
 from foundation_lab.recording.traces.attributes import attribute_texts, shown_calls, with_routes
@@ -125,8 +126,11 @@ def slowest_of(requests: pl.DataFrame, selections: Iterable[Numbers], count: int
 def examples(recording: Recording, requests: pl.DataFrame) -> list[Example]:
     """Return some rows of `Recording.calls` with all that belongs to them, the slowest first."""
     calls = shown_calls(recording, _with_inner_calls(recording, requests))
-    with_sessions = pl.concat([calls, sessions_within(recording, calls)], how="diagonal_relaxed")
-    children = by_parent(_with_queues(recording, with_sessions).sort("start", "sequence"))
+    backoffs = backoffs_within(recording, calls).with_columns(
+        operation=pl.lit("backoff"), outcome=pl.lit("ok"), is_backoff=True
+    )
+    every = pl.concat([calls, sessions_within(recording, calls), backoffs], how="diagonal_relaxed")
+    children = by_parent(_with_queues(recording, every).sort("start", "sequence"))
     callees = _only_callees(calls)
     wrappers = kinds_with_role(recording, "client", "wrapper")
     admissions = _admissions(recording, requests["correlation_id"])
@@ -249,7 +253,8 @@ def _place(
             return f"without an answer from {callees[name]}"
         return f"until {name} timed out"
 
-    if (step["sequence"], step["time"]) in retries:
+    # Imported calls have no backoffs, but only the gaps before their retries.
+    if step.get("is_backoff") or (step["sequence"], step["time"]) in retries:
         return "between retries"
     return f"in {name}"
 

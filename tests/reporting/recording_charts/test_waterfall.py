@@ -52,14 +52,15 @@ def test_each_call_is_a_row_below_its_caller(recording):
         (0, "web", 0),
         (1, "again", pytest.approx(12)),
         (2, "&lt;db&gt;", pytest.approx(24)),
-        (3, "again", pytest.approx(12)),
-        (4, "&lt;db&gt;", pytest.approx(24)),
+        (3, "again: backoff", pytest.approx(12)),
+        (4, "again", pytest.approx(12)),
+        (5, "&lt;db&gt;", pytest.approx(24)),
     ]
-    assert [text.text for text in durations] == ["4 s", "1 s, error", "1 s", "1 s", "1 s"]
+    assert [text.text for text in durations] == ["4 s", "1 s, error", "1 s", "2 s", "1 s", "1 s"]
     assert figure.layout.title.text == "The slowest request of web took 4 s"
     bars = {(bar.y[n], bar.base[n], bar.x[n]) for bar in figure.data for n in range(len(bar.y))}
-    assert {(0, 0, 4), (1, 0, 1), (2, 0, 1), (3, 3, 1), (4, 3, 1)} <= bars
-    assert (0, 1, 2) in bars  # the client waited between the attempts
+    assert {(0, 0, 4), (1, 0, 1), (2, 0, 1), (3, 1, 2), (4, 3, 1), (5, 3, 1)} <= bars
+    assert (0, 1, 2) not in bars  # the backoff is not the client's own time
 
 
 @pytest.mark.parametrize("before", [0, 2])

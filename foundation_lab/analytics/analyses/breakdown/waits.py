@@ -16,6 +16,7 @@ from foundation_lab.analytics.analyses.breakdown.worker_waits import passed_to_j
 from foundation_lab.analytics.metrics.ledger import ROUNDING
 from foundation_lab.analytics.usage.history import Capacities, History, Integral, Steps
 from foundation_lab.analytics.usage.reading import Usage
+from foundation_lab.recording import backoffs
 from foundation_lab.recording.relays.cache_loads import has_shared_loads, joined_loads
 from foundation_lab.recording.remembered import once_per_run
 from foundation_lab.recording.work.journeys.parts import with_origins
@@ -56,7 +57,7 @@ def waits_of(recording: Recording) -> pl.DataFrame:
     history = Usage.of(recording).history
     sources: dict[type[Event], Callable[[Recording], pl.DataFrame]] = {
         e.rate_limiter.Started: _for_permits,
-        e.retry.Backoff: _in_backoffs,
+        e.retry.Backoff: backoffs.of_retries,
         e.coordination.Waited: _for_agents,
         e.event_loop.Served: _for_threads,
         e.server.Computed: _for_cores,
@@ -64,7 +65,7 @@ def waits_of(recording: Recording) -> pl.DataFrame:
         e.hedge.Won: hedge_delays,
         e.network_link.Lost: _for_lost_packets,
         e.fault.Struck: _in_faults,
-        e.model.Call: _between_model_calls,
+        e.model.Call: backoffs.of_model_calls,
         e.simpy.ResourceChanged: _for_simpy_resources,
     }
     waits = [
@@ -77,7 +78,7 @@ def waits_of(recording: Recording) -> pl.DataFrame:
             if event.event_name in recording.counts
         ),
     ]
-    rows = pl.concat(waits, how="diagonal_relaxed").filter(pl.col("start") < _TIME)
+    rows = pl.concat(waits, how="diagonal_relaxed").select(*_SCHEMA).filter(pl.col("start") < _TIME)
     rows = pl.concat([rows, passed_to_jobs(recording, history, rows)], how="vertical_relaxed")
     return with_origins(recording, rows, "event")
 
@@ -217,27 +218,6 @@ def _for_shared_loads(recording: Recording) -> pl.DataFrame:
 
 
 # -- Failures --------------------------------------------------------------------------------------
-
-
-def _in_backoffs(recording: Recording) -> pl.DataFrame:
-    backoffs = recording.frame(e.retry.Backoff, ["sequence", "service_id", "time", "delay"])
-    return backoffs.select(
-        event="sequence", stage="service_id", start=_TIME, time=_TIME + pl.col("delay")
-    )
-
-
-def _between_model_calls(recording: Recording) -> pl.DataFrame:
-    """Return the backoffs of a language model's client, unless they are those of a `Retry`."""
-    caller = ["correlation_id", "service_id", "agent_id"]
-    calls = recording.frame(e.model.Call, ["sequence", "time", "duration", "attempt", *caller])
-    failures = calls.select("sequence", *caller, attempt=pl.col("attempt") + 1, start="time")
-    backoffs = recording.frame(e.retry.Backoff, ["correlation_id", "time"])
-    return (
-        calls.filter(pl.col("attempt") > 1)
-        .join_asof(failures, on="sequence", by=[*caller, "attempt"], check_sortedness=False)
-        .join(backoffs.rename({"time": "start"}), ["correlation_id", "start"], "anti")
-        .select("start", event="sequence", stage="service_id", time=_TIME - _DURATION)
-    )
 
 
 def _for_lost_packets(recording: Recording) -> pl.DataFrame:
