@@ -21,6 +21,9 @@ from foundation_lab.analytics.usage.history import (
 from foundation_lab.telemetry.resource_facts import HOLDING
 from foundation_lab.telemetry.store_facts import QUEUE
 
+NEGLIGIBLE: Final = 0.05
+"""Waiting does not matter if it is less than this share of the time that it is a part of."""
+
 _SAMPLE_COUNT: Final = 200
 """A utilisation is sampled at this many instants, for a standard error of at most 3.5 points."""
 
@@ -38,11 +41,23 @@ class Link(NamedTuple):
         inner: The index of the resource that they use.
         blocked: The fraction of their time that they spend waiting for it.
         utilisation: Its utilisation at those times.
+        own_share: The fraction of that utilisation which is due to them, and not to other users.
     """
 
     inner: int
     blocked: float
     utilisation: float
+    own_share: float = 1
+
+    @property
+    def own_utilisation(self) -> float:
+        """The fraction that they use of the capacity that other users leave.
+
+        If they keep a disk 6 % busy and others keep it 88 % busy, they use half of the 12 % that is
+        left. So they could double their throughput, although the disk is 94 % busy.
+        """
+        own = self.utilisation * self.own_share
+        return own / (own + 1 - self.utilisation) if self.utilisation < 1 else self.utilisation
 
 
 def lacks_slots(history: History) -> Array:
@@ -82,6 +97,7 @@ def links_of_holders(
     waits = np.flatnonzero(
         (waiting > 0) & ~history.having("consumers")[spans.resource] & (who >= 0)
     )
+    every_hold = holds
     holds, place, wait = _waits_during_holds(
         history, requesters, holds, waits, rounding_error(*period)
     )
@@ -93,9 +109,9 @@ def links_of_holders(
     blocked = waiting[wait] * weight.between(holders[place], spans.start[wait], until)
     in_parallel = ratio(np.bincount(place, blocked, len(holds)), held)
     blocked /= np.fmax(in_parallel, 1)[place]  # parallel waits cannot exceed their hold
-    keys, link = np.unique(holders[place] * size + spans.resource[wait], return_inverse=True)
+    keys, pair = np.unique(holders[place] * size + spans.resource[wait], return_inverse=True)
     outer, inner = np.divmod(keys, size)
-    shares = ratio(np.bincount(link, blocked, len(keys)), history.sums(holders, held)[outer])
+    shares = ratio(np.bincount(pair, blocked, len(keys)), history.sums(holders, held)[outer])
 
     # A supply has something to spare only while its users have no backlog.
     backlog = history.integrals(steps.waiting > 0, *period) / (period[1] - period[0])
@@ -107,7 +123,11 @@ def links_of_holders(
     found: dict[int, list[Link]] = {}
     columns = (each.tolist() for each in (outer, inner, np.nan_to_num(shares), utilisations))
     for holder, *fields in zip(*columns, strict=True):
-        found.setdefault(holder, []).append(Link(*fields))
+        link = Link(*fields)
+        if link.blocked >= NEGLIGIBLE:  # no other link can be a cause, and this is costly
+            own = every_hold[spans.resource[every_hold] == holder]
+            link = link._replace(own_share=_own_share(history, requesters, weight, own, link.inner))
+        found.setdefault(holder, []).append(link)
     return found
 
 
@@ -145,6 +165,26 @@ def links_of_supplies(
     utilisations = _inner_utilisations(history, weight, outer, inner)
     columns = (each.tolist() for each in (outer, inner, utilisations))
     return {supply: Link(used, 0, busy) for supply, used, busy in zip(*columns, strict=True)}
+
+
+def _own_share(
+    history: History, requesters: Requesters, weight: Integral, holds: Array, inner: int
+) -> float:
+    """Return the fraction of the inner resource's use that began within holds of an outer one."""
+    spans = history.spans
+    uses = np.flatnonzero((spans.phase == HOLDING) & (spans.resource == inner))
+    known = uses[requesters.of_spans[uses] >= 0]
+    searched, _, own = _waits_during_holds(
+        history, requesters, holds, known, rounding_error(*weight.period)
+    )
+
+    def time_of(chosen: Array) -> float:
+        outer = np.full(len(chosen), spans.resource[holds[0]])
+        return float(weight.between(outer, spans.start[chosen], spans.end[chosen]).sum())
+
+    if not (own_time := time_of(np.unique(own))):  # a supply or a rate limiter is not held
+        return 1
+    return min(own_time * len(holds) / len(searched) / time_of(uses), 1)
 
 
 def _inner_utilisations(history: History, weight: Integral, outer: Array, inner: Array) -> Array:

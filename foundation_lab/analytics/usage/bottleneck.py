@@ -9,6 +9,9 @@ empty queue, the charge moves on to a nearly full resource that its suppliers ne
 with the largest charge is the bottleneck, provided that slots can be added to it and that the
 charge is a substantial fraction of the time that work spends in the system.
 
+If A could not keep up even without those waits, no change to B ends its backlog. The question is
+then only how much more B can serve, so *u* becomes A's share of what B's other users leave.
+
 `blocking` measures *b* and *u*, and `time_in_system` measures that total time. `other_waits` adds
 the waits that appear at no resource, such as those for a supply without suppliers.
 `custom_services` adds the calls to services that do not say how long their jobs wait.
@@ -24,6 +27,7 @@ import numpy as np
 
 from foundation_lab.analytics.usage.actors import Requesters
 from foundation_lab.analytics.usage.blocking import (
+    NEGLIGIBLE,
     Link,
     lacks_slots,
     links_of_holders,
@@ -36,16 +40,14 @@ from foundation_lab.analytics.usage.history import (
     Array,
     History,
     Resource,
+    ratio,
     rounding_error,
 )
 from foundation_lab.analytics.usage.statistics import Figures
 from foundation_lab.analytics.usage.time_in_system import TimeInSystem
 from foundation_lab.formatting import share_text
-from foundation_lab.telemetry.resource_facts import GRANTED, UNDECLARED, WITHDRAWN
+from foundation_lab.telemetry.resource_facts import GRANTED, UNDECLARED, WAITING, WITHDRAWN
 from foundation_lab.telemetry.store_facts import QUEUE
-
-NEGLIGIBLE: Final = 0.05
-"""Waiting does not matter if it is less than this share of the time that it is a part of."""
 
 _SERVICES_PER_REJECTION: Final = 10
 """A rejection counts as a wait of this many mean service times. A rejection rate of 0.5 % then just
@@ -123,7 +125,8 @@ def find_bottleneck(
         who = requesters()
         if who is not None and (who.of_spans[may_be_blocked[history.spans.resource]] >= 0).any():
             links = links_of_holders(history, period, who, may_be_blocked)
-            causes = {outer: cause for outer, own in links.items() if (cause := _cause(own))}
+            load = _offered_load(history, period, held)
+            causes = {at: cause for at, own in links.items() if (cause := _cause(own, load[at]))}
             if not has_slots.all():
                 supplies = links_of_supplies(history, period, who.of_spans, queues * has_slots)
                 causes |= {at: to for at, to in supplies.items() if to.utilisation >= _NEARLY_FULL}
@@ -173,10 +176,26 @@ def _mean_service(history: History, served: float, period: tuple[float, float]) 
     return float(served / granted) if served > 0 and granted else last - first
 
 
-def _cause(links: list[Link]) -> Link | None:
+def _offered_load(history: History, period: tuple[float, float], held: Array) -> Array:
+    """Return the utilisation that each resource would need in order to serve all its requests."""
+    spans, (first, last) = history.spans, period
+    is_asked = (spans.phase <= WAITING) & (spans.start >= first) & (spans.start <= last)
+    asked = history.sums(spans.resource, is_asked)
+    granted = history.sums(spans.resource, is_asked & (spans.phase == GRANTED))
+    available = history.integrals(np.nan_to_num(history.steps.capacity, posinf=0), *period)
+    return ratio(held * asked, granted * available)
+
+
+def _cause(links: list[Link], load: float) -> Link | None:
     """Return the link to what limits the throughput more than the held resource, if anything."""
     unblocked = 1 - sum(each.blocked for each in links)
-    limits = [each for each in links if each.blocked >= NEGLIGIBLE and each.utilisation > unblocked]
+    is_too_small = load * unblocked > 1
+    limits = [
+        each
+        for each in links
+        if each.blocked >= NEGLIGIBLE
+        if (each.own_utilisation if is_too_small else each.utilisation) > unblocked
+    ]
     return max(limits, key=lambda each: each.blocked, default=None)
 
 
@@ -196,8 +215,8 @@ def _cause_text(outer: Resource, link: Link, names: list[str]) -> str:
     share = share_text(round(link.blocked, 2))
     # What runs out at a queue of jobs is not its space, but those who take from it.
     takers = "workers" if outer.role == QUEUE else "consumers" if outer.kind == "consumers" else ""
-    state = f"the {takers} of {name} are busy because they" if takers else ""
-    state = state or f"{name} is full because its holders"
+    state = f"while the {takers} of {name} are all busy, they" if takers else ""
+    state = state or f"while {name} is full, its holders"
     return f"{state} spend {share} of their time in the queue of {names[link.inner]}"
 
 
@@ -212,7 +231,7 @@ def _larger_groups(
         if services[found] not in members
     }
     return [
-        f"the replicas behind {balancer} together cause more waiting, so add capacity there first"
+        f"the replicas behind {balancer} together account for more waiting"
         for balancer in sorted(totals, key=totals.__getitem__)[-1:]
         if totals[balancer] > charges[found]
     ]

@@ -204,7 +204,7 @@ class Integral:
     """The integral of a step function over time, for each resource, within a period."""
 
     def __init__(self, steps: Steps, values: Array, first: float, last: float) -> None:
-        self._steps, self._values, self._period = steps, values, (first, last)
+        self._steps, self._values, self.period = steps, values, (first, last)
         areas = steps.lengths(first, last)
         self._before = np.zeros(len(areas) + 1)
         np.multiply(areas, values, out=areas).cumsum(out=self._before[1:])
@@ -215,16 +215,16 @@ class Integral:
 
     def times_of(self, resource: Array, shares: Array) -> Array:
         """Return, resource by resource, the times at which the integral reaches these shares."""
-        low, high = (self._until(resource, time) for time in self._period)
+        low, high = (self._until(resource, time) for time in self.period)
         wanted = (low[:, None] + np.outer(high - low, shares)).ravel()
         step = (self._before.searchsorted(wanted) - 1).clip(0)
         rest = ratio(wanted - self._before[step], self._values[step])
-        return np.asarray(self._steps.time[step].clip(*self._period) + rest)
+        return np.asarray(self._steps.time[step].clip(*self.period) + rest)
 
     def _until(self, resource: Array, time: Any) -> Array:
-        time = np.clip(time, *self._period)
+        time = np.clip(time, *self.period)
         step = self._steps.at(resource, time)
-        passed = (time - self._steps.time[step].clip(*self._period)).clip(0)
+        passed = (time - self._steps.time[step].clip(*self.period)).clip(0)
         return np.asarray(self._before[step] + self._values[step] * passed)
 
 

@@ -241,8 +241,8 @@ FULL = visit(0, "a", 0, 0, 100) + refusal(8, "a", 0, 100) + refusal(9, "a", 0, 1
 @pytest.mark.parametrize(
     ("blocked", "busy", "expected", "words"),
     [
-        (30, 71, "b", "30 % of their"),
-        (30, 69, "a", None),
+        (30, 80, "b", "30 % of their"),  # they use 50 of the 70 that the other user leaves
+        (30, 78, "a", None),
         (6, 100, "b", "6 % of their"),
         (4, 100, "a", "100 % busy"),
         (4, 91, "a", "91 % busy"),

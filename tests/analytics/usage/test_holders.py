@@ -4,7 +4,7 @@ import pytest
 import simpy
 
 import foundation_lab as fl
-from foundation_lab import analytics
+from foundation_lab import analytics, lab
 from foundation_lab.agents import AgentRegistry, Coordinator, MajorityVote, Network
 from foundation_lab.analytics.usage.reading import Usage
 from tests.analytics.usage.plant import Plant
@@ -170,3 +170,38 @@ def test_resource_that_the_holders_already_have_is_no_second_limit(cars):
         plant.jobs(1.001, car)
     assert plant.found.resource == "hatch"
     assert not any("enlarge" in clause for clause in plant.found.clauses)
+
+
+def studio(seed=1, encoders=3, disk_slots=1, encoding=2.6, clips_per_second=1.5):
+    """Encoders make one call to a disk that players keep about 88 % busy."""
+    sim = fl.Simulation(seed)
+    disk = fl.Backend(sim, "disk", concurrency=disk_slots, service_time=fl.exponential(mean=0.05))
+    clips = fl.Queue(sim, "clips")
+
+    def encode(message):
+        yield from disk.request()
+        yield encoding
+
+    fl.Consumer(sim, "encoder", clips, encode, concurrency=encoders)
+    fl.Workload(sim, "uploads", fl.poisson(clips_per_second), lambda: clips.publish("clip"))
+    fl.Workload(sim, "players", fl.poisson(17.5), disk.request)
+    return sim
+
+
+@pytest.mark.parametrize(
+    ("overrides", "expected"),
+    [
+        ({}, "clips"),
+        ({"encoding": 0, "clips_per_second": 5}, "disk"),
+        ({"encoders": 1, "encoding": 0.5, "clips_per_second": 1.3}, "disk"),  # it could keep up
+    ],
+)
+def test_beside_other_users_the_bottleneck_is_where_more_capacity_helps_most(overrides, expected):
+    run = lab.run(studio, until=300, overrides=overrides)
+    doubled = {"disk": {"disk_slots": 2}, "clips": {"encoders": 2 * overrides.get("encoders", 3)}}
+    tails = {
+        name: lab.percentiles(lab.replay(run, overrides=more), stream="clips").frame["p95"][0]
+        for name, more in doubled.items()
+    }
+    named = analytics.resource_usage(run).filter("is_bottleneck")["resource"].item()
+    assert named == min(tails, key=tails.get) == expected

@@ -26,7 +26,7 @@ from foundation_lab.analytics.explore.study import Row
 from foundation_lab.analytics.metrics.end_to_end import explored_streams
 from foundation_lab.analytics.metrics.ledger import ROUNDING
 from foundation_lab.analytics.metrics.unfinished import Unfinished
-from foundation_lab.analytics.usage.bottleneck import NEGLIGIBLE
+from foundation_lab.analytics.usage.blocking import NEGLIGIBLE
 from foundation_lab.analytics.usage.simpy_models.store_workers import staff_of
 from foundation_lab.presentation.values import SECONDS, SHARE, TEXT
 from foundation_lab.recording.entities import steps as of_entities

@@ -27,7 +27,7 @@ from foundation_lab.analytics.analyses.correlations.stream_pairs import is_susta
 from foundation_lab.analytics.metrics.streams import streams_of
 from foundation_lab.analytics.named_series.grid import SERVICE
 from foundation_lab.analytics.outcomes import is_large_correlation
-from foundation_lab.analytics.usage.bottleneck import NEGLIGIBLE
+from foundation_lab.analytics.usage.blocking import NEGLIGIBLE
 from foundation_lab.presentation.values import SECONDS
 
 if TYPE_CHECKING:
