@@ -18,8 +18,8 @@ import msgspec
 import numpy as np
 import polars as pl
 
-from foundation_lab.analytics.metrics.definitions import percentiles_of
-from foundation_lab.analytics.metrics.table import METRICS, QUANTILES
+from foundation_lab.analytics.metrics.definitions import latency_columns
+from foundation_lab.analytics.metrics.table import LATENCY_COLUMNS, METRICS, QUANTILES
 from foundation_lab.recording.aggregates import aggregates
 from foundation_lab.summary.description import Description, Seconds
 from foundation_lab.telemetry.event import subject_of
@@ -32,15 +32,17 @@ if TYPE_CHECKING:
     from foundation_lab.telemetry.event import Event
 
 
-def _with_all_percentiles(declared: Any) -> Any:
-    """Extend a struct with the percentiles that only the table of metrics lists."""
-    added = [(name, Seconds | None, None) for name in QUANTILES if not hasattr(declared, name)]
+def _with_all_latencies(declared: Any) -> Any:
+    """Extend a struct with the latencies that only the table of metrics lists."""
+    added = [
+        (name, Seconds | None, None) for name in LATENCY_COLUMNS if not hasattr(declared, name)
+    ]
     if not added:
         return declared
     return msgspec.defstruct(declared.__name__, added, bases=(declared,), module=__name__)
 
 
-@_with_all_percentiles
+@_with_all_latencies
 class Latency(msgspec.Struct, frozen=True):
     """Statistics of a set of durations in seconds; ``None`` if the set is empty.
 
@@ -68,13 +70,8 @@ class Latency(msgspec.Struct, frozen=True):
         if not len(values):
             return cls()
         total = values.cumsum()[-1]  # `sum` adds in another order, which changes the last bits
-        percentiles = percentiles_of(values, list(QUANTILES.values()))
-        return cls(
-            count=len(values),
-            mean=float(total / len(values)),
-            max=float(values.max()),
-            **dict(zip(QUANTILES, percentiles, strict=True)),
-        )
+        mean, longest = float(total / len(values)), float(values.max())
+        return cls(len(values), mean, **{"max": longest, **latency_columns(values)})
 
 
 def latencies(frame: pl.DataFrame, by: str, column: str = "duration") -> dict[str, Latency]:
@@ -90,7 +87,7 @@ def latency_of(row: Mapping[str, Any]) -> Latency:
     return Latency(count=row["count"], mean=row["mean"], max=row["max"], **percentiles)
 
 
-def percentile_columns(field: str, names: Iterable[str] = QUANTILES) -> str:
+def percentile_columns(field: str, names: Iterable[str] = LATENCY_COLUMNS) -> str:
     """Return the `Description.columns` for the percentiles of a `Latency` field.
 
     >>> percentile_columns("wait", ["p50", "p99"])

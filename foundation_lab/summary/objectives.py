@@ -9,6 +9,7 @@ from typing import ClassVar, Final
 import msgspec
 from msgspec.structs import replace
 
+from foundation_lab.analytics.metrics.table import LATENCY_COLUMNS, QUANTILES
 from foundation_lab.errors import UnknownName
 from foundation_lab.formatting import duration_text, moment_text, number_text, rate_text, share_text
 from foundation_lab.instants import passed, reached
@@ -24,7 +25,11 @@ from foundation_lab.summary.indicators.subjects import Unmeasurable
 from foundation_lab.summary.judge import Judgement, Reading, judge
 from foundation_lab.summary.requests import ONLY_SUCCESSFUL, Client
 
-LATENCIES: Final = {"mean": 0, "p50": 0.5, "p95": 0.95, "p99": 0.99, "max": 1}
+LATENCIES: Final = {
+    "mean": 0,
+    **{name: QUANTILES.get(name, 0) for name in LATENCY_COLUMNS},
+    "max": 1,
+}
 """The metrics that are latencies of successful requests, each with its `Reading.quantile`."""
 
 

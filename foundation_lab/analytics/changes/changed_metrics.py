@@ -17,7 +17,7 @@ from foundation_lab.analytics.changes.ranking import (
 )
 from foundation_lab.analytics.changes.replicates import ratio
 from foundation_lab.analytics.metrics.significance import change_size
-from foundation_lab.analytics.metrics.table import KEY_LATENCIES, KEY_TAILS
+from foundation_lab.analytics.metrics.table import ADDED, KEY_LATENCIES, KEY_TAILS
 from foundation_lab.analytics.outcomes import Outcome
 from foundation_lab.analytics.replays.comparison import MUCH_SLOWER
 
@@ -33,7 +33,7 @@ if TYPE_CHECKING:
 METRIC_OF_MEASURE: Final = {"latency": "p50", "errors": "error_rate"}
 """The metric that a slice's `Change` reports, if its measure has another name."""
 
-_ALWAYS_SHOWN: Final = ("error_rate", *KEY_LATENCIES, "throughput")
+_ALWAYS_SHOWN: Final = ("error_rate", *KEY_LATENCIES, "throughput", *ADDED)
 _SHOWN_AS: Final = {
     "errors": "error_rate",
     "unfinished": "stuck",

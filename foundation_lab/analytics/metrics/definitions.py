@@ -220,6 +220,11 @@ def percentiles_of(values: Numbers, quantiles: Sequence[float]) -> list[float]:
     return found
 
 
+def latency_columns(values: Numbers) -> dict[str, Any]:
+    """Return the `LATENCY_COLUMNS` of some durations, which are NaN if there are none."""
+    return dict(zip(QUANTILES, percentiles_of(values, list(QUANTILES.values())), strict=True))
+
+
 def measure_between(work: Pieces, horizon: tuple[float, float], edges: Numbers) -> list[Metrics]:
     """Return the metrics of the work that started between each two consecutive `edges`."""
     return [metrics for metrics, _ in measure_intervals(work, horizon, edges[:-1], edges[1:])]
@@ -262,7 +267,6 @@ def _cuts(
 def _metrics(latencies: Numbers, counts: list[int], seconds: float, in_flight: int) -> Metrics:
     finished, succeeded, stuck = counts
     rates = OF_ANALYSES.rates(succeeded=succeeded, finished=finished, stuck=stuck, seconds=seconds)
-    percentiles = percentiles_of(latencies, list(QUANTILES.values()))
     return Metrics(
         total=rates.total,
         failed=rates.failed,
@@ -271,5 +275,5 @@ def _metrics(latencies: Numbers, counts: list[int], seconds: float, in_flight: i
         throughput=math.nan if rates.throughput is None else rates.throughput,
         mean=float(np.add.reduce(latencies)) / len(latencies) if len(latencies) else math.nan,
         in_flight=in_flight,
-        **dict(zip(QUANTILES, percentiles, strict=True)),
+        **latency_columns(latencies),
     )

@@ -22,8 +22,8 @@ class Metric(NamedTuple):
         quantile: The quantile of a percentile, from 0 to 1.
         min_samples: The number of latencies that a window needs for this metric to be tested for
             a change. A tail percentile of fewer is little more than their maximum.
-        is_key: Whether a percentile also appears where only a few are shown or tested: in tiles,
-            anomalies, correlations and comparisons.
+        is_key: Whether a percentile also appears where only a few are shown or tested: in fault
+            tables, anomalies, correlations and comparisons.
     """
 
     name: str
@@ -48,6 +48,9 @@ _ROWS: Final = (
 )
 """Percentiles are listed in ascending order."""
 
+_PLACED: Final = ("total", "failed", "stuck", "error_rate", "throughput", "mean", "in_flight")
+"""Each table has its own place for these metrics, or leaves them out."""
+
 METRICS: Final = {row.name: row for row in _ROWS}
 
 QUANTILES: Final = {row.name: row.quantile for row in _ROWS if row.quantile is not None}
@@ -56,6 +59,17 @@ QUANTILES: Final = {row.name: row.quantile for row in _ROWS if row.quantile is n
 LATENCIES: Final = tuple(row.name for row in _ROWS if row.unit == SECONDS)
 """The percentiles and the mean."""
 
-KEY_LATENCIES: Final = tuple(name for name in LATENCIES if METRICS[name].is_key)
+ADDED: Final = tuple(name for name in METRICS if name not in {*_PLACED, *QUANTILES})
+"""The metrics that all tables of streams append to their percentiles."""
+
+COLUMNS: Final = ("error_rate", "throughput", *QUANTILES, *ADDED)
+"""What a table of streams shows after its counts."""
+
+LATENCY_COLUMNS: Final = tuple(name for name in COLUMNS if name in LATENCIES)
+"""What a table of durations shows."""
+
+KEY_LATENCIES: Final = tuple(
+    name for name in LATENCIES if METRICS[name].is_key and name not in ADDED
+)
 KEY_PERCENTILES: Final = tuple(name for name in KEY_LATENCIES if name in QUANTILES)
 KEY_TAILS: Final = tuple(name for name in KEY_PERCENTILES if QUANTILES[name] > QUANTILES["p50"])

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
-from foundation_lab.analytics.metrics.table import METRICS, QUANTILES
+from foundation_lab.analytics.metrics.table import LATENCY_COLUMNS, METRICS
 from foundation_lab.clock import Clock
 from foundation_lab.formatting import count_text, duration_text, event_text, number_text, share_text
 from foundation_lab.presentation.table import TextTable
@@ -26,7 +26,7 @@ if TYPE_CHECKING:
 _MOST_ROWS: Final = 30
 _MOST_ERRORS: Final = 10
 
-_PERCENTILES: Final = tuple(METRICS[name].label for name in QUANTILES)
+_PERCENTILES: Final = tuple(METRICS[name].label for name in LATENCY_COLUMNS)
 _MINOR_METRICS: Final = {metric.label for metric in METRICS.values() if not metric.is_key}
 
 _OF_MODELS: Final = {"model_resources", "model_stores", "model_processes"}
@@ -166,4 +166,4 @@ def _durations(summary: AggregateSummary) -> Section:
 
 
 def _percentiles(latency: Latency) -> list[str]:
-    return [duration_text(getattr(latency, name)) for name in QUANTILES]
+    return [duration_text(getattr(latency, name)) for name in LATENCY_COLUMNS]

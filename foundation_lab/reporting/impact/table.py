@@ -13,7 +13,7 @@ from foundation_lab.analytics.explore.wording.unfinished import Leftover, on_cut
 from foundation_lab.analytics.metrics.completions import differing_completion_rate
 from foundation_lab.analytics.metrics.definitions import UNITS
 from foundation_lab.analytics.metrics.ledger import ROUNDING
-from foundation_lab.analytics.metrics.table import KEY_PERCENTILES
+from foundation_lab.analytics.metrics.table import ADDED, KEY_PERCENTILES
 from foundation_lab.analytics.replays.fault_table import new_streams
 from foundation_lab.analytics.replays.ignored_failures import clearly_more, failed_calls
 from foundation_lab.presentation.card import Card
@@ -32,7 +32,7 @@ if TYPE_CHECKING:
     from foundation_lab.recording.recording import Recording
     from foundation_lab.summary.faults import Finding
 
-_SHOWN: Final = ("error_rate", *KEY_PERCENTILES)
+_SHOWN: Final = ("error_rate", *KEY_PERCENTILES, *ADDED)
 
 _MOST_ROWS: Final = 12
 """Beyond this many rows, a row is shown only if no earlier one has the same faults and stream."""

@@ -9,8 +9,9 @@ import numpy as np
 
 from foundation_lab.analytics.metrics.definitions import Metrics, measure_intervals
 from foundation_lab.analytics.metrics.streams import streams_of
-from foundation_lab.analytics.metrics.table import LATENCIES, METRICS, QUANTILES
+from foundation_lab.analytics.metrics.table import ADDED, COLUMNS, METRICS, QUANTILES
 from foundation_lab.presentation.prose import plain
+from foundation_lab.presentation.values import COUNT, SECONDS, SHARE
 from foundation_lab.recording.work.kinds import work_named
 from foundation_lab.summary.description import Column, Table
 from foundation_lab.summary.periods import Part, parts_by_fault, parts_by_workload
@@ -22,18 +23,22 @@ if TYPE_CHECKING:
     from foundation_lab.recording.recording import Recording
     from foundation_lab.summary.description import Kind
 
+_KIND_OF_UNIT: Final[dict[str, Kind]] = {COUNT: "count", SHARE: "share", SECONDS: "seconds"}
 _KINDS: Final[dict[str, Kind]] = {
     **dict.fromkeys(("stream", "client", "period", "fault"), "text"),
     **dict.fromkeys(("from", "to"), "time"),
-    **dict.fromkeys(("count", "finished", "failed", "overdue", "in flight"), "count"),
-    **dict.fromkeys(("success", "error rate"), "share"),
-    **dict.fromkeys(("per second", "throughput"), "number"),
-    **{METRICS[name].label: "seconds" for name in LATENCIES},
+    "finished": "count",
+    "overdue": "count",
+    "success": "share",
+    "per second": "number",
+    **{metric.label: _KIND_OF_UNIT.get(metric.unit, "number") for metric in METRICS.values()},
 }
 _PERIOD: Final = ("stream", "period", "fault", "from", "to")
-_PERCENTILES: Final = tuple(METRICS[name].label for name in QUANTILES)
-_DISPLAYED: Final = ("count", "error rate", "throughput", *_PERCENTILES)
-_IN_FRAME: Final = ("count", "failed", "overdue", "success", "per second", "mean", *_PERCENTILES)
+_DISPLAYED: Final = tuple(METRICS[name].label for name in ("total", *COLUMNS))
+_IN_FRAME: Final = (
+    *("count", "failed", "overdue", "success", "per second"),
+    *(METRICS[name].label for name in ("mean", *QUANTILES, *ADDED)),
+)
 
 _TITLE: Final = "Streams by period"
 _BY_START: Final = "Work counts in the period in which it started."
@@ -92,17 +97,14 @@ def _measured(recording: Recording, parts: Sequence[Part]) -> Iterator[tuple[Par
 def _row(part: Part, metrics: Metrics) -> dict[str, Any]:
     seconds = part.end - part.start
     numbers = {
+        **{metric.label: getattr(metrics, name) for name, metric in METRICS.items()},
         "from": part.start,
         "to": part.end,
-        "count": metrics.total,
         "finished": metrics.total - metrics.stuck,
-        "failed": metrics.failed - metrics.stuck,
+        "failed": metrics.failed - metrics.stuck,  # these tables count stuck work as overdue
         "overdue": metrics.stuck,
-        "in flight": metrics.in_flight,
-        "error rate": metrics.error_rate,
         "success": 1 - metrics.error_rate,
         "per second": metrics.total / seconds if seconds > 0 else math.nan,
-        **{METRICS[name].label: getattr(metrics, name) for name in ("throughput", *LATENCIES)},
     }
     return {
         "period": part.period,

@@ -6,8 +6,10 @@ import math
 from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
 from foundation_lab.analytics.explore.study import ROW_UNIT
+from foundation_lab.analytics.metrics.definitions import UNITS
+from foundation_lab.analytics.metrics.table import ADDED
 from foundation_lab.analytics.stats.quantiles import quantile_names
-from foundation_lab.presentation.values import COUNT, PER_SECOND, SHARE
+from foundation_lab.presentation.values import COUNT, PER_SECOND, SECONDS, SHARE
 from foundation_lab.recording.aggregates import intervals
 
 if TYPE_CHECKING:
@@ -59,7 +61,7 @@ def columns_of(study: Study[Any], rows: Sequence[Row]) -> dict[str, str]:
     columns |= dict.fromkeys(quantile_names(study.query.quantiles), ROW_UNIT)
     if study.is_sweep:
         columns |= dict.fromkeys([f"{tail}_low", f"{tail}_high"], ROW_UNIT)
-    return columns
+    return columns | {name: ROW_UNIT if UNITS[name] == SECONDS else UNITS[name] for name in ADDED}
 
 
 def pooled(
@@ -77,7 +79,7 @@ def pooled(
     if 2 * sum(seed.completions_differ for seed in seeds) > len(seeds):
         values["completed"] = sum(seed.completed for seed in seeds) / runs
     if len(seeds) == 1:
-        values["mean"] = seeds[0].metrics.mean
+        values |= {name: getattr(seeds[0].metrics, name) for name in ("mean", *ADDED)}
         return values | dict(zip(quantiles, seeds[0].percentiles, strict=True))
 
     sketches = [seed.sketch for seed in seeds if seed.sketch is not None]
