@@ -99,9 +99,7 @@ def evidence(
         text = (
             f"Wait times at {', '.join(backlogs[:3])} exclude many requests that are still waiting"
         )
-        lines.append(
-            ("Backlog", f"{text}, so they are underestimated. The model may be overloaded.")
-        )
+        lines.append(("Backlog", f"{text}."))
     lines += _on_roles(summary)
     lines.append(("Basis", basis(summary)))
     return lines + [("Note", f"{note}.") for note in summary.imported]
@@ -158,7 +156,7 @@ def _served(summary: Summary) -> list[ModelResource]:
 
 def _reasons(found: Bottleneck) -> list[str]:
     """Return the clauses that follow the figures of the bottleneck."""
-    share = f"the waits that it causes make up {share_text(found.share)} of the time in the system"
+    share = f"waits attributed to it make up {share_text(found.share)} of the time in the system"
     return [share, *found.clauses] if found.share else list(found.clauses)
 
 

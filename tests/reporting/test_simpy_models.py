@@ -53,7 +53,7 @@ def test_bottleneck_is_the_longest_queue_and_not_the_busiest_resource():
     assert (found.sentence, found.is_trouble) == (
         (
             "The bottleneck is nurse (capacity 1, 50 % busy): requests waited 15 time units on "
-            "average (p95 28.5); the waits that it causes make up 14.3 % of the time in the system."
+            "average (p95 28.5); waits attributed to it make up 14.3 % of the time in the system."
         ),
         False,
     )
@@ -198,8 +198,8 @@ def test_waits_for_plain_events_count_from_the_warm_up():
             stores.overloaded,
             (
                 "The bottleneck is the worker that takes from it (worker, 100 % busy): taken items "
-                "waited 24.5 time units on average (p95 46.5), 50 still waiting at the end; the "
-                "waits that it causes make up 96.2 % of the time in the system."
+                "waited 24.5 time units on average (p95 46.5), 50 still waiting at the end; "
+                "waits attributed to it make up 96.2 % of the time in the system."
             ),
             "it is a queue of jobs",
             "100 items, 50 still waiting",

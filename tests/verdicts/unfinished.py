@@ -5,7 +5,7 @@ from __future__ import annotations
 import numpy as np
 
 from foundation_lab import lab
-from foundation_lab.analytics.explore.wording.unfinished import STUCK, UNDERSTATED
+from foundation_lab.analytics.explore.wording.unfinished import NOT_COUNTED, STUCK
 from foundation_lab.analytics.metrics.end_to_end import explored_streams, journey_streams
 
 
@@ -24,12 +24,12 @@ def check_unfinished(case, run=None) -> None:
     if case.is_thorough:
         others += [lab.anomalies(recording), lab.correlations(recording)]
         others += [lab.breakdown(recording)] if journey_streams(recording) else []
-    expected = cautions_on(percentiles, UNDERSTATED, STUCK)
+    expected = cautions_on(percentiles, NOT_COUNTED, STUCK)
     for result in others:
-        found = cautions_on(result, UNDERSTATED, STUCK)
+        found = cautions_on(result, NOT_COUNTED, STUCK)
         case.expect("all analyses agree on unfinished work", found == expected, found, expected)
-    grouped = cautions_on(lab.percentiles(recording, by="outcome"), UNDERSTATED)
-    is_same = grouped == cautions_on(percentiles, UNDERSTATED)
+    grouped = cautions_on(lab.percentiles(recording, by="outcome"), NOT_COUNTED)
+    is_same = grouped == cautions_on(percentiles, NOT_COUNTED)
     case.expect("grouping hides no unfinished work", is_same, grouped, expected)
 
     for stream in streams:

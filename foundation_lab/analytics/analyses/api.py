@@ -257,8 +257,8 @@ def trends(
     """
     query = Query(as_names(stream), as_names(by), start, end, column, time, series=as_names(series))
     query = replace(query, kind=kind, failed=failed)
-    is_anomaly = partial(referrals.is_shown_by_anomalies, data, query)
-    return _trends.conclude(study_of("trends", data, query, _trends.examine), is_anomaly)
+    confirm = partial(referrals.shown_by_anomalies, data, query)
+    return _trends.conclude(study_of("trends", data, query, _trends.examine), confirm)
 
 
 @explains_keywords

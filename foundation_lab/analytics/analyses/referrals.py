@@ -37,14 +37,19 @@ def shown_by_trends(
     return [own for own in drifting if (own.variant.phrase, own.label.name, own.drift > 0) in shown]
 
 
-def is_shown_by_anomalies(data: Any, query: Query, peak: Finding) -> bool:
-    """Return whether `lab.anomalies` reports the outlying window of a metric."""
-    start, end = peak.windows.edges[peak.outlier :][:2]
-    return any(
-        (subject.variant.phrase, subject.label.name) == (peak.topic.variant, peak.topic.name)
-        and (anomaly.kind == ERROR_RATE) == (peak.metric == ERROR_RATE)
-        and not (anomaly.end < start or end < anomaly.start)  # times that vary by seed are NaN
-        for subject, anomaly in anomalies.judge(
-            study_of("anomalies", data, query, anomalies.examine)
-        ).entries
-    )
+def shown_by_anomalies(data: Any, query: Query, peaks: Sequence[Finding]) -> list[Finding]:
+    """Return the metrics whose outlying window `lab.anomalies` reports."""
+    if not peaks:
+        return []
+    entries = anomalies.judge(study_of("anomalies", data, query, anomalies.examine)).entries
+
+    def is_shown(peak: Finding) -> bool:
+        start, end = peak.windows.edges[peak.outlier :][:2]
+        return any(
+            (subject.variant.phrase, subject.label.name) == (peak.topic.variant, peak.topic.name)
+            and (anomaly.kind == ERROR_RATE) == (peak.metric == ERROR_RATE)
+            and not (anomaly.end < start or end < anomaly.start)  # times that vary by seed are NaN
+            for subject, anomaly in entries
+        )
+
+    return list(filter(is_shown, peaks))

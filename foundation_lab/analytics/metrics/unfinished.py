@@ -42,6 +42,7 @@ class Unfinished(NamedTuple):
         late: The number of slow items whose latency was measured in the drain phase.
         is_growing: Whether the work is part of a growing backlog.
         runs: The number of runs over which the counts are summed.
+        in_flight: The number of all items that have neither an outcome nor a latency, slow or not.
     """
 
     total: int = 0
@@ -50,12 +51,13 @@ class Unfinished(NamedTuple):
     late: int = 0
     is_growing: bool = False
     runs: int = 1
+    in_flight: int = 0
 
     @classmethod
     def pooled(cls, seeds: Sequence[Unfinished]) -> Unfinished:
         """Add up the seeds of one stream. Its backlog is growing if it is in most of them."""
-        total, cut_off, stuck, late, growing, runs = map(sum, zip(*seeds, strict=True))
-        return cls(total, cut_off, stuck, late, 2 * growing > len(seeds), runs)
+        total, cut_off, stuck, late, growing, runs, in_flight = map(sum, zip(*seeds, strict=True))
+        return cls(total, cut_off, stuck, late, 2 * growing > len(seeds), runs, in_flight)
 
     @property
     def is_mostly_stuck(self) -> bool:
@@ -68,7 +70,7 @@ class Unfinished(NamedTuple):
         return self.cut_off > _TAIL * self.total and not self.fills_tail(self.cut_off)
 
     def fills_tail(self, count: int) -> bool:
-        """Return whether omitting `count` slow items understates the tail latency."""
+        """Return whether `count` slow items are enough to move the tail latency."""
         # A healthy run often ends during its one slowest item.
         return count > _TAIL * self.total and (count > 1 or self.total < _FEW_ITEMS)
 
@@ -101,11 +103,11 @@ def unfinished_in(
             for since in {horizon[0], max(start, horizon[0])}
         )
     )
-    ages = in_flight.wait[is_unmeasured(in_flight)]
+    ages = unmeasured = in_flight.wait[is_unmeasured(in_flight)]
     if not is_growing and len(latencies := selected.latencies):
         ages = ages[ages > percentiles_of(latencies, [1 - _TAIL])[0]]
     stuck, late = int(in_flight.is_overdue.sum()), int(in_flight.has_latency.sum())
-    return Unfinished(found.total, len(ages), stuck, late, is_growing)
+    return Unfinished(found.total, len(ages), stuck, late, is_growing, in_flight=len(unmeasured))
 
 
 def is_unmeasured(work: Pieces) -> np.ndarray:

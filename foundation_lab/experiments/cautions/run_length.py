@@ -19,6 +19,8 @@ from foundation_lab.presentation.prose import Note
 _NEAR_SATURATION: Final = 0.9
 """From this utilisation on, a single server needs thousands of requests to settle."""
 
+_RUN_LONGER: Final = "use longer runs to see whether latency settles."
+
 
 def cautions(settings: Settings, *, only_overload: bool = False) -> Iterator[str]:
     """Yield the cautions on the length of some runs, or only those on saturation and backlogs."""
@@ -37,24 +39,19 @@ def cautions(settings: Settings, *, only_overload: bool = False) -> Iterator[str
             short[label] = count
 
     for (resource, work), shares in saturated.items():
-        meaning = (
-            f"The backlog of {work} kept growing, so longer runs would"
-            if work
-            else "Near saturation, a queue settles slowly, if at all, so longer runs may"
-        )
-        yield (
-            f"The utilisation of {resource} was {listed(shares, settings)}. {meaning} show much "
-            "higher latency."
+        meaning = f"and the backlog of {work} kept growing" if work else "which is near saturation"
+        yield Note(
+            f"The utilisation of {resource} was {listed(shares, settings)}, {meaning}", _RUN_LONGER
         )
     if growing:
-        yield (
-            "A backlog was still growing or had not cleared at the end "
-            f"{in_runs(growing, settings)}, so longer runs may show higher latency."
+        where = in_runs(growing, settings)
+        yield Note(
+            f"A backlog was still growing or had not cleared at the end {where}", _RUN_LONGER
         )
     if short and not only_overload:
         # A leak, a rush hour and a slowly settling queue all look like this within one run.
         yield Note(
-            f"Latency was not steady {in_runs(short, settings)}, so results depend on run length",
+            f"Latency was not steady {in_runs(short, settings)}",
             "see `lab.trends(results)`; if it finds no trend, the runs are too short.",
         )
 

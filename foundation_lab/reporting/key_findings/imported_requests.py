@@ -151,7 +151,7 @@ def _change(evidence: Evidence) -> str:
     is_strong = found.evidence == "strong"
     if found.is_overload:
         bottleneck = f", and the bottleneck is {found.service}" if is_strong else ""
-        parts.append(f"the cause is probably the traffic: {found.traffic}{bottleneck}")
+        parts.append(f"the evidence points to the traffic: {found.traffic}{bottleneck}")
         return f"{'; '.join(parts)}."
     if found.traffic is not None:
         parts.append(found.traffic)
@@ -168,8 +168,8 @@ def _cause(found: Investigation) -> list[str]:
     if found.evidence != "strong":
         return ["the cause is unclear"]
     if _has_alternatives(found):
-        return [f"the cause is probably {found.service}"]
-    return [] if found.affected else [f"the cause is in {found.service} or behind it"]
+        return [f"the evidence points mostly to {found.service}"]
+    return [] if found.affected else [f"the evidence points to {found.service} or behind it"]
 
 
 def _is_only_a_rise(evidence: Evidence) -> bool:

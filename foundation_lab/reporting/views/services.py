@@ -419,9 +419,7 @@ def _note(found: Activity, shown: _Shown, windows: Windows) -> str:
             note += f", and the list has {len(shown.lanes)}"
         note += "."
     if any(map(_ends_with_a_queue, found.services)):
-        note += (
-            " Queue lengths near the end are underestimated, because unfinished calls are missing."
-        )
+        note += " Queue lengths near the end exclude unfinished calls."
     return note
 
 

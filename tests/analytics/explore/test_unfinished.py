@@ -13,7 +13,7 @@ import simpy
 import foundation_lab as fl
 from foundation_lab import analytics, lab
 from foundation_lab.analytics.analyses.anomalies.stream_anomalies import calls_of, search_work
-from foundation_lab.analytics.explore.wording.unfinished import LATE_EXCLUDED, STUCK, UNDERSTATED
+from foundation_lab.analytics.explore.wording.unfinished import LATE_EXCLUDED, NOT_COUNTED, STUCK
 from foundation_lab.analytics.metrics.ledger import Pieces
 from tests.analytics.replays.models import archive_run
 from tests.verdicts.unfinished import cautions_on
@@ -66,7 +66,7 @@ def help_desk(gap, staff=15, seed=5):
     return runs[0]
 
 
-def counts(result, statement=UNDERSTATED):
+def counts(result, statement=NOT_COUNTED):
     return [int(n) for text in cautions_on(result, statement) for n in re.findall(r"\d+", text)]
 
 
@@ -89,6 +89,21 @@ def test_every_analysis_counts_the_selected_backlog(analyse):
 )
 def test_groups_and_quantiles_hide_no_backlog(options):
     assert counts(lab.percentiles(run_of(overload), **options)) == [in_flight(run_of(overload))]
+
+
+def test_a_draining_backlog_is_counted_and_not_said_to_hide_a_longer_tail():
+    def draining(seed=1):
+        sim = fl.Simulation(seed)
+        db = fl.Backend(sim, "db", service_time=0.2)
+        fl.Workload(sim, "web", fl.constant_rate(4), db.request)
+        fl.inject(sim, db, fl.Pause(), when=fl.Window(start=10, duration=10))
+        return sim
+
+    run = run_of(draining)
+    found, whole = lab.percentiles(run), lab.percentiles(run_of(draining, until=99), end=40)
+    assert whole.frame["p99"].item() <= found.frame["p99"].item()
+    assert counts(found) in ([], [in_flight(run)])
+    assert not any("understate" in text for text in found.cautions)
 
 
 def test_an_excerpt_has_the_caution_of_its_interval():
@@ -179,12 +194,12 @@ def test_anomalies_mention_a_drift_only_if_trends_agrees():
 
 
 @pytest.mark.parametrize(("rate", "expected"), [(10, True), (0.1, False)])
-def test_trends_refer_to_anomalies_only_for_a_peak_that_they_report(rate, expected):
+def test_trends_caution_only_about_a_peak_that_anomalies_report(rate, expected):
     starts = np.arange(0, 400, 1 / rate)
     durations = np.where((starts >= 200) & (starts < 209), 0.5, 0.1)
     log = pl.DataFrame({"start": starts, "time": starts + durations, "duration": durations})
-    (caution,) = (text for text in lab.trends(log).cautions if "peaked" in text)
-    assert ("lab.anomalies" in caution) == (lab.anomalies(log).outcome == "found") == expected
+    log = log.with_columns(outcome=pl.lit("ok"))
+    assert len(lab.trends(log).cautions) == (lab.anomalies(log).outcome == "found") == expected
 
 
 def test_the_footer_gives_completions_that_differ_from_the_throughput():

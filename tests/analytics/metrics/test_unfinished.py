@@ -42,8 +42,8 @@ def test_rising_traffic_alone_is_no_backlog(slowdown, expected):
 def test_an_interval_has_its_own_part_of_the_backlog():
     work = work_of(STARTS + 0.01)
     assert unfinished_in(work, RUN, end=40) == Unfinished(400)
-    assert unfinished_in(work, RUN, end=52) == Unfinished(500, 20, is_growing=True)
-    assert unfinished_in(work, RUN, start=90) == Unfinished(0, 100, is_growing=True)
+    assert unfinished_in(work, RUN, end=52) == Unfinished(500, 20, is_growing=True, in_flight=20)
+    assert unfinished_in(work, RUN, start=90) == Unfinished(0, 100, is_growing=True, in_flight=100)
 
 
 def test_an_outage_before_the_interval_hides_no_backlog():
@@ -66,6 +66,6 @@ def test_one_slow_item_is_only_a_straggler(total, count, expected):
 
 
 def test_most_seeds_decide_whether_a_backlog_grows():
-    growing, calm = Unfinished(10, 3, 2, 1, is_growing=True), Unfinished(10)
-    assert Unfinished.pooled([growing, growing, calm]) == (30, 6, 4, 2, True, 3)
+    growing, calm = Unfinished(10, 3, 2, 1, is_growing=True, in_flight=5), Unfinished(10)
+    assert Unfinished.pooled([growing, growing, calm]) == (30, 6, 4, 2, True, 3, 10)
     assert not Unfinished.pooled([growing, calm]).is_growing

@@ -14,7 +14,9 @@ from foundation_lab.reporting.views.evidence import Evidence
 from foundation_lab.services import ReplicaSet
 from tests.reporting.worlds import imported, imported_incident
 
-OUTAGE = r"From 09:00:[34]\d to 09:01:0\d UTC, [\d.]+ % of the requests failed.*is probably db\."
+OUTAGE = (
+    r"From 09:00:[34]\d to 09:01:0\d UTC, [\d.]+ % of the requests failed.*points mostly to db\."
+)
 
 
 def sentence(recording):
@@ -86,7 +88,7 @@ def test_weak_evidence_names_no_service(known, summary):
 @pytest.mark.parametrize(
     ("evidence", "ending", "clue"),
     [
-        ("strong", "; it affected only route = a: b; the cause is probably db.", True),
+        ("strong", "; it affected only route = a: b; the evidence points mostly to db.", True),
         ("weak", "; only route = a: b: latency ×3; the cause is unclear.", False),
     ],
 )

@@ -38,19 +38,19 @@ def test_cause_is_worded_by_the_kind_of_incident(told):
         return told(affected=(), **changes)[0].sentence.partition("; ")[2]
 
     more, incidents = "twice as many requests came", told.found.incidents
-    assert cause(traffic=more) == "twice as many requests came; the cause is probably db."
+    assert cause(traffic=more) == "twice as many requests came; the evidence points mostly to db."
     assert cause(traffic=more, is_overload=True) == (
-        "the cause is probably the traffic: twice as many requests came, and the bottleneck is db."
+        "the evidence points to the traffic: twice as many requests came, and the bottleneck is db."
     )
     assert (
         cause(traffic=more, is_overload=True, evidence="weak")
-        == "the cause is probably the traffic: twice as many requests came."
+        == "the evidence points to the traffic: twice as many requests came."
     )
     assert (
         cause(incidents=incidents.with_columns(confidence=pl.lit("low")))
-        == "this may be chance; the cause is probably db."
+        == "this may be chance; the evidence points mostly to db."
     )
-    assert cause(services=told.found.services.head(1)) == "the cause is in db or behind it."
+    assert cause(services=told.found.services.head(1)) == "the evidence points to db or behind it."
     assert cause(has_one_service=True) == ""
     assert "only one service" in told(has_one_service=True, evidence="weak")[1]["Evidence"]
 
@@ -158,7 +158,7 @@ def test_a_change_is_trouble_and_its_slowest_request_is_described(told):
         f"{duration_text(told.requests['duration'].max())}, ended at"
     )
     two = told.found.services.head(2)
-    assert told(services=two, affected=())[0].sentence.endswith("the cause is probably db.")
+    assert told(services=two, affected=())[0].sentence.endswith("the evidence points mostly to db.")
     assert "Runner-up" in told(services=two)[1]
     assert (
         "; only a: slow; the"

@@ -55,10 +55,12 @@ def examine(source: Source) -> dict[Label, History]:
     return histories
 
 
-def conclude(study: Study[dict[Label, History]], is_anomaly: Callable[[Finding], bool]) -> Analysis:
+def conclude(
+    study: Study[dict[Label, History]], confirm: Callable[[list[Finding]], list[Finding]]
+) -> Analysis:
     """Return a row for each subject and each error rate that changed, largest change first.
 
-    `is_anomaly` says whether `lab.anomalies` reports a finding's outlier.
+    `confirm` keeps the findings whose outlier `lab.anomalies` reports.
     """
     subjects, trends = list(study.by_subject(dict)), judge(study)
     rows, curves = [], []
@@ -74,8 +76,8 @@ def conclude(study: Study[dict[Label, History]], is_anomaly: Callable[[Finding],
     elif growing and study.is_sweep and not (trends.rows and trends.lead.has_backlog):
         headline += f"; {growing_backlog(growing[0].name, where_it_grows(growing))}"
     footer = [LATENCY_EXCLUDES_FAILURES] if any(row.label.has_outcomes for row in rows) else []
-    # A pointer to another analysis is not worth rerunning a sweep.
-    has_referral = not study.is_sweep and any(map(is_anomaly, trends.outliers[:1]))
+    # With a heavy tail, one window is far above the others by chance. Only a test can tell.
+    peaks = confirm(trends.outliers)
     return study.result(
         "trends",
         headline,
@@ -84,7 +86,7 @@ def conclude(study: Study[dict[Label, History]], is_anomaly: Callable[[Finding],
         outcome=outcome,
         footer=[*footer, *wording.on_omitted_windows(trends)],
         cautions=[
-            *wording.cautions(trends, is_anomaly=has_referral),
+            *wording.cautions(trends._replace(outliers=peaks), is_anomaly=True),
             *wording.on_further_incidents(trends),
         ],
         curves=curves,

@@ -12,7 +12,7 @@ if TYPE_CHECKING:
     from collections.abc import Sequence
 
 
-UNDERSTATED: Final = "tail latency is understated, as slow work is still in flight"
+NOT_COUNTED: Final = "latency excludes work that was still in flight at the end"
 STUCK: Final = "stuck work counts as failed"
 LATE_INCLUDED: Final = "includes slow work that finished after the run"
 LATE_EXCLUDED: Final = "excludes slow work that finished after the run"
@@ -32,7 +32,9 @@ class Leftover(NamedTuple):
 def on_cut_off_work(streams: Sequence[Leftover]) -> list[str]:
     """Return the caveat, if any, for streams whose slowest work has no latency."""
     affected = [one for one in streams if one.work.fills_tail(one.work.cut_off)]
-    return _counted(UNDERSTATED, [(one, one.work.cut_off) for one in affected])
+    return _counted(
+        NOT_COUNTED, [(one, one.work.in_flight or one.work.cut_off) for one in affected]
+    )
 
 
 def on_stragglers(streams: Sequence[Leftover]) -> list[str]:

@@ -13,6 +13,7 @@ from foundation_lab.analytics.analyses.trends.findings import find_trends
 from foundation_lab.analytics.analyses.trends.history import Topic, as_work, history_of, replicates
 from foundation_lab.recording.dataframes import Backdrop
 from foundation_lab.reporting.result_plots.plots import plot
+from tests.released.values.scenarios import FAULTY
 
 T = np.arange(401.0)
 STARTS = np.arange(4001) / 10
@@ -299,3 +300,27 @@ def test_significant_direction_is_at_least_undecided():
     conclusion = analytics.conclusion(analytics.trend(frame))
     assert conclusion.outcome == "undecided"
     assert "rank test" in conclusion.caption
+
+
+def test_healthy_heavy_tails_get_no_caution_about_a_peak():
+    def store(seed=1):
+        sim = fl.Simulation(seed)
+        db = fl.Backend(sim, "db", service_time=fl.lognormal(0.08, 1.5), concurrency=4)
+        fl.Workload(sim, "web", fl.poisson(10), db.request)
+        return sim
+
+    runs = (lab.run(store, until=300, seed=seed) for seed in range(31, 41))
+    assert sum(bool(lab.trends(run).cautions) for run in runs) <= 1
+
+
+def test_a_peak_that_other_seeds_do_not_have_gets_no_caution():
+    """Errors do not slow this service, whose queue has random waves as the load nears its limit."""
+    run = lab.run(FAULTY["ramp-f1"])
+    medians = lab.percentiles(run, window=7.5).frame
+    peak = medians.row(medians["p50"].arg_max(), named=True)
+    reruns = [
+        lab.percentiles(lab.replay(run, seed=seed), start=peak["start"], end=peak["end"]).frame
+        for seed in range(5)
+    ]
+    assert peak["p50"] > 2 * pl.concat(reruns)["p50"].median()
+    assert not lab.trends(run).cautions
