@@ -56,11 +56,14 @@ def compare_files(context: typer.Context, before: Path, after: Path, output: Out
     if not {"latency", "errors"} & set(result.measures):  # a gate must not pass without evidence
         refuse(" ".join(result.notes))
     if output is not None:
+        from foundation_lab.reporting.documents import overviews
         from foundation_lab.reporting.documents.comparison import comparison
         from foundation_lab.reporting.views.view import write_view
 
         with warnings_said():
-            write_view(comparison(result, f"{before.name} and {after.name}: what changed?"), output)
+            view = comparison(result, f"{before.name} and {after.name}: what changed?")
+            overview = overviews.of_runs(dict(zip(("before", "after"), sides, strict=True)))
+            write_view(overviews.above(view, overview), output)
     if as_json:
         print_json({**_plain(result), "figure": None if output is None else str(output.path)})
     else:

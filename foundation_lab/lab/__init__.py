@@ -2,8 +2,8 @@
 
 - **Run:** `run` a model or one of the `scenarios`, `record` an existing SimPy model or a real
   application, or `load` a saved run.
-- **Explore:** `percentiles`, `histogram`, `trends`, `correlations` and `anomalies` analyse a run or
-  a sweep, and `breakdown` splits its latency by stage.
+- **Explore:** `overview` shows a whole run. `percentiles`, `histogram`, `trends`, `correlations`
+  and `anomalies` analyse a run or a sweep, and `breakdown` splits its latency by stage.
 - **Replay:** `replay` a run with overrides and `compare` the two, measure the `impact` of its
   faults, or `reproduce` it exactly. `sweep`, `find` and `sensitivity` vary parameters over seeds.
 - **Test:** `build` a simulation for assertions, check its objectives in CI with `gate`, `backtest`

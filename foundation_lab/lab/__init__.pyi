@@ -44,3 +44,4 @@ from foundation_lab.learning import Model as Model
 from foundation_lab.recording.aggregates.aggregates import Aggregates as Aggregates
 from foundation_lab.recording.recording import Recording as Recording
 from foundation_lab.reporting.impact.result import Impact as Impact
+from foundation_lab.reporting.overview.api import overview as overview

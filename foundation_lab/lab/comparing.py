@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
+from dataclasses import replace
 from typing import Any
 
 from foundation_lab._interface.suggestions import explains_keywords
@@ -10,6 +11,8 @@ from foundation_lab._upward import verbs
 from foundation_lab.analytics.changes.comparison import MEASURES, what_changed
 from foundation_lab.analytics.changes.result import Changes
 from foundation_lab.recording import dataframes
+from foundation_lab.recording.inputs import opened_result
+from foundation_lab.reporting.documents import overviews
 
 
 @explains_keywords
@@ -51,16 +54,21 @@ def compare(
         >>> lab.compare(run, smaller).frame.columns
         ['stream', 'metric', 'before', 'after', 'significant']
     """
+    names = ["before", "after"]
     if isinstance(before, Mapping) and after is None:
         try:
-            before, after = before.values()
+            keys, (before, after) = list(map(str, before)), before.values()
         except ValueError:
             raise ValueError(
                 f"Expected a dict of two runs, got {len(before)}. To see any number side by side, "
                 "use lab.percentiles(runs) or lab.plot(runs)."
             ) from None
-    return what_changed(
-        _as_requests(before), _as_requests(after), by=by, measures=measures, confidence=confidence
+        names = keys if keys[0] != keys[1] else names
+    before, after = (opened_result(_as_requests(side)) for side in (before, after))
+    found = what_changed(before, after, by=by, measures=measures, confidence=confidence)
+    # Its report needs this. Measuring it now is cheaper than keeping both recordings alive.
+    return replace(
+        found, _of_both_runs=overviews.of_runs(dict(zip(names, (before, after), strict=True)))
     )
 
 

@@ -111,6 +111,8 @@ class TextTable:
             if self.is_grouped and not cells:
                 side += ";min-width:7em"
             content = f"<b>{escaped(text)}</b>" if isinstance(text, Strong) else escaped(text)
+            if heading in self.numeric:  # a limit stands below its value
+                content = re.sub(r"(?<= )(?=[✓✗] [≤≥])", "<br>", content)
             if isinstance(text, Phrase):
                 content = re.sub(r"(?<=\d) (?=%|(m?s|min|h|d)\b)", "&nbsp;", content)
             # This matches Jupyter's padding, since other front ends such as marimo add none.

@@ -96,20 +96,20 @@ def write_report(
     Notes:
         **Opening summary.** A report on a sweep or on `analytics.what_changed` opens with a
         plain-language verdict. A report on a simulation, even a partial or empty one, opens with
-        any model defects and the effect of its faults, or with per-stream metrics if there are no
+        any model defects and the effect of its faults, or with its main finding if there are no
         faults. A short run is rerun once without faults to measure their effect, which calls the
         model function. Otherwise, the baseline is the time before the faults. A report on an import
         opens with the worst incident that `analytics.investigate` finds. Simulations and imports
         also list other problems, such as failures, stuck requests, failed agent sessions, missed
-        objectives and alerts. A report on an application names and charts the inner spans that
+        objectives and alerts. A report on an application names the inner spans that
         slowed down, or else those in which the slowest requests spend the most time.
 
         **Layout.** If the run has objectives, their verdicts and error budgets precede the summary.
-        The first screen also has the key metrics, and a chart of the degraded streams or else of
-        the main kind of work. It is followed by the incidents in an import, your own sections and
-        metrics, any findings that add to the summary, and a latency breakdown for journeys that
+        `lab.overview` comes next. It is followed by the incidents in an import, your own sections
+        and metrics, any findings that add to the summary, and a latency breakdown for journeys that
         outlast their response. Everything else is in a collapsed appendix. Up to 24 imported
-        metrics get a chart each, with counters shown as rates per second.
+        metrics get a chart each, with counters shown as rates per second. A comparison has the
+        overview of both runs, and a sweep its objective plot. A workbook ends with the overview.
 
         A bottleneck is named only in the appendix if it is under 50% busy, causes under half of the
         time in the system, and loses no work. The appendix's trends and anomalies measure their own

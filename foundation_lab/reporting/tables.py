@@ -72,7 +72,7 @@ def displayed_tables(
 
 
 def _with_measured_latencies(clients: Table, recording: Recording, summary: Summary) -> Table:
-    """Return the table of clients with the latencies that the tiles and the analyses show."""
+    """Return the table of clients with the latencies that the analyses show."""
     requests = pieces_of(Work(REQUESTS, recording))
     by_client = requests.by_group
     parts = [*(by_client.get(client.name, requests[:0]) for client in summary.clients), requests]

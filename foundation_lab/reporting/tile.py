@@ -1,4 +1,4 @@
-"""A report tile, and the phrases that state its scope. `key_findings.tiles` chooses the tiles."""
+"""A key metric, and the phrases that state its scope. `key_findings.tiles` chooses them."""
 
 from __future__ import annotations
 

@@ -73,7 +73,8 @@ def test_no_sibling_has_only_another_word_for_an_idea(word):
         and word not in parameters(function)
         and name not in OF_ONE_EVENT
         # Their `stream` may be a queue.
-        and function.__module__ not in {lab.percentiles.__module__, lab.breakdown.__module__}
+        and function.__module__
+        not in {verb.__module__ for verb in (lab.percentiles, lab.breakdown, lab.overview)}
     ]
     assert odd == []
 

@@ -20,6 +20,7 @@ OMITTED_FIELDS = {"colour", "dash", "edge", "in_legend", "marker", "outline", "u
 def page_lines(page: str) -> list[str]:
     """Return one line per paragraph or table row, omitting figures and a report's versions."""
     page = page.partition('<section id="again">')[0]
+    page = re.sub(r'(?s)<div class="keys">.*?(?=<p class="soft">)', "", page)  # an overview's grid
     page = re.sub(r"(?s)<section\b.*?</section>", _without_timeline, page)
     page = re.sub(r"(?s)<(head|nav|style|script|svg)\b.*?</\1>", "", page)
     page = re.sub(r"</t[dh]>", " | ", page)

@@ -60,7 +60,8 @@ def pictures_of(page):
     `pictures/NAME.svg` is the plot of its variable NAME, and `pictures/NAME.png` shows NAME.html.
     """
     text = path_of(page).read_text(encoding="utf-8")
-    return [path_of(page).parent / each for each in re.findall(r"\]\((pictures/.*?)\)", text)]
+    links = re.findall(r"\]\(((?:docs/)?pictures/.*?)\)", text)
+    return [path_of(page).parent / each for each in links]
 
 
 PAGES = sorted(

@@ -36,8 +36,8 @@ from tests.manual.blocks import (
 )
 
 PICTURE = "docs/report.png"
-PICTURE_SIZE = "1300,857"
-"""The window, in pixels, that shows a report's answer, its main figures and its first chart."""
+PICTURE_SIZE = "1300,1000"
+"""The window, in pixels, that shows a report's answer and the start of its overview."""
 GAP = re.compile(r"^(\.\.\.\n)", re.MULTILINE)
 
 

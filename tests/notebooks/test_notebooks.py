@@ -89,7 +89,7 @@ def check_real_telemetry(notebook: nbformat.NotebookNode) -> None:
 def check_tour(notebook: nbformat.NotebookNode) -> None:
     """Readers queue for the database, votes lose messages, and no open table exceeds ten rows."""
     lengths = table_lengths(displayed(notebook), "table:not(details table)")
-    assert len(lengths) == 12
+    assert len(lengths) == 15
     assert max(lengths) <= 10
     assert sum(FIGURE in bundle for bundle in displayed(notebook)) == 6
     shown = str(displayed(notebook))

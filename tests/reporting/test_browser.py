@@ -6,7 +6,7 @@ import nbformat
 import polars as pl
 import pytest
 
-from foundation_lab import analytics, formats
+from foundation_lab import analytics, formats, lab
 from foundation_lab.reporting import charts, views, write_report
 from foundation_lab.reporting.drawing.canvas import Canvas
 from foundation_lab.reporting.drawing.chart import Axis
@@ -15,6 +15,7 @@ from foundation_lab.reporting.plotly.figure import figure_of
 from foundation_lab.reporting.plotly.theme import notebook_style
 from tests.reporting.chromium import CHROMIUM, FLAGS, FLAWS, NEEDS_CHROMIUM
 from tests.reporting.drawn import assert_near, scale_of
+from tests.reporting.overview.models import depot_run, tenants
 from tests.reporting.pages import ATTACK
 from tests.reporting.views.reading import opacities, parsed
 from tests.reporting.views.recordings import burst, shop
@@ -29,6 +30,7 @@ BRIGHTNESS = "(e) => +getComputedStyle(e).backgroundColor.match(/\\d+/)[0]"
 def recordings():
     """Simulated before the browser starts, whose event loop then runs in this thread."""
     simulated = {"five": incident(), "thirty": thirty_services(), "markup": burst(ATTACK)}
+    simulated |= {"depot": depot_run(), "many": lab.run(tenants, until=4, overrides={"count": 20})}
     return simulated | {"imported": imported_incident()}
 
 
@@ -49,7 +51,7 @@ def page(browser):
     assert problems == []
 
 
-@pytest.mark.parametrize("name", ["five", "thirty", "markup"])
+@pytest.mark.parametrize("name", ["five", "thirty", "markup", "depot", "many"])
 def test_report_fits_screens_and_paper_in_both_themes(page, recordings, tmp_path, name):
     page.goto(write_report(recordings[name], tmp_path / "report.html").as_uri() + "#playback")
     assert page.locator("#playback").is_visible()
@@ -93,7 +95,7 @@ def test_dragging_selects_the_requests_that_the_filter_returns(page):
     code = page.locator(".filter").input_value()
     requests = eval(code, {"recording": incident()})
     assert "(10, 30," in code
-    assert page.locator(".count").inner_text() == f"of {len(requests)}, of which 0 failed"
+    assert page.locator(".count").inner_text().startswith(f"of {len(requests)}, of which 0 failed;")
     first = page.locator("details:visible").first
     first.locator("summary").press("Enter")
     assert requests.sort("duration")["correlation_id"][-1] in first.inner_text()
@@ -135,7 +137,8 @@ def test_filter_shows_the_requests_that_its_line_of_python_returns(page):
         page.locator(".only").select_option(index=index)
         rows = eval(page.locator(".filter").input_value(), {"recording": recording})
         failed = (rows["outcome"] != "ok").sum()
-        assert page.locator(".count").inner_text() == f"of {len(rows)}, of which {failed} failed"
+        counts = page.locator(".count").inner_text().partition(";")[0]
+        assert counts == f"of {len(rows)}, of which {failed} failed"
         listed = page.locator("details:visible > small:last-child").all_text_contents()
         assert {text.split()[-1] for text in listed} <= set(rows["correlation_id"])
         assert len(listed) == 8
@@ -207,7 +210,7 @@ def test_all_time_axes_of_a_report_share_one_zoom(page, tmp_path):
         return f"of {incident().requests['time'].is_between(start, end).sum():,},"
 
     page.locator("#appendix").click()
-    drag(page.locator("#overview .panel").first, 20.2 / 90, 49.8 / 90)
+    drag(page.locator("#overview .panel").last, 20.2 / 90, 49.8 / 90)
     assert parts() == {(20, 50)}
     assert page.locator(".count").inner_text().startswith(count(20, 50))
     for end, place in (("to", 39), ("from", 30)):
@@ -221,6 +224,37 @@ def test_all_time_axes_of_a_report_share_one_zoom(page, tmp_path):
     assert page.locator(".count").inner_text().startswith(count(0, 90))
 
 
+def test_overview_names_the_slowest_request_and_zooms_all_panels(page, recordings):
+    run = recordings["depot"]
+    page.set_viewport_size({"width": 620, "height": 2000})
+    page.set_content(lab.overview(run, stream="orders", window=10)._repr_html_())
+    latency = page.locator(".overview > div > div", has_text="p99 and p50").locator(".panel")
+    latency.hover(position={"x": 3, "y": 20})
+    first = run.requests.filter(pl.col("start") < 10, client="orders").sort("duration")
+    assert first["correlation_id"][-1] in page.locator("output").inner_text()
+    whole = page.locator(".overview .axis").all_inner_texts()
+    drag(latency, 0.5, 0.99)
+    assert (
+        len({*whole}) == len({*page.locator(".overview .axis").all_inner_texts()} - {*whole}) == 1
+    )
+
+
+def test_heat_map_shows_the_value_of_the_row_under_the_pointer(page, recordings):
+    page.set_content(lab.overview(recordings["many"], window=1)._repr_html_())
+    load = page.locator(".overview .panel").first
+    box = load.bounding_box()
+    load.hover(position={"x": 0.6 * box["width"], "y": 6.5 / 20 * box["height"]})
+    assert page.locator("output").inner_text().splitlines()[1] == "t06: 7/s"
+
+
+def test_explorer_says_when_it_lists_only_a_sample(page, recordings):
+    page.set_content(views.explore(recordings["five"]).page())
+    page.get_by_label("failed only").check()
+    assert "sample" in page.locator(".count").inner_text()
+    page.set_content(views.explore(recordings["many"].between(0, 0.06)).page())
+    assert "sample" not in page.locator(".count").inner_text()
+
+
 def test_outputs_of_a_notebook_do_not_share_their_selection(page):
     page.set_content(2 * views.explore(incident()).output())
     drag(page.locator(".select").first, 11 / 90, 29 / 90)
@@ -230,27 +264,25 @@ def test_outputs_of_a_notebook_do_not_share_their_selection(page):
 
 def test_charts_show_their_values_by_keyboard(page, tmp_path):
     page.goto(write_report(incident(), tmp_path / "report.html").as_uri())
-    page.locator("#overview .values").last.press("Home")
-    count = (incident().frame("request.finished")["time"] < 1).sum()
-    assert page.locator("output").inner_text().startswith(f"09:00:00\nok: {count}\n")
+    page.locator("#overview small + .panel").first.press("Home")
+    load = lab.overview(incident()).series.filter(metric="arrivals")["value"][0]
+    assert page.locator("output").inner_text() == f"09:00:00\nload: {load:g}/s"
 
 
 def test_charts_zoom_by_pointer_and_keyboard(page, tmp_path):
     page.goto(write_report(incident(), tmp_path / "report.html").as_uri())
     chart = page.locator("#overview")
-    panel, whole = chart.locator(".panel").first, chart.locator(".axis").inner_text()
-    box = panel.bounding_box()
+    panel, axis = chart.locator("small + .panel").first, chart.locator(".axis").first
+    whole, box = axis.inner_text(), panel.bounding_box()
     third = box["width"] / 3
-    panel.drag_to(
-        panel, source_position={"x": third, "y": 50}, target_position={"x": 2 * third, "y": 50}
-    )
-    band = chart.locator(".band").first.bounding_box()  # the fault is the last 20 s of these 30
+    drag(panel, 1 / 3, 2 / 3)
+    band = panel.locator("[aria-label=fault] path").bounding_box()  # the last 20 s of these 30
     assert (band["x"] - box["x"], band["width"]) == pytest.approx((third, 2 * third), abs=4)
-    assert re.fullmatch(r"(09:0(0:[345]\d|1:00)\s*)+", chart.locator(".axis").inner_text())
+    assert re.fullmatch(r"(09:0(0:[345]\d|1:00)\s*)+", axis.inner_text())
     chart.get_by_role("button").click()
-    assert chart.locator(".axis").inner_text() == whole
+    assert axis.inner_text() == whole
     panel.press("+")
-    assert chart.locator(".zoom > div > svg").first.bounding_box()["width"] == pytest.approx(
+    assert panel.locator(".zoom > div > svg").bounding_box()["width"] == pytest.approx(
         6 * third, abs=1
     )
 
@@ -338,7 +370,8 @@ def test_figure_follows_the_theme_of_jupyterlab_and_leaves_other_figures_alone(p
 
 @pytest.mark.parametrize("draw", [views.playback, views.explore])
 def test_picture_is_as_high_as_its_content(page, recordings, tmp_path, draw):
-    for name, recording in recordings.items():
+    for name in ("five", "thirty", "markup", "imported"):
+        recording = recordings[name]
         view, path = draw(recording), tmp_path / f"{name}.svg"
         path.write_text(view.svg(), encoding="utf-8")
         page.goto(path.as_uri())
@@ -346,3 +379,12 @@ def test_picture_is_as_high_as_its_content(page, recordings, tmp_path, draw):
             "document.querySelector('.fl').lastChild.getBoundingClientRect().bottom"
         )
         assert view.height - 200 < bottom <= view.height, name
+
+
+@pytest.mark.parametrize("name", ["five", "thirty", "depot", "many"])
+def test_picture_of_an_overview_is_as_high_as_its_content(page, recordings, tmp_path, name):
+    view = lab.overview(recordings[name])._grid()
+    (tmp_path / "grid.svg").write_text(view.svg(), encoding="utf-8")
+    page.goto((tmp_path / "grid.svg").as_uri())
+    bottom = page.evaluate("document.querySelector('.fl').lastChild.getBoundingClientRect().bottom")
+    assert view.height - 200 < bottom <= view.height

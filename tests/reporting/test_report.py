@@ -14,13 +14,13 @@ import polars as pl
 import pytest
 from bs4 import BeautifulSoup
 
-from foundation_lab import formats
-from foundation_lab.formatting import duration_text, share_text
+from foundation_lab import formats, lab
+from foundation_lab.formatting import duration_text
 from foundation_lab.recording.recording import Recording
-from foundation_lab.recording.work.kinds import REQUESTS
 from foundation_lab.reporting import summarise, write_report
 from foundation_lab.reporting.documents.run_page import MAX_EMBEDDED, MAX_ROWS, render
-from foundation_lab.reporting.recording_charts.overview import Shown, overview
+from foundation_lab.reporting.key_findings.tiles import tiles
+from foundation_lab.reporting.views.evidence import Evidence
 from foundation_lab.reporting.views.view import in_script
 from foundation_lab.simulation.engine import Simulation
 from foundation_lab.telemetry import events as e
@@ -28,6 +28,7 @@ from tests.analytics import kinds
 from tests.recording.sessions.teams import votes
 from tests.reporting.pages import ATTACK, Page
 from tests.reporting.worlds import Script, checkout_under_outage, play
+from tests.verdicts.tiles import read_table
 
 MEGABYTE = 1_000_000
 
@@ -71,26 +72,19 @@ def test_page_shows_the_run_and_its_key_figures(shop: Recording, page: Page) -> 
     assert "80.8 %" in page.text
 
 
-def test_first_screen_has_the_answer_the_key_figures_and_one_picture(
-    shop: Recording, html: str
-) -> None:
+def test_first_screen_has_the_answer_and_the_overview(shop: Recording, html: str) -> None:
     page = BeautifulSoup(html, "html.parser")
-    first = [each.get("id") or each["class"][0] for each in page.select("section, .cards")[:3]]
-    assert first == ["answer", "cards", "overview"]
-    ended = shop.requests
-    good = ended.filter(outcome="ok")["duration"]
-    assert [each.text for each in page.select(".card b")][:4] == [
-        f"{len(ended):,}",
-        share_text(len(good) / len(ended)),
-        *(duration_text(good.quantile(q, "linear")) for q in (0.5, 0.99)),
-    ]
+    assert [each["id"] for each in page.select("section")[:2]] == ["answer", "overview"]
+    shown = {row["stream"]: (row["count"], row["p99"]) for row in read_table(html, "overview")}
+    rows = lab.percentiles(shop).frame.select("stream", "count", "p99").rows()
+    assert shown == {stream: (f"{count:,}", duration_text(p99)) for stream, count, p99 in rows}
 
 
 def test_page_draws_latency_once_and_folds_what_only_a_programmer_needs(
     shop: Recording, html: str
 ) -> None:
     page = BeautifulSoup(html, "html.parser")
-    assert len([each for each in page.select(".legend") if "p99" in each.text]) == 1
+    assert not any("p99" in each.text for each in page.select(".legend"))
     appendix = page.select_one("details.appendix").extract()
     assert not appendix.has_attr("open")
     assert [each["id"] for each in page.select("section[id]")] == [
@@ -309,23 +303,14 @@ def test_page_shows_objectives_first() -> None:
     assert [row[1:3] for row in rows] == [["250 ms", "missed"], ["100 %", "met"]]
 
 
-def test_picture_has_the_percentiles_of_the_successes_and_the_rates_of_all() -> None:
-    times = [n / 10 + 0.05 for n in range(400)]  # the completions are evenly spaced
-    ended = pl.DataFrame(
-        {"time": times, "outcome": ["ok", "timeout"] * 200, "duration": [0.2, 9] * 200},
-        strict=False,
-    )
-    chart = overview(play([], until=40.0), [Shown(REQUESTS, None, ended)])
-    drawn = {each.name: {*np.round(each.y, 6)} for each in chart.marks[:2]}
-    drawn |= {each.name: {*np.round(each.lengths, 6)} for each in chart.marks[2:]}
-    assert drawn == {"p50": {200}, "p99": {200}, "ok": {5}, "timeout": {5}}
-
-
 def parts_of(recording: Recording) -> tuple[list[list[str]], list[str], list[str]]:
     """Return the texts of the key figures, and the anchors above the appendix and within it."""
     page = BeautifulSoup(render(recording), "html.parser")
     appendix = page.select_one("details.appendix").extract()
-    cards = [[*each.stripped_strings, *each.b.get("class", ())] for each in page.select(".card")]
+    cards = [
+        [tile.name, tile.value, tile.detail, *["missed"] * tile.is_bad]
+        for tile in tiles(Evidence(recording), summarise(recording))
+    ]
     anchors = ([each["id"] for each in part.select("section[id]")] for part in (page, appendix))
     return cards, *anchors
 
@@ -362,37 +347,13 @@ def test_page_of_own_events_names_them_and_claims_no_success() -> None:
     )
 
 
-def test_picture_is_named_after_the_work_and_has_its_rates_below_its_latency() -> None:
-    def picture(outcome: str) -> tuple[object, ...]:
-        ended = pl.DataFrame({"time": [1.0], "outcome": [outcome], "duration": [0.2]})
-        chart = overview(play([], until=40.0), [Shown(REQUESTS, None, ended)])
-        assert (chart.title, list(chart.notes)) == ("Requests over time", ["in windows of 2 s"])
-        assert chart.has_joint_tooltip
-        assert {(each.width, each.marker.size) for each in chart.marks[:-1]} <= {(2, 4)}
-        assert all(each.y.from_zero for each in chart.panels)
-        assert list(chart.marks[-1].width) == [2] * len(chart.marks[-1].places)
-        marks = [(each.name, each.panel, each.unit) for each in chart.marks]
-        return [each.heading for each in chart.panels], marks
-
-    assert picture("ok") == (
-        ["latency (ms)", "requests per second"],
-        [("p50", 0, "ms"), ("p99", 0, "ms"), ("ok", 1, "per second")],
-    )
-    assert picture("odd") == (["requests per second"], [("error", 0, "per second")])
-
-
-def test_page_of_agents_or_of_resources_opens_with_their_own_picture() -> None:
-    assert parts_of(votes(until=10)[0].recording)[1] == [
-        "answer",
-        "chart-coordination",
-        "evidence",
-    ]
-    assert parts_of(kinds.simpy_model())[1] == [
-        "answer",
-        "resources-over-time",
-        "evidence",
-        "breakdown",
-    ]
+def test_page_of_agents_or_of_resources_opens_with_the_overview_too() -> None:
+    _, body, appendix = parts_of(votes(until=10)[0].recording)
+    assert body == ["answer", "overview", "evidence"]
+    assert "chart-coordination" in appendix
+    _, body, appendix = parts_of(kinds.simpy_model())
+    assert body == ["answer", "overview", "evidence", "breakdown"]
+    assert "resources-over-time" in appendix
 
 
 def test_appendix_of_an_import_has_its_requests_with_filters_and_all_routes() -> None:

@@ -16,6 +16,7 @@ from foundation_lab.reporting.report import render
 from foundation_lab.scenario.load import load_scenario
 from foundation_lab.summary.objectives import Verdict
 from tests.cli.running import command_line, refused
+from tests.verdicts.tiles import read_table
 
 STEADY = """
 name: steady
@@ -75,15 +76,13 @@ def test_run_without_a_verdict_fails_and_says_why(path: Path) -> None:
     assert re.search(r"(?s)no verdict.+only [\d.]+ % succeeded", done.stdout)
     assert "down for 96.5 s" in done.stdout
     (page,) = path.parent.glob("runs/*/report.html")
-    assert "<b>250 ms</b><span>of successful requests, whole run; only " in page.read_text(
-        encoding="utf-8"
-    )
+    assert read_table(page.read_text(encoding="utf-8"), "overview")[0]["p99"] == "250 ms"
 
 
 def test_report_names_the_most_frequent_error(path: Path) -> None:
     page = render(lab.run(path, overrides=[outages((0, 200))]))
     assert re.search(r"<dt>Errors</dt><dd>ServiceDown at \w+ \(\d+\)", page)
-    assert "no request succeeded" in page
+    assert read_table(page, "overview")[0]["error rate"].startswith("100 %")
     assert "<td>request.finished</td>" in page
     assert "<td>foundation." not in page
 

@@ -1,7 +1,5 @@
 """The displayed tables count work by its start, and only successes as throughput."""
 
-import pytest
-
 from foundation_lab import (
     Backend,
     Outage,
@@ -14,9 +12,7 @@ from foundation_lab import (
     lab,
     timestamps,
 )
-from foundation_lab.recording.work.kinds import REQUESTS
 from foundation_lab.reporting import summarise
-from foundation_lab.reporting.recording_charts.overview import Shown, overview
 from foundation_lab.reporting.tables import displayed_tables
 from foundation_lab.summary.tables.streams import periods_table, streams_table
 
@@ -51,8 +47,8 @@ def test_slow_work_counts_where_it_started_in_the_table_and_the_picture():
     run = lab.run(sim, until=40)
 
     assert [row[-1] for row in periods_table(run).rows] == [0.5, 20, 0.5]
-    p99 = overview(run, [Shown(REQUESTS, None, run.requests)]).marks[1]
-    assert p99.x[p99.y > 1] == pytest.approx([9], abs=2)
+    p99 = lab.overview(run).series.filter(metric="p99")
+    assert p99.filter(p99["value"] > 1)["start"].to_list() == [9]
 
 
 def test_run_without_faults_is_divided_only_by_a_short_workload():

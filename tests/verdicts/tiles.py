@@ -1,4 +1,4 @@
-"""Reads the tiles and tables of a report, and checks the tiles against `lab.percentiles`."""
+"""Reads the tables of a report, and checks its key metrics against `lab.percentiles`."""
 
 import re
 from typing import NamedTuple
@@ -22,13 +22,6 @@ class Shown(NamedTuple):
     detail: str
 
 
-def read_tiles(page):
-    """Return the tiles in a report's HTML, by heading."""
-    soup = BeautifulSoup(page, "html.parser", parse_only=SoupStrainer(class_="cards"))
-    texts = ([part.text for part in tile.children] for tile in soup.select(".card"))
-    return {name: Shown(value, detail) for name, value, detail in texts}
-
-
 def read_table(page, anchor):
     """Return the rows of the first table in a report section, as dicts of text."""
     table = BeautifulSoup(page, "html.parser", parse_only=SoupStrainer(id=anchor)).table
@@ -37,14 +30,14 @@ def read_table(page, anchor):
 
 
 def tiles_of(run):
-    """Return what `read_tiles` would find, without the cost of rendering the page."""
+    """Return the key metrics by heading, without the cost of writing the workbook."""
     found = tiles(Evidence(run), lazy_summary(run))
     return {tile.name: Shown(tile.value, tile.detail) for tile in found}
 
 
-def check_tiles(run, page=None):
+def check_tiles(run):
     """Assert that the tiles pool the main work's rows in `lab.percentiles`, and say so."""
-    shown, work = tiles_of(run) if page is None else read_tiles(page), main_work(run)
+    shown, work = tiles_of(run), main_work(run)
     if work is None or work.timings.is_empty() or not (work.in_seconds or work.kind == REQUESTS):
         assert "Latency p99" not in shown
         return

@@ -6,7 +6,7 @@ import html
 import math
 from collections.abc import Mapping
 from dataclasses import dataclass, field, replace
-from typing import TYPE_CHECKING, Final, Literal, NamedTuple
+from typing import TYPE_CHECKING, Any, Final, Literal, NamedTuple
 
 import polars as pl
 
@@ -122,7 +122,7 @@ class Change:
             "traffic": f"share of traffic {self._factor()}, {values}, {count}",
             "rate": f"rate {self._factor()}, {values}",
             "unfinished": f"{values} of {count} never ended",
-            "wait": f"mean wait {self._factor()}, {values} in {count}",
+            "wait": f"mean time in system {self._factor()}, {values} in {count}",
             "begun": f"work begun {self._factor()}, {values}",
         }[self.measure]
 
@@ -249,6 +249,8 @@ class Changes(Tabular):
     _without_outcomes: tuple[str, ...] = field(default=(), kw_only=True, compare=False)
     _objectives: Objectives | None = field(default=None, kw_only=True, compare=False)
     _advisories: tuple[str, ...] = field(default=(), kw_only=True, compare=False)
+    # `lab.compare` adds the overview with which a report opens.
+    _of_both_runs: Any = field(default=None, kw_only=True, compare=False)
 
     @property
     def headline(self) -> str:

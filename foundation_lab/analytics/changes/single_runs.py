@@ -57,7 +57,7 @@ from foundation_lab.analytics.replays.ignored_failures import clearly_more, fail
 from foundation_lab.analytics.replays.shifts import Shift, are_equal_until, shifts_of
 from foundation_lab.analytics.replays.spans import fault_spans
 from foundation_lab.analytics.stats.autocorrelation import BATCHES
-from foundation_lab.presentation.prose import Note, plain, prefixed
+from foundation_lab.presentation.prose import Note, prefixed
 from foundation_lab.presentation.values import Formatter
 from foundation_lab.recording.dataframes import backdrop_of
 from foundation_lab.recording.failures.cautions import cautions_on_failures
@@ -307,7 +307,7 @@ class TwoRuns:
             Move(row, metric) for row in rows for metric in (*KEY_PERCENTILES, "error_rate")
         ]
         panels = [
-            self._table.statement(move, plain(wording.clause(move, overview.write)))
+            self._table.statement(move, wording.panel_title(move, overview.write))
             for move in largest.values() or defaults
         ]
         return OfStreams(

@@ -6,6 +6,7 @@ import math
 from dataclasses import replace
 from typing import TYPE_CHECKING, Final
 
+from foundation_lab.analytics.changes.changed_metrics import Move
 from foundation_lab.analytics.changes.ranking import Concern, concern_of
 from foundation_lab.analytics.changes.settings import phrase_for
 from foundation_lab.analytics.changes.skip_rule import skip_clause
@@ -13,14 +14,14 @@ from foundation_lab.analytics.explore.wording import phrases
 from foundation_lab.analytics.explore.wording.unfinished import Leftover, on_cut_off_work
 from foundation_lab.analytics.metrics.definitions import UNITS
 from foundation_lab.formatting import count_text, first_few
-from foundation_lab.presentation.prose import Note, code, sentence
+from foundation_lab.presentation.prose import Note, code, plain, sentence
 from foundation_lab.presentation.table import Strong, TextTable
 from foundation_lab.presentation.values import COUNT, NUMBER, PER_SECOND, SECONDS, SHARE
 
 if TYPE_CHECKING:
     from collections.abc import Mapping, Sequence
 
-    from foundation_lab.analytics.changes.changed_metrics import Cell, Move, Overview, Row
+    from foundation_lab.analytics.changes.changed_metrics import Cell, Overview, Row
     from foundation_lab.analytics.changes.skipped_steps import Skip
     from foundation_lab.presentation.values import Formatter
 
@@ -28,6 +29,7 @@ _MOST_ROWS: Final = 30
 
 _OTHERS: Final = {
     "errors": ("error rate of finished work", SHARE),
+    "success": ("success rate", SHARE),
     "stuck": ("stuck work", COUNT),
     "unfinished": ("stuck fraction", SHARE),
     "backlog": ("backlog", COUNT),
@@ -102,6 +104,14 @@ def clause(move: Move, write: Formatter, *, is_named: bool = True) -> str:
         change = phrases.moved(before, after, unit, write)
     period = f" during {write.span(*row.period)}" if row.period else ""
     return f"{code(row.name) if is_named else 'its'} {name} {change}{period}"
+
+
+def panel_title(move: Move, write: Formatter) -> str:
+    """Return the `clause` for the curve that shows a move. That of errors is the success rate."""
+    if move.metric in {"error_rate", "errors"}:
+        before, after = move.values
+        move = Move(replace(move.row, values={"success": (1 - before, 1 - after)}), "success")
+    return plain(clause(move, write))
 
 
 def table(found: Overview) -> TextTable:
@@ -185,7 +195,7 @@ def cautions(found: Overview, *, is_sweep: bool) -> list[str]:
         doubt = "" if is_headline else _with_setting(move.row.setting, _doubt(move, found.write))
         notes.append(Note(doubt, f"to decide, {advice}"))
     if names := dict.fromkeys(code(row.name) for row in found.overloaded):
-        notes.append(f"a backlog in {first_few(names, 3)} makes latency depend on the run's length")
+        notes.append(f"a run ended with a backlog in {first_few(names, 3)}")
     leftovers = [
         Leftover(row.name, row.noun, work, side)
         for row in found.rows

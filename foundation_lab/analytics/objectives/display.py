@@ -96,7 +96,7 @@ def for_stdout(text: str) -> str:
     try:
         f"{MISSED}≤≥".encode(getattr(sys.stdout, "encoding", None) or "utf-8")
     except UnicodeEncodeError:  # the replacements are equally long, so columns stay aligned
-        text = re.sub("≤ ?", "<=", text.replace(MISSED, "x"))
+        text = re.sub("≤ ?", "<=", text.replace(MISSED, "x").replace("✓", "+"))
         return re.sub("≥ ?", ">=", text)
     return text
 

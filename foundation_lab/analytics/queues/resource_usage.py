@@ -228,10 +228,30 @@ def resource_usage(
     return described(back(rows), replace(about, lead=lead, main_columns=shown))
 
 
-def _of_resources(usage: Usage) -> pl.DataFrame:
+def existing(usage: Usage) -> Array:
+    """Return whether each resource had been created by the end of the period."""
     resources, steps = usage.history.resources, usage.history.steps
     created = steps.time[steps.resource.searchsorted(np.arange(len(resources)))]
-    return _table(resources, usage.figures, usage.bottleneck).filter(created <= usage.last)
+    return np.asarray(created <= usage.last)
+
+
+def between_edges(usage: Usage, edges: Array) -> pl.DataFrame:
+    """Return the rows of ``resource_usage(window=...)`` for any windows."""
+    resources = usage.history.resources
+    numbers = np.arange(len(resources))
+    figures = in_windows(usage.history, edges, numbers)
+    times = pl.Series("time", np.tile(edges[:-1], len(resources)))
+    rows = numbers.repeat(len(edges) - 1)
+    has_roles = usage.by_role.history is not usage.history
+    meant = usage.in_windows_by_role(edges, numbers) if has_roles else figures
+    combined = with_figures_of_roles(figures, meant, usage.history, rows)
+    columns = [_column(name, combined[name]) for name in figures]
+    of_items = _roles(resources)[rows], _column("mean_item_wait", combined["mean_item_wait"])
+    return pl.DataFrame([times, *_names(resources)[rows], *columns, *of_items])
+
+
+def _of_resources(usage: Usage) -> pl.DataFrame:
+    return _table(usage.history.resources, usage.figures, usage.bottleneck).filter(existing(usage))
 
 
 def _of_groups(usage: Usage, changes: pl.DataFrame, groups: list[str]) -> pl.DataFrame:
@@ -284,20 +304,9 @@ def _table(resources: list[Resource], figures: Figures, found: Bottleneck) -> pl
 
 
 def _over_time(usage: Usage, window: float | str | timedelta) -> pl.DataFrame:
-    resources = usage.history.resources
     if _is_in_model_time(usage.recording):
         _require_number("window", window)
-    edges = usage.edges(positive_seconds("window", window))
-    numbers = np.arange(len(resources))
-    figures = in_windows(usage.history, edges, numbers)
-    times = pl.Series("time", np.tile(edges[:-1], len(resources)))
-    rows = numbers.repeat(len(edges) - 1)
-    has_roles = usage.by_role.history is not usage.history
-    meant = usage.in_windows_by_role(edges, numbers) if has_roles else figures
-    combined = with_figures_of_roles(figures, meant, usage.history, rows)
-    columns = [_column(name, combined[name]) for name in figures]
-    of_items = _roles(resources)[rows], _column("mean_item_wait", combined["mean_item_wait"])
-    return pl.DataFrame([times, *_names(resources)[rows], *columns, *of_items])
+    return between_edges(usage, usage.edges(positive_seconds("window", window)))
 
 
 def _roles(resources: list[Resource]) -> pl.Series:

@@ -32,6 +32,7 @@ from foundation_lab.formatting import count_text, duration_text
 from foundation_lab.recording.objectives.names import split
 from foundation_lab.reporting.documents.cards import figure_html, text_without_table
 from foundation_lab.reporting.documents.result_sheets import intervals_sheet, runs_sheet
+from foundation_lab.reporting.result_plots.objective_plot import objective_chart
 from foundation_lab.reporting.svg.elements import safe, stretched
 from foundation_lab.reporting.svg.panels import area, legend
 from foundation_lab.reporting.svg.time_axis import Windows
@@ -98,6 +99,10 @@ def comparison(
 
     parts, height = [], _OTHER_HEIGHT
     data, scripts = {}, []
+    if is_report and results._objectives.targets:
+        of_objectives = objective_chart(results._objectives, is_whole=True)
+        parts.append(figure_html(of_objectives))
+        height += of_objectives.height
     if plot is not None and (has_rows or is_report):
         parts.append(figure_html(plot))
         height += plot.height

@@ -221,10 +221,14 @@ class Work:
     @property
     def timings(self) -> pl.DataFrame:
         """The `group`, `time`, `duration` and `outcome` of `ended`, without loading the calls."""
-        columns = ["time", "duration", "outcome"]
+        return self.timings_with()
+
+    def timings_with(self, *further: str) -> pl.DataFrame:
+        """Return `timings`, followed by further columns of `rows.CORE`."""
+        columns = ["time", "duration", "outcome", *further]
         if self.kind == REQUESTS and has_clients(self.recording):
             ended = finished_requests(self.recording, ["client", *columns])
-        elif self.kind.name == SESSIONS.name:
+        elif self.kind.name == SESSIONS.name and not further:
             ended = _ended_sessions(self.recording)
         else:
             ended = self.ended

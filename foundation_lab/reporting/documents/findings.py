@@ -25,7 +25,7 @@ from foundation_lab.reporting.key_findings.work import rise
 if TYPE_CHECKING:
     from collections.abc import Mapping, Sequence
 
-    from foundation_lab.reporting.key_findings.wording import Line
+    from foundation_lab.reporting.key_findings.wording import Answer, Line
     from foundation_lab.reporting.views.evidence import Evidence
     from foundation_lab.summary.summary import Summary
 
@@ -56,6 +56,15 @@ class Incident(NamedTuple):
     stream: str | None = None
 
 
+def above_overview(answer: Answer, evidence: Evidence) -> Answer:
+    """Return the answer without the table of streams, which the overview below it has."""
+    if evidence.faults.findings or not answer.card.table.rows:
+        return answer
+    of_table = evidence.analysis(api.percentiles)._card.without_advice().footer
+    footer = [clause for clause in answer.card.footer if clause not in of_table]
+    return answer._replace(card=replace(answer.card, table=TextTable(), footer=footer))
+
+
 def findings_of(evidence: Evidence, summary: Summary, opening: Card) -> tuple[Findings, Findings]:
     """Return the findings that add to the `opening`, and those for the appendix."""
     lines, minor_lines = _lines(evidence, summary)
@@ -69,8 +78,6 @@ def findings_of(evidence: Evidence, summary: Summary, opening: Card) -> tuple[Fi
     notable, restated = _changes_over_time(evidence, cards, opening)
     if "Correlations" in cards and _explains(cards["Correlations"], lines):
         notable["Correlations"] = _in_brief(cards["Correlations"])
-    if "Percentiles" in cards and _adds_to(cards["Percentiles"], opening):
-        notable["Percentiles"] = _in_brief(cards["Percentiles"])
     cards |= {heading: replace(cards[heading], headline=_RESTATED) for heading in restated}
     return Findings(lines, list(notable.items())), Findings(minor_lines, list(cards.items()))
 
@@ -181,12 +188,6 @@ def _explains(correlations: Card, lines: Sequence[Line]) -> bool:
     counts_failures = first.get("failures", MISSING) not in {MISSING, ""}
     lists_failures = any(heading.startswith(("Errors", "Failed ")) for heading, _ in lines)
     return first.get("outcome") == Outcome.FOUND and not (counts_failures and lists_failures)
-
-
-def _adds_to(percentiles: Card, opening: Card) -> bool:
-    """Return whether the percentiles say more than the opening's table and the tiles."""
-    is_shown = percentiles.table.headings == opening.table.headings
-    return not is_shown and bool(percentiles.table.rows[1:] or percentiles.cautions)
 
 
 def _in_brief(card: Card) -> Card:

@@ -8,25 +8,20 @@ from typing import TYPE_CHECKING
 from foundation_lab.presentation import markdown
 from foundation_lab.presentation.card import Card
 from foundation_lab.presentation.cells import MOST_ROWS
-from foundation_lab.presentation.table import Strong, TextTable
-from foundation_lab.reporting.documents import run_parts
+from foundation_lab.presentation.table import TextTable
+from foundation_lab.reporting.documents import overviews, run_parts
 from foundation_lab.reporting.documents.cards import first_rows
-from foundation_lab.reporting.documents.findings import findings_of
+from foundation_lab.reporting.documents.findings import above_overview, findings_of
 from foundation_lab.reporting.documents.labels import labelled
 from foundation_lab.reporting.key_findings import answer_below_verdicts
-from foundation_lab.reporting.key_findings.slow_spans import with_short_table
-from foundation_lab.reporting.key_findings.tiles import tiles
 from foundation_lab.summary.slos.table import verdict_table
 
 if TYPE_CHECKING:
-    from collections.abc import Sequence
-
     from foundation_lab.clock import Clock
     from foundation_lab.recording.recording import Recording
     from foundation_lab.reporting.documents.findings import Findings
     from foundation_lab.reporting.documents.sections import Sections
     from foundation_lab.reporting.tables import Table
-    from foundation_lab.reporting.tile import Tile
     from foundation_lab.reporting.views.evidence import Evidence
     from foundation_lab.summary.summary import Summary
 
@@ -47,14 +42,18 @@ def run_markdown(
     summary, evidence = run_parts.basis(recording, summary, evidence)
     run, breakdown = evidence.recording, evidence.breakdown
     verdicts = verdict_table(run, evidence.faults)
-    opening = with_short_table(answer_below_verdicts(evidence, summary), evidence)
+    opening = above_overview(answer_below_verdicts(evidence, summary), evidence)
     findings, details = findings_of(evidence, summary, opening.card)
+    if (overview := overviews.of_run(run, clock)) is not None:
+        overview = overviews.for_readers(
+            overview, opening.card, *[verdicts.card] if verdicts else []
+        )
     return markdown.blocks(
         markdown.heading(run.facts.name if title is None else title, 1),
         markdown.card(_scope(run, summary, clock)),
         _section("Service level objectives", markdown.card(verdicts.card)) if verdicts else "",
         _section(run_parts.heading_of(opening), markdown.card(opening.card)),
-        _section("Key metrics", _key_metrics(tiles(evidence, summary))),
+        "" if overview is None else _section("Overview", overviews.markdown_of(overview)),
         sections.markdown(),
         _section("Findings", _findings(findings)),
         _section(
@@ -82,11 +81,6 @@ def _scope(run: Recording, summary: Summary, clock: Clock) -> Card:
         scope += f", made by {about.call}"
     errors = [f"the run ended with {about.error}"] if about.error else []
     return Card("", details=[scope], cautions=[*run_parts.cautions_of(run, summary), *errors])
-
-
-def _key_metrics(found: Sequence[Tile]) -> str:
-    rows = [[one.name, Strong(one.value) if one.is_bad else one.value, one.detail] for one in found]
-    return markdown.table(TextTable(["metric", "value", "detail"], rows, {"value"}))
 
 
 def _findings(findings: Findings) -> str:

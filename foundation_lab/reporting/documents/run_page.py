@@ -1,7 +1,7 @@
 """The report on a run as a single self-contained HTML page.
 
-The body is what a decision needs: the SLO verdicts, the main finding, the key metrics, one
-timeline, the author's sections, further findings and the latency breakdown. All other tables and
+The body is what a decision needs: the SLO verdicts, the main finding, the overview, the author's
+sections, further findings and the latency breakdown. All other tables and
 charts are in a collapsed appendix. The summary is embedded in the page as JSON.
 
 The same recording always produces the same bytes, even after saving and loading. The exception is a
@@ -26,11 +26,6 @@ from foundation_lab.presentation.card import Card, advisory_lines
 from foundation_lab.presentation.prose import sentence
 from foundation_lab.recording.overview import sample_text
 from foundation_lab.recording.recording import Recording
-from foundation_lab.recording.work.kinds import (
-    MESSAGES,
-    OF_SIMPY_MODELS,
-    SESSIONS,
-)
 from foundation_lab.reporting.documents.labels import labelled
 from foundation_lab.reporting.documents.run_parts import (
     basis,
@@ -42,8 +37,6 @@ from foundation_lab.reporting.documents.run_parts import (
     unquoted,
 )
 from foundation_lab.reporting.key_findings import answer_below_verdicts
-from foundation_lab.reporting.key_findings.slow_spans import named_spans, with_short_table
-from foundation_lab.reporting.key_findings.tiles import tiles
 from foundation_lab.reporting.tables import MAX_ROWS
 
 if TYPE_CHECKING:
@@ -54,9 +47,6 @@ if TYPE_CHECKING:
     from foundation_lab.reporting.views.evidence import Evidence
     from foundation_lab.summary.summary import Summary
     from foundation_lab.telemetry.metrics import Metric
-
-_CHARTED_SPANS = 4
-"""The named spans in the first chart. This leaves room for the stream that failed most."""
 
 MAX_EMBEDDED = 1_000
 """The largest number of entries of a list in the embedded summary."""
@@ -86,7 +76,7 @@ def render(
     """Return the HTML page that `write_report` writes; see there for arguments and errors."""
     from jinja2 import Environment, PackageLoader, StrictUndefined
 
-    from foundation_lab.reporting.documents.findings import findings_of
+    from foundation_lab.reporting.documents.findings import above_overview, findings_of
     from foundation_lab.reporting.svg.elements import theme_rules
     from foundation_lab.reporting.template_cache import template_cache
     from foundation_lab.reporting.views.view import in_script, page
@@ -95,7 +85,7 @@ def render(
     clock = clock_of(recording, wall_clock=wall_clock)
     summary, evidence = basis(recording, summary, evidence)
     recording = evidence.recording
-    picture, own_figures, figures = _figures(evidence, summary, metrics, clock)
+    own_figures, figures = _figures(evidence, summary, metrics, clock)
     breakdown, stages = _breakdown(evidence, clock)
     verdicts = verdict_table(recording, evidence.faults)
     tables = [
@@ -126,8 +116,11 @@ def render(
     title = facts.name if title is None else title
     scenario = None if facts.scenario is None else msgspec.json.encode(facts.scenario)
     found = answer_below_verdicts(evidence, summary)
-    opening = with_short_table(found, evidence)
+    opening = above_overview(found, evidence)
     findings, details = findings_of(evidence, summary, opening.card)
+    picture = _overview(recording, clock, opening.card, *[verdicts.card] if verdicts else [])
+    if not picture:  # a run without work opens with its first figure
+        picture, figures = figures[:1], figures[1:]
     body = environment.get_template("report.html.j2").render(
         title=title,
         run=summary.run,
@@ -135,7 +128,6 @@ def render(
         question=str((facts.scenario or {}).get("description", "")).strip(),
         answer=opening,
         answer_heading=heading_of(opening),
-        cards=tiles(evidence, summary),
         picture=picture,
         verdicts=verdicts,
         findings=findings,
@@ -192,8 +184,8 @@ def _incidents(evidence: Evidence, clock: Clock) -> list[Section]:
 
 def _figures(
     evidence: Evidence, summary: Summary, metrics: Sequence[Metric], clock: Clock
-) -> tuple[list[Section], list[Section], list[Section]]:
-    """Return the timeline, the charts of the author's metrics, and the figures of the appendix."""
+) -> tuple[list[Section], list[Section]]:
+    """Return the charts of the author's metrics, and the figures of the appendix."""
     from foundation_lab.reporting.agent_sections.example import example_of
     from foundation_lab.reporting.recording_charts.in_report import charts_in_report
     from foundation_lab.reporting.views.resources import resources_of
@@ -212,34 +204,21 @@ def _figures(
     figures = list(charts.values())
     if resources is not None:
         figures.insert(0, Section("resources-over-time", resources.title, resources.fragment()))
-    if not (picture := _picture(evidence, clock)):
-        picture, figures = figures[:1], figures[1:]
     if example is not None:
         figures.append(Section("one-session", *example))
     if services is not None:
         figures.insert(0, services)
         folded.append(_slowest_requests(evidence))
-    return picture, own, [*figures, *folded]
+    return own, [*figures, *folded]
 
 
-def _picture(evidence: Evidence, clock: Clock) -> list[Section]:
-    """Return the picture of the harmed streams, or else of the main work, unless it has its own."""
-    from foundation_lab.reporting.recording_charts import overview
+def _overview(recording: Recording, clock: Clock, *earlier: Card) -> list[Section]:
+    from foundation_lab.reporting.documents import overviews
 
-    recording, work = evidence.recording, evidence.work
-    if evidence.is_searched and evidence.found.backlog is not None:  # requests may show nothing
-        work = MESSAGES, evidence.imported_messages
-    streams = overview.harmed_streams(recording, evidence.faults.harms)
-    if work is not None and (work[0].name == SESSIONS.name or work[0] in OF_SIMPY_MODELS):
-        if all(stream.kind.name == work[0].name for stream in streams):
-            return []
-    elif work is not None and not streams:
-        streams = overview.streams_of_kind(recording, *work)
-    if spans := named_spans(evidence):
-        streams = overview.with_spans_first(recording, spans[:_CHARTED_SPANS], streams)
-    if not streams:
+    if (overview := overviews.of_run(recording, clock)) is None:
         return []
-    return [_drawn("overview", overview.overview(recording, streams), evidence, clock)]
+    html = overviews.html_of(overviews.for_readers(overview, *earlier), recording._extent)
+    return [Section("overview", "Overview", html)]
 
 
 def _drawn(anchor: str, chart: Chart, evidence: Evidence, clock: Clock) -> Section:

@@ -10,6 +10,7 @@ import polars as pl
 from foundation_lab.presentation.prose import plain
 from foundation_lab.presentation.values import NUMBER, PER_SECOND, SECONDS
 from foundation_lab.recording.recording import Recording
+from foundation_lab.reporting.documents import overviews
 from foundation_lab.reporting.documents.cards import sheet_of, text_without_table, without_table
 from foundation_lab.reporting.documents.patterns import analyses_of
 from foundation_lab.reporting.documents.result_sheets import Sheet, analysis_sheet, fault_sheet
@@ -98,6 +99,7 @@ def run_workbook(
         results = [sheet_of(heading, card) for heading, card in cards.items()]
     of_run = [*main, impact, *results, *components]
     tables = [*own_tables, *(table for table in of_run if table.rows), *last]
+    tables += overviews.sheets_of(overviews.of_run(run))
     return workbook(lists, tables, is_report=True, blank_nan=numbers)
 
 

@@ -30,15 +30,17 @@ from foundation_lab.presentation.table import TextTable
 from foundation_lab.presentation.values import MISSING
 from foundation_lab.recording import dataframes
 from foundation_lab.reporting.documents.author_markdown import embeddable, reader
-from foundation_lab.reporting.documents.cards import without_table
+from foundation_lab.reporting.documents.cards import text_without_table, without_table
 from foundation_lab.reporting.documents.comparison import comparison
 from foundation_lab.reporting.documents.foreign_html import inert
+from foundation_lab.reporting.documents.overviews import report_on, sheets_of as overview_sheets
 from foundation_lab.reporting.documents.plotly_figures import obstacle, without_webgl
 from foundation_lab.reporting.documents.result_sheets import (
     analysis_sheet,
     frame_with_units,
     sheets_of,
 )
+from foundation_lab.reporting.overview.result import Overview
 from foundation_lab.reporting.svg.page import picture
 from foundation_lab.reporting.tables import MAX_ROWS, Table, table_of
 from foundation_lab.reporting.views.view import FIGURE_OMITTED, PLOTLY, View, in_script
@@ -143,6 +145,8 @@ class Sections:
             return item._card.without_advice().html()
         if isinstance(item, Changes):
             item = comparison(item)
+        if isinstance(item, Overview):
+            item = report_on(item)
         if isinstance(item, View):
             self.scripts |= dict.fromkeys(item.scripts)
             return item.fragment()
@@ -292,6 +296,8 @@ def _as_markdown(item: Any) -> str:
 
     if isinstance(item, _Text):
         return embeddable(item.source)
+    if isinstance(item, Changes):  # only a report of its own has the overview of both runs
+        item = comparison(item)
     if isinstance(item, Result | View) and (opening := view_of(item).opening):
         return opening.markdown()
     if (frame := _frame(item)) is not None:
@@ -310,6 +316,8 @@ def _in_cells(item: Any, title: str, *, numbers: bool) -> tuple[str, list[Table]
     if isinstance(item, Analysis):
         words = without_table(item)
         return plain(words.text()), [analysis_sheet(item).table(item._plot.title, numbers=numbers)]
+    if isinstance(item, Overview):
+        return text_without_table(item._card.without_advice()), overview_sheets(item)
     if isinstance(item, Changes):
         item = comparison(item)
     if isinstance(item, View) and item.opening is not None:

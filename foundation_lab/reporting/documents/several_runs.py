@@ -21,6 +21,7 @@ from foundation_lab.presentation.prose import code, prefixed
 from foundation_lab.presentation.table import Strong, TextTable
 from foundation_lab.presentation.values import MISSING, TEXT, TIME
 from foundation_lab.recording.recording import Recording
+from foundation_lab.reporting.documents import overviews
 from foundation_lab.reporting.documents.cards import (
     figure_html,
     first_rows,
@@ -90,10 +91,11 @@ def side_by_side(given: Mapping[Any, Any]) -> View:
         details=details,
         further=cards[1:],
     )
-    chart = _chart(runs, metrics)
+    overview = overviews.of_runs(runs)
+    figure = figure_html(_chart(runs, metrics)) if overview is None else ""
     parts = (f'<h2 class="detail">{safe(title)}</h2>{each.html()}' for title, each in details)
     title = f"Runs: {first_few(runs, _NAMED_IN_TITLE)}"
-    return View(title, figure_html(chart) + "".join(parts), chart.height, opening=opening)
+    return overviews.above(View(title, figure + "".join(parts), 0, opening=opening), overview)
 
 
 def _comparisons(runs: Mapping[Any, Any]) -> tuple[dict[Any, Changes], list[str]]:

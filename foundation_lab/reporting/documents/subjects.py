@@ -9,10 +9,12 @@ from foundation_lab.analytics.changes.result import Changes
 from foundation_lab.analytics.explore.result import Analysis
 from foundation_lab.analytics.result import Result
 from foundation_lab.recording.recording import Recording
+from foundation_lab.reporting.documents import overviews
 from foundation_lab.reporting.documents.cards import figure_html, text_without_table, without_table
 from foundation_lab.reporting.documents.comparison import comparison
 from foundation_lab.reporting.documents.result_sheets import analysis_sheet, sheets_of
 from foundation_lab.reporting.documents.several_runs import side_by_side
+from foundation_lab.reporting.overview.result import Overview
 from foundation_lab.reporting.result_plots.plots import plot
 from foundation_lab.reporting.views.view import Opening, View
 
@@ -39,7 +41,9 @@ def view_of(subject: Any) -> View:
     if isinstance(subject, Mapping):
         return side_by_side(subject)
     if isinstance(subject, Changes):
-        return comparison(subject)
+        return overviews.above(comparison(subject), subject._of_both_runs)
+    if isinstance(subject, Overview):
+        return overviews.report_on(subject)
     if hasattr(subject, "runs") and hasattr(subject, "_view"):
         view: View = subject._view(is_report=True)
         return view

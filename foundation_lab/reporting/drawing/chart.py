@@ -6,7 +6,7 @@ plotly takes longer to load than all other steps of a short run.
 
 from __future__ import annotations
 
-from dataclasses import KW_ONLY, dataclass
+from dataclasses import KW_ONLY, dataclass, replace
 from typing import TYPE_CHECKING, Final, Literal, NamedTuple, TypeAlias
 
 from foundation_lab.presentation.prose import plain, statement_of, statements_of
@@ -37,6 +37,7 @@ class Axis:
         ticks: The values that are labelled; by default round ones.
         tick_labels: The labels of `ticks`; by default the values.
         step: The distance between automatic ticks.
+        most_ticks: The most ticks of a small panel, whose labels are small too.
         grid: The colour of the grid lines, if there are any.
         is_visible: Whether the axis has a grid and labels.
         is_labelled: Whether its ticks have labels.
@@ -44,6 +45,7 @@ class Axis:
         is_timeline: Whether it spans the time of a recording, which a report labels by its clock.
         drawn_in: The unit of time in the title of a horizontal axis, if its values are still
             seconds. `Canvas.finish` converts them.
+        dated_by: For an axis of time, whether work is drawn at its ``start`` or at its ``end``.
     """
 
     title: str = ""
@@ -56,12 +58,20 @@ class Axis:
     ticks: Sequence[Value] = ()
     tick_labels: Sequence[str] = ()
     step: float | None = None
+    most_ticks: int | None = None
     grid: str | None = GRID
     is_visible: bool = True
     is_labelled: bool = True
     is_fixed: bool = False
     is_timeline: bool = False
     drawn_in: Unit | None = None
+    dated_by: str = ""
+
+    @property
+    def full_title(self) -> str:
+        """The title as it is displayed."""
+        is_dated = self.title and self.dated_by
+        return f"{self.title}, work dated by its {self.dated_by}" if is_dated else self.title
 
 
 @dataclass(frozen=True)
@@ -155,6 +165,11 @@ class Chart:
         """Drop the markup and the advice of sentences, since a picture shows neither."""
         object.__setattr__(self, "finding", plain(statement_of(self.finding)))
         object.__setattr__(self, "notes", tuple(map(plain, statements_of(self.notes))))
+
+    def dated_by(self, moment: str) -> Chart:
+        """Return the chart with time axes that say whether work is drawn at its start or end."""
+        panels = [replace(each, x=replace(each.x, dated_by=moment)) for each in self.panels]
+        return replace(self, panels=panels)
 
     @property
     def subtitle(self) -> str:

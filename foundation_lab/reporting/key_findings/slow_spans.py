@@ -6,7 +6,6 @@ around it. Comparing the critical paths inside and outside a period shows which 
 
 from __future__ import annotations
 
-from dataclasses import replace
 from functools import cache
 from typing import TYPE_CHECKING, Final, NamedTuple
 from weakref import WeakKeyDictionary
@@ -16,14 +15,13 @@ import polars as pl
 from foundation_lab.analytics.analyses import api
 from foundation_lab.analytics.analyses.breakdown.wording import on_largest_spans
 from foundation_lab.analytics.analyses.correlations.inner_spans import self_times, span_names
-from foundation_lab.analytics.usage.bottleneck import NEGLIGIBLE
+from foundation_lab.analytics.usage.blocking import NEGLIGIBLE
 from foundation_lab.formatting import duration_text, joined
 from foundation_lab.presentation.prose import code
 from foundation_lab.presentation.values import Formatter
 from foundation_lab.recording.work.custom_events import own_work_of
 from foundation_lab.recording.work.declared.span_tree import span_tree
-from foundation_lab.reporting.key_findings.wording import LISTED, Answer
-from foundation_lab.reporting.key_findings.work import USUAL_FAILURES
+from foundation_lab.reporting.key_findings.wording import LISTED
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -66,32 +64,6 @@ def span_lines(evidence: Evidence) -> list[str]:
         on_largest_spans(stream, duration_text(mean), shares)
         for stream, mean, shares in _largest_stages(evidence)
     ]
-
-
-def named_spans(evidence: Evidence) -> list[str]:
-    """Return the spans that the opening of a report names, with inner ones before their callers."""
-    names = [name for each in slowdowns(evidence) for name in (*each.inner, each.outer)]
-    if evidence.has_inner_spans and not names:
-        names = [name for name, _, _ in _slow_periods(evidence)][:1]
-        span_of = span_names(evidence.recording)
-        for stream, _, shares in _largest_stages(evidence):
-            names += [*reversed(shares), span_of[stream]]
-    return [name for name in dict.fromkeys(names) if name in own_work_of(evidence.recording)]
-
-
-def with_short_table(opening: Answer, evidence: Evidence) -> Answer:
-    """List only the named and the failing spans, so that their chart fits on the first screen."""
-    if not (named := named_spans(evidence)):
-        return opening
-    every = evidence.analysis(api.percentiles).frame
-    failing = every.filter(every["error_rate"] > USUAL_FAILURES).sort("error_rate", descending=True)
-    streams = [name for name, span in span_names(evidence.recording).items() if span in named]
-    names = sorted({*streams, *failing["stream"][:LISTED]})
-    if len(names) in {0, len(every)}:
-        return opening
-    shown = api.percentiles(evidence.recording, stream=names)._card.without_advice()
-    footer = [*shown.footer, f"{len(names)} of {len(every):,} streams"]
-    return opening._replace(card=replace(opening.card, table=shown.table, footer=footer))
 
 
 _FOUND: Final[WeakKeyDictionary[Evidence, list[Slowdown]]] = WeakKeyDictionary()

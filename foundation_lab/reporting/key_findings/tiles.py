@@ -1,6 +1,6 @@
-"""The tiles on a report's first screen: the count, success rate and latency of the main work.
+"""The key metrics of a workbook: the count, success rate and latency of the main work.
 
-They cover the whole run, and pool all streams of that kind. The table above them may list single
+They cover the whole run, and pool all streams of that kind. Other sheets may list single
 streams or fault periods instead, in which case the tiles state their scope.
 """
 

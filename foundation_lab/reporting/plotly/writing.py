@@ -334,7 +334,7 @@ def _ticks_on_log_scale(coordinates: Sequence[Values]) -> int:
 def _axis(axis: Axis) -> Attributes:
     options: Attributes = {"type": axis.scale}
     if axis.title:
-        options["title"] = {"text": escaped(axis.title)}
+        options["title"] = {"text": escaped(axis.full_title)}
     if any(end is not None for end in axis.range):
         options["range"] = [None if end is None else _coordinate(end, axis) for end in axis.range]
     elif axis.is_reversed:
@@ -349,6 +349,8 @@ def _axis(axis: Axis) -> Attributes:
         options["ticktext"] = [escaped(each) for each in axis.tick_labels]
     if axis.step is not None:
         options["dtick"] = axis.step
+    if axis.most_ticks is not None:  # such a panel is narrow, and has no room for slanted labels
+        options |= {"nticks": axis.most_ticks, "tickangle": 0, "tickfont": {"size": 10}}
     return options | _number_formats(axis) | _visibility(axis)
 
 

@@ -107,7 +107,7 @@ def comparison(
     faults, _ = faults_of(timeline)
     whose = "; faults of the first run" if faults else ""
     canvas.notes.append(f"in windows of {duration_text(window)}{whose}")
-    return canvas.finish(has_joint_tooltip=True)
+    return canvas.finish(has_joint_tooltip=True).dated_by("end")
 
 
 def marker_sizes(values: pl.Series) -> list[int]:

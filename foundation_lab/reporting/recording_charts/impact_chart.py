@@ -97,7 +97,7 @@ def impact_chart(impact: Impact) -> Chart:
         canvas.set_heading(place, _heading(panel) + unit)
         for line in lines:
             canvas.add(replace(line, panel=place))
-    return canvas.finish(has_joint_tooltip=True)
+    return canvas.finish(has_joint_tooltip=True).dated_by("end")
 
 
 def _panels(impact: Impact) -> list[_Panel]:

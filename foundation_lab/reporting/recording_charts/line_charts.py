@@ -128,7 +128,7 @@ def latency(
     if len(clients) > 1 and not is_split:
         canvas.notes.append(f"{len(clients):,} clients together")
     canvas.finding = _highest_p99(windows, timeline)
-    return canvas.finish(has_joint_tooltip=True)
+    return canvas.finish(has_joint_tooltip=True).dated_by("end")
 
 
 @selects(rows=("outcome", "start", "end"))
@@ -180,7 +180,7 @@ def throughput(
         f", of which {failed:,} failed" if failed else ""
     )
     canvas.notes.append(f"by outcome, in windows of {duration_text(window)}")
-    return canvas.finish(has_joint_tooltip=True)
+    return canvas.finish(has_joint_tooltip=True).dated_by("end")
 
 
 def pools(recording: Recording, *, wall_clock: bool | None = None) -> Chart:

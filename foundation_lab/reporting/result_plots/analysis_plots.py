@@ -59,6 +59,10 @@ def analysis_chart(result: Analysis, names: Sequence[str] = ()) -> Chart:
         chart = _bars(result.frame, data)
     else:
         chart = empty_chart(data.title, "There are no values to plot.")
+    if data.curves and data.quantity:  # a series has no quantity, and its samples no duration
+        chart = chart.dated_by("start")
+    if data.analysis == "anomalies" and "throughput" in result.frame["metric"]:
+        chart = replace(chart, notes=(*chart.notes, "throughput is dated by the end of the work"))
     scope = [clause for clause in card.footer if clause != data.truncation]
     notes = tuple(filter(None, map(plain, [*card.cautions, *scope, *chart.notes])))
     return replace(chart, title=data.title, finding=finding, notes=notes)

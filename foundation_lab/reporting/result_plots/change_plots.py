@@ -49,7 +49,7 @@ _SHARES: Final = {
     "traffic": "share",
     "unfinished": "never ended",
 }
-_DURATIONS: Final = {"latency": "median", "wait": "mean wait"}
+_DURATIONS: Final = {"latency": "median", "wait": "mean time in system"}
 
 
 def changes(result: Changes) -> Chart:
@@ -112,7 +112,8 @@ def _of_findings(result: Changes) -> Chart:
                 add_with_band(canvas, scaled, *(floats(ends[end]) * factor for end in _ENDS))
             else:
                 canvas.add(scaled)
-    return _with_headings(canvas.finish(), [heading for *_, heading in panels])
+    chart = canvas.finish().dated_by("start" if result.across_seeds else "end")
+    return _with_headings(chart, [heading for *_, heading in panels])
 
 
 def _headline_panels(
@@ -146,6 +147,7 @@ def _of_runs(result: Changes, found: OfStreams, overview: Overview) -> Chart:
     )
     canvas = Canvas(_TITLE, after, headings=[""] * len(shown), panel_height=190, gap=60)
     canvas.notes += [f"{hidden} further changes are not drawn"] if hidden > 0 else []
+    canvas.notes += ["groups within a stream are dated by their end"] * bool(found.slices)
     headings = []
     for panel, subject in enumerate(shown):
         if isinstance(subject, Statement):
@@ -165,7 +167,7 @@ def _of_runs(result: Changes, found: OfStreams, overview: Overview) -> Chart:
         for line in lines:
             values = np.asarray(line.y, dtype=np.float64) * factor
             canvas.add(replace(line, y=values, panel=panel, unit=unit, marker=Marker(4)))
-    return _with_headings(_with_faults_of(before, canvas.finish()), headings)
+    return _with_headings(_with_faults_of(before, canvas.finish().dated_by("start")), headings)
 
 
 def _with_faults_of(before: TimeColumn, chart: Chart) -> Chart:
@@ -205,7 +207,10 @@ def _scale_of_figure(statement: Statement, *, in_model_time: bool) -> tuple[str,
             return name, "%", 100
         case "left_waiting":
             return "not yet ended", "", 1
+        case "mean_wait":
+            name = _DURATIONS["wait"]
         case "throughput" | "rate":
+            name = "completions" if name == "throughput" else name  # these are dated by their end
             return name, "per model unit" if in_model_time else "1/s", 1
     durations = np.nan_to_num(statement.course.select("before", "after").to_numpy())
     return _duration_scale(name, float(durations.max()), in_model_time=in_model_time)

@@ -54,7 +54,10 @@ def time_series(rows: pl.DataFrame, about: About) -> Chart:
     if len(parts) > _MOST_PANELS:
         notes.append(f"the first {_MOST_PANELS} of {len(parts):,} panels")
     panels = {part[heading][0]: part for part in parts[:_MOST_PANELS]}
-    return _in_panels("Series over time", panels, names, about, notes)
+    chart = _in_panels("Series over time", panels, names, about, notes)
+    return (
+        chart.dated_by("end (rate and load by its start)") if "stream" in shown["role"] else chart
+    )
 
 
 def one_above_another(title: str, rows: pl.DataFrame, about: About) -> Chart:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from dataclasses import replace
+from itertools import compress
 from typing import TYPE_CHECKING, Final, NamedTuple
 
 import numpy as np
@@ -179,7 +180,7 @@ def add_line(canvas: Canvas, line: Line) -> None:
     order = np.argsort(line.x, kind="stable")
     x, y = np.asarray(line.x)[order], np.asarray(line.y, dtype=np.float64)[order]
     if not has_fixed_interval(x):  # the rows without a value may be those of other columns
-        x, y = x[~np.isnan(y)], y[~np.isnan(y)]
+        x, y, order = x[~np.isnan(y)], y[~np.isnan(y)], order[~np.isnan(y)]
     steps = np.diff(x).astype(np.float64)
     if isinstance(line, Steps) and (steps > 0).any():
         canvas.add(_held_to_their_ends(replace(line, x=x, y=y)))
@@ -189,11 +190,14 @@ def add_line(canvas: Canvas, line: Line) -> None:
         longest = _MISSED_SAMPLE * usual if has_fixed_interval(x) else _PAUSE * long
         pauses = 1 + np.flatnonzero(steps > longest)
         x, y = np.insert(x, pauses, x[pauses]), np.insert(y, pauses, np.nan)
+        order = np.insert(order, pauses, order[pauses])
+    line = replace(line, texts=[line.texts[place] for place in order] if line.texts else ())
     canvas.add(replace(line, x=x, y=y))
     is_known = np.pad(~np.isnan(y), 1)
     is_alone = is_known[1:-1] & ~is_known[:-2] & ~is_known[2:]
     if len(x) > 1 and is_alone.any():
         dots = Points(line.name, x[is_alone], y[is_alone], line.colour, marker=Marker(4))
+        dots = replace(dots, texts=tuple(compress(line.texts, is_alone)))
         canvas.add(replace(dots, panel=line.panel, group=line.group, in_legend=False))
 
 

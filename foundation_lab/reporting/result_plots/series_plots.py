@@ -48,6 +48,7 @@ from foundation_lab.reporting.palette import (
     WHITE,
     translucent,
 )
+from foundation_lab.reporting.request_ids import tooltips_of
 from foundation_lab.reporting.result_plots.parts import (
     LABEL,
     MOST_LINES,
@@ -61,6 +62,7 @@ from foundation_lab.reporting.result_plots.parts import (
     over_time,
     parts_of,
 )
+from foundation_lab.telemetry.call_parts import OUTCOMES
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
@@ -89,6 +91,9 @@ _WIDEST_BAND: Final = 1.25
 
 _MARGIN: Final = 0.05
 """The room above and below the values in such a panel, as a share of their range."""
+
+_MOMENTS: Final = {"start": "start", "time": "end"}
+"""What the time columns of work mean."""
 
 _MOST_JOINED: Final = 30
 """Up to this many values are joined by a line, even if their times are irregular."""
@@ -142,13 +147,18 @@ def lines(rows: pl.DataFrame, about: About, columns: Sequence[str]) -> Chart:
 def values(rows: pl.DataFrame, about: About) -> Chart:
     """Return the values of a column over time, with a panel for each group."""
     plot, groups = _in_panels(f"{about.column.capitalize()} over time", rows, about)
+    failures: list[Points] = []
     for panel, group in enumerate(groups):
         if about.groups == (STREAM,):
             plot.set_unit(about, group.rows, panel)
-        plot.add_values(group._replace(colour=BLUE), panel)
+        failures += plot.add_values(group._replace(colour=BLUE), panel, has_ids=True)
+    for dots in failures:  # they come last, so that programs find the other traces where they were
+        plot.canvas.add(dots)
     if about.column == "duration" and about.is_seconds:
         plot.canvas.finding = _failed_and_slowest(rows, about)
-    return plot.canvas.finish()
+    chart = plot.canvas.finish()
+    moment = _MOMENTS.get(about.time) if {"duration", "outcome"} <= set(rows.columns) else None
+    return chart if moment is None else chart.dated_by(moment)
 
 
 def averages(rows: pl.DataFrame, about: About) -> Chart:
@@ -340,33 +350,46 @@ class _Plot:
         times = self.time.at(rows[self._about.time])
         return Line(name, times, self.y.at(rows[column]), colour, unit=self.y.unit)
 
-    def add_values(self, group: Group, panel: int = 0) -> None:
-        """Add samples as a line, and single events, such as requests, as a cloud of dots."""
+    def add_values(self, group: Group, panel: int = 0, *, has_ids: bool = False) -> list[Points]:
+        """Add samples as a line, and single events, such as requests, as a cloud of dots.
+
+        With `has_ids`, tooltips name the requests. Returns marks for the failures that have none.
+        """
         column = self._about.column
         rows = group.rows.sort(self._about.time, maintain_order=True)
         line = self.line(group.name or shortened(column), rows, column, group.colour)
         line = replace(line, panel=panel, in_legend=not group.name)  # a heading names the group
-        if len(rows) <= _MOST_JOINED or has_fixed_interval(np.asarray(line.x)):
-            add_line(self.canvas, line)
-            return
-        kept = np.arange(len(rows))
-        if len(rows) > MAX_POINTS:  # an even choice keeps the density, and `shape_of` the peaks
-            peaks = shape_of(line.y, MAX_POINTS // 10)
-            even = np.linspace(0, len(rows) - 1, MAX_POINTS - len(peaks)).astype(int)
-            kept = np.union1d(peaks, even)
-            if (note := "the dots are a sample") not in self.canvas.notes:
-                self.canvas.notes.append(note)
-        size = 3 if len(kept) > MAX_POINTS // 10 else 5
-        dots = Points(line.name, [], [], marker=Marker(size), panel=panel, unit=line.unit)
-        has_failed = _have_failed(rows)[kept]
-        for own, colour, name in (
-            (~has_failed, group.colour, line.name),
-            (has_failed, RED, "failed"),
-        ):
-            if own.any():
-                x, y = np.asarray(line.x)[kept[own]], np.asarray(line.y)[kept[own]]
-                shown = replace(dots, name=name, x=x, y=y, colour=translucent(colour, 0.6))
-                self.canvas.add(replace(shown, in_legend=name != group.name))
+        x, y = np.asarray(line.x), np.asarray(line.y)
+
+        def tips(places: Numbers) -> Sequence[str]:
+            return tooltips_of(rows[places]) if has_ids else ()
+
+        def dots(name: str, places: Numbers, colour: str, size: int) -> Points:
+            shown = Points(
+                name, x[places], y[places], translucent(colour, 0.6), marker=Marker(size)
+            )
+            return replace(
+                shown, panel=panel, unit=line.unit, texts=tips(places), in_legend=name != group.name
+            )
+
+        kept, is_unmarked = np.arange(len(rows)), _have_failed(rows)
+        if len(rows) <= _MOST_JOINED or has_fixed_interval(x):
+            add_line(self.canvas, replace(line, texts=tips(kept)))
+        else:
+            if len(rows) > MAX_POINTS:  # an even choice keeps the density, and `shape_of` the peaks
+                peaks = shape_of(y, MAX_POINTS // 10)
+                even = np.linspace(0, len(rows) - 1, MAX_POINTS - len(peaks)).astype(int)
+                kept = np.union1d(peaks, even)
+                if (note := "the dots are a sample") not in self.canvas.notes:
+                    self.canvas.notes.append(note)
+            size = 3 if len(kept) > MAX_POINTS // 10 else 5
+            is_red = is_unmarked[kept] & ~is_unmarked.all()  # the first trace is never of failures
+            for own, colour, name in ((~is_red, group.colour, line.name), (is_red, RED, "failed")):
+                if own.any():
+                    self.canvas.add(dots(name, kept[own], colour, size))
+            is_unmarked[kept[is_red & np.isfinite(y[kept])]] = False
+        y = np.nan_to_num(y)  # a log may give no duration for a failure
+        return [dots("failed", np.flatnonzero(is_unmarked), RED, 5)] if is_unmarked.any() else []
 
     def add_band(self, rows: pl.DataFrame, panel: int) -> None:
         """Add the range in which the values were expected."""
@@ -528,9 +551,10 @@ def _for_panels(
 
 def _have_failed(rows: pl.DataFrame) -> Numbers:
     """Return which rows are calls that failed; none if the rows have no such outcomes."""
-    if rows.schema.get("outcome") != pl.String or "ok" not in rows["outcome"]:
+    outcomes = rows["outcome"] if rows.schema.get("outcome") == pl.String else pl.Series([""])
+    if "ok" not in outcomes and not outcomes.is_in(OUTCOMES).all(ignore_nulls=False):
         return np.zeros(len(rows), dtype=bool)
-    return rows["outcome"].ne_missing("ok").to_numpy()
+    return outcomes.ne_missing("ok").to_numpy().copy()
 
 
 def _in_panels(
@@ -542,5 +566,7 @@ def _in_panels(
     headings = [_label(group.name, group.rows) for group in groups]
     plot = _Plot(title, rows, about, [*headings, ""] if has_scores else headings)
     if len(groups) < len(parts):
-        plot.canvas.notes.append(f"the first {len(groups)} of {len(parts)} groups")
+        failed = sum(int(_have_failed(part).sum()) for _, part in parts[len(groups) :])
+        others = f"; the others have {count_text(failed, 'failure')}" * bool(failed)
+        plot.canvas.notes.append(f"the first {len(groups)} of {len(parts)} groups{others}")
     return plot, groups

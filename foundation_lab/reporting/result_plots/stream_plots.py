@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING, Any, Final
 import polars as pl
 
 from foundation_lab.analytics.display import About, about_of
+from foundation_lab.analytics.metrics.ledger import DECIMALS
 from foundation_lab.analytics.metrics.stream_names import find_stream
 from foundation_lab.analytics.metrics.streams import Stream, streams_of
 from foundation_lab.analytics.named_series.event_series import (
@@ -26,6 +27,7 @@ from foundation_lab.recording.dataframes import backdrop_of
 from foundation_lab.recording.time_units import has_unknown_unit
 from foundation_lab.recording.work.kinds import OF_SIMPY_MODELS
 from foundation_lab.reporting.drawing.texts import shortened, stream_words
+from foundation_lab.reporting.request_ids import KIND
 from foundation_lab.reporting.result_plots.parts import LABEL
 
 if TYPE_CHECKING:
@@ -104,7 +106,7 @@ def field_of_runs(
 def _durations(run: Recording, streams: Sequence[Stream]) -> tuple[pl.DataFrame, About]:
     in_model_time = has_unknown_unit(run)
     rows = pl.concat(
-        stream.pieces.ended_rows().with_columns(
+        _with_ids(stream).with_columns(
             pl.lit(stream_words(stream.kind, None if stream.is_pooled else stream.group)).alias(
                 LABEL
             ),
@@ -124,6 +126,21 @@ def _durations(run: Recording, streams: Sequence[Stream]) -> tuple[pl.DataFrame,
         cautions=tuple(note_on_overdue(run)),
     )
     return rows, about
+
+
+def _with_ids(stream: Stream) -> pl.DataFrame:
+    """Return the rows of a stream's finished work, with their correlation ids.
+
+    Its `pieces` have no ids, but the same rows up to rounding. So both are put into the same order.
+    """
+    rows, known = stream.pieces.ended_rows(), stream.work.timings_with("correlation_id")
+    known = known if stream.is_pooled else known.filter(group=stream.group)
+    order = pl.arg_sort_by(
+        pl.col("duration").fill_null(0).round(DECIMALS), "time", pl.col("outcome").ne_missing("ok")
+    )
+    ids = known.select(pl.col("correlation_id").cast(pl.String).gather(order)).to_series()
+    ranks = rows.select(order.arg_sort()).to_series()
+    return rows.with_columns(ids[ranks], pl.lit(stream.kind.name).alias(KIND))
 
 
 def _field(run: Recording, name: str, by: Sequence[str]) -> tuple[pl.DataFrame, About]:

@@ -7,6 +7,7 @@ from typing import Final, NamedTuple
 from foundation_lab.reporting.drawing.chart import USUAL_MARGINS, Chart, Panel
 from foundation_lab.reporting.drawing.heading import TITLE_SIZE, with_heading_wrapped
 from foundation_lab.reporting.drawing.incidents import with_incidents_drawn
+from foundation_lab.reporting.drawing.scales import Tick
 from foundation_lab.reporting.drawing.texts import shortened, text_height, text_width
 from foundation_lab.reporting.palette import SOFT, WHITE
 from foundation_lab.reporting.svg import elements
@@ -124,7 +125,7 @@ def _panels(chart: Chart, plots: list[Plot], whole: Area) -> str:
         frame = Frame(plot, area.width, area.height)
         guides = [guide for guide in chart.guides if guide.panel == number]
         if not panel.is_overlay:
-            axes.append(area.filled(frame.grid(plot.x.ticks(_X_TICKS), plot.y.ticks(_Y_TICKS))))
+            axes.append(area.filled(frame.grid(_x_ticks(panel, plot), plot.y.ticks(_Y_TICKS))))
             axes.append(_x_labels(panel, plot, area))
         axes.append(_y_labels(panel, plot, area))
         axes.append(text(panel.heading, area.left, area.top, "left", "bottom", size=13))
@@ -137,15 +138,19 @@ def _panels(chart: Chart, plots: list[Plot], whole: Area) -> str:
     return "".join([*axes, behind, *contents, *remarks, in_front])
 
 
+def _x_ticks(panel: Panel, plot: Plot) -> list[Tick]:
+    return plot.x.ticks(panel.x.most_ticks or _X_TICKS) if panel.x.is_visible else []
+
+
 def _x_labels(panel: Panel, plot: Plot, area: Area) -> str:
-    ticks = plot.x.ticks(_X_TICKS) if panel.x.is_labelled else []
+    ticks = _x_ticks(panel, plot) if panel.x.is_labelled else []
     characters = max(2, int(area.width / max(len(ticks), 1) / text_width("0")))
     y = area.bottom + _X_LABELS_BELOW
     labels = (
         text(shortened(tick.text, characters), area.left + tick.share * area.width, y)
         for tick in ticks
     )
-    title = text(panel.x.title, area.left + area.width / 2, area.bottom + _X_TITLE_BELOW)
+    title = text(panel.x.full_title, area.left + area.width / 2, area.bottom + _X_TITLE_BELOW)
     return f'<g class="x-axis">{"".join(labels)}</g>{title}'
 
 

@@ -16,7 +16,7 @@ from foundation_lab.summary.fault_names import name_faults
 from foundation_lab.summary.spans import fault_spans, merge_spans
 
 if TYPE_CHECKING:
-    from collections.abc import Iterable
+    from collections.abc import Iterable, Sequence
 
     from foundation_lab.clock import Clock
     from foundation_lab.formatting import Unit
@@ -67,21 +67,25 @@ class Windows:
 
     def axis(self, most: int = 5) -> str:
         """Return the labels of round times."""
+        return x_axis(self.ticks(most))
+
+    def ticks(self, most: int) -> Sequence[Tick]:
+        """Return round times with their places."""
         ends = (self.begin, self.begin + self.span)
         start, step = self.clock.start, round_step(self.span, most)
         if start is not None and step >= 1:
             first, last = (self.clock.instant(end).replace(tzinfo=None) for end in ends)
             dates = Scale.between(np.datetime64(first), np.datetime64(last), "date")
-            return x_axis(dates.ticks(most))
+            return dates.ticks(most)
         if unit := self.clock._unit:
-            return x_axis(ticks_in(unit, *ends, most + 1))
+            return ticks_in(unit, *ends, most + 1)
         if self.span >= _HOUR:
             step = nice_width(self.span, most + 1)  # such labels are plain numbers of seconds
         late = 0 if start is None else start.microsecond / 1e6  # the start after a full second
         seconds = Scale(Axis(range=(ends[0] + late, ends[1] + late), step=step))
         if start is None:  # a sentence rounds, which would give ticks within a second one label
-            return x_axis(seconds.ticks(most, lambda time: f"{time:,.10g} s"))
-        return x_axis(seconds.ticks(most, lambda time: self.text(time - late)))
+            return seconds.ticks(most, lambda time: f"{time:,.10g} s")
+        return seconds.ticks(most, lambda time: self.text(time - late))
 
     def band(self, start: float, end: float, title: str, style: str = "band") -> str:
         """Return a period as a band with a tooltip."""

@@ -59,16 +59,17 @@
   }
 
   // Returns a function that shows a part of an axis, whose windows have the width `share`.
-  function zoomer(view, out, clock, share) {
-    const axis = view.querySelector(".axis"), whole = [...axis.children];
+  function zoomer(view, out, clock, share, ticks = 6) {
+    const axes = all(view, ".axis"), whole = axes.map((axis) => [...axis.children]);
     return (from, span) => {
       view.style = `--left:${(-100 * from) / span}%;--width:${100 / span}%`;
       const place = (n) => (n * share - from) / span;
-      const step = [1, 2, 5, 10, 20, 30, 60].find((each) => 6 * each * share > span);
+      const step = [1, 2, 5, 10, 20, 30, 60].find((each) => ticks * each * share > span);
       const isTick = (n) => n % step === 0 && Math.abs(place(n) - 0.5) <= 0.501;
       const tick = (text, n) => element("span", { style: `left:${100 * place(n)}%` }, text);
       out.hidden = span === 1;
-      axis.replaceChildren(...(out.hidden ? whole : clock.map(tick).filter((_, n) => isTick(n))));
+      const labels = () => clock.flatMap((text, n) => (isTick(n) ? [tick(text, n)] : []));
+      axes.forEach((axis, n) => axis.replaceChildren(...(out.hidden ? whole[n] : labels())));
     };
   }
 
@@ -213,13 +214,13 @@
         request.hidden = !(first <= at && at < end && wanted && shown++ < data.shown);
       });
       const sum = (values) => values.slice(first, end).reduce((a, b) => a + b).toLocaleString("en");
-      const mayLackSlowest = filter !== everything && end - first < count;
-      const remark = !shown ? "; no example here" : mayLackSlowest ? "; the examples may lack the slowest" : "";
+      const amount = (failedOnly.checked ? filter.failed : filter.total).slice(first, end).reduce((a, b) => a + b);
+      const remark = !shown ? "; no example here" : shown < amount ? `; this view holds a sample of ${shown}` : "";
       view.querySelector(".count").textContent = `of ${sum(filter.total)}, of which ${sum(filter.failed)} ${data.failures ?? "failed"}${remark}`;
       const period = `rows['time'].is_between(${edges[first]}, ${edges[end]}${end < count ? ", 'left'" : ""})`;
       const conditions = [filter.condition, end - first < count && period, failedOnly.checked && "rows['outcome'] != 'ok'"];
       const used = conditions.filter(Boolean).join(", ");
-      code.value = used ? `(rows := ${data.source}).filter(${used})` : data.source;
+      code.value = data.imports + (used ? `(rows := ${data.source}).filter(${used})` : data.source);
     }
 
     const shares = edges.map((edge) => (edge - edges[0]) / (edges[count] - edges[0] || 1)), ROUNDING = 1e-9;
@@ -253,7 +254,7 @@
   function chart(view, data) { // tooltips and zoom
     const { clock, share } = data, [tip, brush] = [element("output"), element("i")];
     const out = view.querySelector("button"), place = (n) => (n * share - from) / span;
-    const showPart = zoomer(view, out, clock, share);
+    const showPart = zoomer(view, out, clock, share, data.ticks), isHeat = view.querySelector(".heat");
     let from = 0, span = 1, now = 0, anchor;
     function follow(...part) {
       showPart(...([from, span] = part));
@@ -267,17 +268,19 @@
     }
     out.onclick = () => zoom(0.5, 1);
     all(view, ".panel").forEach((panel, n) => {
-      function show(at) {
+      function show(at, row = 0) { // a heat map has a line for each row
         now = Math.max(clamp(at, Math.min(Math.floor((from + span) / share - 0.5), clock.length - 1)), Math.floor(from / share));
         const lines = (data.values[n] ?? []).map(([name, values]) => `${name}: ${values[now] ?? "none"}`);
-        tip.textContent = [clock[now], ...lines].join("\n");
-        tip.style = `left:${100 * place(now + 0.5)}%;translate:${place(now) > 0.5 ? -100 : 0}%`;
+        tip.textContent = [clock[now], ...(isHeat ? [lines[Math.floor(row * lines.length)]] : lines)].join("\n");
+        const box = panel.getBoundingClientRect(), isOnTheRight = box.left + box.width * place(now) > innerWidth / 2;
+        tip.style = `left:${100 * place(now + 0.5)}%;top:${isHeat ? 100 * row : 0}%;translate:${isOnTheRight ? -100 : 0}%`;
         if (lines.length) panel.append(tip);
       }
       panel.onpointerdown = (event) => { panel.setPointerCapture(event.pointerId); anchor = shareAt(event); };
       panel.onpointermove = (event) => {
-        const at = shareAt(event);
-        if (!panel.hasPointerCapture(event.pointerId)) return show(Math.floor((from + span * at) / share));
+        const at = shareAt(event), { top, height } = panel.getBoundingClientRect();
+        const row = clamp((event.clientY - top) / height, 0.9999);
+        if (!panel.hasPointerCapture(event.pointerId)) return show(Math.floor((from + span * at) / share), row);
         brush.className = "brush";
         brush.style = `left:${100 * Math.min(anchor, at)}%;width:${100 * Math.abs(at - anchor)}%`;
         panel.append(brush);

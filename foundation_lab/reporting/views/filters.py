@@ -40,7 +40,6 @@ _NAMED: Final = 3
 
 _OWN_COLUMNS: Final = ("route", "service")
 _CALLED: Final = "with a call of"
-_REQUESTS: Final = "recording.with_attributes()"
 
 
 class Filter(NamedTuple):
@@ -67,11 +66,13 @@ class Filters(NamedTuple):
             empty if there is none.
         offered: The filters; those of one group follow each other.
         note: A sentence on what has no filter, if anything.
+        imports: The statements that `source` needs.
     """
 
-    source: str = _REQUESTS
+    source: str = ""
     offered: tuple[Filter, ...] = ()
     note: str = ""
+    imports: str = ""
 
 
 class _Candidate(NamedTuple):
@@ -81,11 +82,14 @@ class _Candidate(NamedTuple):
     value: Any
 
 
-def filters_of(recording: Recording, requests: pl.DataFrame) -> Filters:
+def filters_of(
+    recording: Recording, requests: pl.DataFrame, variable: str = "recording"
+) -> Filters:
     """Return filters for `analytics.requests` of a recording's calls.
 
     Routes, services, called services and each attribute take turns. Each offers first the value
-    with the largest share of all time, of all requests or of all failures.
+    with the largest share of all time, of all requests or of all failures. The Python code
+    calls the recording `variable`.
     """
     is_small = len(requests) <= _MOST_FOR_ALL_KINDS
     # Most simulations have no attributes, and need no pass over all their events.
@@ -124,14 +128,12 @@ def filters_of(recording: Recording, requests: pl.DataFrame) -> Filters:
 
     groups = list(dict.fromkeys([*_OWN_COLUMNS, None, *columns]))
     kept = sorted(candidates[:MOST_FILTERS], key=lambda each: groups.index(each.column))
-    offered = tuple(_filter(each, rows, recording) for each in kept)
-    return Filters(_source(recording, requests), offered, " ".join(notes))
-
-
-def _source(recording: Recording, requests: pl.DataFrame) -> str:
+    offered = tuple(_filter(each, rows, recording, variable) for each in kept)
+    filters = Filters(f"{variable}.with_attributes()", offered, " ".join(notes))
     if recording._requests["sequence"].equals(requests["sequence"]):
-        return _REQUESTS
-    return "recording.with_attributes(analytics.requests(recording.calls))"
+        return filters
+    source = f"{variable}.with_attributes(analytics.requests({variable}.calls))"
+    return filters._replace(source=source, imports="from foundation_lab import analytics; ")
 
 
 def _can_group(column: pl.Series) -> bool:
@@ -190,12 +192,14 @@ def _of_callees(
     return [_Candidate(None, value) for value in ranked["value"] if value not in entries]
 
 
-def _filter(candidate: _Candidate, rows: pl.DataFrame, recording: Recording) -> Filter:
+def _filter(
+    candidate: _Candidate, rows: pl.DataFrame, recording: Recording, variable: str
+) -> Filter:
     column, value = candidate
     if column is None:
         calls = recording.calls.select("sequence", "correlation_id", "service")
         chosen = first_with_same_id(recording, rows, calls.filter(service=value)).is_not_null()
-        code = f"recording.calls.filter(service={value!r})['correlation_id'].implode()"
+        code = f"{variable}.calls.filter(service={value!r})['correlation_id'].implode()"
         condition = f"rows['correlation_id'].is_in({code})"
     else:
         chosen = rows[column] == value

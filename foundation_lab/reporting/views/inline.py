@@ -59,7 +59,7 @@ Span: TypeAlias = tuple[float, float]
 _INCIDENT: Final = "incident"
 _BAND: Final = swatch(translucent(FAULT_COLOUR, 0.25))
 
-_ZOOM_CONTROL: Final = (
+ZOOM_CONTROL: Final = (
     '<div class="zooming control"><small>drag or press + to zoom</small>'
     '<button hidden="">zoom out</button></div>'
 )
@@ -97,15 +97,17 @@ def inline(
             values.append(_values(plot, ruler))
         if panel.follows is None:
             rows.append(f"<span></span>{ruler.html}")
-            if not panel.x.is_timeline:
-                rows.append(f'<span></span><small class="x-title">{safe(panel.x.title)}</small>')
-    legend = _legend(chart, has_incidents=bool(bands))
+            # The ticks of a timeline have units, so it needs a title only to say how work is dated.
+            x = replace(panel.x, title="time") if panel.x.is_timeline else panel.x
+            if x.dated_by or not x.is_timeline:
+                rows.append(f'<span></span><small class="x-title">{safe(x.full_title)}</small>')
+    legend = legend_of(chart, has_incidents=bool(bands))
     body = f'<div class="chart themed"{_fit_to_page(chart, plots)}>{"".join(rows)}</div>{legend}'
     if any(plot.x is not plots[0].x for plot in plots):  # the script zooms a single axis
         return View(chart.title, body, chart.height)
     is_timeline = plots[0].x.axis.is_timeline
     data = {"values": values, "clock": ruler.texts, "share": ruler.share, "timeline": is_timeline}
-    return View(chart.title, _ZOOM_CONTROL + body, chart.height, data)
+    return View(chart.title, ZOOM_CONTROL + body, chart.height, data)
 
 
 def _ruler(scale: Scale, windows: Windows) -> _Ruler:
@@ -191,7 +193,8 @@ def _incidents(chart: Chart, scale: Scale) -> str:
 # -- Legend ----------------------------------------------------------------------------------------
 
 
-def _legend(chart: Chart, *, has_incidents: bool) -> str:
+def legend_of(chart: Chart, *, has_incidents: bool = False) -> str:
+    """Return the legend of a chart as HTML."""
     keys = keys_of(chart)
     if has_incidents:
         keys.append(Key(_BAND, _INCIDENT))

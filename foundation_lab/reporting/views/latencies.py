@@ -11,6 +11,7 @@ import numpy as np
 import polars as pl
 
 from foundation_lab import analytics
+from foundation_lab._user_code.variables import variable_of
 from foundation_lab.analytics.calls.recordings import Calls, as_recording
 from foundation_lab.formatting import duration_text, share_text
 from foundation_lab.recording.dataframes import is_frame
@@ -118,6 +119,7 @@ def explore(recording: Calls | str | Path, requests: int = EXAMPLES) -> View:
         Requests of slow_payments
     """
     is_given_as_frame = is_frame(recording)
+    variable = variable_of(recording) if isinstance(recording, Recording) else None
     recording = as_recording(opened(recording))
     if not isinstance(requests, Integral) or requests < 1:
         raise ValueError(
@@ -127,9 +129,12 @@ def explore(recording: Calls | str | Path, requests: int = EXAMPLES) -> View:
     if rows.is_empty():
         return explore_of(recording, rows, [])
     found = examples(recording, chosen(rows, windows_of(recording), int(requests)))
-    filters = filters_of(recording, rows)
+    filters = filters_of(recording, rows, variable or "recording")
     if is_given_as_frame:  # the line of Python reads a recording
-        filters = filters._replace(source="")
+        filters = filters._replace(source="", imports="")
+    elif variable is None:
+        note = f"{filters.note} The code needs a variable named recording."
+        filters = filters._replace(note=note.strip())
     evidence = Evidence(recording)
     top = timeline(evidence, recording.clock, has_strip=True) if evidence.is_searched else None
     return explore_of(recording, rows, found, filters, top)
@@ -159,7 +164,7 @@ def explore_of(
     counts = _Counts(requests, windows)
     total, failed = counts.totals(counts.every)
     if is_in_report:
-        filters = filters._replace(source="", note="")
+        filters = filters._replace(source="", imports="", note="")
     chart = "" if is_in_report else _chart(counts, windows, recording)
     figure = chart + _controls(
         filters, "Select" if is_in_report else "Drag over the figure, or select"
@@ -174,6 +179,7 @@ def explore_of(
         "failed": failed.tolist(),
         "shown": SHOWN,
         "source": filters.source,
+        "imports": filters.imports,
         "filters": _of_filters(filters, counts, requests, listed),
     }
 

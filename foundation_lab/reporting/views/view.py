@@ -62,6 +62,7 @@ class Opening(NamedTuple):
         numeric_tables: The tables with their units, for ``numbers=True``.
         details: The titled cards that take the place of the view's body in Markdown.
         further: The cards that follow `card`.
+        last_tables: The sheets that end a workbook, even after those of the author's sections.
     """
 
     sentence: str
@@ -72,6 +73,7 @@ class Opening(NamedTuple):
     numeric_tables: Sequence[Table] = ()
     details: Sequence[tuple[str, Card]] = ()
     further: Sequence[Card] = ()
+    last_tables: Sequence[Table] = ()
 
     @property
     def height(self) -> int:
@@ -231,8 +233,8 @@ def workbook_of(
     opening = view.opening or Opening("", is_trouble=False)
     verdict = [("Verdict", opening.sentence)] if opening.sentence else []
     rows = [*verdict, *opening.reasons, *texts, ("Report", view.title)]
-    own = opening.sheets(numbers=numbers)
-    return workbook({"answer": rows}, [*tables, *own, *last], is_report=True, blank_nan=numbers)
+    sheets = [*tables, *opening.sheets(numbers=numbers), *last, *opening.last_tables]
+    return workbook({"answer": rows}, sheets, is_report=True, blank_nan=numbers)
 
 
 def markdown_of(view: View, sections: str = "") -> str:

@@ -8,12 +8,13 @@ import sys
 from pathlib import Path
 
 import pytest
+from bs4 import BeautifulSoup
 
 from foundation_lab.analytics.metrics.definitions import Metrics
 from foundation_lab.analytics.metrics.table import QUANTILES
 from foundation_lab.analytics.stats.quantiles import quantile_names
 from foundation_lab.summary.measures import Latency
-from tests.verdicts.tiles import read_table, read_tiles
+from tests.verdicts.tiles import read_table
 
 
 @pytest.fixture(scope="module")
@@ -38,9 +39,9 @@ def test_added_percentile_is_shown(shown, output):
     assert "p99.9" in shown[output] or "p99_9" in shown[output]
 
 
-def test_added_percentile_is_in_the_tiles_and_the_appendix(shown):
+def test_added_percentile_is_in_the_overview_and_the_appendix(shown):
     appendix = shown["page"].partition('class="appendix"')[2]
-    assert read_tiles(shown["page"])["Latency p99.9"].value == shown["true value"]
+    assert read_table(shown["page"], "overview")[0]["p99.9"] == shown["true value"]
     assert read_table(appendix, "clients")[0]["p99.9"] == shown["true value"]
     assert shown["true value"] in [row["p99.9"] for row in read_table(appendix, "durations")]
 
@@ -53,3 +54,13 @@ def test_results_pickled_without_the_percentile_still_load(shown):
 
 def test_only_the_report_of_an_import_loads_root_cause_analysis(shown):
     assert shown["loads investigation"] == {"healthy": False, "faulty": False, "import": True}
+
+
+def test_three_edits_add_any_other_latency_to_all_tables_of_streams():
+    program = Path(__file__).with_name("with_added_column.py")
+    shown = json.loads(subprocess.check_output([sys.executable, program]))
+    assert shown.pop("values") == pytest.approx([0.25] * 4)
+    tables = BeautifulSoup(shown.pop("page"), "html.parser").select("thead")
+    with_latency = [each.text for each in tables if "p50" in each.text and "p99" in each.text]
+    assert len(with_latency) > 4
+    assert [each for each in (*shown.values(), *with_latency) if "fastest" not in each] == []

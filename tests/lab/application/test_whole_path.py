@@ -17,7 +17,6 @@ from foundation_lab.formatting import share_text
 from foundation_lab.recording.texts.redaction import is_shown
 from foundation_lab.reporting.key_findings.problems import problems_of
 from foundation_lab.reporting.key_findings.tiles import tiles
-from foundation_lab.reporting.recording_charts import overview
 from foundation_lab.reporting.views.evidence import Evidence
 from foundation_lab.summary.summary import summarise
 
@@ -111,11 +110,8 @@ def test_every_outermost_span_is_judged(wall, tmp_path):
     assert [(each.symptom, each.kind.name, each.affected) for each in problems] == [
         ("failed", "shop.pay", 20)
     ]
-    drawn = overview.streams_of_kind(run, *evidence.work)
-    assert [(each.kind.name, each.has_outcomes) for each in drawn] == [
-        ("shop.pay", True),
-        ("shop.browse", False),
-    ]
+    failed = dict(lab.overview(run).frame.select("stream", "failed").rows())
+    assert (failed["shop.pay"], failed["shop.browse"]) == (20, 0)
     alarming = [card for card in tiles(evidence, summarise(run)) if card.is_bad]
     assert [card[1] for card in alarming] == [share_text(0.8)]
     assert lab.percentiles(run, by="service").frame["count"].sum() == 500

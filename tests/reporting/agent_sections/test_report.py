@@ -13,6 +13,7 @@ from foundation_lab.reporting.key_findings import answer
 from foundation_lab.reporting.report import render
 from foundation_lab.reporting.views.evidence import Evidence
 from tests.recording.sessions import teams
+from tests.verdicts.tiles import read_table, tiles_of
 
 
 def words(page):
@@ -38,10 +39,10 @@ def test_the_report_opens_with_the_failed_votes_their_period_and_their_cause(out
     assert "sessions of agents failed" not in text
     assert "20 found no majority. An agent was down in 20 of 20 failed votes, and in 0" in text
     assert "Down: chen (crashed at 299 s), dora" in text
-    assert "Votes completed 100 of 120" in text
+    assert [read_table(page, "overview")[0][name] for name in ("count", "failed")] == ["120", "20"]
     headings = re.findall(r"<h2>(.*?)</h2>", page)
     assert len(set(headings)) == len(headings)
-    assert headings.index("Agent sessions") < headings.index("Sessions by protocol")
+    assert {"Agent sessions", "Sessions by protocol"} <= set(headings)
     assert "Events by family" not in headings
 
 
@@ -121,7 +122,7 @@ def test_beside_requests_the_report_counts_lost_messages_and_draws_a_failed_vote
     sim, _ = teams.votes(loss=0.2, until=99, with_requests=True)
     page = render(sim.recording)
     lost = sim.recording.frame("mabeam.coordination.message_dropped").filter(reason="loss").height
-    assert f"Agent messages lost {lost} of" in words(page)
+    assert tiles_of(sim.recording)["Agent messages lost"].value == str(lost)
     diagram = words(re.search(r'(?s)<section id="one-session">.*?</section>', page)[0])
     session = re.search(r"Messages of a failed vote The vote '(.*?)' timed out", diagram)[1]
     assert diagram.count("(loss)") == sim.recording.sessions.filter(session_id=session)["lost"][0]

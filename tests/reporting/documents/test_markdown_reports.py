@@ -29,7 +29,7 @@ def test_a_run_has_its_verdicts_finding_and_tables(report):
     assert (page.h1.text, page.h1.code.text, page.pre.text) == ("<b> @ops", "@ops", "make\n")
     rows = table_rows(page)
     assert rows[0][1:3] == ["400 ms", "missed"]
-    assert ["Latency p99", "400 ms"] in [row[:2] for row in rows]
+    assert ["web", "196", "11"] in [row[:3] for row in rows]
     assert ["till", "backend", "50"] in [row[:3] for row in rows]
     bold = {each.text for each in page.select("strong")}
     assert {"two", plain(lab.impact(run(0.4)).headline)} <= bold
@@ -45,9 +45,10 @@ def test_a_result_has_the_same_headline_and_table_everywhere(kind, report, tmp_p
     assert html.select(".figure svg")
     in_notebook = table_rows(BeautifulSoup(found._repr_html_(), "html.parser"))
     assert table_rows(html)[0] == in_notebook[0]
-    for page in (report(found), report(FIGURE, sections=[found])):
-        assert page.strong.text == plain(found.headline)
-        assert table_rows(page) == in_notebook
+    alone, as_section = report(found), report(FIGURE, sections=[found])
+    assert alone.strong.text == as_section.strong.text == plain(found.headline)
+    assert table_rows(as_section) == in_notebook
+    assert table_rows(alone)[: len(in_notebook) if kind == "Changes" else None] == in_notebook
 
 
 def test_a_comparison_of_dataframes_has_a_table(report):

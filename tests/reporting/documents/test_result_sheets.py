@@ -50,5 +50,6 @@ def test_search_has_a_row_per_value(books):
 
 def test_other_sheets_keep_their_names_and_positions(books):
     plain, with_sections = (list(book.items()) for book in books)
-    assert with_sections[1 : len(plain)] == plain[1:]
+    assert [name for name, _ in plain[-2:]] == ["overview", "overview resources"]
+    assert with_sections[1 : len(plain) - 2] + with_sections[-2:] == plain[1:]
     assert books[1]["Clients 2"] == books[1]["sweep"]

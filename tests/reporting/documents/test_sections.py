@@ -37,7 +37,7 @@ def test_sections_follow_the_key_figures_in_the_given_order(run, tmp_path):
     figure = charts.plot(table).update_layout(title_text="My own figure")
     own = ["## Advice\nBuy **three** more.", table, "## Picture", figure, views.explore(run)]
     page = write_report(run, tmp_path / "r.html", sections=own).read_text(encoding="utf-8")
-    marks = ['id="answer"', "Success rate", 'id="overview"', "<h2>Advice</h2>"]
+    marks = ['id="answer"', 'id="overview"', "<h2>Advice</h2>"]
     marks += ["<strong>three</strong>", ">p90<", "<h2>Picture</h2>", "My own figure"]
     marks += ["Slowest requests", 'id="playback"']
     places = [page.index(mark, page.index("<main>")) for mark in marks]

@@ -23,7 +23,7 @@ def test_a_page_and_its_markdown_have_the_runs_in_their_order(tmp_path):
     assert [row[-1] for row in rows[3:6]] == ["100 ms", "400 ms", "200 ms"]
     assert [row[-1] for row in rows[-3:]] == [each.digest[:12] for each in runs.values()]
     assert plain(lab.compare(run(), run(0.2)).headline) in page.select_one("#answer").text
-    assert page.select(".figure svg")
+    assert page.select(".overview svg")
     assert not page.select("img")
     text = lab.report(runs, tmp_path / "r.md").read_text(encoding="utf-8")
     assert table_rows(rendered(text)) == rows

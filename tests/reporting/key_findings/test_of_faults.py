@@ -15,10 +15,12 @@ from foundation_lab.errors import BackendError
 from foundation_lab.recording.schema import Defect
 from foundation_lab.reporting import summarise
 from foundation_lab.reporting.key_findings import answer, reasons
+from foundation_lab.reporting.key_findings.tiles import tiles
 from foundation_lab.reporting.palette import GREEN
 from foundation_lab.reporting.report import render
 from foundation_lab.reporting.views.evidence import Evidence
 from tests.reporting.pages import sheets
+from tests.verdicts.tiles import read_table, tiles_of
 
 RATE = 2
 WINDOW = {"start": 20, "duration": 10}
@@ -64,7 +66,7 @@ def test_crashes_in_a_loop_are_one_cause_and_cost_one_repeat_for_all_reports():
         "`a`, `b` and `c` crash (20.5–30.5 s) caused 10 `majority_vote` votes to fail."
     )
     assert not answer_on(run).card.findings
-    assert re.search(r'id="overview">\s*<h2>majority_vote votes over time', render(run))
+    assert "majority_vote" in [row["stream"] for row in read_table(render(run), "overview")]
     assert "10 <code>majority_vote</code> votes failed" in run._repr_html_()
     assert len(builds) == 2
 
@@ -108,7 +110,8 @@ def test_defects_and_a_standstill_open_the_answer_and_overdue_work_is_no_success
     card = answer_on(run).card
     assert (card.headline, card.findings[1]) == ("A <task> died.", "`web` requests stalled at 20 s")
     page, cell = render(run), run._repr_html_()
-    assert ">32.8 %</b><span>0 failed, 80 never ended" in page
+    assert tiles_of(run)["Success rate"] == ("32.8 %", "0 failed, 80 never ended")
+    assert read_table(page, "overview")[0]["failed"] == "80"
     assert all("A &lt;task&gt; died." in each for each in (page, cell))
     assert ">67.2 %<" in cell
 
@@ -161,12 +164,11 @@ def test_the_cards_count_failed_overdue_and_unfinished_work_apart():
 
     sizes = iter([0.25, 0.5, 0.5, 99, *[0.5] * 17])
     fl.Workload(sim, "web", fl.timestamps(range(21)), lambda: pack(next(sizes)))
-    page = render(lab.run(sim, until=20.1))
-    assert ">Requests</span>" in page
-    assert "1 more had not ended" in page
-    assert ">5 %</b><span>18 failed, 1 never ended" in page
-    assert ">5 %</b><span>1 never ended" in page
-    assert "; only 5 % succeeded" in page
+    found = tiles_of(lab.run(sim, until=20.1))
+    assert "1 more had not ended" in found["Requests"].detail
+    assert found["Success rate"] == ("5 %", "18 failed, 1 never ended")
+    assert ("5 %", "1 never ended") in found.values()
+    assert "; only 5 % succeeded" in found["Latency p99"].detail
 
 
 def test_the_workbook_of_a_run_with_trouble_asks_what_went_wrong(tmp_path):
@@ -204,7 +206,9 @@ def test_a_single_overdue_request_marks_the_success_rate(duration, is_marked):
     fl.Workload(
         sim, "web", fl.timestamps(range(150)), lambda: sim.sleep(0.5 if sim.now else duration)
     )
-    assert ('Success rate</span><b class="missed">' in render(lab.run(sim, until=150))) == is_marked
+    run = lab.run(sim, until=150)
+    marked = [tile.name for tile in tiles(Evidence(run), summarise(run)) if tile.is_bad]
+    assert marked == ["Success rate"] * is_marked
 
 
 @pytest.mark.parametrize("target", ["spare", "ann"])

@@ -34,6 +34,7 @@ from foundation_lab.reporting.views import evidence
 from foundation_lab.reporting.views.evidence import Evidence
 from foundation_lab.telemetry import events as e
 from tests.reporting.worlds import incident, play
+from tests.verdicts.tiles import read_table
 
 WINDOW = Window(start=20, duration=10)
 OUTAGE = "db", Outage(), WINDOW
@@ -261,7 +262,7 @@ def test_messages_that_nobody_takes_are_trouble():
     found = answer_on(sim.recording)
     assert found.is_trouble
     assert re.match(r"(2\d) of \1 `jobs` messages never finished", found.card.findings[0])
-    assert 'Successful messages</span><b class="missed">0 %<' in render(sim.recording)
+    assert read_table(render(sim.recording), "overview")[1]["error rate"] == "100 %"
 
 
 def test_own_spans_that_never_end_are_trouble():

@@ -1,9 +1,8 @@
-"""A report's tiles, tables and first chart agree with `lab.percentiles`."""
+"""A report's key metrics and tables agree with `lab.percentiles`."""
 
 import itertools
 from functools import cache, partial
 
-import numpy as np
 import polars as pl
 import pytest
 import simpy
@@ -12,14 +11,13 @@ import foundation_lab as fl
 from foundation_lab import formats, lab
 from foundation_lab.reporting import summarise
 from foundation_lab.reporting.key_findings import reasons
-from foundation_lab.reporting.recording_charts import overview
 from foundation_lab.reporting.report import render
 from foundation_lab.reporting.tables import displayed_tables
 from foundation_lab.reporting.views.evidence import Evidence
 from foundation_lab.summary.tables.streams import streams_table
 from foundation_lab.telemetry import emit
 from tests.analytics import kinds
-from tests.verdicts.tiles import check_tiles, read_table, read_tiles, tiles_of
+from tests.verdicts.tiles import check_tiles, read_table, tiles_of
 
 
 def model(other_clients, seed=1):
@@ -128,18 +126,18 @@ def test_latency_below_a_fault_table_states_its_period():
 
 def test_page_includes_drained_work_everywhere():
     page = render(exports())
-    check_tiles(exports(), page)
-    tile = read_tiles(page)["Latency p99"]
-    assert tile.value == read_table(page, "clients")[0]["p99"] == "30 s"
+    check_tiles(exports())
+    tile = tiles_of(exports())["Latency p99"]
+    in_tables = [read_table(page, anchor)[0]["p99"] for anchor in ("overview", "clients")]
+    assert [tile.value, *in_tables] == ["30 s"] * 3
     assert " 10 " in tile.detail
     assert " 10 " in dict(reasons(Evidence(exports()), summarise(exports())))["Slowest request"]
 
 
-def test_first_chart_includes_the_drained_work_of_each_client():
-    run = exports("app")
-    chart = overview.overview(run, overview.streams_of_kind(run, *Evidence(run).work))
-    peaks = [np.nanmax(mark.y) for mark in chart.marks if mark.name == "p99"]
-    assert peaks == pytest.approx([30, 4], rel=0.1)
+def test_overview_includes_the_drained_work_of_each_client():
+    tails = lab.overview(exports("app")).series.filter(metric="p99")
+    peaks = dict(tails.group_by("name").agg(pl.max("value")).rows())
+    assert peaks == pytest.approx({"web": 30, "app": 4}, rel=0.1)
 
 
 @pytest.mark.parametrize("name", ["clients", "excerpt", "drained excerpt", "import"])

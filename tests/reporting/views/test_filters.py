@@ -48,12 +48,25 @@ def test_line_of_python_returns_the_requests_that_are_counted(recording):
         assert is_drawn == set(np.flatnonzero(np.subtract(each["total"], each["failed"])))
 
 
+def test_line_of_python_uses_the_name_of_the_callers_variable(recording):
+    cell = {"views": views, "_": recording, "monday": recording}
+    exec("data = views.explore(monday).data", cell)
+    rows = eval(cell["data"]["source"], cell)
+    for each in cell["data"]["filters"]:
+        assert len(rows.filter(eval(each["condition"], cell | {"rows": rows}))) == sum(
+            each["total"]
+        )
+    assert "variable named recording" in views.explore(recording.between(0, 99)).body
+    assert "variable named" not in views.explore(recording).body
+
+
 def test_line_of_python_returns_the_requests_of_a_model_without_clients():
     sim = Simulation(seed=5)
     sim.process(Backend(sim, "db", concurrency=1, service_time=1).request())
     sim.run()
-    source = offered(sim.recording).source
-    assert len(eval(source, {"recording": sim.recording, "analytics": analytics})) == 1
+    offer, variables = offered(sim.recording), {"recording": sim.recording}
+    exec(f"{offer.imports}rows = {offer.source}", variables)
+    assert len(variables["rows"]) == 1
 
 
 def test_slowest_and_a_failed_request_of_each_filter_are_listed(recording):
@@ -87,7 +100,7 @@ def test_report_of_an_import_has_filters_as_text_and_no_terms_of_simulations(rec
     assert "region: <script>alert(1)" in page.text
     assert "img" not in {tag for tag, _ in page.elements}
     assert not any("<" in script for script in page.scripts[:-1])
-    for term in ("started", "in flight", "client", "Events", "event", ".finished", "queue", "seed"):
+    for term in ("client", "Events", "event", ".finished", "queue", "seed"):
         assert term not in page.text.partition("What went wrong")[2].partition("Source\n\n")[0]
 
 

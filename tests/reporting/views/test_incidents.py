@@ -10,7 +10,6 @@ from foundation_lab.reporting import views
 from foundation_lab.reporting.report import render
 from foundation_lab.reporting.views import services
 from tests.investigation.days import DAY, HOUR, slower, traffic, troubled_day
-from tests.reporting.drawn import share
 from tests.reporting.views.reading import parsed
 from tests.reporting.worlds import imported_incident, incident
 
@@ -86,10 +85,6 @@ def test_report_of_an_import_leads_the_reader_to_its_incident(monkeypatch):
     page = BeautifulSoup(render(imported_incident()), "html.parser")
     outage = pytest.approx((40, 60), abs=4)  # the breaker stays open for up to 3 s more
     assert [(each["suspect"], each["period"]) for each in asked] == [("db", outage)]
-    band = page.select_one("#overview i.band")["style"].split(";")
-    left, width = (90 * share(each.partition(":")[2]) for each in band[:2])
-    assert (left, left + width) == outage
-    assert "incident" in page.select_one("#overview .legend").text
-    assert all(each.text.endswith(" at normal times") for each in page.select(".card")[2:4])
+    assert page.select("section")[1:3] == [page.find(id="overview"), page.find(id="timeline")]
     assert page.select_one("#explore .bar").text.startswith("Select")
     assert page.select_one("#explore input.filter")["type"] == "hidden"

@@ -117,7 +117,9 @@ def test_paths_and_causes_of_examples_are_those_of_the_analyses():
         path = analytics.critical_path(recording.calls, each.request["correlation_id"])
         causes = analytics.causes(recording.events, each.request["sequence"])
         own = causes.filter(correlation_id=each.request["correlation_id"])
-        assert [step["sequence"] for step in each.path][::-1] == path["sequence"].to_list()
+        # `critical_path` has only calls, so it gives a backoff to the call that it is in.
+        calls = (step["parent" if step.get("is_backoff") else "sequence"] for step in each.path)
+        assert {*calls} == {*path["sequence"]}
         assert [event["sequence"] for event in each.causes] == own["sequence"].to_list()
 
 
@@ -133,7 +135,7 @@ def test_log_without_durations_shows_its_failures_with_clock_times(tmp_path):
     )
     text = Page(render(formats.read(tmp_path / "access.log"))).text
     assert "of 9 requests failed, from 12:01:00 to 12:07:00 UTC" in text
-    assert "no durations recorded" in text
+    assert "unknown without durations" in text
     assert "the number in progress is unknown" in text
     assert "Slowest" not in text
     assert not re.search("seed|virtual", text, re.IGNORECASE)

@@ -1,0 +1,87 @@
+"""Everything that an overview shows, without the recordings that it came from."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+from typing import TYPE_CHECKING, Any, NamedTuple
+
+from foundation_lab.clock import Clock
+
+if TYPE_CHECKING:
+    from collections.abc import Sequence
+
+    from foundation_lab.analytics.explore.query import Scope
+    from foundation_lab.analytics.explore.windows import Windows
+    from foundation_lab.analytics.stats.floats import Numbers
+    from foundation_lab.presentation.values import Formatter
+    from foundation_lab.reporting.overview.faults import Lane
+    from foundation_lab.reporting.overview.measuring import Track
+    from foundation_lab.summary.objectives import Verdict
+
+
+class Run(NamedTuple):
+    """One run.
+
+    Attributes:
+        label: Its key in the dict, or else its name.
+        scope: Its period, and the formatter for its values.
+        first_window: The number of windows of other runs before its first one.
+        edges: The start of each of its windows, and the end of the last.
+        tracks: Its streams, followed by its resources.
+        verdicts: Its objectives.
+        problems: Clauses on its defects and missing data.
+    """
+
+    label: Any
+    scope: Scope
+    first_window: int
+    edges: Numbers
+    tracks: Sequence[Track]
+    verdicts: Sequence[Verdict]
+    problems: Sequence[str]
+
+
+class Runs(NamedTuple):
+    """The runs, their faults, and the windows that they share from the time `origin` on."""
+
+    every: Sequence[Run]
+    lanes: Sequence[Lane]
+    origin: float
+    windows: Windows
+
+    @property
+    def are_several(self) -> bool:
+        """Whether tables and legends must name the runs."""
+        return len(self.every) > 1
+
+    @property
+    def period(self) -> tuple[float, float]:
+        """The ends of the time axis, which has a length even if the data has a single timestamp."""
+        last = max(float(run.edges[-1]) for run in self.every)
+        return self.origin, last if last > self.origin else self.origin + self.windows.length
+
+    @property
+    def window_count(self) -> int:
+        """The number of windows on the time axis."""
+        return max(run.first_window + len(run.edges) - 1 for run in self.every)
+
+    @property
+    def write(self) -> Formatter:
+        """The formatter for the time axis. Runs of different dates count from their starts."""
+        write = replace(self.every[0].scope.write, decimals=self.windows.decimals)
+        if len({run.scope.write.clock.start for run in self.every}) > 1:
+            return replace(write, clock=Clock(None, self.period[1]))
+        return write
+
+    def by_name(self, kind: str) -> dict[str, list[tuple[Run, Track]]]:
+        """Return the streams or the resources in their own order, each with its runs."""
+        found: dict[str, list[tuple[Run, Track]]] = {}
+        for run in self.every:
+            for track in run.tracks:
+                if track.kind == kind:
+                    found.setdefault(track.name, []).append((run, track))
+        return found
+
+    def rows(self, kind: str) -> list[tuple[Run, Track]]:
+        """Return the rows of a table, in which the runs of each name are adjacent."""
+        return [pair for pairs in self.by_name(kind).values() for pair in pairs]

@@ -1,0 +1,225 @@
+"""The headline and the tables of an overview."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+from functools import partial
+from typing import TYPE_CHECKING, Final
+
+import numpy as np
+
+from foundation_lab.analytics.explore.wording.phrases import LATENCY_EXCLUDES_FAILURES, with_variant
+from foundation_lab.analytics.metrics.table import COLUMNS, METRICS
+from foundation_lab.formatting import count_text, first_few, share_text
+from foundation_lab.presentation.card import Card
+from foundation_lab.presentation.prose import Note, code, plain, sentence
+from foundation_lab.presentation.table import Phrase, Strong, TextTable
+from foundation_lab.presentation.titled_tables import Table
+from foundation_lab.presentation.values import COUNT, MISSING, NUMBER, SECONDS, SHARE
+from foundation_lab.recording.recording import Recording
+from foundation_lab.recording.schema import INCOMPLETE
+from foundation_lab.reporting.overview.faults import period_text
+from foundation_lab.reporting.overview.measuring import RESOURCE, STREAM
+from foundation_lab.summary.slos.table import label_of, period_of, subject_of, verdict_table
+
+if TYPE_CHECKING:
+    from collections.abc import Callable, Iterator, Mapping, Sequence
+
+    from foundation_lab.analytics.explore.source import Source
+    from foundation_lab.analytics.explore.study import Study
+    from foundation_lab.recording.schema import Facts
+    from foundation_lab.reporting.overview.limits import Limit
+    from foundation_lab.reporting.overview.measuring import Track
+    from foundation_lab.reporting.overview.runs import Run, Runs
+
+STREAM_COLUMNS: Final = {
+    "count": ("count", COUNT),
+    **{
+        name: (METRICS[name].label, METRICS[name].unit)
+        for name in ("failed", "in_flight", *COLUMNS)
+    },
+}
+RESOURCE_COLUMNS: Final = {
+    "utilisation": ("utilisation", SHARE),
+    "mean_wait": ("mean wait", SECONDS),
+    "mean_queue": ("mean queue", NUMBER),
+    "capacity": ("capacity", NUMBER),
+    "requests": ("requests", COUNT),
+    "withdrawn": ("gave up", COUNT),
+    "rejected": ("rejected", COUNT),
+}
+"""The heading and the unit of each column."""
+
+_NUMERIC: Final = {"observed", *(each for each, _ in (STREAM_COLUMNS | RESOURCE_COLUMNS).values())}
+_IN_TIME: Final = "succeeded"
+_MARKS: Final = {True: "✓", False: "✗"}
+
+_DEFECTS: Final = {"violation": "an invariant was violated"}
+_MOST_ERRORS: Final = 6
+"""An application can give each failure its own text. The rarer ones are counted together."""
+
+
+def problems_of(facts: Facts) -> list[str]:
+    """Return a clause on each reason why the numbers of a run are not the whole story."""
+    clauses = [_DEFECTS.get(defect.kind, "the model has a bug") for defect in facts.defects]
+    clauses += ["the run ended with an error"] * (facts.status == "failed")
+    clauses += ["the recording is incomplete"] * (facts.status == INCOMPLETE)
+    clauses += ["parts of the input could not be read"] * bool(facts.unread)
+    return list(dict.fromkeys(clauses))
+
+
+def cards_of(runs: Runs, study: Study[Source]) -> list[Card]:
+    """Return the headline with the table of streams, and the objectives that have no cell there."""
+    clauses = (_clause(run, is_named=runs.are_several) for run in runs.every)
+    # The analyses decide the scope, and the cautions on the runs and their unfinished work.
+    card = study.result("overview", " ".join(clauses), {}, [], footer=list(_footer(runs)))._card
+    card = replace(
+        card,
+        table=_table(runs, STREAM, partial(_totals, columns=STREAM_COLUMNS)),
+        findings=[f"faults: {'; '.join(lane.name for lane in runs.lanes)}"] if runs.lanes else [],
+        cautions=list(dict.fromkeys([*card.cautions, *_on_objectives(study)])),
+    )
+    others = Card("Other objectives", _other_objectives(runs))
+    return [card, others] if others.table.rows else [card]
+
+
+def details_of(runs: Runs) -> list[Card]:
+    """Return the exact peaks and the failures of the streams, and any resources."""
+    peaks = _table(runs, STREAM, partial(_peaks, decimals=runs.windows.decimals))
+    resources = _table(runs, RESOURCE, partial(_totals, columns=RESOURCE_COLUMNS))
+    dating = "failures are dated by their end, but p99 and stuck work by the start"
+    cards = [
+        Card("Peaks and failures", peaks, [dating]),
+        Card("Resources", resources, list(_on_resources(runs))),
+    ]
+    return [each for each in cards if each.table.rows]
+
+
+def _clause(run: Run, *, is_named: bool) -> str:
+    """Count a run's objectives, or else its streams, and list all that are in trouble."""
+    clock, streams = run.scope.write.clock, [each for each in run.tracks if each.kind == STREAM]
+    if run.verdicts:
+        met = sum(verdict.met for verdict in run.verdicts)
+        counts = [f"{met} of {count_text(len(run.verdicts), 'objective')} met"]
+        for word in ("missed", "no verdict"):
+            own = (each for each in run.verdicts if each.verdict == word)
+            if subjects := dict.fromkeys(subject_of(each) + period_of(each, clock) for each in own):
+                counts.append(f"{word}: {', '.join(subjects)}")
+    else:
+        counts = [count_text(len(streams), "stream")]
+        if failing := [code(track.name) for track in streams if track.totals["failed"]]:
+            counts.append(f"failures in {', '.join(failing)}")
+        elif all(track.totals["failed"] == 0 for track in streams):
+            counts.append("no failures")
+    text = "; ".join([*run.problems, *counts])
+    return sentence(f"{code(run.label)}: {text}" if is_named else text)
+
+
+def _footer(runs: Runs) -> Iterator[str]:
+    tracks = [track for _, track in runs.rows(STREAM)]
+    if any(track.totals["failed"] is not None for track in tracks):
+        yield LATENCY_EXCLUDES_FAILURES
+    if any(track.totals["in_flight"] for track in tracks):
+        yield "“in flight” is the work that the end cut off, which “count” leaves out"
+    if any(each.in_time is not None for track in tracks for each in track.limits):
+        yield f"the column “{_IN_TIME}” is a share of all finished work, including failures"
+    if runs.lanes:
+        yield Note("", "`lab.impact` measures what each fault caused")
+    if runs.are_several:
+        yield Note("", "`lab.compare` tests whether a difference is significant")
+
+
+def _on_objectives(study: Study[Source]) -> Iterator[str]:
+    for variant in study.variants:
+        run = variant.replicates[0].data
+        if isinstance(run, Recording) and (verdicts := verdict_table(run)):
+            yield from (with_variant(variant.phrase, text) for text in verdicts.card.cautions)
+
+
+def _on_resources(runs: Runs) -> Iterator[str]:
+    tracks = [track for _, track in runs.rows(RESOURCE)]
+    yield "capacity is taken at the end"
+    yield "requests include retries and redeliveries"
+    yield "waits exclude requests that were never served"
+    if any(track.totals["kind"] == "consumers" for track in tracks):
+        yield "a message that is delayed or awaits redelivery is in flight, but is not queued"
+    if any(track.shown("mean_wait") != "mean_wait" for track in tracks):
+        yield "a store's wait, queue and requests are those of its items"
+
+
+def _table(runs: Runs, kind: str, cells: Callable[[Run, Track], Mapping[str, str]]) -> TextTable:
+    pairs = runs.rows(kind)
+    return _laid_out(
+        [{kind: one.name, **_run_cell(runs, run), **cells(run, one)} for run, one in pairs]
+    )
+
+
+def _run_cell(runs: Runs, run: Run) -> dict[str, str]:
+    return {"run": str(run.label)} if runs.are_several else {}
+
+
+def _laid_out(rows: Sequence[dict[str, str]]) -> TextTable:
+    """Return a table without its empty columns."""
+    table = Table.of("", rows)
+    return TextTable(table.headings, [list(row.values()) for row in table.rows], _NUMERIC)
+
+
+def _in_cells(track: Track) -> list[Limit]:
+    columns = STREAM_COLUMNS if track.kind == STREAM else RESOURCE_COLUMNS
+    shown = {name: track.totals[name] for name in map(track.shown, columns)}
+    return [limit for limit in track.limits if limit.is_about(shown)]
+
+
+def _totals(run: Run, track: Track, columns: Mapping[str, tuple[str, str]]) -> dict[str, str]:
+    """Return cells such as ``1.2 s ✗ ≤ 1 s``, and then the share that met each latency limit."""
+    cells, write, limits = {}, run.scope.write, _in_cells(track)
+    for name, (heading, unit) in columns.items():
+        own = [limit for limit in limits if limit.metric == track.shown(name)]
+        verdicts = (f"{_MARKS[each.verdict.met]} {each.text(unit, write)}" for each in own)
+        text = " ".join([write.value(track.totals[track.shown(name)], unit), *verdicts])
+        cells[heading] = text if all(limit.verdict.met for limit in own) else Strong(text)
+    shares = (
+        f"{share_text(limit.in_time)} within {write.value(limit.at_most, SECONDS)}"
+        for limit in track.limits
+        if limit.in_time is not None
+    )
+    return cells | {_IN_TIME: Phrase(", ".join(dict.fromkeys(shares)))}
+
+
+def _other_objectives(runs: Runs) -> TextTable:
+    """List the objectives whose values are in no other table."""
+    rows: list[dict[str, str]] = []
+    for run in runs.every:
+        shown = [limit.verdict for track in run.tracks for limit in _in_cells(track)]
+        rows += (
+            {
+                "objective": Phrase(plain(label_of(verdict, run.scope.write.clock))),
+                **_run_cell(runs, run),
+                "observed": MISSING if verdict.undecided else verdict.observed_text,
+                "verdict": verdict.verdict if verdict.met else Strong(verdict.verdict),
+            }
+            for verdict in run.verdicts
+            if verdict not in shown
+        )
+    return _laid_out(rows)
+
+
+def _peaks(run: Run, track: Track, decimals: int) -> dict[str, str]:
+    assert track.details is not None  # noqa: S101  (only resources have none)
+    write, tail, worst = replace(run.scope.write, decimals=decimals), track.windows["p99"], MISSING
+    if not np.isnan(tail).all():
+        at = int(np.nanargmax(tail))
+        worst = f"{write.value(tail[at], SECONDS)} in {write.span(*run.edges[at : at + 2])}"
+    in_flight = "unknown without durations"
+    if track.details.peak is not None:
+        most, time = track.details.peak
+        in_flight = f"{most:,} at {write.time(time)}" if most else "0"
+    failures = [
+        f"{total:,} {error} ({period_text(first, last, write)})"
+        for error, total, first, last in track.details.failures
+    ]
+    return {
+        "highest p99": Phrase(worst),
+        "most in flight": Phrase(in_flight),
+        "failures": Phrase(first_few(failures, _MOST_ERRORS) if failures else MISSING),
+    }

@@ -1,0 +1,199 @@
+"""The grid draws the series, limits and faults, and leaves out no stream."""
+
+import re
+from itertools import pairwise
+
+import numpy as np
+import pytest
+import simpy
+from bs4 import BeautifulSoup
+
+from foundation_lab import lab
+from foundation_lab.reporting.drawing.marks import Band, Heat, Line, Points
+from foundation_lab.reporting.overview.grid import MOST_ROWS, grid_of
+from tests.reporting.overview.models import (
+    depot_run,
+    kiosk_run,
+    of_durations,
+    tenants,
+    values,
+)
+
+
+def rows(overview):
+    return {row.name.replace("\xa0", " "): row.cells for row in grid_of(overview._runs).rows}
+
+
+def marks(cell, kind, name=None):
+    return [each for each in cell.marks if isinstance(each, kind) and name in {None, each.name}]
+
+
+def known(numbers):
+    return [None if np.isnan(each) else each for each in numbers]
+
+
+def test_rows_are_the_faults_the_streams_and_the_resources_in_a_fixed_order():
+    found = lab.overview(depot_run())
+    assert list(rows(found)) == [
+        "db errors (20–35 s)",
+        "printer slowdown (30–55 s)",
+        *found.frame["stream"],
+        *(f"{name} (resource)" for name in found.resources["resource"]),
+    ]
+
+
+def test_each_line_is_its_series_and_fits_its_axis():
+    found = lab.overview(depot_run())
+    for name, row, columns in (
+        ("orders", "orders", [["arrivals"], ["error_rate"], ["p99", "p50"], ["in_flight"]]),
+        ("db", "db (resource)", [["utilisation"], ["mean_wait"], ["mean_queue"]]),
+    ):
+        for cell, metrics in zip(rows(found)[row], columns, strict=True):
+            lines = [each for each in marks(cell, Line) if each.name != "limit"]
+            for line, metric in zip(lines, metrics, strict=True):
+                assert known(line.y[::2]) == known(line.y[1::2]) == values(found, name, metric)
+                assert (list(line.x[::2]), list(line.x[1::2])) == ([*range(60)], [*range(1, 61)])
+                assert (
+                    cell.y.range[0] < 0 <= np.nanmax(line.y) <= cell.y.ticks[-1] < cell.y.range[1]
+                )
+
+
+def test_a_limit_is_a_line_in_its_panel_unless_it_would_flatten_the_data():
+    def limits(**objectives):
+        cells = rows(lab.overview(kiosk_run(**objectives)))["web"]
+        return [[(*each.x, each.y[0]) for each in marks(cell, Line, "limit")] for cell in cells]
+
+    found = limits(at_most={"web.p95": 1.5}, at_least={"web.success": 0.75})
+    assert found == [[], [(0, 20, 0.25)], [(0, 20, 1.5)], []]
+    assert limits(at_most={"web.p95": 1.6}) == [[]] * 4
+    latency = rows(lab.overview(kiosk_run(at_most={"web.p95": 1.6})))["web"][2]
+    assert latency.title.endswith("p95 ≤ 1.6 s")
+
+
+def test_overlapping_faults_have_a_lane_each_and_shade_all_panels():
+    first, second, *others = rows(lab.overview(depot_run())).values()
+
+    def shaded(cell):
+        return [tuple(np.unique(band.x)) for band in marks(cell, Band)]
+
+    assert (shaded(first[0]), shaded(second[0])) == ([(20, 35)], [(30, 55)])
+    assert all(shaded(cell) == [(20, 35), (30, 55)] for cells in others for cell in cells)
+
+
+def test_a_fault_is_clipped_to_the_interval_and_is_absent_outside_it():
+    (band,) = marks(rows(lab.overview(kiosk_run(), start=12))["web"][0], Band)
+    assert (min(band.x), max(band.x)) == (12, 14)
+    calm = lab.overview(kiosk_run(), start=15)
+    assert list(rows(calm)) == ["web", "till (resource)"]
+    assert "fault" not in str(calm).lower()
+
+
+def test_a_fault_that_outlasts_the_run_is_given_no_end():
+    assert next(iter(rows(lab.overview(kiosk_run(until=12))))) == "till outage (from 10 s)"
+
+
+def test_a_fault_of_only_one_run_names_that_run():
+    found = lab.overview({"calm": lab.run(tenants, until=20), "rough": kiosk_run()})
+    assert next(iter(rows(found))) == "till outage (10–14 s) in rough"
+
+
+def test_the_baseline_shows_around_an_identical_run():
+    load = rows(lab.overview({"a": kiosk_run(), "b": kiosk_run()}))["web"][0]
+    first, second = marks(load, Line)
+    assert (first.name, second.name) == ("a", "b")
+    assert first.width > 2 * second.width
+    assert first.colour != second.colour
+
+
+def test_a_panel_without_values_has_no_scale():
+    load, _, latency, _ = rows(lab.overview(kiosk_run(), start=10, end=14))["web"]
+    assert (bool(load.y.tick_labels), bool(latency.y.tick_labels)) == (True, False)
+
+
+def test_windows_with_unfinished_work_are_marked():
+    found = lab.overview(of_durations([*[5] * 10], until=10.5), window=2)
+    (unfinished,) = marks(rows(found)["web"][2], Points)
+    assert list(unfinished.x) == [7, 9]
+    assert not marks(rows(lab.overview(kiosk_run()))["web"][2], Points)
+
+
+def test_a_latency_window_leads_to_its_slowest_success():
+    run = depot_run()
+    (_, texts), _ = rows(lab.overview(run, window=10))["orders"][2].tooltips
+    ids = [re.search(r"request='(.+?)'", text)[1] for text in texts]
+    successes = run.requests.filter(client="orders", outcome="ok").sort("duration")
+    assert ids == [
+        successes.filter(successes["start"].is_between(start, end, "left"))["correlation_id"][-1]
+        for start, end in pairwise(range(0, 61, 10))
+    ]
+    shown = "".join(
+        str(trace.hovertext or trace.text) for trace in lab.overview(run, window=10).plot().data
+    )
+    assert all(each in shown for each in ids)
+
+
+@pytest.mark.parametrize("count", [MOST_ROWS - 1, MOST_ROWS, 100])
+def test_many_rows_become_heat_maps_that_leave_nothing_out(count):
+    found = lab.overview(lab.run(tenants, until=2, overrides={"count": count}), window=1)
+    first = next(iter(rows(found).values()))
+    names = found.frame["stream"].to_list()
+    if count < MOST_ROWS:
+        assert list(rows(found))[:-1] == names
+        return
+    assert list(first[0].y.tick_labels) == names
+    for cell, metric in zip(
+        first, ["arrivals", "error_rate", "p99", "p50", "in_flight"], strict=True
+    ):
+        (heat,) = marks(cell, Heat)
+        assert [known(row) for row in heat.cells] == [values(found, name, metric) for name in names]
+        assert (heat.lowest, list(heat.x)) == (0, [0, 1, 2])
+        assert heat.highest >= np.nanmax(heat.cells)
+
+
+def test_tooltips_of_a_run_that_starts_late_or_ends_early_stay_in_their_windows():
+    runs = {"part": kiosk_run().between(8, 12), "whole": kiosk_run()}
+    (_, part), (_, whole) = rows(lab.overview(runs, window=4))["web"][1].tooltips
+    assert [bool(text) for text in part] == [False, False, True, False, False]
+    assert part[2] == whole[2]
+
+
+def test_the_figure_has_one_linked_time_axis_in_the_unit_of_the_run():
+    def visit():
+        for _ in range(5):
+            with desk.request() as turn:
+                yield turn
+                yield env.timeout(2)
+
+    with lab.record(time_unit="min") as runs:
+        env = simpy.Environment()
+        desk = simpy.Resource(env)
+        env.process(visit())
+        env.run()
+    figure = lab.plot(lab.overview(runs[0]), title="Night")
+    first, *others = figure.select_xaxes()
+    assert (tuple(first.range), {axis.matches for axis in others}) == ((0, 10), {"x"})
+    assert max(figure.data[0].x) == 10
+    assert figure.layout.title.text == "Night"
+
+
+def test_the_picture_of_the_figure_has_times_below_all_panels_but_the_lanes():
+    picture = BeautifulSoup(lab.overview(kiosk_run()).plot().svg(), "html.parser")
+    counts = [len(axis.select("text")) for axis in picture.select(".x-axis")]
+    assert [count > 2 for count in counts] == [False] * 4 + [True] * 7
+
+
+def test_panels_of_the_figure_do_not_overlap():
+    panels = lab.overview(depot_run())._chart().panels
+    for place, one in enumerate(panels):
+        assert 0 <= one.across[0] < one.across[1] <= 1
+        assert 0 <= one.upward[0] < one.upward[1] <= 1
+        for other in panels[place + 1 :]:
+            assert one.across[1] < other.across[0] or other.upward[1] < one.upward[0]
+
+
+def test_every_panel_of_the_page_has_its_tooltips_and_a_readable_time_axis():
+    view = lab.overview(kiosk_run(), window=5)._grid()
+    page = BeautifulSoup(view.body, "html.parser")
+    assert len(page.select(".panel")) == len(view.data["values"]) == 4 + 4 + 3
+    assert (len(view.data["clock"]), view.data["share"]) == (4, 0.25)
+    assert {len(axis.select("span")) > 2 for axis in page.select(".axis")} == {True}

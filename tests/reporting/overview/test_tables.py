@@ -1,0 +1,180 @@
+"""The headline lists every missed objective, and the tables have each limit beside its value."""
+
+import re
+
+import polars as pl
+import pytest
+from msgspec.structs import replace
+
+import foundation_lab as fl
+from foundation_lab import formats, lab
+from foundation_lab.presentation.table import Strong
+from foundation_lab.recording.schema import Defect
+from tests.reporting.overview.models import (
+    depot_run,
+    kiosk,
+    kiosk_run,
+    of_durations,
+    rows_of,
+    values,
+)
+
+
+def names_in(headline):
+    return re.findall(r"`(.+?)`", headline)
+
+
+def numbers_in(text):
+    return [float(each) for each in re.findall(r"(?<!\w)\d+(?:\.\d+)?", text)]
+
+
+def test_headline_lists_every_missed_objective_and_no_other():
+    headline = lab.overview(depot_run()).headline
+    assert numbers_in(headline) == [1, 3]
+    assert names_in(headline) == ["lookups", "parcels"]
+
+
+def test_headline_has_a_clause_for_each_run():
+    runs = {
+        name: kiosk_run(seconds=s, at_most={"web.p99": 0.3}) for name, s in (("a", 1), ("b", 0.1))
+    }
+    headline = lab.overview(runs).headline
+    assert (names_in(headline), numbers_in(headline)) == (["a", "web", "b"], [0, 1, 1, 1])
+
+
+def test_without_objectives_the_headline_names_the_streams_with_failures():
+    assert names_in(lab.overview(kiosk_run()).headline) == ["web"]
+    assert lab.overview(kiosk_run(until=9)).headline == "1 stream; no failures."
+    unknown = formats.read_calls(pl.DataFrame({"time": [1, 2], "duration": 1}), unit="s")
+    assert lab.overview(unknown).headline == "1 stream."
+    assert lab.overview(unknown).frame.select("failed", "error_rate").rows() == [(None, None)]
+
+
+def test_an_objective_without_a_verdict_is_listed_too():
+    found = lab.overview(kiosk_run(until=0.5, at_most={"web.p99": 1, "till.utilisation": 0.9}))
+    assert (numbers_in(found.headline), names_in(found.headline)) == ([1, 2], ["web"])
+
+
+@pytest.mark.parametrize(
+    ("facts", "start"),
+    [
+        ({"defects": (Defect("violation", "Stock is negative."),)}, "An invariant"),
+        ({"defects": (Defect("bug", "A task died."),)}, "The model has a bug"),
+        ({"status": "failed"}, "The run ended with an error"),
+        ({"status": "incomplete"}, "The recording is incomplete"),
+        ({"unread": ("line 3",)}, "Parts of the input"),
+    ],
+)
+def test_a_defect_or_missing_data_comes_first(facts, start):
+    run = kiosk_run(until=5)
+    run.facts = replace(run.facts, **facts)
+    assert lab.overview(run).headline.startswith(start)
+
+
+def test_each_limit_and_its_verdict_are_in_the_cell_that_it_limits():
+    at_most = {"web.p99": 0.4, "web.p50": 1, "till.utilisation": 0.1}
+    found = lab.overview(kiosk_run(at_most=at_most, at_least={"web.success": 0.75}))
+    (stream,), (resource,) = rows_of(found._card), rows_of(found._details[1])
+    assert (stream["p99"], stream["p50"]) == ("500 ms ✗ ≤ 400 ms", "500 ms ✓ ≤ 1 s")
+    assert (stream["error rate"], stream["p95"]) == ("20 % ✓ ≤ 25 %", "500 ms")
+    assert resource["utilisation"] == "20 % ✗ ≤ 10 %"
+    assert [cell[:3] for cell in found._card.table.rows[0] if isinstance(cell, Strong)] == ["500"]
+    assert len(found._cards) == 1
+
+
+def test_failing_fast_does_not_count_as_succeeding_in_time():
+    (row,) = rows_of(lab.overview(kiosk_run(at_most={"web.p99": 0.5}))._card)
+    assert (row["p99"], row["succeeded"]) == ("500 ms ✓ ≤ 500 ms", "80 % within 500 ms")
+
+
+def test_a_verdict_on_another_value_is_never_put_beside_the_shown_one():
+    run = kiosk_run(at_most={"web.error_rate": 0.1, "web.mean": 1})
+    whole, excerpt = lab.overview(run), lab.overview(run, end=8)
+    assert [row["observed"] for row in rows_of(whole._cards[1])] == ["500 ms"]
+    assert rows_of(excerpt._card)[0]["error rate"] == "0 %"
+    assert [(row["observed"], row["verdict"]) for row in rows_of(excerpt._cards[1])] == [
+        ("20 %", "missed"),
+        ("500 ms", "met"),
+    ]
+
+
+def test_failures_are_counted_by_error_with_their_first_and_last_time():
+    run = of_durations([0.5, "Rare", "Usual", 0.5, "Usual", "Usual", 0.5], until=8)
+    (row,) = rows_of(lab.overview(run)._details[0])
+    assert row["failures"] == "3 Usual (2–5 s), 1 Rare (1 s)"
+    assert (
+        rows_of(lab.overview(run, start=2, end=5)._details[0])[0]["failures"] == "2 Usual (2–4 s)"
+    )
+
+
+def test_stuck_work_is_among_the_failures():
+    run = of_durations([0.1, 999, *[0.1] * 98], until=100)
+    assert lab.overview(run).frame.select("failed", "in_flight").rows() == [(1, 0)]
+    assert rows_of(lab.overview(run)._details[0])[0]["failures"] == "1 stuck (1 s)"
+
+
+def test_peaks_are_exact_and_dated():
+    run = of_durations([1, 1, 2.5, 1.5, 0.25, 1], until=8)
+    (row,) = rows_of(lab.overview(run, window=2)._details[0])
+    assert (row["highest p99"], row["most in flight"]) == ("2.49 s in 2–4 s", "3 at 4 s")
+    back_to_back = lab.overview(of_durations([0.1] * 9, until=2, gap=0.1))
+    assert rows_of(back_to_back._details[0])[0]["most in flight"] == "1 at 0 s"
+
+
+def test_work_in_flight_is_unknown_without_durations():
+    log = formats.read_calls(pl.DataFrame({"time": [1.0, 9.0], "status": 200}), duration="none")
+    found = lab.overview(log)
+    assert set(values(found, found.frame["stream"][0], "in_flight")) == {None}
+    assert not numbers_in(rows_of(found._details[0])[0]["most in flight"])
+
+
+def test_a_secret_in_an_error_reaches_no_output():
+    log = pl.DataFrame({"time": [1.0, 2.0], "duration": 0.5, "outcome": ["ok", "error"]})
+    found = lab.overview(log.with_columns(error=pl.lit("denied: password=hunter2hunter2")))
+    assert "denied" in str(found)
+    assert "hunter2" not in str(found) + found._repr_html_()
+
+
+def test_a_limit_on_several_streams_together_is_in_none_of_their_cells():
+    sim = fl.Simulation(1)
+    for name in ("a", "b"):
+        fl.Workload(sim, name, fl.constant_rate(1), lambda: sim.sleep(0.5))
+    sim.add_objectives(at_most={"p99": 0.1})
+    found = lab.overview(lab.run(sim, until=10))
+    assert [row["p99"] for row in rows_of(found._card)] == ["500 ms"] * 2
+    assert [row["verdict"] for row in rows_of(found._cards[1])] == ["missed"]
+
+
+def test_a_slow_failure_is_dated_by_when_it_failed():
+    log = pl.DataFrame({"time": [1.0, 30.0], "duration": [0.5, 20], "outcome": ["ok", "timeout"]})
+    assert rows_of(lab.overview(log)._details[0])[0]["failures"] == "1 timeout (30 s)"
+
+
+def test_an_objective_with_its_own_period_has_a_row_and_a_line_but_no_cell():
+    sim = kiosk()
+    sim.add_objectives(at_most={"web.p99": 1}, start=15)
+    found = lab.overview(lab.run(sim, until=20))
+    (row,) = rows_of(found._card)
+    assert (row["p99"], "succeeded" in row) == ("500 ms", False)
+    assert [row["verdict"] for row in rows_of(found._cards[1])] == ["met"]
+    assert [list(mark.x) for mark in found._chart().marks if mark.name == "limit"] == [[15, 20]]
+
+
+def test_resources_count_retries_redeliveries_and_callers_who_gave_up():
+    sim = fl.Simulation(1)
+    db, timeout = fl.Backend(sim, "db", service_time=100), fl.Timeout(sim, "timeout", 1)
+    retry, jobs = fl.Retry(sim, "retry", max_attempts=3), fl.Queue(sim, "jobs", max_deliveries=4)
+
+    def fail(message):
+        yield 0.1
+        raise fl.BackendError
+
+    fl.Workload(sim, "hog", fl.timestamps([0]), db.request)
+    fl.Workload(
+        sim, "web", fl.timestamps([1]), lambda: retry.call(lambda: timeout.call(db.request))
+    )
+    fl.Workload(sim, "cron", fl.timestamps([0, 1]), lambda: jobs.publish("job"))
+    fl.Consumer(sim, "worker", jobs, fail)
+    rows = rows_of(lab.overview(lab.run(sim, until=20))._details[1])
+    counts = {row["resource"]: (row["requests"], row["gave up"]) for row in rows}
+    assert counts == {"db": ("4", "3"), "jobs": ("8", "0")}
