@@ -37,6 +37,7 @@ PROGRAMS = (
     "imports",
     "import_report",
     "command",
+    "overview",
     "whole_study",
     "memory",
     "assertions",

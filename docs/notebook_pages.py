@@ -7,6 +7,7 @@ an editor. Charts and views become SVG files, summaries and results become plain
 outputs become text. By default, all notebooks are run.
 """
 
+import base64
 import hashlib
 import html
 import json
@@ -46,6 +47,8 @@ _LOCAL_FOLDERS = re.compile(
 """Folders that appear in tracebacks, and differ between machines."""
 _NOTEBOOK_LINK = re.compile(r"\]\((\w+)\.ipynb\)")
 """A link to another notebook, which on a page should lead to that notebook's page."""
+_GRID = re.compile(r'<div class="fl-view"><img alt="Overview".*?base64,(.*?)">')
+"""The picture of an overview's grid, which stands between its tables."""
 _NO_TEXT = re.compile(r"<[\w.]+ (object|at 0x\w+)>")
 """What Python prints for an object that has only a form in HTML."""
 
@@ -142,9 +145,18 @@ def _outputs(cell: NotebookNode) -> Iterator[tuple[str, str, str]]:
         elif not text or WIDGET in data or _NO_TEXT.fullmatch(text):
             continue
         elif HTML in data and not _is_better_as_text(data[HTML]):
-            yield HTML, data[HTML], ""
+            yield from _around_grid(data[HTML])
         else:
             yield "text/plain", _LOCAL_FOLDERS.sub("…", text), ""
+
+
+def _around_grid(markup: str) -> Iterator[tuple[str, str, str]]:
+    """Yield HTML as it is, or else the parts of an overview with its grid as a picture."""
+    if grid := _GRID.search(markup):
+        yield HTML, markup[: grid.start()], ""
+        yield SVG, base64.b64decode(grid[1]).decode(), "Overview"
+        markup = markup[grid.end() :]
+    yield HTML, markup, ""
 
 
 def _alternative_text(data: NotebookNode) -> str:

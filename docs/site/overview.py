@@ -35,6 +35,7 @@ MAIN_NAMES = {
         "lab.load": "files",
     },
     "Explore": {
+        "lab.overview": "guide/explore",
         "lab.percentiles": "guide/explore",
         "lab.histogram": "guide/explore",
         "lab.trends": "guide/explore",
