@@ -154,7 +154,7 @@ def _around_grid(markup: str) -> Iterator[tuple[str, str, str]]:
     """Yield HTML as it is, or else the parts of an overview with its grid as a picture."""
     if grid := _GRID.search(markup):
         yield HTML, markup[: grid.start()], ""
-        yield SVG, base64.b64decode(grid[1]).decode(), "Overview"
+        yield SVG, base64.b64decode(grid[1]).decode(), "The charts of the overview"
         markup = markup[grid.end() :]
     yield HTML, markup, ""
 

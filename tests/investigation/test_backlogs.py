@@ -9,6 +9,7 @@ import pytest
 from foundation_lab import analytics, formats
 from foundation_lab.reporting import summarise
 from foundation_lab.reporting.report import render
+from tests.verdicts.tiles import read_table
 
 SERVER, CLIENT, PRODUCER, CONSUMER = 2, 3, 4, 5
 END = 120
@@ -159,8 +160,7 @@ def test_links_that_carry_no_message_are_ignored(tmp_path):
 
 def test_the_report_of_a_stalled_consumer_draws_its_messages(stalled):
     page = render(stalled("batch"))
-    assert "Messages over time" in page
-    assert "Requests over time" not in page
+    assert {row["stream"]: row["p99"] for row in read_table(page, "overview")}["loader"] == "18.9 s"
 
 
 DATABASE = [{"key": "db.system", "value": {"stringValue": "postgresql"}}]

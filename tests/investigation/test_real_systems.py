@@ -137,7 +137,7 @@ def test_rise_of_traffic_is_the_cause_of_a_full_accept_queue(tmp_path):
     before, during = (float(each[:-2]) for each in found.traffic.split()[3::2])
     assert (before, during) == pytest.approx((6, 18), rel=0.25)
     assert "as in a full accept queue" in repr(found)
-    assert "the cause is probably the traffic: requests rose" in sentence(system.recording)
+    assert "points to the traffic: requests rose" in sentence(system.recording)
 
 
 @pytest.mark.parametrize(("slow", "service"), [({1, 2}, "app"), ({2}, "app-2")])

@@ -197,7 +197,9 @@ def test_report_and_chart_show_the_clues(tmp_path):
     path = metrics(tmp_path, "cpu_percent", {"cart": (450, 98)})
     recording = formats.read(log(tmp_path, failing), path)
     evidence, summary = Evidence(recording), summarise(recording)
-    assert answer(evidence, summary).sentence.endswith("changed; the cause is probably cart.")
+    assert answer(evidence, summary).sentence.endswith(
+        "changed; the evidence points mostly to cart."
+    )
     said = dict(reasons(evidence, summary))
     assert said["Evidence"].startswith("cpu_percent of cart was 98")
     assert said["Clues"].startswith("new error in cart")

@@ -14,6 +14,7 @@ from foundation_lab.recording.recording import Recording
 from foundation_lab.reporting import report
 from foundation_lab.reporting.documents import run_parts
 from foundation_lab.reporting.views import evidence
+from tests.verdicts.tiles import read_table
 
 TRACES, PER_SECOND = 12_000, 2
 INCIDENT = (4_000, 4_200)
@@ -78,10 +79,10 @@ def test_a_healthy_recording_has_no_period():
 
 def test_the_report_names_the_cause_and_counts_all_requests():
     page = report.render(shop(INCIDENT))
-    assert "the cause is probably db" in page
+    assert "points mostly to db" in page
     summary = json.loads(re.findall(r"<script[^>]*>(\{.*?\})</script>", page, re.DOTALL)[-1])
     assert summary["run"]["events"] == 2 * TRACES
-    assert f"<b>{TRACES:,}</b>" in page
+    assert read_table(page, "overview")[0]["count"] == f"{TRACES:,}"
 
 
 def test_the_report_loads_neither_times_nor_errors_of_all_inner_calls(monkeypatch):
@@ -107,7 +108,8 @@ def test_a_report_whose_requests_do_not_fit_is_that_of_a_sample(monkeypatch):
     monkeypatch.setattr(run_parts, "free_bytes", lambda: 4e6)
     page = report.render(shop(INCIDENT))
     assert "This is a sample of 1 trace in 9." in page
-    assert re.search(r"in the sample; about 2(\.0\d?)? per second in all", page)
+    count = int(read_table(page, "overview")[0]["count"].replace(",", ""))
+    assert count == pytest.approx(TRACES / 9, rel=0.2)
 
 
 def test_learn_takes_a_time_without_an_incident(monkeypatch):

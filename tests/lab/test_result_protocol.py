@@ -15,6 +15,7 @@ RESULTS = {
     "Analysis": lambda: lab.percentiles(depot_run()),
     "Changes": lambda: lab.compare(depot_run(), depot_run(1)),
     "Impact": lambda: lab.impact(depot_run()),
+    "Overview": lambda: lab.overview(depot_run()),
     "Results": depot_sweep,
     "Best": lambda: depot_sweep().best("p99"),
     "Verdicts": lambda: lab.gate("first_run", seeds=2, at_most={"p99": 2}, **SHORT),

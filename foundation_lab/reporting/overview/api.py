@@ -124,8 +124,7 @@ def overview_of(
         _measured(label, source, windows.over(source.scope.period, origin), for_report=for_report)
         for label, source in zip(labels, sources, strict=True)
     ]
-    lanes = lanes_of([(run.label, run.scope) for run in every])
-    runs = Runs(every, lanes, origin, windows)
+    runs = Runs(every, lanes_of(list(zip(labels, sources, strict=True))), origin, windows)
     return Overview._of(runs, tables.cards_of(runs, study), tables.details_of(runs))
 
 
@@ -160,6 +159,8 @@ def _measured(
     problems = []
     if isinstance(run := source.data, Recording):
         problems = tables.problems_of(run.facts)
-        if not (for_report and is_too_large(run)):
+        if for_report and is_too_large(run):
+            problems.append("resources are left out of the overview of so large a run")
+        else:
             tracks += resource_tracks(run, edges, limits)
     return Run(label, source.scope, min(windows), edges, tracks, limits.verdicts, problems)

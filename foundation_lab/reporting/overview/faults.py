@@ -2,19 +2,22 @@
 
 from __future__ import annotations
 
+import math
 from typing import TYPE_CHECKING, Final, NamedTuple
 
 import polars as pl
 
+from foundation_lab.analytics.calls.session_causes import absences
 from foundation_lab.presentation.prose import code
+from foundation_lab.recording.recording import Recording
 from foundation_lab.reporting.drawing.incidents import MAX_BANDS
 from foundation_lab.summary.fault_names import name_faults
-from foundation_lab.summary.spans import fault_spans, merge_spans
+from foundation_lab.summary.spans import down_spans, fault_spans, merge_spans
 
 if TYPE_CHECKING:
     from collections.abc import Iterator, Sequence
 
-    from foundation_lab.analytics.explore.query import Scope
+    from foundation_lab.analytics.explore.source import Source
     from foundation_lab.presentation.values import Formatter
 
 Span = tuple[float, float]
@@ -33,11 +36,11 @@ class Lane(NamedTuple):
     spans: tuple[Span, ...]
 
 
-def lanes_of(runs: Sequence[tuple[str, Scope]]) -> list[Lane]:
+def lanes_of(runs: Sequence[tuple[str, Source]]) -> list[Lane]:
     """Return the faults of some labelled runs. Those that not all runs have name their runs."""
     labels: dict[Lane, list[str]] = {}
-    for label, scope in runs:
-        for lane in _lanes(scope):
+    for label, source in runs:
+        for lane in _lanes(source):
             labels.setdefault(lane, []).append(code(label))
     return [
         lane if len(own) == len(runs) else Lane(f"{lane.name} in {', '.join(own)}", lane.spans)
@@ -57,11 +60,23 @@ def period_text(start: float, end: float, write: Formatter) -> str:
     return write.time(start) if write.time(start) == write.time(end) else write.span(start, end)
 
 
-def _lanes(scope: Scope) -> Iterator[Lane]:
-    if scope.backdrop is None or not scope.backdrop.injected:
+def _with_downtime(run: Recording) -> pl.DataFrame:
+    """Return the faults. A crash takes no time, so it is extended until its target is back."""
+    of_agents = absences(run).select("start", pl.col("end").fill_null(math.inf), service="agent")
+    every = pl.concat([down_spans(run), of_agents], how="diagonal_relaxed")
+    down = every.group_by("service", "start").agg(back=pl.max("end"))
+    faults = fault_spans(run).join(down, ["service", "start"], "left", maintain_order="left")
+    return faults.with_columns(
+        end=pl.when(duration=0).then(pl.max_horizontal("end", "back")).otherwise("end")
+    )
+
+
+def _lanes(source: Source) -> Iterator[Lane]:
+    backdrop = source.scope.backdrop
+    if not isinstance(source.data, Recording) or backdrop is None or not backdrop.injected:
         return
-    (first, last), write = scope.period, scope.write
-    faults = fault_spans(scope.backdrop).filter(pl.col("start") <= last, pl.col("end") >= first)
+    (first, last), write = source.scope.period, source.scope.write
+    faults = _with_downtime(source.data).filter(pl.col("start") <= last, pl.col("end") >= first)
     keys = ["kind", "service"] if faults.n_unique(["kind", "service"]) <= _MOST_LANES else ["kind"]
     for rows in faults.sort("start", maintain_order=True).partition_by(keys):
         spans = list(dict.fromkeys(rows.select("start", "end").iter_rows()))
@@ -70,7 +85,9 @@ def _lanes(scope: Scope) -> Iterator[Lane]:
             for start, end in spans[:_MOST_PERIODS]
         ]
         if len(spans) > _MOST_PERIODS:
-            times = [f"{len(spans):,} times in {write.span(spans[0][0], max(rows['end']))}"]
+            times = [
+                f"{len(spans):,} times in {write.span(spans[0][0], min(max(rows['end']), last))}"
+            ]
         name = name_faults(rows.select("kind", "service").iter_rows())
         least = (last - first) / MAX_BANDS  # a narrower band or gap would be invisible
         drawn = [(max(start, first), min(max(end, start + least), last)) for start, end in spans]

@@ -12,6 +12,7 @@ from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
 import numpy as np
 
+from foundation_lab.analytics.metrics.table import QUANTILES
 from foundation_lab.formatting import count_text, nice_width
 from foundation_lab.presentation.prose import plain
 from foundation_lab.presentation.values import NUMBER, PER_SECOND, SECONDS, SHARE
@@ -52,7 +53,7 @@ _FARTHEST_LIMIT: Final = 3
 
 _SHADES: Final = [
     (share, palette.translucent(palette.RED, opacity))
-    for share, opacity in ((0, 0.05), (0.1, 0.35), (1, 1))
+    for share, opacity in ((0, 0.1), (0.1, 0.4), (1, 1))
 ]
 """The colour deepens fastest at first, so that a small stream still shows beside a large one."""
 
@@ -71,12 +72,12 @@ _COLUMNS: Final = {
         Column("load", PER_SECOND, ("arrivals",)),
         Column("error rate", SHARE, ("error_rate",), floor=0.02),
         Column("p99 and p50", SECONDS, ("p99", "p50")),
-        Column("in flight", NUMBER, ("in_flight",), floor=1),
+        Column("mean in flight", NUMBER, ("in_flight",), floor=1),
     ),
     RESOURCE: (
         Column("utilisation", SHARE, ("utilisation",), floor=1),
         Column("mean wait", SECONDS, ("mean_wait",)),
-        Column("queued", NUMBER, ("mean_queue",), floor=1),
+        Column("mean queue", NUMBER, ("mean_queue",), floor=1),
     ),
 }
 
@@ -138,6 +139,7 @@ def grid_of(runs: Runs) -> Grid:
         "errors and latency are dated by the start of their work",
         "latency has a gap where no work started, or all of it failed",
     ]
+    notes += ["colour deepens over the range in each title; grey has no value"] * bool(margin)
     notes += ["waits are dated by their end"] * (RESOURCE in by_kind)
     return Grid([*lanes, *rows], notes, columns, gutter, margin)
 
@@ -175,14 +177,14 @@ def _line(runs: Runs, run: Run, values: Numbers, metric: str, texts: Sequence[st
     tips = [f"{_prefix(runs, run)}{span}: {text}" for span, text in zip(spans, texts, strict=True)]
     is_median = metric == "p50"
     return Line(
-        f"{_prefix(runs, run)}p50" if is_median else str(run.label),
+        str(run.label) if runs.are_several and not is_median else _prefix(runs, run) + metric,
         run.edges.repeat(2)[1:-1],
         values.repeat(2),
         _colour(runs, run),
         width=3.5 if is_baseline else 1.5,
         dash="dot" if is_median else "solid",
         group=str(run.label),
-        in_legend=is_median or runs.are_several,
+        in_legend=metric in QUANTILES or runs.are_several,
         texts=[tip for tip in tips for _corner in range(2)],
         shows_values=False,
     )

@@ -45,7 +45,7 @@ RESOURCE_COLUMNS: Final = {
     "mean_queue": ("mean queue", NUMBER),
     "capacity": ("capacity", NUMBER),
     "requests": ("requests", COUNT),
-    "withdrawn": ("gave up", COUNT),
+    "withdrawn": ("left the queue", COUNT),
     "rejected": ("rejected", COUNT),
 }
 """The heading and the unit of each column."""

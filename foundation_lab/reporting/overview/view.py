@@ -16,7 +16,7 @@ from foundation_lab.reporting.svg.frame import Frame
 from foundation_lab.reporting.svg.panels import x_axis, y_axis
 from foundation_lab.reporting.svg.time_axis import Windows
 from foundation_lab.reporting.views.inline import ZOOM_CONTROL, legend_of
-from foundation_lab.reporting.views.view import View
+from foundation_lab.reporting.views.view import View, asset
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
@@ -49,6 +49,7 @@ def view_of(grid: Grid, runs: Runs, page_period: tuple[float, float] | None = No
     style = f"--columns:{grid.columns}" + "".join(f";--{name}:{px}px" for name, px in sizes.items())
     classes = "overview themed heat" if grid.margin else "overview themed"
     body = (
+        f"<style>{asset('overview.css')}</style>"
         f'<div class="keys">{legend_of(chart)}{ZOOM_CONTROL}</div>'
         f'<div class="{classes}" style="{style}">{"".join(rows)}</div>'
         f'<p class="soft">{safe(sentences(grid.notes), _LONGEST_NOTES)}</p>'

@@ -12,7 +12,7 @@ from functools import cache
 import pytest
 
 from foundation_lab import lab, telemetry
-from foundation_lab.reporting.key_findings.slow_spans import named_spans, slowdowns
+from foundation_lab.reporting.key_findings.slow_spans import slowdowns, span_lines
 from foundation_lab.reporting.views.evidence import Evidence
 from tests.lab.application.traced import call, recorded
 
@@ -97,10 +97,14 @@ def test_span_with_a_service_field_is_traced_by_its_own_name():
     assert lab.breakdown(run, stream="page").frame["stage"].to_list() == ["render", "db"]
 
 
+def named_spans(evidence):
+    return list(dict.fromkeys(re.findall(r"`(\w+)`", span_lines(evidence)[0])))
+
+
 def test_steady_application_names_its_largest_stage():
     evidence = Evidence(site(None))
     assert not slowdowns(evidence)
-    assert named_spans(evidence) == ["render", "page"]
+    assert named_spans(evidence) == ["page", "render"]
 
 
 def test_first_screen_names_and_charts_the_inner_span(tmp_path):
@@ -108,7 +112,7 @@ def test_first_screen_names_and_charts_the_inner_span(tmp_path):
     sections = dict(re.findall(r'<section id="(\w+)"(.*?)</section>', page, re.DOTALL))
     assert re.findall(r"<code[^>]*>(\w+)", sections["answer"])[:2] == ["db", "page"]
     assert "render" not in sections["answer"]
-    assert re.findall(r"(\w+) events: latency", sections["overview"])[0] == "db"
+    assert "<b>db</b>" in sections["overview"]
     assert "render" in sections["breakdown"]
 
 
@@ -152,4 +156,4 @@ def test_largest_inner_span_is_named_beside_the_callers_own_time():
                 await call("scan", 1, after=5)
                 await call("store", 3)
 
-    assert named_spans(Evidence(recorded(main))) == ["store", "upload"]
+    assert named_spans(Evidence(recorded(main))) == ["upload", "store"]

@@ -8,7 +8,9 @@ import pytest
 import simpy
 from bs4 import BeautifulSoup
 
+import foundation_lab as fl
 from foundation_lab import lab
+from foundation_lab.agents import AgentRegistry, Network
 from foundation_lab.reporting.drawing.marks import Band, Heat, Line, Points
 from foundation_lab.reporting.overview.grid import MOST_ROWS, grid_of
 from tests.reporting.overview.models import (
@@ -90,6 +92,15 @@ def test_a_fault_is_clipped_to_the_interval_and_is_absent_outside_it():
 
 def test_a_fault_that_outlasts_the_run_is_given_no_end():
     assert next(iter(rows(lab.overview(kiosk_run(until=12))))) == "till outage (from 10 s)"
+
+
+@pytest.mark.parametrize("target", ["backend", "agent"])
+def test_a_crash_lasts_until_its_target_is_back(target):
+    sim = tenants()
+    agent = AgentRegistry(sim, network=Network(sim)).register("x") if target == "agent" else None
+    fl.inject(sim, agent or fl.Backend(sim, "x", service_time=1), fl.Crash(), when=fl.Once(at=3))
+    (name, cells), *_ = rows(lab.overview(lab.run(sim, until=10))).items()
+    assert (name, max(cells[0].marks[0].x)) == ("x crash (from 3 s)", 10)
 
 
 def test_a_fault_of_only_one_run_names_that_run():

@@ -6,6 +6,7 @@ import pytest
 from bs4 import BeautifulSoup
 
 from foundation_lab import lab
+from foundation_lab.analytics.usage import reading
 from foundation_lab.reporting.documents import overviews
 from tests.analytics import kinds
 from tests.reporting.overview.models import depot_run, kiosk, kiosk_run, rows_of
@@ -77,3 +78,11 @@ def test_a_sweep_opens_with_its_objective_plot(tmp_path):
 def test_a_comparison_needs_no_distinct_names():
     runs = {1: kiosk_run(), "1": kiosk_run(seconds=0.1)}
     assert lab.compare(runs)._of_both_runs.frame["run"].to_list() == ["before", "after"]
+
+
+def test_the_report_on_a_very_large_run_says_that_it_omits_the_resources(monkeypatch):
+    monkeypatch.setattr(reading, "MOST_SORTED_EVENTS", 10)
+    run = kiosk_run()
+    assert overviews.of_run(run).resources.is_empty()
+    assert overviews.of_run(run).headline.startswith("Resources")
+    assert lab.overview(run).resources["resource"].to_list() == ["till"]

@@ -176,5 +176,5 @@ def test_resources_count_retries_redeliveries_and_callers_who_gave_up():
     fl.Workload(sim, "cron", fl.timestamps([0, 1]), lambda: jobs.publish("job"))
     fl.Consumer(sim, "worker", jobs, fail)
     rows = rows_of(lab.overview(lab.run(sim, until=20))._details[1])
-    counts = {row["resource"]: (row["requests"], row["gave up"]) for row in rows}
+    counts = {row["resource"]: (row["requests"], row["left the queue"]) for row in rows}
     assert counts == {"db": ("4", "3"), "jobs": ("8", "0")}
