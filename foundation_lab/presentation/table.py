@@ -107,7 +107,9 @@ class TextTable:
     def _row(self, tag: str, texts: Sequence[str]) -> str:
         cells: list[str] = []
         for heading, text in zip(self.headings, texts, strict=True):
-            side = "right;white-space:nowrap" if heading in self.numeric else "left"
+            side = "right" if heading in self.numeric else "left"
+            if heading in self.numeric and tag == "td":  # on a narrow screen, headings wrap
+                side += ";white-space:nowrap"
             if self.is_grouped and not cells:
                 side += ";min-width:7em"
             content = f"<b>{escaped(text)}</b>" if isinstance(text, Strong) else escaped(text)

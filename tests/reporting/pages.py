@@ -29,7 +29,7 @@ class Page(html.parser.HTMLParser):
     def handle_data(self, data: str) -> None:
         if self.elements and self.elements[-1][0] == "script" and self.cdata_elem == "script":
             self.scripts[-1] += data
-        else:
+        elif self.cdata_elem != "style":
             self.text += data
 
     def data(self, identity: str) -> object:

@@ -24,7 +24,7 @@ def probes(arrivals, until=60):
 
 def points(trace):
     """Return the arguments in each tooltip of a trace, with the point's coordinates."""
-    texts = trace.hovertext or trace.text or ()
+    texts = trace.text or ()
     return [
         (
             {
@@ -100,3 +100,17 @@ def test_failures_of_the_streams_that_have_no_panel_are_counted():
         db = fl.Backend(sim, f"db{number}", service_time=0.1, error_rate=number // 8)
         fl.Workload(sim, f"client{number}", fl.timestamps(range(13)), db.request)
     assert "13 failures" in lab.run(sim, until=20).plot().layout.title.subtitle.text
+
+
+def test_points_of_several_streams_have_their_own_ids():
+    run = depot_run()
+    ends = dict(run.requests.select("correlation_id", "time").rows())
+    for client in ("orders", "lookups"):
+        (trace,) = run.plot().select_traces({"name": f"requests of {client}"})
+        assert [ends[each["request"]] for each, *_ in points(trace)] == pytest.approx(trace.x)
+
+
+def test_a_dot_between_pauses_has_its_id_too():
+    run = probes(fl.timestamps([*np.arange(1, 3, 0.1), 500, *np.arange(999, 1000, 0.2)]), 1001)
+    _, alone = run.plot().data
+    assert [each["request"] for each, *_ in points(alone)] == [run.requests["correlation_id"][20]]

@@ -208,3 +208,44 @@ def test_every_panel_of_the_page_has_its_tooltips_and_a_readable_time_axis():
     assert len(page.select(".panel")) == len(view.data["values"]) == 4 + 4 + 3
     assert (len(view.data["clock"]), view.data["share"]) == (4, 0.25)
     assert {len(axis.select("span")) > 2 for axis in page.select(".axis")} == {True}
+
+
+def test_a_recurring_fault_has_one_lane_with_its_times_or_their_count():
+    def lane(starts):
+        sim = fl.Simulation(1)
+        db = fl.Backend(sim, "db", service_time=0.1)
+        fl.Workload(sim, "web", fl.constant_rate(1), db.request)
+        for start in starts:
+            fl.inject(sim, db, fl.Outage(), when=fl.Window(start=start, duration=1))
+        (name, cells), *_ = rows(lab.overview(lab.run(sim, until=20))).items()
+        return name, len(np.unique(cells[0].marks[0].x)) // 2
+
+    assert lane([2, 5, 8]) == ("db outage (2–3 s, 5–6 s, 8–9 s)", 3)
+    assert lane([2, 5, 8, 11]) == ("db outage (4 times in 2–12 s)", 4)
+
+
+def test_a_lower_limit_is_a_line_too():
+    found = lab.overview(kiosk_run(at_least={"till.utilisation": 0.5}))
+    (line,) = marks(rows(found)["till (resource)"][0], Line, "limit")
+    assert list(line.y) == [0.5, 0.5]
+
+
+def test_ticks_are_at_the_values_that_they_state():
+    found = rows(lab.overview(kiosk_run(seconds=100, until=200)))
+    latency, utilisation = (
+        found["web"][2].y,
+        rows(lab.overview(kiosk_run()))["till (resource)"][0].y,
+    )
+    assert (latency.ticks, latency.tick_labels[1]) == ([0, 50, 100], "50 s")
+    assert (utilisation.ticks, utilisation.tick_labels) == ([0, 0.5, 1], ["0", "50 %", "100 %"])
+
+
+def test_the_figure_names_each_row_and_panel_and_its_time_axis():
+    found = lab.overview(kiosk_run(until=9))
+    layout = found.plot().layout
+    expected = [
+        text for name, cells in rows(found).items() for text in (name, *(c.title for c in cells))
+    ]
+    assert [each.text for each in layout.annotations] == expected
+    assert (layout.title.text, layout.xaxis7.title.text) == ("Overview", "virtual time (s)")
+    assert layout.xaxis7.nticks > 2

@@ -8,6 +8,7 @@ from bs4 import BeautifulSoup
 from foundation_lab import lab
 from foundation_lab.analytics.usage import reading
 from foundation_lab.reporting.documents import overviews
+from foundation_lab.reporting.documents.subjects import view_of
 from tests.analytics import kinds
 from tests.reporting.overview.models import depot_run, kiosk, kiosk_run, rows_of
 from tests.reporting.pages import rendered, sheets, table_rows
@@ -86,3 +87,13 @@ def test_the_report_on_a_very_large_run_says_that_it_omits_the_resources(monkeyp
     assert overviews.of_run(run).resources.is_empty()
     assert overviews.of_run(run).headline.startswith("Resources")
     assert lab.overview(run).resources["resource"].to_list() == ["till"]
+
+
+def test_the_grid_of_a_comparison_has_its_tooltips():
+    runs = {"a": kiosk_run(), "b": kiosk_run(seconds=0.1)}
+    assert view_of(lab.compare(runs)).data == lab.overview(runs)._grid().data
+
+
+def test_the_workbook_of_an_overview_has_its_headline(tmp_path):
+    found = lab.overview(kiosk_run(until=5))
+    assert found.headline in str(sheets(found.report(tmp_path / "r.xlsx"))["answer"])

@@ -178,3 +178,25 @@ def test_resources_count_retries_redeliveries_and_callers_who_gave_up():
     rows = rows_of(lab.overview(lab.run(sim, until=20))._details[1])
     counts = {row["resource"]: (row["requests"], row["left the queue"]) for row in rows}
     assert counts == {"db": ("4", "3"), "jobs": ("8", "0")}
+
+
+def test_tables_name_the_runs_only_if_there_are_several():
+    runs = {"slow": kiosk_run(at_most={"web.mean": 1}), "fast": kiosk_run(seconds=0.1)}
+    found = lab.overview(runs)
+    for card in (found._card, *found._details):
+        assert [row["run"] for row in rows_of(card)] == ["slow", "fast"]
+    assert [row["run"] for row in rows_of(found._cards[1])] == ["slow"]
+    assert "run" not in lab.overview(kiosk_run())._card.table.headings
+
+
+def test_the_footer_refers_to_impact_for_faults_and_to_compare_for_several_runs():
+    calm = kiosk_run(until=5)
+    subjects = calm, kiosk_run(), {"a": calm, "b": calm}
+    found = [re.findall(r"lab\.(\w+)", str(lab.overview(each))) for each in subjects]
+    assert found == [[], ["impact"], ["compare"]]
+
+
+def test_times_are_as_precise_as_the_windows():
+    run = of_durations([0.01] * 1002 + [0.05], until=201, gap=0.2)
+    (row,) = rows_of(lab.overview(run, start=200, window=0.2)._details[0])
+    assert row["highest p99"] == "50 ms in 200.4–200.6 s"

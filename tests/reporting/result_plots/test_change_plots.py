@@ -1,13 +1,14 @@
 """The panels of `what_changed` have each block at its place, in the unit of their axis."""
 
 from dataclasses import replace
+from types import SimpleNamespace
 
 import polars as pl
 import pytest
 
 from foundation_lab import Backend, Outage, Simulation, Window, Workload, analytics, inject, poisson
 from foundation_lab.analytics.changes.result import Change, Changes
-from foundation_lab.reporting.result_plots.change_plots import changes
+from foundation_lab.reporting.result_plots.change_plots import _scale_of_figure, changes
 
 
 def chart(*, times=(None,) * 4, others=(0.01, 0.02, 0.03, 0.04), panels=1, **options):
@@ -120,3 +121,12 @@ def test_a_panel_of_the_success_rate_is_titled_with_its_own_values():
     before = next(line for line in drawn.marks if (line.name, line.panel) == ("before", place))
     assert "success rate fell from 100" in panel.heading
     assert set(before.y) == {100}
+
+
+@pytest.mark.parametrize(
+    ("figure", "title"), [("throughput", "completions"), ("mean_wait", "mean time in system")]
+)
+def test_an_axis_names_what_its_curve_measures(figure, title):
+    course = pl.DataFrame({"before": [1.0], "after": [2.0]})
+    statement = SimpleNamespace(figure=figure, course=course)
+    assert _scale_of_figure(statement, in_model_time=False)[0] == title

@@ -69,6 +69,13 @@ def test_line_of_python_returns_the_requests_of_a_model_without_clients():
     assert len(variables["rows"]) == 1
 
 
+def test_line_of_python_imports_what_it_needs(recording):
+    requests = analytics.requests(recording.calls)
+    offer, variables = filters_of(recording, requests.reverse()), {"recording": recording}
+    exec(f"{offer.imports}rows = {offer.source}", variables)
+    assert ("analytics" in variables, len(variables["rows"])) == (True, len(requests))
+
+
 def test_slowest_and_a_failed_request_of_each_filter_are_listed(recording):
     view = views.explore(recording, requests=1)
     summaries = [each.find("summary") for each in parsed(view.body).iter("details")]
