@@ -295,7 +295,8 @@ def elements_of(step, *arguments):
     def add(frame, count):
         while frame.f_back and not frame.f_code.co_filename.startswith(PACKAGE):
             frame = frame.f_back
-        elements[f"{Path(frame.f_code.co_filename).stem}.{frame.f_code.co_qualname}"] += count
+        # A `Path` would intern strings, and the growth of their table would look like an array.
+        elements[f"{frame.f_globals['__name__']}.{frame.f_code.co_qualname}"] += count
 
     def count_arrays(frame, event, argument):
         nonlocal before
