@@ -251,7 +251,7 @@ def _second_limit(
     theirs = links_of_holders(history, period, who, may_wait) if may_wait.any() else {}
     return [
         f"its holders also need {history.resources[link.inner].name}, "
-        f"which is {share_text(link.utilisation)} busy then, so enlarge both"
+        f"which is {share_text(link.utilisation)} busy then"
         for link in busy
         if not any(back.inner == found and back.blocked for back in theirs.get(link.inner, []))
     ][:1]

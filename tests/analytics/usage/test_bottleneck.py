@@ -159,7 +159,7 @@ def test_holders_are_followed_to_a_backend(kind, is_request):
 
 
 def test_two_equal_limits_must_both_grow():
-    assert "enlarge both" in analytics.resource_usage(behind("pool", 2))._repr_html_()
+    assert "also need" in analytics.resource_usage(behind("pool", 2))._repr_html_()
 
 
 def test_workers_that_share_too_few_cores_are_not_the_bottleneck():

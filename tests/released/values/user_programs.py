@@ -161,13 +161,14 @@ async def query(seconds):
 
 async def healthy_checkout(number, draw):
     with telemetry.span("shop.checkout", correlation_id=number) as span:
-        await query(draw.expovariate(50))
+        await query(draw.expovariate(50))  # lab: allow-sleep virtual time
         span.set(status=200)
 
 
 async def failing_checkout(number, draw):
     with suppress(ConnectionError), telemetry.span("shop.checkout", correlation_id=number) as span:
-        await query(draw.expovariate(5 if 100 <= number < 150 else 50))
+        rate = 5 if 100 <= number < 150 else 50
+        await query(draw.expovariate(rate))  # lab: allow-sleep virtual time
         if number % 40 == 0:
             raise ConnectionError
         span.set(status=503 if number % 25 == 0 else 200)

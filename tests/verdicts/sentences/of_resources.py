@@ -84,7 +84,7 @@ def rate_limiter(scene, name):
     require(scene.services[name]["kind"] == "rate_limiter", f"{name} is no rate limiter")
 
 
-@reads("the waits that it causes make up {share} of the time in the system")
+@reads("waits attributed to it make up {share} of the time in the system")
 def share_of_the_time(scene, share):
     """No event says which waits it causes, but they are at most all waits."""
     until, requests = scene.run.until, scene.run.pieces("requests")
@@ -142,9 +142,9 @@ def time_down(scene, length):
 
 
 @reads(
-    "the consumers of {outer:name} are busy because they spend {share} of their time in the queue "
-    "of {name}[, which {cause:name} holds up]",
-    "{outer:name} is full because its holders spend {share} of their time in the queue of "
+    "while the consumers of {outer:name} are all busy, they spend {share} of their time in the "
+    "queue of {name}[, which {cause:name} holds up]",
+    "while {outer:name} is full, its holders spend {share} of their time in the queue of "
     "{name}[, which {cause:name} holds up]",
 )
 def holders_wait(scene, outer, share, name, cause=None):
@@ -154,7 +154,7 @@ def holders_wait(scene, outer, share, name, cause=None):
     share.lies_between(0.01, 1)
 
 
-@reads("its holders also need {name}, which is {busy:share} busy then, so enlarge both")
+@reads("its holders also need {name}, which is {busy:share} busy then")
 def second_bottleneck(scene, name, busy):
     held = sum(_seconds(scene, name, HOLDS)) + _unknown(scene, name)
     require(held > 0, f"{name} was never busy")
