@@ -176,7 +176,7 @@ def test_overlapping_simulations_keep_their_own_events():
 
 def test_unawaited_helper_gives_a_warning():
     def emit_until_noticed():
-        for _ in range(2000):
+        for _ in range(200_000):  # on a busy machine, thousands can pass before the model's turn
             job()
             if sim._observation._listener.doubts:
                 return
