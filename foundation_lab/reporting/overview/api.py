@@ -67,7 +67,8 @@ def overview(
 
         - `frame`: `run`, `stream`, `count`, `failed`, `in_flight`, `error_rate`, `throughput`,
           `p50`, `p95` and `p99`, as in `percentiles`. `in_flight` is the work that the end of the
-          run cut off, which `count` leaves out.
+          run cut off, which `count` leaves out. A log has no rows for such work, so its 0 is
+          displayed as unknown.
         - `resources`: `run`, `resource`, `utilisation`, `mean_wait` and `mean_queue`, as in
           `analytics.resource_usage`. For a SimPy store that is a queue, read `mean_item_wait` and
           `mean_level` instead of the last two.

@@ -137,7 +137,7 @@ def grid_of(runs: Runs) -> Grid:
         f"windows of {runs.write.value(runs.windows.length, SECONDS)}"
         + " time units" * runs.write.in_model_time,
         "errors and latency are dated by the start of their work",
-        "latency has a gap where no work started, or all of it failed",
+        "latency has a gap where there was no work, or all of it failed",
     ]
     notes += ["colour deepens over the range in each title; grey has no value"] * bool(margin)
     notes += ["waits are dated by their end"] * (RESOURCE in by_kind)

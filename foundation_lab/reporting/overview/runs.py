@@ -40,6 +40,13 @@ class Run(NamedTuple):
     verdicts: Sequence[Verdict]
     problems: Sequence[str]
 
+    @property
+    def has_only_finished_work(self) -> bool:
+        """Whether it is a log or a dataframe that shows no work in flight at its end."""
+        backdrop = self.scope.backdrop
+        is_log = backdrop is None or backdrop.is_imported
+        return is_log and not any(track.totals.get("in_flight") for track in self.tracks)
+
 
 class Runs(NamedTuple):
     """The runs, their faults, and the windows that they share from the time `origin` on."""

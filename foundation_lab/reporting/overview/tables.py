@@ -56,7 +56,7 @@ _MARKS: Final = {True: "✓", False: "✗"}
 
 _DEFECTS: Final = {"violation": "an invariant was violated"}
 _MOST_ERRORS: Final = 6
-"""An application can give each failure its own text. The rarer ones are counted together."""
+"""An application can give each failure its own text. The rarer ones are not listed."""
 
 
 def problems_of(facts: Facts) -> list[str]:
@@ -178,6 +178,8 @@ def _totals(run: Run, track: Track, columns: Mapping[str, tuple[str, str]]) -> d
         verdicts = (f"{_MARKS[each.verdict.met]} {each.text(unit, write)}" for each in own)
         text = " ".join([write.value(track.totals[track.shown(name)], unit), *verdicts])
         cells[heading] = text if all(limit.verdict.met for limit in own) else Strong(text)
+    if "in_flight" in columns and run.has_only_finished_work:
+        cells[columns["in_flight"][0]] = "unknown"
     shares = (
         f"{share_text(limit.in_time)} within {write.value(limit.at_most, SECONDS)}"
         for limit in track.limits

@@ -200,3 +200,10 @@ def test_times_are_as_precise_as_the_windows():
     run = of_durations([0.01] * 1002 + [0.05], until=201, gap=0.2)
     (row,) = rows_of(lab.overview(run, start=200, window=0.2)._details[0])
     assert row["highest p99"] == "50 ms in 200.4–200.6 s"
+
+
+def test_a_log_does_not_claim_that_nothing_was_in_flight_at_its_end():
+    rows = pl.DataFrame({"time": [1.0, 2.0], "duration": 0.5, "outcome": "ok"})
+    subjects = rows, formats.read_calls(rows, unit="s"), kiosk_run(until=20), kiosk_run(until=19.5)
+    shown = [rows_of(lab.overview(each)._card)[0]["in flight"] for each in subjects]
+    assert shown == ["unknown", "unknown", "0", "1"]
