@@ -164,4 +164,5 @@ def _measured(
             problems.append("resources are left out of the overview of so large a run")
         else:
             tracks += resource_tracks(run, edges, limits)
-    return Run(label, source.scope, min(windows), edges, tracks, limits.verdicts, problems)
+    is_log = not isinstance(run, Recording) or bool(run.facts.files)
+    return Run(label, source.scope, min(windows), edges, tracks, limits.verdicts, problems, is_log)

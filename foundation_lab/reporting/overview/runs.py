@@ -30,6 +30,7 @@ class Run(NamedTuple):
         tracks: Its streams, followed by its resources.
         verdicts: Its objectives.
         problems: Clauses on its defects and missing data.
+        is_log: Whether it is an import or a dataframe, which may lack its unfinished work.
     """
 
     label: Any
@@ -39,13 +40,7 @@ class Run(NamedTuple):
     tracks: Sequence[Track]
     verdicts: Sequence[Verdict]
     problems: Sequence[str]
-
-    @property
-    def has_only_finished_work(self) -> bool:
-        """Whether it is a log or a dataframe that shows no work in flight at its end."""
-        backdrop = self.scope.backdrop
-        is_log = backdrop is None or backdrop.is_imported
-        return is_log and not any(track.totals.get("in_flight") for track in self.tracks)
+    is_log: bool
 
 
 class Runs(NamedTuple):

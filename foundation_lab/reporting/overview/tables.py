@@ -178,7 +178,7 @@ def _totals(run: Run, track: Track, columns: Mapping[str, tuple[str, str]]) -> d
         verdicts = (f"{_MARKS[each.verdict.met]} {each.text(unit, write)}" for each in own)
         text = " ".join([write.value(track.totals[track.shown(name)], unit), *verdicts])
         cells[heading] = text if all(limit.verdict.met for limit in own) else Strong(text)
-    if "in_flight" in columns and run.has_only_finished_work:
+    if run.is_log and track.totals.get("in_flight") == 0:
         cells[columns["in_flight"][0]] = "unknown"
     shares = (
         f"{share_text(limit.in_time)} within {write.value(limit.at_most, SECONDS)}"

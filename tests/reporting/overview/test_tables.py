@@ -7,7 +7,7 @@ import pytest
 from msgspec.structs import replace
 
 import foundation_lab as fl
-from foundation_lab import formats, lab
+from foundation_lab import formats, lab, telemetry
 from foundation_lab.presentation.table import Strong
 from foundation_lab.recording.schema import Defect
 from tests.reporting.overview.models import (
@@ -204,6 +204,8 @@ def test_times_are_as_precise_as_the_windows():
 
 def test_a_log_does_not_claim_that_nothing_was_in_flight_at_its_end():
     rows = pl.DataFrame({"time": [1.0, 2.0], "duration": 0.5, "outcome": "ok"})
-    subjects = rows, formats.read_calls(rows, unit="s"), kiosk_run(until=20), kiosk_run(until=19.5)
+    with lab.record() as runs, telemetry.span("shop.pay"):
+        pass
+    subjects = rows, formats.read_calls(rows, unit="s"), runs[0], kiosk_run(until=19.5)
     shown = [rows_of(lab.overview(each)._card)[0]["in flight"] for each in subjects]
     assert shown == ["unknown", "unknown", "0", "1"]
