@@ -30,7 +30,7 @@ from functools import partial
 from foundation_lab._interface.former_modules import FormerModules
 from foundation_lab._interface.lazy_names import lazy_names
 from foundation_lab._interface.light import MissingDependencies
-from foundation_lab._upward import repeats, verbs
+from foundation_lab._upward import fault_kinds, repeats, verbs
 
 __version__ = "0.9.0"
 
@@ -41,10 +41,22 @@ def _counterfactual_for_report(run):  # noqa: ANN001, ANN202  (`repeats` has the
     return counterfactual_for_report(run)
 
 
+def _impact_for_report(run, faults):  # noqa: ANN001, ANN202  (`repeats` has the types)
+    from foundation_lab.experiments.replays.measuring import impact_for_report  # noqa: PLC0415  (heavy)
+
+    return impact_for_report(run, faults)
+
+
 def _with_other_seeds(run, count):  # noqa: ANN001, ANN202  (`repeats` has the types)
     from foundation_lab.experiments.replays.other_seeds import with_other_seeds  # noqa: PLC0415  (heavy)
 
     return with_other_seeds(run, count)
+
+
+def _class_of_fault(kind):  # noqa: ANN001, ANN202  (`fault_kinds` has the types)
+    from foundation_lab.faults.fault import KINDS, Fault  # noqa: PLC0415  (needs SimPy)
+
+    return KINDS.get(kind, Fault)
 
 
 def _call_lab(name, /, *arguments, **options):  # noqa: ANN001, ANN002, ANN003, ANN202  (`verbs` has the types)
@@ -58,7 +70,9 @@ verbs.percentiles = partial(_call_lab, "percentiles")
 verbs.plot = partial(_call_lab, "plot")
 verbs.read = partial(_call_lab, "read")
 verbs.report = partial(_call_lab, "report")
+fault_kinds.class_of = _class_of_fault
 repeats.counterfactual_for_report = _counterfactual_for_report
+repeats.impact_for_report = _impact_for_report
 repeats.with_other_seeds = _with_other_seeds
 sys.meta_path.insert(0, FormerModules())
 sys.meta_path.append(MissingDependencies())
@@ -77,10 +91,10 @@ __getattr__, __dir__, __all__ = lazy_names(
         AdaptiveLimiter Aggregates Algorithm Autoscaler Backend Bulkhead Cache CircuitBreaker
         ClientRateLimiter ClosedLoop ConnectionManager Consumer Counter Cpu Crash CustomService
         ErrorRate Event EventLoop Fallback Fifo Gauge HealthMonitor Hedge Histogram Io Latency
-        LoadBalancer LoadShedder NetworkLink Outage OutlierDetector ProcessorSharing Queue Ranked
-        RateLimiter Recording ReplicaSet ResourceManager Retry RetryBudget RetryQuota Server Service
-        ServiceError Sessions Simulation Slots SlowDown Supervisor TimedOut Timeout TokenBucket
-        TraceReplay VegasLimit WarmUp Window Workload
+        LoadBalancer LoadShedder NetworkLink Outage OutlierDetector Pause ProcessorSharing Queue
+        Ranked RateLimiter Recording ReplicaSet ResourceManager Retry RetryBudget RetryQuota Server
+        Service ServiceError Sessions Simulation Slots SlowDown Supervisor TimedOut Timeout
+        TokenBucket TraceReplay VegasLimit WarmUp Window Workload
         constant_rate exponential exponential_backoff fixed_backoff inject invoke pipeline poisson
         quantiles request timestamps virtual_threads
     """,  # those that the manual imports; rarer ones are completed in their sub-package

@@ -12,10 +12,14 @@ if TYPE_CHECKING:
     from collections.abc import Callable, Iterator
 
     from foundation_lab.recording.recording import Recording
+    from foundation_lab.reporting.impact.result import Impact
     from foundation_lab.summary.faults import Counterfactual
 
 counterfactual_for_report: Callable[[Recording], Counterfactual | str]
 """Returns the repeat of a run without any fault, or else a clause that says why it has none."""
+
+impact_for_report: Callable[[Recording, int], Impact | str]
+"""Returns `lab.impact` for a run with so many separate faults, or likewise a clause."""
 
 with_other_seeds: Callable[[Recording, int], Iterator[Recording]]
 """Yields the given number of reruns, each with a different seed."""

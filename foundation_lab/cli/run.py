@@ -123,8 +123,9 @@ def run(
     """Run a model, and save its recording and report.
 
     Prints a summary that ends with the effect of any faults and whether the system recovered. To
-    measure this, a short run is rerun once without faults. A long run reports only the metrics
-    during each fault. Exits with code 1 if an objective is missed.
+    measure this, a short run is rerun without its faults, and without each one if it has several.
+    A long run reports only the metrics during each fault. Exits with code 1 if an objective is
+    missed.
 
     To run a model function, use `foundation-lab run model.py:shop --until 5m --set tills=3`. To
     rerun a recording with changes, pass its directory, plus --model if a function produced it.
@@ -183,15 +184,17 @@ def run(
     if until is None and not quiet:
         for warning in load_warnings(chosen):
             say(f"note: {warning}")
+    model_to_run = _with_faults_of(given, chosen)
     if chosen.keep == "aggregates":
         _refuse_what_needs_events(
             chosen.objectives, list(chosen.workloads), row_limit=row_limit, report=report
         )
-        _aggregate(partial(lab.aggregate, chosen, notify=notify), run_name(chosen), saving)
+        _aggregate(partial(lab.aggregate, model_to_run, notify=notify), run_name(chosen), saving)
         return
     with saving.reserved(run_name(chosen)) as output:
         try:
-            _record(chosen, output, saving, row_limit=row_limit, notify=notify)
+            run = partial(lab.run, model_to_run, row_limit=row_limit, notify=notify)
+            _record(run, chosen, output, saving, in_memory=row_limit is None)
         except MemoryError:
             refuse(f"Out of memory. {REMEDY}")
 
@@ -268,6 +271,16 @@ def _scenario(
     return cast("Scenario", source.declared_for({VARIANT: variant}))
 
 
+def _with_faults_of(given: Runnable, chosen: Scenario) -> Runnable:
+    """Return a scenario with the injected faults of its recording, which are not part of it."""
+    from foundation_lab.experiments.models.source import Prepared, source_of, with_faults
+
+    if isinstance(given, Path):
+        return chosen
+    faults = source_of(given).faults
+    return Prepared(with_faults(source_of(chosen), faults.added, faults.keeps_own))
+
+
 def _run_function(given: Runnable, changes: dict[str, Any], keep: Keep, saving: _Saving) -> None:
     from foundation_lab.errors import SimulationFailed
     from foundation_lab.experiments.failures import own_line_of
@@ -301,18 +314,22 @@ def _run_function(given: Runnable, changes: dict[str, Any], keep: Keep, saving: 
 
 
 def _record(
-    chosen: Scenario, output: Output, saving: _Saving, *, row_limit: int | None, notify: bool
+    run: Callable[..., Recording],
+    chosen: Scenario,
+    output: Output,
+    saving: _Saving,
+    *,
+    in_memory: bool,
 ) -> None:
-    from foundation_lab import lab
     from foundation_lab.errors import SimulationFailed
 
     failure = None
     try:
         with (
             warnings_said(),
-            _progress(chosen, shown=not saving.quiet, in_memory=row_limit is None) as progress,
+            _progress(chosen, shown=not saving.quiet, in_memory=in_memory) as progress,
         ):
-            recording = lab.run(chosen, row_limit=row_limit, progress=progress, notify=notify)
+            recording = run(progress=progress)
     except SimulationFailed as error:
         failure, recording = error, error.recording
         if isinstance(error.__cause__, MemoryError):

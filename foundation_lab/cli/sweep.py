@@ -52,14 +52,15 @@ _RANGE: Final = re.compile(rf"{_NUMBER}\.\.{_NUMBER}(?:\.\.{_NUMBER})?")
 _VALUES: Final = "a list (2,4,8), a range (1..8) or a range with a step (10..50..5)"
 
 
-def _option(name: str, metavar: str, text: str, **more: Any) -> Any:
+def option(name: str, metavar: str, text: str, **more: Any) -> Any:
+    """Return an option that takes a value."""
     return typer.Option(name, metavar=metavar, help=text, **more)
 
 
 Texts = list[str] | None
 Metrics = Annotated[
     Texts,
-    _option(
+    option(
         "--metric",
         "NAME",
         "Metric to report, such as success, p95, goodput, journeys.p99, or an event name to "
@@ -67,28 +68,29 @@ Metrics = Annotated[
     ),
 ]
 AtMost = Annotated[
-    Texts, _option("--at-most", "METRIC=LIMIT", "Upper limit, such as p99=200ms. Repeatable.")
+    Texts, option("--at-most", "METRIC=LIMIT", "Upper limit, such as p99=200ms. Repeatable.")
 ]
 AtLeast = Annotated[
-    Texts, _option("--at-least", "METRIC=LIMIT", "Lower limit, such as success=0.99. Repeatable.")
+    Texts, option("--at-least", "METRIC=LIMIT", "Lower limit, such as success=0.99. Repeatable.")
 ]
 Workers = Annotated[
     int | None,
-    _option(
+    option(
         "--workers", "N", "Number of worker processes. Defaults to at most one per core.", min=0
     ),
 ]
 Scheduler = Annotated[
-    str | None, _option("--scheduler", "ADDRESS", "Address of a Dask scheduler to run on.")
+    str | None, option("--scheduler", "ADDRESS", "Address of a Dask scheduler to run on.")
 ]
 Out = Annotated[
     Path | None,
-    _option(
+    option(
         "--out",
         "DIR",
         "Directory in which finished runs are saved for reuse. Defaults to runs/SCENARIO-sweep.",
     ),
 ]
+Each = Annotated[bool, typer.Option("--each", help="Apply the limits to every client, end to end.")]
 RetryFailed = Annotated[bool, typer.Option("--retry-failed", help="Rerun saved runs that failed.")]
 
 
@@ -99,17 +101,17 @@ def sweep(
     context: typer.Context,
     scenario: ScenarioFile,
     vary: Annotated[
-        Texts, _option("--vary", "KEY=VALUES", f"Parameter to vary, with {_VALUES}. Repeatable.")
+        Texts, option("--vary", "KEY=VALUES", f"Parameter to vary, with {_VALUES}. Repeatable.")
     ] = None,
     variants: Annotated[
-        Texts, _option("--variant", "NAME", "Variant to run alongside the baseline. Repeatable.")
+        Texts, option("--variant", "NAME", "Variant to run alongside the baseline. Repeatable.")
     ] = None,
     seeds: Annotated[
-        int | None, _option("--seeds", "N", "Number of seeds per setting. Defaults to 20.", min=1)
+        int | None, option("--seeds", "N", "Number of seeds per setting. Defaults to 20.", min=1)
     ] = None,
     precision: Annotated[
         float | None,
-        _option(
+        option(
             "--precision",
             "FRACTION",
             "Add seeds until the confidence intervals reach this relative precision (0.05 means "
@@ -139,7 +141,7 @@ def sweep(
     as_json: AsJson = False,
     page: Annotated[
         Path | None,
-        _option(
+        option(
             "--page", "FILE", "Write an interactive HTML page with a slider for each parameter."
         ),
     ] = None,
@@ -181,8 +183,7 @@ def sweep(
             max_seeds=max_seeds,
             metrics=metrics or (),
             journeys=journeys,
-            at_most=_pairs("--at-most", at_most),
-            at_least=_pairs("--at-least", at_least),
+            **limits_in(at_most, at_least),
             retry_failed=retry_failed,
             **options,
         )
@@ -257,8 +258,7 @@ def find(
             given,
             key,
             _values(text),
-            at_most=_pairs("--at-most", at_most),
-            at_least=_pairs("--at-least", at_least),
+            **limits_in(at_most, at_least),
             max_runs=max_runs,
             retry_failed=retry_failed,
             **options,
@@ -340,7 +340,7 @@ def sensitivity(
                 **options,
             )
     except KeyboardInterrupt:
-        raise _interrupted(options["out"]) from None
+        raise interrupted(options["out"]) from None
     if as_json:
         print_json(effects.to_dicts())
     else:
@@ -359,9 +359,7 @@ def gate(
     seeds: Annotated[int, typer.Option(min=1, metavar="N", help="Number of seeds to run.")] = 20,
     at_most: AtMost = None,
     at_least: AtLeast = None,
-    each: Annotated[
-        bool, typer.Option("--each", help="Apply the limits to every client, end to end.")
-    ] = False,
+    each: Each = False,
     variant: Variant = None,
     seed: Seed = None,
     until: Until = None,
@@ -414,8 +412,7 @@ def gate(
             given,
             each=each,
             seeds=seeds,
-            at_most=_pairs("--at-most", at_most),
-            at_least=_pairs("--at-least", at_least),
+            **limits_in(at_most, at_least),
             variant=variant,
             **options,
         )
@@ -528,7 +525,7 @@ def write_comparison(
 def finish(results: Results, folder: Path | None, problems: list[Problem]) -> None:
     """Say where the runs are; end the command if it was interrupted or something failed."""
     if results.interrupted:
-        raise _interrupted(folder)
+        raise interrupted(folder)
     if folder is not None:
         earlier = f" ({results.resumed} reused)" if results.resumed else ""
         say(f"note: Runs saved to {folder}{earlier}")
@@ -548,7 +545,8 @@ def _exit_for(problems: list[Problem]) -> None:
         raise typer.Exit(problems[0].code)
 
 
-def _interrupted(folder: Path | None) -> typer.Exit:
+def interrupted(folder: Path | None) -> typer.Exit:
+    """Say what was saved before Ctrl-C, and return the exception that ends the command."""
     saved = f"the finished runs were saved to {folder}. Repeat the command to resume."
     say(f"interrupted: {'the comparison was not completed' if folder is None else saved}")
     return typer.Exit(INTERRUPTED)
@@ -566,14 +564,19 @@ def dask_client(scheduler: str) -> Any:
         return Client(scheduler, set_as_default=False)
 
 
-def _pairs(option: str, texts: Texts) -> dict[str, str]:
+def limits_in(at_most: Texts, at_least: Texts) -> dict[str, Any]:
+    """Return the arguments `at_most` and `at_least` for the options of these names."""
+    return {"at_most": _pairs("--at-most", at_most), "at_least": _pairs("--at-least", at_least)}
+
+
+def _pairs(flag: str, texts: Texts) -> dict[str, str]:
     pairs: dict[str, str] = {}
     for text in texts or ():
         key, _, value = text.partition("=")
         if not (key and value):
-            refuse(f"{option} {text!r} must have the form NAME=VALUE. See --help for an example.")
+            refuse(f"{flag} {text!r} must have the form NAME=VALUE. See --help for an example.")
         if key in pairs:
-            refuse(f"{option} {key} is specified twice. Remove the duplicate.")
+            refuse(f"{flag} {key} is specified twice. Remove the duplicate.")
         pairs[key] = value
     return pairs
 

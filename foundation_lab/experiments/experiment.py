@@ -41,7 +41,7 @@ from foundation_lab.experiments.metrics import (
     warn_of_units,
 )
 from foundation_lab.experiments.models.function import FunctionModel
-from foundation_lab.experiments.models.source import Runnable, source_of
+from foundation_lab.experiments.models.source import Runnable, source_of, with_faults
 from foundation_lab.experiments.outcome import (
     Model,
     Outcome,
@@ -68,6 +68,7 @@ from foundation_lab.experiments.settings import (
     labels,
     printable,
 )
+from foundation_lab.faults.outside import Faults
 from foundation_lab.formatting import count_text, first_few
 from foundation_lab.output.ownership import RUNS
 from foundation_lab.output.progress import Progress
@@ -115,6 +116,8 @@ class Experiment:
         limits, metrics: Those of the results; set them before `add`.
         with_ranges: Whether the runs of a learned model get ranges; set it before `add`.
         precise: That of the results; set it within the block.
+        expects_failures: Whether failed runs and defects are findings, which need no warning.
+        unplanned: The runs that are certain to follow those of `run`, for the progress bar.
         masks: Hides the secrets among the settings.
         results: The finished runs, after the block.
     """
@@ -133,6 +136,8 @@ class Experiment:
     retry_failed: bool = False
     progress: bool | Callable[[int, int], object] = True
     time_unit: TimeUnit | None = None
+    inject: Faults = ()
+    faults: bool | None = None
 
     def __post_init__(self) -> None:
         if hasattr(self.executor, "get_executor"):  # a client of Dask
@@ -144,14 +149,17 @@ class Experiment:
         self.workers = whole_or_none("workers", self.workers, 0)
         if self.keep not in {None, "events", "aggregates"}:
             raise ValueError(f"keep={self.keep!r} is invalid. Expected 'events' or 'aggregates'.")
-        self.source = source_of(
+        source = source_of(
             self.given, self.overrides, self.until, keep=self.keep, time_unit=self.time_unit
         )
+        self.source = with_faults(source, self.inject, self.faults)
         self.name = self.source.name
         self.limits: Sequence[Limit] = ()
         self._given_limits: tuple[Limits | None, Limits | None] = None, None
         self.metrics: Sequence[str] = ()
         self.with_ranges = True
+        self.expects_failures = False
+        self.unplanned = 0
         self.precise: bool | None = None
         self.masks = Masks(how_to_show)
         self.results = Results(self.name, [])
@@ -196,10 +204,13 @@ class Experiment:
             raise ValueError("The seed cannot be varied like a parameter. Pass seeds= instead.")
         needs_events = self.measure is not None or self._warm_up is not None
         model = self.source.model(setting, needs_events=needs_events)
-        journeys = self._journeys_of(model)
-        if journeys or self._reads_events(model):
+        if self._journeys_of(model) or self._reads_events(model):
             model = self.source.model(setting, needs_events=True)
-        is_unchanged = self.source.is_unchanged(model)
+        return self.add_model(setting, model)
+
+    def add_model(self, setting: Setting, model: Model) -> Runs:
+        """Like `add`, for a model that the caller has derived from `source`."""
+        journeys, is_unchanged = self._journeys_of(model), self.source.is_unchanged(model)
         if not self.with_ranges:
             model.basis = None
         run: Callable[..., Outcome] = run_once if model.basis is None else run_with_ends
@@ -250,7 +261,7 @@ class Experiment:
             self._check_metrics(finished.outcome)
             self._apply_unit(finished.outcome)
             if self._show is not None:
-                self._show(self._done, self._planned)
+                self._show(self._done, self._planned + self.unplanned)
 
     def so_far(self) -> Results:
         """Return the results of the finished runs."""
@@ -297,17 +308,18 @@ class Experiment:
                 self._write_results(self._store)
             if kind is None:
                 self._changed_variables.update(self._pool.final_check())
-        if kind is None and self._function is not None:
+        if kind is None and self._function is not None and not self.expects_failures:
             self._warn_of_same_runs()
         if kind is None:
             self._warn_of_idle_warm_up()
             self._warn_of_collisions()
             self._warn_of_shared_state()
-            self._warn_of_first_defect()
+            if not self.expects_failures:
+                self._warn_of_first_defect()
             finished = {entry.label: runs.finished for runs, entry in self._entries.items()}
             outcomes = (outcome for runs in finished.values() for outcome in runs)
             warn_of_lost_waits(caution for outcome in outcomes for caution in outcome.cautions)
-            for caution in on_estimates(finished):
+            for caution in () if self.expects_failures else on_estimates(finished):
                 warn_without_failing(printable(caution), EstimatedSuccess)
         return self.results.interrupted
 
@@ -320,7 +332,7 @@ class Experiment:
     def _warn_of_first_failure(self, runs: Runs, seed: int) -> None:
         outcome = runs.outcomes[seed]
         failed = next((each for each in (outcome, *outcome.ends) if each.error), None)
-        if failed is not None and not self._has_warned_of_failure:
+        if failed is not None and not (self._has_warned_of_failure or self.expects_failures):
             self._has_warned_of_failure = True
             warn_of_failure(self.name, runs.setting, seed, failed)
 

@@ -32,10 +32,13 @@ def on_hidden_faults(run: Recording, verdicts: Sequence[Verdict]) -> Iterator[Ca
         for each in verdicts
         if (each.start, each.until) != (None, None)
     ]
+    # One call with both `inject=` and `warm_up=` asks how the system does after the fault.
+    on_purpose = changes.plans if (changes := run.facts._fault_changes) else ()
     is_measured: dict[tuple[str, str, str], bool] = {}
     spans = fault_spans(run).select("plan", "kind", "service", "start", "end", "open")
     for plan, kind, service, start, end, is_open in spans.rows():
         is_seen = is_open or end - warm_up >= _REMNANT * (end - start)
+        is_seen |= plan in on_purpose
         is_seen |= any(start < until and since <= end for since, until in windows)
         # One measured occurrence of a recurring fault is enough.
         is_measured[plan, kind, service] = is_seen or is_measured.get((plan, kind, service), False)

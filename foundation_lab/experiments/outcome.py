@@ -41,6 +41,7 @@ from foundation_lab.experiments.load import (
 )
 from foundation_lab.experiments.requested import add_requested
 from foundation_lab.experiments.resources import resource_figures, service_figures, usage_of
+from foundation_lab.faults.outside import FaultChanges, FaultRefused
 from foundation_lab.output.reservation import whole_or_interrupted
 from foundation_lab.recording.advisories import advisories_on
 from foundation_lab.recording.aggregates.aggregates import Aggregates, merged
@@ -66,6 +67,7 @@ from foundation_lab.recording.work.kinds import (
     Work,
     has_clients,
     has_entities,
+    work_named,
     work_of,
 )
 from foundation_lab.recording.work.rows import unread_queues
@@ -135,6 +137,10 @@ class Model(Protocol):
     def values(self) -> object:
         """All that decides a run, beside the seed and the user's code."""
 
+    @property
+    def faults(self) -> FaultChanges:
+        """The changes to its faults."""
+
     def run(self, seed: int, *, events: bool = False) -> Any:
         """Return the result of a run; with `events`, a scenario keeps them in any case."""
 
@@ -189,6 +195,7 @@ class Outcome(msgspec.Struct, omit_defaults=True):
         time_unit: The unit that a SimPy model declared. Built-in figures are then in seconds.
         since: The time at which its clock started.
         advisories: The advice to display with its metrics.
+        protocols: If it kept events, the protocols of its sessions.
     """
 
     error: str | None = None
@@ -244,6 +251,7 @@ class Outcome(msgspec.Struct, omit_defaults=True):
     time_unit: TimeUnit | None = None
     since: float = 0.0
     advisories: tuple[str, ...] = ()
+    protocols: tuple[str, ...] = ()
 
     @property
     def unit_of_clock(self) -> TimeUnit | None:
@@ -341,6 +349,7 @@ def run_once(
                 outcome.stream_backlogs = dict(_stream_backlogs(outcome, result))
                 outcome.cautions += tuple(on_hidden_faults(result, outcome.verdicts))
                 outcome.advisories = advisories_on(result, _shown_kinds(outcome))
+                outcome.protocols = _protocols(outcome, result)
                 if metrics or outcome.verdicts or outcome.journeys:
                     _add_traces(outcome, result)
                     outcome.freezes = tuple(freezes_in(result))
@@ -349,7 +358,7 @@ def run_once(
                 outcome.stream_backlogs = dict.fromkeys(batched, backlogs.Backlog.NONE)
     except SimulationFailed as error:
         outcome = Outcome(str(error), line=line_of(error))
-    except UnusableModel as error:
+    except (UnusableModel, FaultRefused) as error:
         outcome = Outcome(str(error), is_refusal=True)
     except KeyboardInterrupt:
         raise
@@ -794,6 +803,11 @@ def _add_traces(outcome: Outcome, run: Recording) -> None:
     ]
     if troubled:
         outcome.traced = tuple(trace(run, troubled))
+
+
+def _protocols(outcome: Outcome, run: Recording) -> tuple[str, ...]:
+    has_sessions = any(kind.name == SESSIONS.name for kind, _ in outcome.kinds)
+    return tuple(work_named(run, SESSIONS.name).groups) if has_sessions else ()
 
 
 def _unread_queues(run: Recording | Aggregates) -> tuple[str, ...]:

@@ -62,7 +62,7 @@ from foundation_lab.output.reservation import expanded
 from foundation_lab.presentation.prose import code, printable_note
 from foundation_lab.recording.aggregates.intervals import Interval, holm, wilson
 from foundation_lab.recording.recording import Recording
-from foundation_lab.recording.schema import FunctionCall
+from foundation_lab.recording.schema import FunctionCall, StoredFaults
 from foundation_lab.recording.work.kinds import JOURNEYS
 
 if TYPE_CHECKING:
@@ -135,6 +135,12 @@ class Runs:
     def call(self) -> FunctionCall | None:
         """The name and the arguments of the model, if it is a function."""
         return getattr(self.model, "call", None)
+
+    @property
+    def _fault_changes(self) -> StoredFaults | None:
+        """What `inject=` and `faults=` changed, if anything."""
+        model = self.model
+        return model.fault_changes if isinstance(model, saved.SavedModel) else model.faults.stored()
 
     @property
     def finished(self) -> list[Outcome]:
@@ -692,6 +698,7 @@ class Results(Result):
         runs = []
         for each in found.settings:
             known = saved.SavedModel(each.takes_seed, each.call, each.scenario, function)
+            known.fault_changes = each.fault_changes
             described = each.setting, known, each.seeds, each.finished, each.basis
             runs.append(Runs(*described, each.is_unchanged, warm_up=each.warm_up))
         return Results(

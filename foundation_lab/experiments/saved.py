@@ -10,7 +10,7 @@ import json
 import math
 from collections import defaultdict
 from collections.abc import Callable
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from datetime import timedelta
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, Final
@@ -27,13 +27,17 @@ from foundation_lab.experiments.models.stored import source_of_call
 from foundation_lab.experiments.outcome import Model, Outcome
 from foundation_lab.experiments.reuse import store
 from foundation_lab.experiments.settings import Masks, as_text, as_yaml
+from foundation_lab.faults.outside import FaultChanges
 from foundation_lab.output.ownership import RUNS, is_experiment
-from foundation_lab.recording.schema import FunctionCall
+from foundation_lab.recording.schema import FunctionCall, StoredFaults
 
 if TYPE_CHECKING:
     from foundation_lab.experiments.results import Results
 
 FORMAT_VERSION: Final = 1
+
+FAULT_CHANGES_FORMAT: Final = 2
+"""The version of results with `StoredFaults`, which older versions would rerun without."""
 
 _MOST_SCENARIO_BYTES: Final = 20_000_000
 """Scenarios include their tables, and are not saved if together they exceed this size. A report
@@ -60,6 +64,7 @@ class SavedSetting(msgspec.Struct, omit_defaults=True):
     scenario: str | None = None
     durations: dict[str, float] = {}
     warm_up: float | None = None
+    fault_changes: StoredFaults | None = None
 
     @property
     def setting(self) -> dict[str, Any]:
@@ -101,6 +106,12 @@ class SavedModel:
     layout: Layout = field(default_factory=Layout)
     basis: Basis | None = None
     values: object = None
+    fault_changes: StoredFaults | None = None
+
+    @property
+    def faults(self) -> FaultChanges:
+        """The changes to its faults."""
+        return FaultChanges.restored(self.fault_changes)
 
     def run(self, seed: int, *, events: bool = False) -> Any:
         """Repeat a run, or raise `InvalidRecording` with a remedy."""
@@ -115,7 +126,8 @@ class SavedModel:
         A scenario is data, so the results have it, unless it is very large or has secrets.
         """
         if self.call is not None and self.function is not None:
-            return source_of_call(self.call, self.function, {}).model({})
+            source = source_of_call(self.call, self.function, {})
+            return replace(source, faults=self.faults).model({})
         if self.call is not None:
             remedy = f"Load them with lab.load(folder, model={self.call.identifier})."
             raise InvalidRecording(f"{_WITHOUT_EVENTS}. {remedy}")
@@ -124,7 +136,7 @@ class SavedModel:
                 "These saved results include neither events nor the model. Call lab.sweep again "
                 "with out=folder; it reuses saved runs where possible."
             )
-        return ScenarioModel(self.json, "events", 0, [], self.layout, None)
+        return ScenarioModel(self.json, "events", 0, [], self.layout, None, faults=self.faults)
 
 
 def encoded(results: Results) -> bytes:
@@ -148,12 +160,14 @@ def encoded(results: Results) -> bytes:
             call=runs.call,
             scenario=scenario if keeps_scenarios else None,
             warm_up=runs.warm_up,
+            fault_changes=runs._fault_changes,
         )
         for runs, scenario in zip(results.runs, scenarios, strict=True)
     ]
+    changes_faults = any(each.fault_changes for each in settings)
     content = SavedResults(
         format=store.MARK,
-        format_version=FORMAT_VERSION,
+        format_version=FAULT_CHANGES_FORMAT if changes_faults else FORMAT_VERSION,
         name=results.name,
         settings=settings,
         limits=list(results.limits),
@@ -185,7 +199,7 @@ def _plain(value: Any) -> Any:
 def _decoded(file: Path) -> SavedResults:
     try:
         match content := json.loads(file.read_bytes()):
-            case {"format_version": int(number)} if number > FORMAT_VERSION:
+            case {"format_version": int(number)} if number > FAULT_CHANGES_FORMAT:
                 problem = (
                     f"format_version {number} is not supported. Upgrade foundation-lab to read it."
                 )

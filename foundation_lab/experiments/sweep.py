@@ -20,6 +20,7 @@ from foundation_lab.experiments.models.source import (
     Source,
     on_clock,
     warn_if_redefined,
+    with_faults,
 )
 from foundation_lab.experiments.results import Results, Runs
 from foundation_lab.experiments.settings import (
@@ -35,6 +36,7 @@ from foundation_lab.experiments.settings import (
     override_texts,
     require_few_enough,
 )
+from foundation_lab.faults.outside import Faults
 from foundation_lab.quantities import whole
 from foundation_lab.recording.aggregates.intervals import Interval
 from foundation_lab.recording.retention import Keep
@@ -82,6 +84,8 @@ def sweep(
     retry_failed: bool = False,
     progress: bool | Callable[[int, int], object] = True,
     time_unit: TimeUnit | None = None,
+    inject: Faults = (),
+    faults: bool | None = None,
 ) -> Results:
     """Run a model for every combination of parameters and seeds, in parallel.
 
@@ -136,6 +140,8 @@ def sweep(
         time_unit: What the clock of a plain SimPy model counts, such as ``"minutes"``; see
             `lab.record`. Plain numbers for `until`, `warm_up` and limits on built-in metrics are in
             this unit. The results hold seconds.
+        inject: Faults to add to the model. See `lab.run`.
+        faults: Pass ``False`` to leave out the model's own faults.
 
     Returns:
         A `Results` object with one row per setting and seed. A failed run has a row with its error,
@@ -220,6 +226,8 @@ def sweep(
         retry_failed=retry_failed,
         progress=progress,
         time_unit=time_unit,
+        inject=inject,
+        faults=faults,
     )
     if block := experiment.source.sweep:
         if vary is None and variants is None:
@@ -228,7 +236,7 @@ def sweep(
             seeds = block.seeds
             precision = block.precision if precision is None else precision
         metrics = metrics or block.metrics
-    seeds = _checked(SEEDS if seeds is None else seeds, precision)
+    seeds = checked_seeds(SEEDS if seeds is None else seeds, precision)
     if isinstance(seeds, list):
         warn_of_ignored_overrides(overrides, seed=seeds)
     max_seeds = whole("max_seeds", max_seeds)
@@ -268,6 +276,9 @@ def sweep_again(
     overrides: Overrides = (),
     until: float | str | timedelta | None = None,
     variant: str | None = None,
+    *,
+    inject: Faults = (),
+    faults: bool | None = None,
 ) -> Results:
     """Rerun the settings and seeds of a sweep with changes; see `lab.replay`."""
     plan = _PLANS.get(results.runs[0]) if results.runs else None
@@ -291,7 +302,7 @@ def sweep_again(
     warn_if_redefined(source)
     workers = results.workers.available()
     return sweep(
-        Prepared(source),
+        Prepared(with_faults(source, inject, faults)),
         [{**common, **setting} for setting in plan.settings],
         seeds=results.runs[0].seeds,
         workers=workers.count,
@@ -301,7 +312,8 @@ def sweep_again(
     )
 
 
-def _checked(seeds: int | Iterable[int], precision: float | None) -> int | list[int]:
+def checked_seeds(seeds: int | Iterable[int], precision: float | None) -> int | list[int]:
+    """Return the number of seeds or their list, or raise `ValueError` if it is invalid."""
     if precision is not None and not 0 < precision < 1:
         raise ValueError(
             f"precision must be between 0 and 1 (exclusive), got {precision!r}. For 5 %, use 0.05."

@@ -39,6 +39,8 @@ class ClockSkew(Fault, frozen=True, kw_only=True):
     """
 
     kind: ClassVar[str] = "clock_skew"
+    suitable_target: ClassVar[str] = "a NodeClock"
+    holds_work: ClassVar[bool] = False
     needs: ClassVar[tuple[str, ...]] = ("skew", "correct")
 
     offset: SignedSeconds = 0.0
@@ -82,6 +84,8 @@ class LoadStep(Fault, frozen=True, kw_only=True):
     """
 
     kind: ClassVar[str] = "load_step"
+    suitable_target: ClassVar[str] = "a workload"
+    holds_work: ClassVar[bool] = False
     needs: ClassVar[tuple[str, ...]] = ("change_load",)
 
     factor: NotNegative
@@ -122,6 +126,8 @@ class CacheFlush(Fault, frozen=True, kw_only=True):
     """
 
     kind: ClassVar[str] = "cache_flush"
+    noun: ClassVar[str] = "flush"
+    suitable_target: ClassVar[str] = "a Cache"
     needs: ClassVar[tuple[str, ...]] = ("flush",)
     has_own_length: ClassVar[bool] = True
 
@@ -158,6 +164,8 @@ class QueueRedrive(Fault, frozen=True, kw_only=True):
     """
 
     kind: ClassVar[str] = "queue_redrive"
+    noun: ClassVar[str] = "redrive"
+    suitable_target: ClassVar[str] = "a dead-letter Queue"
     needs: ClassVar[tuple[str, ...]] = ("redrive",)
     has_own_length: ClassVar[bool] = True
 
@@ -238,6 +246,8 @@ class Crash(Fault, frozen=True, kw_only=True):
     """
 
     kind: ClassVar[str] = "crash"
+    suitable_target: ClassVar[str] = "a service or an agent"
+    fails_calls: ClassVar[bool] = True
     needs: ClassVar[tuple[str, ...]] = ("kill",)
 
     down_for: PositiveSeconds | None = None
@@ -306,6 +316,7 @@ class RollingDeploy(Fault, frozen=True, kw_only=True):
     """
 
     kind: ClassVar[str] = "rolling_deploy"
+    suitable_target: ClassVar[str] = "a ReplicaSet or a list of services"
     collective: ClassVar[bool] = True
     has_own_length: ClassVar[bool] = True
 

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import math
-from typing import TYPE_CHECKING, Any, ClassVar
+from typing import TYPE_CHECKING, Any, ClassVar, Final
 
 import msgspec
 
@@ -32,8 +32,15 @@ SCHEDULE = ("service", "start", "duration")
 """Fields of every fault that set its target and time, not its effect."""
 
 
+KINDS: Final[dict[str, type[Fault]]] = {}
+"""The class that declares each kind of fault, in order of definition."""
+
+
 class Fault(msgspec.Struct, frozen=True, kw_only=True, metaclass=ExplainsKeywords):
     """Base class of faults.
+
+    A subclass declares its traits as class variables, from which the rest of the package learns
+    how to name the fault and what it does to work. It inherits all but `noun` and `preposition`.
 
     Attributes:
         service: Name of the service. Defaults to the target's name.
@@ -42,13 +49,38 @@ class Fault(msgspec.Struct, frozen=True, kw_only=True, metaclass=ExplainsKeyword
     """
 
     kind: ClassVar[str] = "fault"
+    noun: ClassVar[str] = ""
+    """Its name in sentences and labels, if `kind` does not read well as a noun."""
+    preposition: ClassVar[str] = "of"
+    """The word between the noun and the target in a label, as in "CPU stress on db"."""
     needs: ClassVar[tuple[str, ...]] = ()
+    suitable_target: ClassVar[str] = ""
+    """What an error suggests to inject it into, such as "a Cache"."""
     collective: ClassVar[bool] = False
     has_own_length: ClassVar[bool] = False
+    holds_work: ClassVar[bool] = True
+    """Whether work may have to wait for its end. Under a slowdown, work goes on."""
+    only_strikes: ClassVar[bool] = False
+    """Whether it can act only by striking a call, unlike a crash or a load step."""
+    fails_calls: ClassVar[bool] = False
+    """Whether it is the origin of the failure of a call that it struck."""
+    stops_calls: ClassVar[bool] = False
+    """Whether a call that it struck stands still."""
+    loses_calls: ClassVar[bool] = False
+    """Whether such a call may stay in flight even after the fault has ended."""
 
     service: str = ""
     start: Seconds = 0.0
     duration: Seconds = math.inf
+
+    def __init_subclass__(cls, **options: Any) -> None:
+        """Register a class that declares a kind. It cannot take over a built-in one."""
+        super().__init_subclass__(**options)
+        declared, known = vars(cls), KINDS.get(cls.kind)
+        if "kind" in declared and not (known and known.__module__.startswith("foundation_lab.")):
+            KINDS[cls.kind] = cls
+            cls.noun = declared.get("noun", Fault.noun)
+            cls.preposition = declared.get("preposition", Fault.preposition)
 
     def __post_init__(self) -> None:
         """Convert numbers and durations."""

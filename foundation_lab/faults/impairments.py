@@ -8,6 +8,7 @@ from operator import itemgetter
 from typing import TYPE_CHECKING, Any, Final
 
 from foundation_lab.errors import ConnectionLost, ConnectionReset
+from foundation_lab.faults.fault import KINDS
 from foundation_lab.faults.request_faults import (
     ErrorRate,
     Hang,
@@ -19,12 +20,9 @@ from foundation_lab.faults.request_faults import (
 )
 from foundation_lab.faults.service_faults import (
     CapacityLoss,
-    CpuStress,
     Outage,
     Pause,
-    SlowDown,
     Slowing,
-    SlowNode,
 )
 from foundation_lab.instants import reached
 from foundation_lab.simulation.kernel.process import Process, ProcessTimeout
@@ -40,7 +38,9 @@ if TYPE_CHECKING:
 _MAX_SLOWDOWN: Final = 1e100
 """Keeps the product of many overlapping slow-downs finite and above 0: services divide by it."""
 
-SLOWING: Final[tuple[type[Fault], ...]] = (SlowDown, SlowNode, CpuStress)
+SLOWING: Final[tuple[type[Fault], ...]] = tuple(
+    each for each in KINDS.values() if issubclass(each, Slowing)
+)
 """Faults that make work take longer."""
 
 OF_WHOLE_CALLS: Final[tuple[type[Fault], ...]] = (

@@ -25,16 +25,6 @@ if TYPE_CHECKING:
     from foundation_lab.faults.fault import Wrong
     from foundation_lab.simulation.engine import Simulation
 
-_TARGETS = {
-    "cache_flush": "a Cache",
-    "clock_skew": "a NodeClock",
-    "crash": "a service or an agent",
-    "load_step": "a workload",
-    "queue_redrive": "a dead-letter Queue",
-    "rolling_deploy": "a ReplicaSet or a list of services",
-}
-"""The targets that an error message suggests for each kind of fault."""
-
 
 class Node(msgspec.Struct, frozen=True):
     """A fault target that covers every service on a node that supports the fault.
@@ -127,6 +117,18 @@ def inject(
     See Also:
         `lab.impact` measures the effect of each injected fault.
     """
+    return schedule_faults(sim, target, faults, when, is_left_out=sim.faults.leaves_own_out)
+
+
+def schedule_faults(
+    sim: Simulation,
+    target: Any,
+    faults: Fault | Iterable[Fault],
+    when: When | None = None,
+    *,
+    is_left_out: bool = False,
+) -> list[str]:
+    """Implement `inject`. Faults that are left out are only checked, and reserve no ids."""
     if when is not None and not isinstance(when, When):
         raise TypeError(
             f"when={when!r} is invalid. "
@@ -142,6 +144,8 @@ def inject(
     ]
     for each, fault, its_time in chain(*planned):
         _check(sim, fault, each, its_time, beside=when is not None)
+    if is_left_out:
+        return [f"{fault.kind}:{each.name}:{time.label}" for each, fault, time in chain(*planned)]
     ids = []
     for of_one_fault in planned:
         plans = [_schedule(sim, *plan) for plan in of_one_fault]
@@ -222,7 +226,7 @@ def _own_schedule(fault: Fault, target: Any) -> When:
 def _targets(sim: Simulation, target: Any, fault: Fault) -> list[Any]:
     if isinstance(target, Node):
         there = [c for c in sim.components.values() if getattr(c, "node", None) == target.name]
-        found = [each for each in there if _misfit(fault, each) is None]
+        found = [each for each in there if misfit(fault, each) is None]
         if not found:
             raise ValueError(
                 f"No service on node {target.name!r} supports {fault.kind} faults. To place a "
@@ -258,9 +262,8 @@ def _check(sim: Simulation, fault: Fault, target: Any, when: When, *, beside: bo
             f"Cannot inject {fault.kind} into {target.name!r}: the fault has "
             f"service={fault.service!r}. Omit that argument, or pass service={target.name!r}."
         )
-    misfit = _misfit(fault, target)
-    if misfit is not None:
-        raise ValueError(f"Cannot inject {fault.kind} into {target.name!r}: {misfit}")
+    if problem := misfit(fault, target):
+        raise ValueError(f"Cannot inject {fault.kind} into {target.name!r}: {problem}")
     for wrong in (
         *_contradictions(fault, target, when, beside=beside),
         *when.wrong(sim.now),
@@ -307,7 +310,7 @@ def _contradictions(fault: Fault, target: Any, when: When, *, beside: bool) -> I
         )
 
 
-def _misfit(fault: Fault, target: Any) -> str | None:
+def misfit(fault: Fault, target: Any) -> str | None:
     """Return why a target does not support a fault; ``None`` if it does."""
     kind = getattr(target, "kind", type(target).__name__).replace("_", " ")
     missing = [name for name in fault.needs if not hasattr(target, name)]
@@ -319,7 +322,7 @@ def _misfit(fault: Fault, target: Any) -> str | None:
         if not missing:
             return None
         methods = " and ".join(f"{name}()" for name in missing)
-        suitable = _TARGETS.get(fault.kind, f"a target that implements {methods}")
+        suitable = fault.suitable_target or f"a target that implements {methods}"
         return f"this {kind} does not support this fault. Inject it into {suitable}."
     takes = () if missing else target.impairments.takes
     if isinstance(fault, takes):

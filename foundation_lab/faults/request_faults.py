@@ -57,6 +57,8 @@ class Latency(RequestFault, frozen=True, kw_only=True):
     """
 
     kind: ClassVar[str] = "latency"
+    noun: ClassVar[str] = "added latency"
+    holds_work: ClassVar[bool] = False
 
     delay: Seconds | Distribution
     jitter: Seconds = 0.0
@@ -93,6 +95,9 @@ class ErrorRate(Impairment, frozen=True, kw_only=True):
     """
 
     kind: ClassVar[str] = "error_rate"
+    noun: ClassVar[str] = "errors"
+    only_strikes: ClassVar[bool] = True
+    fails_calls: ClassVar[bool] = True
 
     rate: Share
 
@@ -125,6 +130,9 @@ class Hang(RequestFault, frozen=True, kw_only=True):
     """
 
     kind: ClassVar[str] = "hang"
+    only_strikes: ClassVar[bool] = True
+    stops_calls: ClassVar[bool] = True
+    loses_calls: ClassVar[bool] = True
 
     release: bool = True
 
@@ -151,6 +159,7 @@ class Reset(RequestFault, frozen=True, kw_only=True):
     """
 
     kind: ClassVar[str] = "connection_reset"
+    noun: ClassVar[str] = "connection resets"
 
     after: Seconds | Distribution | None = None
 
@@ -174,6 +183,10 @@ class Loss(RequestFault, frozen=True, kw_only=True):
         detect_after: Seconds until the caller receives `ConnectionLost`. By default, the caller
             waits for its own timeout.
     """
+
+    fails_calls: ClassVar[bool] = True
+    stops_calls: ClassVar[bool] = True
+    loses_calls: ClassVar[bool] = True
 
     detect_after: Seconds | None = None
 
@@ -205,6 +218,9 @@ class LostRequest(Loss, frozen=True, kw_only=True):
     """
 
     kind: ClassVar[str] = "lost_request"
+    noun: ClassVar[str] = "lost requests"
+    preposition: ClassVar[str] = "to"
+    only_strikes: ClassVar[bool] = True
 
 
 class LostResponse(Loss, frozen=True, kw_only=True):
@@ -220,6 +236,8 @@ class LostResponse(Loss, frozen=True, kw_only=True):
     """
 
     kind: ClassVar[str] = "lost_response"
+    noun: ClassVar[str] = "lost responses"
+    only_strikes: ClassVar[bool] = True
 
 
 class Partition(Loss, frozen=True, kw_only=True):
@@ -259,3 +277,6 @@ class Duplication(RequestFault, frozen=True, kw_only=True):
     """
 
     kind: ClassVar[str] = "duplication"
+    noun: ClassVar[str] = "duplicated messages"
+    preposition: ClassVar[str] = "to"
+    holds_work: ClassVar[bool] = False

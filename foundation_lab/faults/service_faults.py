@@ -32,6 +32,8 @@ class Outage(Impairment, frozen=True, kw_only=True):
     """
 
     kind: ClassVar[str] = "outage"
+    only_strikes: ClassVar[bool] = True
+    fails_calls: ClassVar[bool] = True
 
     def take_effect(self, injection: Injection) -> None:
         """Drop the requests in service."""
@@ -58,6 +60,7 @@ class Pause(Impairment, frozen=True, kw_only=True):
     """
 
     kind: ClassVar[str] = "pause"
+    stops_calls: ClassVar[bool] = True
 
     def take_effect(self, injection: Injection) -> None:
         """Suspend the service."""
@@ -67,6 +70,9 @@ class Pause(Impairment, frozen=True, kw_only=True):
 
 class Slowing(Impairment, frozen=True, kw_only=True):
     """Base class of faults that lengthen services begun under them; their factors multiply."""
+
+    holds_work: ClassVar[bool] = False
+    only_strikes: ClassVar[bool] = True
 
     @property
     def slowdown(self) -> float:
@@ -92,6 +98,7 @@ class SlowDown(Slowing, frozen=True, kw_only=True):
     """
 
     kind: ClassVar[str] = "slow_down"
+    noun: ClassVar[str] = "slowdown"
 
     factor: Positive
 
@@ -139,6 +146,8 @@ class CpuStress(Slowing, frozen=True, kw_only=True):
     """
 
     kind: ClassVar[str] = "cpu_stress"
+    noun: ClassVar[str] = "CPU stress"
+    preposition: ClassVar[str] = "on"
 
     share: ShareBelowOne
 

@@ -12,6 +12,7 @@ if TYPE_CHECKING:
 
     from foundation_lab.experiments.models.source import Runnable
     from foundation_lab.experiments.settings import Overrides
+    from foundation_lab.faults.outside import Faults
     from foundation_lab.simulation.engine import Simulation
 
 
@@ -22,6 +23,8 @@ def build(
     variant: str | None = None,
     overrides: Overrides = (),
     seed: int | None = None,
+    inject: Faults = (),
+    faults: bool | None = None,
 ) -> Simulation:
     """Return the simulation that `run` would run, before its first event.
 
@@ -38,6 +41,8 @@ def build(
         variant: Name of the scenario variant to build. Defaults to the baseline.
         overrides: Function arguments or scenario values to change. See `run`.
         seed: Random seed. Defaults to the seed of the scenario, function or recording.
+        inject: Faults to add to the model. See `run`.
+        faults: Pass ``False`` to leave out the model's own faults.
 
     Raises:
         InvalidFile: If the scenario is invalid or too large.
@@ -51,9 +56,11 @@ def build(
         >>> sim.recording.counts["foundation.request.finished"]
         54
     """
-    from foundation_lab.experiments.models.source import source_of
+    from foundation_lab.experiments.models.source import source_of, with_faults
 
-    return source_of(scenario, overrides, seed=seed).simulation(variant)
+    return with_faults(source_of(scenario, overrides, seed=seed), inject, faults).simulation(
+        variant
+    )
 
 
 @explains_keywords

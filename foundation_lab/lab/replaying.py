@@ -46,6 +46,7 @@ if TYPE_CHECKING:
     from foundation_lab.alerting.on_series.rules import AlertRule, RecordingRule, RuleGroup
     from foundation_lab.experiments.results import Results
     from foundation_lab.experiments.settings import Overrides
+    from foundation_lab.faults.outside import Faults
     from foundation_lab.telemetry.pattern import EventName
     from foundation_lab.telemetry.record import Record
 
@@ -213,6 +214,8 @@ def replay(
     until: float | str | timedelta | None = None,
     variant: str | None = None,
     model: ModelFunction | None = None,
+    inject: Faults = (),
+    faults: bool | None = None,
 ) -> Recording: ...
 @overload
 def replay(
@@ -221,6 +224,8 @@ def replay(
     overrides: Overrides = ...,
     until: float | str | timedelta | None = None,
     variant: str | None = None,
+    inject: Faults = (),
+    faults: bool | None = None,
 ) -> Results: ...
 @explains_keywords
 def replay(
@@ -231,6 +236,8 @@ def replay(
     until: float | str | timedelta | None = _OMITTED,
     variant: str | None = _OMITTED,
     model: ModelFunction | None = _OMITTED,
+    inject: Faults = _OMITTED,
+    faults: bool | None = _OMITTED,
     handlers: _Handlers | None = None,
     rules: _Rules = (),
     recipients: Recipients | None = None,
@@ -241,8 +248,8 @@ def replay(
     Everything that you do not change stays as it was, including the seed, so `compare` shows the
     effect of the change. A sweep keeps its settings, seeds and limits, and is not saved to `out`.
 
-    If you pass none of `overrides`, `seed`, `until`, `variant` and `model`, a recording is not
-    rerun. Its events are passed to `handlers` and `rules` instead, as by `feed_events`.
+    If you pass none of the arguments from `overrides` to `faults`, a recording is not rerun.
+    Its events are passed to `handlers` and `rules` instead, as by `feed_events`.
 
     Args:
         recording: A recording or its directory, or the results that `sweep` returned.
@@ -251,6 +258,8 @@ def replay(
         until: A different end time, in seconds or as a string such as ``"2h"``.
         variant: Name of a scenario variant to apply.
         model: The model function that produced a saved recording. See `load`.
+        inject: Faults to add to those of the run. See `run`.
+        faults: Pass ``False`` to leave out the model's own faults, or ``True`` to restore them.
         handlers: See `feed_events`.
         rules: See `feed_events`.
         recipients: See `feed_events`.
@@ -278,6 +287,8 @@ def replay(
         "until": until,
         "variant": variant,
         "model": model,
+        "inject": inject,
+        "faults": faults,
     }
     passed = {name: value for name, value in options.items() if value is not _OMITTED}
     changes: dict[str, Any] = {name: value for name, value in passed.items() if value is not None}

@@ -28,6 +28,7 @@ if TYPE_CHECKING:
     from foundation_lab.alerting import Notifier, Recipients
     from foundation_lab.experiments.models.source import ModelFunction, Runnable
     from foundation_lab.experiments.settings import Overrides
+    from foundation_lab.faults.outside import Faults
     from foundation_lab.recording.aggregates.aggregates import Aggregates
     from foundation_lab.recording.recording import Recording
     from foundation_lab.recording.schema import Facts
@@ -52,6 +53,8 @@ def run(
     arguments: Sequence[object] = (),
     warm_up: float | str | timedelta | None = None,
     time_unit: TimeUnit | None = None,
+    inject: Faults = (),
+    faults: bool | None = None,
 ) -> Recording:
     """Run a model and return its recording.
 
@@ -88,6 +91,11 @@ def run(
         warm_up: End of the warm-up period, for scripts only. Resource statistics start there.
         time_unit: What the clock of a plain SimPy model counts, such as ``"minutes"``; see
             `record`. A plain `until` is in this unit. Reruns inherit it.
+        inject: Faults to add, such as ``[Pause(service="db", start=10, duration=2)]``. `service`
+            names a service, workload, agent or link (``"ada -> bela"``) that exists once the model
+            is built. The run is unchanged until the first of them begins. Reruns keep them.
+        faults: Pass ``False`` to leave out the model's own faults, but not those in `inject`.
+            Reruns keep this setting, unless you pass ``True``.
 
     Returns:
         A `Recording` of the run. In a notebook, it displays as a summary.
@@ -95,7 +103,8 @@ def run(
     Raises:
         InvalidFile: If the scenario is invalid or too large. The message lists every problem.
         ValueError: If two notifiers share a name, an option does not apply to this kind of model,
-            or a `Simulation` has already finished or is passed without `until`.
+            a `Simulation` has already finished or is passed without `until`, or a fault in `inject`
+            has no target that supports it.
         TypeError: If the function rejects the arguments or does not return a simulation.
         InvalidRecording: If the model behind a recording is unknown.
         EventsNotKept: If the scenario keeps only aggregates (use `aggregate` instead), or the
@@ -158,6 +167,8 @@ def run(
             row_limit=row_limit,
             notifiers=notifiers or None,
             live=live or None,
+            inject=inject or None,
+            faults=faults,
             recipients=recipients,
         )
         with notifying(is_allowed=notify is not False), watching_waits():
@@ -181,6 +192,8 @@ def run(
             row_limit=row_limit,
             notifiers=notifiers or None,
             recipients=recipients,
+            inject=inject or None,
+            faults=faults,
         )
         _refuse_options(
             "a plain SimPy model. To record one on a Simulation, use lab.record(time_unit=...).",
@@ -192,9 +205,10 @@ def run(
             )
         with notifying(is_allowed=notify is not False):
             return finish(scenario, until, progress=progress, live=live)
-    from foundation_lab.experiments.models.source import source_of
+    from foundation_lab.experiments.models.source import source_of, with_faults
 
-    recording = source_of(scenario, overrides, until, seed=seed, time_unit=time_unit).run(
+    source = source_of(scenario, overrides, until, seed=seed, time_unit=time_unit)
+    recording = with_faults(source, inject, faults).run(
         "events",
         variant,
         notifiers=notifiers,

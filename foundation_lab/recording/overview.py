@@ -11,6 +11,7 @@ from foundation_lab.errors import doubtful
 from foundation_lab.formatting import printable
 from foundation_lab.presentation.prose import plain
 from foundation_lab.recording.schema import INCOMPLETE
+from foundation_lab.recording.texts.secrets import without_secrets
 from foundation_lab.telemetry.events.simpy import known_unit
 from foundation_lab.time_units import from_seconds
 
@@ -79,12 +80,18 @@ def warn_of_sample(rate: float | None) -> None:
         warnings.warn(message, doubtful(UserWarning), stacklevel=3)
 
 
+def fault_changes_text(facts: Facts) -> list[str]:
+    """Return the arguments that changed the faults of a run, as one text or none."""
+    return [without_secrets(str(facts._fault_changes))] if facts._fault_changes else []
+
+
 def understood(facts: Facts, most: int = 10) -> list[str]:
     """Return the call that made a run, the first parts of files that were not read, and notes."""
     unread = facts.unread
     if len(unread) > most:
         unread = (*unread[: most - 2], "... (facts.unread and the report list more)", unread[-1])
     call = [] if facts.function is None else [f"made by {facts.function}"]
+    call += [f"run with {text}" for text in fault_changes_text(facts)]
     return [
         printable(text) for text in (*call, *(f"not read: {part}" for part in unread), *facts.notes)
     ]

@@ -33,6 +33,9 @@ ESCAPED_NAMES_FORMAT: Final = 3
 DECLARED_FORMAT: Final = 3
 """The `format_version` of a recording with `Facts.failures`, which older versions would ignore."""
 
+FAULT_CHANGES_FORMAT: Final = 4
+"""The `format_version` of a run with `StoredFaults`, which older versions would replay without."""
+
 INCOMPLETE: Final = "incomplete"
 """The status of a checkpoint: the process may have emitted later events, which were not saved."""
 
@@ -258,6 +261,25 @@ class DeclaredFailures(msgspec.Struct, frozen=True):
     is_applied: bool = True
 
 
+class StoredFaults(msgspec.Struct, frozen=True):
+    """The changes that `inject=` and `faults=` made to the faults of a model.
+
+    Attributes:
+        added: The injected faults, as `faults.as_code` writes them.
+        keeps_own: Whether the model's own faults occurred.
+        plans: The ids of the injected faults in one run.
+    """
+
+    added: tuple[str, ...] = ()
+    keeps_own: bool = True
+    plans: tuple[str, ...] = ()
+
+    def __str__(self) -> str:
+        """Return the arguments that make these changes."""
+        inject = [f"inject=[{', '.join(self.added)}]"] if self.added else []
+        return ", ".join(inject if self.keeps_own else ["faults=False", *inject])
+
+
 class Facts(msgspec.Struct, frozen=True):
     """Facts about a run, saved in the recording's manifest.
 
@@ -346,6 +368,7 @@ class Facts(msgspec.Struct, frozen=True):
     failures: DeclaredFailures | None = None
     time_unit: TimeUnit | None = None
     _further_cautions: tuple[Caution, ...] = msgspec.field(default=(), name="further_cautions")
+    _fault_changes: StoredFaults | None = msgspec.field(default=None, name="fault_changes")
 
     @property
     def _all_cautions(self) -> tuple[Caution, ...]:

@@ -123,6 +123,7 @@ def _headline(recording: Recording) -> str:
         length = length_text(facts.until - facts.since, is_simpy_model=is_model)
         about = [f"seed {facts.seed}", length, facts.status]
         about += [] if facts.function is None else [str(facts.function)]
+        about += overview.fault_changes_text(facts)
     return (
         f"<div><b>{markup.escaped(facts.name)}</b> · {' · '.join(map(markup.escaped, about))}</div>"
     )

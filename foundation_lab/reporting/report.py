@@ -97,8 +97,8 @@ def write_report(
         **Opening summary.** A report on a sweep or on `analytics.what_changed` opens with a
         plain-language verdict. A report on a simulation, even a partial or empty one, opens with
         any model defects and the effect of its faults, or with its main finding if there are no
-        faults. A short run is rerun once without faults to measure their effect, which calls the
-        model function. Otherwise, the baseline is the time before the faults. A report on an import
+        faults. For a short run, that effect comes from `lab.impact`, which calls the model
+        function. Otherwise, the baseline is the time before the faults. A report on an import
         opens with the worst incident that `analytics.investigate` finds. Simulations and imports
         also list other problems, such as failures, stuck requests, failed agent sessions, missed
         objectives and alerts. A report on an application names the inner spans that
@@ -117,8 +117,11 @@ def write_report(
         such as ``report.html#errors``, opens the appendix.
 
         **Reruns.** A run is short if it has at most a million events and 50,000 requests or
-        messages. A model function is rerun only if it is known to this process and has not been
-        edited, and the result is cached. Displaying a run in a notebook never calls the function.
+        messages. It is rerun once without any fault and, if there are several, once without each:
+        at most nine calls of the model, with three million events together. Beyond that, only the
+        first rerun is made, for a workbook's sheets. A model function is rerun only if it is known
+        to this process and has not been edited, and the results are cached. Displaying a run in a
+        notebook never calls the function.
 
         **Sections.** A table shows up to 200 rows, and other HTML output loses its scripts. A
         figure that only plotly can draw, such as a pie chart, adds 5 MB to the page. Maps and

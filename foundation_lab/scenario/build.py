@@ -5,12 +5,12 @@ from __future__ import annotations
 from datetime import datetime
 from typing import TYPE_CHECKING, Any
 
-from foundation_lab.faults import Node, inject
+from foundation_lab.faults import Crash, Node
+from foundation_lab.faults.injection import schedule_faults
+from foundation_lab.faults.targets import full_name, targets_named
 from foundation_lab.scenario.checks.call_graph import CallGraph
 from foundation_lab.scenario.checks.fault_growth import is_unlimited, limit_load, limit_triggers
 from foundation_lab.scenario.checks.fault_targets import (
-    affects_replicas,
-    directions,
     node_of,
     nodes_of,
 )
@@ -19,7 +19,7 @@ from foundation_lab.scenario.sections.faults import ClockSkewSpec, LoadStepSpec,
 from foundation_lab.scenario.services.recorded_times import REPLAYING, ServiceTimes
 from foundation_lab.scenario.services.server import with_endpoints
 from foundation_lab.scenario.services.service import Parts, call_through
-from foundation_lab.scenario.what_if.changes import with_what_ifs
+from foundation_lab.scenario.what_if.changes import is_what_if, with_what_ifs
 from foundation_lab.simulation.engine import Simulation
 from foundation_lab.simulation.node_clock import NodeClock
 
@@ -73,7 +73,7 @@ def build(
     of_agents = [fault for fault in scenario.faults if _affects_agents(fault, services)]
     for fault in scenario.faults:
         if fault not in of_load and fault not in of_agents:
-            _schedule(sim, fault, services)
+            _schedule(sim, scenario, fault, services)
 
     def through(path: Sequence[str], properties: Properties) -> Callable[[], Any]:
         return call_through(path, services.specs, services, properties)
@@ -83,7 +83,7 @@ def build(
         for client, workload in scenario.workloads.items()
     }
     for fault in of_load:
-        _schedule(sim, fault, workloads)
+        _schedule(sim, scenario, fault, workloads)
         rates = call_rates(scenario, scenario.workloads[fault.workload])
         limit_load(sim, scenario, fault, sum(rate for _, rate in rates))
     limit_triggers(sim, scenario)
@@ -92,7 +92,7 @@ def build(
             registry = build_agents.register_agents(sim, scenario.agents)
         build_agents.start_sessions(sim, scenario.agents, registry)
         for fault in of_agents:
-            _schedule(sim, fault, services, registry)
+            _schedule(sim, scenario, fault, services)
     return sim
 
 
@@ -132,38 +132,32 @@ def _affects_agents(fault: FaultSection, services: Mapping[str, Any]) -> bool:
     return any(name not in services for _, name in fault.targets())
 
 
-def _targets(
-    fault: FaultSection, name: str, parts: Mapping[str, Any], registry: AgentRegistry | None
-) -> Any:
-    """Return the services, replicas, agents or links that a fault names."""
-    if name in parts and isinstance(parts, Parts) and affects_replicas(fault, name, parts.specs):
-        return list(parts[name].backends())  # type: ignore[attr-defined]
-    if name in parts or registry is None:
-        return [parts[name]]
-    links = [registry.network.link(*ends) for ends in directions(name)]  # type: ignore[union-attr]
-    return links or [registry.get(name)]
-
-
 def _schedule(
-    sim: Simulation,
-    fault: FaultSection,
-    parts: Mapping[str, Any],
-    registry: AgentRegistry | None = None,
+    sim: Simulation, scenario: Scenario, section: FaultSection, parts: Mapping[str, Any]
 ) -> None:
+    fault = section.build()
+
+    def named(name: str) -> list[Any]:
+        # A service may share its name with an agent, and then takes precedence.
+        exact = full_name(parts[name]) if name in parts else name
+        # A rolling deploy restarts the members of its list, which need not support it themselves.
+        return targets_named(sim, exact, Crash() if fault.collective else fault)
+
     target: Any
-    match fault:
+    match section:
         case LoadStepSpec():
-            target = parts[fault.workload]
+            target = parts[section.workload]
         case ClockSkewSpec():
-            target = [NodeClock.of(sim, name) for name in _clocks_of(fault)]
+            target = [NodeClock.of(sim, name) for name in _clocks_of(section)]
         case OnServices(node=str(node)):
             target = Node(node)
         case OnServices(services=[*names]):
-            target = [each for name in names for each in _targets(fault, name, parts, registry)]
+            target = [each for name in names for each in named(name)]
         case OnServices():
-            found = _targets(fault, str(fault.service), parts, registry)
+            found = named(str(section.service))
             target = found if len(found) > 1 else found[0]
-    inject(sim, target, fault.build(), when=fault.time())
+    is_left_out = sim.faults.leaves_own_out and not is_what_if(section, scenario)
+    schedule_faults(sim, target, fault, section.time(), is_left_out=is_left_out)
 
 
 def _clocks_of(fault: ClockSkewSpec) -> list[str]:

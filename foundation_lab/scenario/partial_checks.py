@@ -12,8 +12,8 @@ from typing import Any
 
 from pydantic import ValidationError
 
+from foundation_lab.faults.targets import directions
 from foundation_lab.recording.objectives.names import is_of_resources
-from foundation_lab.scenario.checks.fault_targets import directions
 from foundation_lab.scenario.checks.references import Problem
 from foundation_lab.scenario.documents.data_paths import entries_of, texts_at, value_at
 from foundation_lab.scenario.documents.diagnostics import Data, DataPath, unknown

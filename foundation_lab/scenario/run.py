@@ -15,6 +15,7 @@ import msgspec
 from pydantic import ValidationError
 
 from foundation_lab.errors import InvalidRecording, SimulationFailed
+from foundation_lab.faults.outside import UNCHANGED, FaultChanges
 from foundation_lab.instants import after
 from foundation_lab.output.reservation import whole_or_interrupted
 from foundation_lab.recording.objectives.stored import objectives_in
@@ -51,6 +52,7 @@ def run_scenario(
     recipients: Recipients | None = None,
     prepare: Callable[[Simulation], object] | None = None,
     may_end_early: bool = False,
+    faults: FaultChanges = UNCHANGED,
 ) -> Recording | Aggregates:
     """Run a scenario until a time, and return what it keeps. A recording carries its model.
 
@@ -63,11 +65,12 @@ def run_scenario(
         recording.facts = msgspec.structs.replace(recording.facts, before_what_if=before)
         if prepare is not None:  # the scenario alone would not repeat this run
             return recording
-        return made_by(RecordedScenario(recording.facts), recording)
+        return made_by(RecordedScenario(recording.facts, faults), recording)
 
     if recipients is not None:
         scenario, notifiers = _with_recipients(scenario, recipients, notifiers)
-    sim = build(scenario, keep=keep, row_limit=row_limit)
+    with faults.applied():
+        sim = build(scenario, keep=keep, row_limit=row_limit)
     if prepare is not None:
         prepare(sim)
     sim.notifiers = tuple(notifier.name for notifier in notifiers)
@@ -87,9 +90,12 @@ def run_scenario(
     return drained(sim, sim.aggregates)
 
 
-def watched_simulation(scenario: Scenario, notifiers: Sequence[Notifier]) -> Simulation:
+def watched_simulation(
+    scenario: Scenario, notifiers: Sequence[Notifier], faults: FaultChanges
+) -> Simulation:
     """Return the simulation that `run_scenario` would run, whose alerts stay in memory."""
-    sim = build(scenario)
+    with faults.applied():
+        sim = build(scenario)
     # The caller may inject faults or add load, which a rerun of the scenario would silently lack.
     # So its recordings keep the objectives, but do not name the scenario as their model.
     sim._objectives, sim.scenario = tuple(objectives_in(sim._facts())), None
@@ -104,8 +110,14 @@ class RecordedScenario:
     """The scenario in the facts of a recording, as its `Repeatable`."""
 
     facts: Facts
+    known_faults: FaultChanges = UNCHANGED
 
     obstacle = None
+
+    @property
+    def faults(self) -> FaultChanges:
+        """The changes to its faults. Only the process that made the run has all their objects."""
+        return self.known_faults or FaultChanges.restored(self.facts._fault_changes)
 
     def scenario(self) -> Scenario:
         """Return the scenario, with the length of the run if that was complete."""
@@ -130,7 +142,11 @@ class RecordedScenario:
         until = self.facts.until if is_complete else after(self.facts.until)
         try:
             run = run_scenario(
-                self._as_stored(), until, notifiers=self.notifiers(), prepare=prepare
+                self._as_stored(),
+                until,
+                notifiers=self.notifiers(),
+                prepare=prepare,
+                faults=self.faults,
             )
         except SimulationFailed as error:
             if is_complete:

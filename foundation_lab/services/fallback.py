@@ -53,6 +53,7 @@ class Fallback(CountingService):
     """
 
     kind: ClassVar[str] = "fallback"
+    _runs_in_caller: ClassVar[bool] = True
     Used = events.fallback.Used
     Passed = events.fallback.Passed
     Refused = events.fallback.Refused

@@ -73,6 +73,7 @@ class Hedge(CountingService):
     """
 
     kind: ClassVar[str] = "hedge"
+    _runs_in_caller: ClassVar[bool] = True
     AttemptStarted = events.hedge.Started
     Won = events.hedge.Won
     Failed = events.hedge.Failed

@@ -103,6 +103,8 @@ class Service:
     Restarted = events.service.Restarted
     ServiceHealth = events.service.HealthCheck
     possible_faults: ClassVar[tuple[type[Fault], ...]] = ()
+    _runs_in_caller: ClassVar[bool] = False
+    """Whether it is a policy, such as a retry, which a real system has inside its caller."""
     """Faults that the service supports as `impairments`; in addition, any service can crash."""
 
     _is_from_scratch: ClassVar[bool] = False  # a user's class that extends no built-in service

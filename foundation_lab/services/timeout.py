@@ -78,6 +78,7 @@ class Timeout(CountingService):
     """
 
     kind: ClassVar[str] = "timeout"
+    _runs_in_caller: ClassVar[bool] = True
     CallStarted = events.timeout.Started
     TimedOut = events.timeout.TimedOut
     Finished = events.timeout.Finished

@@ -53,10 +53,14 @@ class FaultLedger:
 
     Attributes:
         active: The active injections, in the order in which they began.
+        leaves_own_out: Whether the caller passed ``faults=False``; see `faults.outside`.
+        from_outside: The caller's changes, for the facts of the run.
     """
 
     def __init__(self) -> None:
         self.active: dict[str, Any] = {}
+        self.leaves_own_out = False
+        self.from_outside: StoredFaults | None = None
         self._taken: dict[str, bool] = {}
         self._numbers: dict[str, int] = {}
         self._planned_with: dict[str, tuple[str, ...]] = {}
@@ -104,9 +108,11 @@ class FaultLedger:
     @property
     def left_out(self) -> tuple[str, ...]:
         """The plans of the fault that was given to `leave_out`."""
-        if self._left_out is None:
-            return ()
-        return self._planned_with.get(self._left_out, (self._left_out,))
+        return () if self._left_out is None else self.planned_with(self._left_out)
+
+    def planned_with(self, plan: str) -> tuple[str, ...]:
+        """Return the plans of one fault on all its targets, given any of them."""
+        return self._planned_with.get(plan, (plan,))
 
     def _free(self, plain: str) -> str:
         number = self._numbers.get(plain, 1)
@@ -119,6 +125,7 @@ class FaultLedger:
 if TYPE_CHECKING:
     from collections.abc import Iterator, Sequence
 
+    from foundation_lab.recording.schema import StoredFaults
     from foundation_lab.simulation.asyncio_loop.tasks import TaskEmitter
 
     Owner: TypeAlias = Process | TaskEmitter

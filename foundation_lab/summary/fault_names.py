@@ -4,27 +4,12 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Final
 
+from foundation_lab._upward import fault_kinds
 from foundation_lab.formatting import first_few, joined
 from foundation_lab.presentation.prose import code
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Sequence
-
-_NOUNS: Final = {
-    "latency": "added latency",
-    "error_rate": "errors",
-    "slow_down": "slowdown",
-    "connection_reset": "connection resets",
-    "lost_request": "lost requests",
-    "lost_response": "lost responses",
-    "duplication": "duplicated messages",
-    "cpu_stress": "CPU stress",
-    "cache_flush": "flush",
-    "queue_redrive": "redrive",
-}
-"""The kinds of fault whose identifier does not read well as a noun."""
-
-_PREPOSITIONS: Final = {"lost_request": "to", "duplication": "to", "cpu_stress": "on"}
 
 _MOST_TARGETS: Final = 4
 
@@ -40,7 +25,7 @@ def name_faults(faults: Iterable[tuple[str, str]]) -> str:
     '`ann` and `cy` crash, `db` outage'
     """
     return ", ".join(
-        f"{_listed([code(target) for target in targets])} {_noun(kind)}"
+        f"{_listed([code(target) for target in targets])} {noun_of_fault(kind)}"
         for kind, targets in _targets_by_kind(faults).items()
     )
 
@@ -52,7 +37,7 @@ def fault_labels(faults: Iterable[tuple[str, str]]) -> list[str]:
     ['errors of payments', 'CPU stress on a and b']
     """
     return [
-        f"{_noun(kind)} {_PREPOSITIONS.get(kind, 'of')} {_listed(targets)}"
+        f"{noun_of_fault(kind)} {fault_kinds.class_of(kind).preposition} {_listed(targets)}"
         for kind, targets in _targets_by_kind(faults).items()
     ]
 
@@ -64,8 +49,9 @@ def _targets_by_kind(faults: Iterable[tuple[str, str]]) -> dict[str, list[str]]:
     return targets
 
 
-def _noun(kind: str) -> str:
-    return _NOUNS.get(kind, kind.replace("_", " "))
+def noun_of_fault(kind: str) -> str:
+    """Return the word for a kind of fault, such as "slowdown"."""
+    return fault_kinds.class_of(kind).noun or kind.replace("_", " ")
 
 
 def _listed(names: Sequence[str]) -> str:

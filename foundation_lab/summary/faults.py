@@ -35,7 +35,8 @@ class Counterfactual(NamedTuple):
 
     `edits` names what had changed in the model between the run and this repeat. `derived` has its
     end-to-end streams, unless only one kind of work was asked for. `budgeted` has the good and
-    bad work of each objective for which the run used some of its error budget.
+    bad work of each objective for which the run used some of its error budget. `separate_faults`
+    counts the faults of the run that can be left out one by one.
     """
 
     ledger: Ledger
@@ -44,6 +45,7 @@ class Counterfactual(NamedTuple):
     edits: tuple[str, ...] = ()
     derived: DerivedWork | None = None
     budgeted: Mapping[Objective, Items] = {}
+    separate_faults: int = 1
 
 
 class _FindingPlaces(NamedTuple):

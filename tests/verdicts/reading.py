@@ -35,9 +35,12 @@ def check_texts(case: Case) -> None:
     alone = Evidence(faulty.recording, most_repeated_events=0)
     _check_problems(faulty, alone)
     _check_table(faulty, alone.faults.rows)
-    _check_table(faulty, faulty.impact._rows)
-    joint = [row for row in faulty.impact._rows if row.compared_with == "no faults"]
-    agrees = repr(joint) == repr(faulty.evidence.faults.rows)  # NaN does not equal itself
+    _check_table(
+        faulty, [*(row for row, _ in faulty.impact._attributed), *faulty.impact._added_rows]
+    )
+    _check_culprits(faulty)
+    shown = faulty.impact._shown_rows
+    agrees = repr(shown) == repr(faulty.evidence.faults.rows)  # NaN does not equal itself
     case.expect("the report has the rows of impact", agrees, faulty.impact, faulty.answer.text)
     for finding in faulty.impact.episodes:
         period = finding.episode.period.start, finding.episode.end
@@ -74,6 +77,18 @@ def _check_table(run: Run, rows) -> None:
         if compared_with != "before":
             with _checking(run, ("the streams", own)):
                 check_no_stream_is_left_out(own, episode)
+
+
+def _check_culprits(run: Run) -> None:
+    """Check the rows that are displayed, and those of the frame, which end at the same time."""
+    healthy = run.case.healthy.events
+    for (joint, own), in_frame in zip(run.impact._attributed, run.impact._joint_rows, strict=True):
+        whole, part = (Episode(row.faults, run.events, healthy) for row in (joint, own))
+        part.cutoff, part.until = whole.cutoff, whole.until
+        whole.last_change, whole.is_open = part.last_change, part.is_open
+        for row, episode in (own, part), (in_frame, whole):
+            with _checking(run, (row, row.outcome)):
+                check_row(row, episode)
 
 
 def _check_problems(run: Run, evidence: Evidence) -> None:

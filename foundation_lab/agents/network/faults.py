@@ -8,7 +8,6 @@ from typing import TYPE_CHECKING, Any, ClassVar, Final, NamedTuple, TypeAlias, T
 
 from foundation_lab.agents.network.message import unknown
 from foundation_lab.faults import (
-    CpuStress,
     Duplication,
     Fault,
     Impairments,
@@ -17,9 +16,8 @@ from foundation_lab.faults import (
     LostResponse,
     Partition,
     Pause,
-    SlowDown,
-    SlowNode,
 )
+from foundation_lab.faults.impairments import SLOWING
 from foundation_lab.telemetry import events
 
 if TYPE_CHECKING:
@@ -40,7 +38,7 @@ OF_LINKS: Final[tuple[type[Fault], ...]] = (Latency, LostRequest, Duplication, P
 OF_MAILBOXES: Final[tuple[type[Fault], ...]] = (*OF_LINKS, LostResponse)
 """The faults of an agent that affect its messages."""
 
-OF_AGENTS: Final[tuple[type[Fault], ...]] = (*OF_MAILBOXES, Pause, SlowDown, SlowNode, CpuStress)
+OF_AGENTS: Final[tuple[type[Fault], ...]] = (*OF_MAILBOXES, Pause, *SLOWING)
 """The faults of an agent with a behaviour."""
 
 
@@ -225,7 +223,8 @@ class Disturbances:
         self._emit_change(before, None)
 
     def _is_on(self, fault: _Disturbance | None) -> TypeGuard[_Disturbance]:
-        return fault is not None and not self._sim.faults.is_left_out(fault.fault_id)
+        ledger = self._sim.faults
+        return not (fault is None or ledger.leaves_own_out or ledger.is_left_out(fault.fault_id))
 
     def _identity(self, kind: str) -> dict[str, Any]:
         return {

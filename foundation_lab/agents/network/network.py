@@ -659,6 +659,10 @@ class Network:
             if changes_context:
                 main.context = context
 
+    def _members(self) -> list[Any]:
+        """Return the targets of faults that are not components themselves."""
+        return [each for each in self._endpoints.values() if isinstance(each, Participant)]
+
     def _agents_among(self, addresses: Iterable[str]) -> list[str]:
         return [each for each in addresses if each in self._agents]
 

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections import Counter
 from collections.abc import Iterator, Mapping, Sequence
 from typing import Any, Final, NamedTuple
 
@@ -9,7 +10,7 @@ from foundation_lab.formatting import first_few
 from foundation_lab.presentation.prose import code, plain
 from foundation_lab.recording.origin import model_of
 from foundation_lab.recording.recording import Recording
-from foundation_lab.recording.schema import Facts
+from foundation_lab.recording.schema import Facts, StoredFaults
 from foundation_lab.recording.texts.secrets import without_secrets
 
 _MOST_NAMED: Final = 3
@@ -56,13 +57,27 @@ def changed_settings(run: Recording, replay: Recording) -> str:
             changes += _differences(before.function.until, after.function.until, ("until",))
     elif before.scenario and after.scenario:
         changes += _differences(of_scenario(before.scenario), of_scenario(after.scenario))
+    changes += changed_faults(before._fault_changes, after._fault_changes)
     return first_few(changes, _MOST_NAMED)
 
 
-def common_changes(pairs: Sequence[tuple[Mapping[str, Any], Mapping[str, Any]]]) -> str:
+def changed_faults(old: StoredFaults | None, new: StoredFaults | None) -> list[str]:
+    """Return a phrase for each difference that `inject=` and `faults=` made."""
+    old, new = old or StoredFaults(), new or StoredFaults()
+    phrases = [] if old.keeps_own == new.keeps_own else [code(f"faults={new.keeps_own}")]
+    for verb, some, others in ("added", new, old), ("removed", old, new):
+        texts = Counter(some.added) - Counter(others.added)
+        phrases += [f"{code(without_secrets(text))} {verb}" for text in texts]
+    return phrases
+
+
+def common_changes(
+    pairs: Sequence[tuple[Mapping[str, Any], Mapping[str, Any]]], further: Sequence[str] = ()
+) -> str:
     """Return a phrase for the changes that all pairs of old and new settings have in common."""
     first, *others = ([*_differences(old, new)] for old, new in pairs)
-    return first_few([each for each in first if all(each in own for own in others)], _MOST_NAMED)
+    common = [each for each in first if all(each in own for own in others)]
+    return first_few([*common, *further], _MOST_NAMED)
 
 
 def phrase_for(setting: str, edits: str = "") -> str:

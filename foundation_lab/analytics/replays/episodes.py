@@ -17,6 +17,7 @@ from typing import Any, Final, NamedTuple, Self
 
 import numpy as np
 
+from foundation_lab.analytics.metrics.end_to_end import is_derived
 from foundation_lab.analytics.metrics.ledger import Pieces
 from foundation_lab.analytics.replays.arrivals import has_lost_traffic, is_same_sequence
 from foundation_lab.analytics.replays.comparison import DELAYS, Measure, Pair
@@ -288,6 +289,14 @@ def with_end_to_end(
     extended = episode._replace(effects=tuple(effects))
     extended.of_pairs, extended.end_to_end = episode.of_pairs, tuple(further)
     return extended
+
+
+def effect_within(effect: Effect, period: Period) -> Effect:
+    """Return the effect on the same work for the period of only some of its faults."""
+    pair = effect.pair.whole
+    end = period.until if period.until < pair.horizons[1][1] else math.inf
+    found = _effect(pair.between(period.start, end), period).changed(of_kind=effect.of_kind)
+    return _unless_unfinished(found, period) if is_derived(pair.kind) else found
 
 
 def _with_delay_of(journeys: Effect, effects: list[Effect], period: Period) -> list[Effect]:

@@ -9,7 +9,7 @@ from __future__ import annotations
 import math
 from collections import Counter
 from collections.abc import Iterator, Sequence
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from typing import Literal, TypeAlias
 
 from foundation_lab.analytics.metrics.definitions import Metrics, measure
@@ -24,7 +24,9 @@ from foundation_lab.analytics.replays.episodes import (
     Effect,
     Episode,
     Occurrence,
+    effect_within,
     lateness,
+    period_of,
     recovery_from_lost_traffic,
 )
 from foundation_lab.analytics.replays.periods import FEWEST, grossly_worse, observed_spans
@@ -54,6 +56,7 @@ class FaultRow:
         baseline: The metrics without the faults.
         metrics: The metrics with the faults, for work that started between `start` and `end`.
         effect: The test behind this row.
+        is_isolated: False if reruns without single faults do not show which of them did the harm.
     """
 
     faults: tuple[Occurrence, ...]
@@ -67,6 +70,7 @@ class FaultRow:
     baseline: Metrics
     metrics: Metrics
     effect: Effect = field(repr=False, compare=False)
+    is_isolated: bool = True
 
     @property
     def is_harmed(self) -> bool:
@@ -156,7 +160,7 @@ def fault_rows(episodes: Sequence[Episode], compared_with: Baseline) -> list[Fau
     for episode in episodes:
         ordinary = [effect for effect in episode.effects if not is_derived(effect.pair.kind)]
         harms = [harm for of_kind in ordinary for harm in _harms(episode, of_kind)]
-        streams = [e for e in episode.of_pairs if _group_of(e.pair) and not e.pair.is_new]
+        streams = [e for e in episode.of_pairs if group_of(e.pair) and not e.pair.is_new]
         further = [effect for effect in episode.harmed_streams if is_derived(effect.pair.kind)]
         context = episode, compared_with, since, episodes[0].period.start
         rows, end_to_end = (
@@ -168,6 +172,27 @@ def fault_rows(episodes: Sequence[Episode], compared_with: Baseline) -> list[Fau
         since = max((row.end for row in rows if row.is_harmed), default=since)
     groups = sorted(filter(None, groups), key=lambda rows: _rank(rows[0]), reverse=True)
     return [row for rows in groups for row in rows]
+
+
+def narrowed(row: FaultRow, episode: Episode, faults: Sequence[Occurrence]) -> FaultRow:
+    """Return a row of an episode for some of its faults, whose times then decide its interval."""
+    if len(faults) == len(row.faults):
+        return row
+    part = episode._replace(faults=tuple(faults), period=period_of(faults, episode.period.until))
+    effect = effect_within(row.effect, part.period)
+    if not effect.harmed:  # only its journeys or its whole kind of work show the harm
+        return replace(row, faults=part.faults)
+    return _row(effect, part, row.compared_with, row.start, part.period.start)
+
+
+def with_recovery_of(own: FaultRow, row: FaultRow) -> FaultRow:
+    """Return a joint row that ends as its `narrowed` one does, if it waited for a later fault."""
+    if not max(each.end for each in own.faults) < max(each.end for each in row.faults):
+        return row
+    pair = own.effect.pair.whole
+    before, after = (measure(side, pair.horizons[1], row.start, own.end) for side in pair.runs)
+    ending = {"end": own.end, "baseline_end": own.end, "effect": own.effect}
+    return replace(row, **ending, baseline=before, metrics=after)  # type: ignore[arg-type]
 
 
 def new_streams(episodes: Sequence[Episode]) -> list[tuple[Kind, str, int]]:
@@ -203,7 +228,7 @@ def _harms_to_untested_streams(
 ) -> Iterator[Effect]:
     """Yield severe degradation in new streams, and in those too numerous to be paired."""
     pooled = whole.pair.whole
-    known = {_group_of(effect.pair) for effect in (whole, *tested) if not effect.pair.is_new}
+    known = {group_of(effect.pair) for effect in (whole, *tested) if not effect.pair.is_new}
     for group in sorted({*pooled.before.groups, *pooled.after.groups} - known):
         pair = pooled.of_group(group)
         usual, affected = whole.usual.of_group(group), whole.affected.of_group(group)
@@ -218,7 +243,7 @@ def _row(
     effect: Effect, episode: Episode, compared_with: Baseline, since: float, first_fault: float
 ) -> FaultRow:
     pair = effect.pair.whole
-    horizon, kind, group = pair.horizons[1], pair.kind, _group_of(pair)
+    horizon, kind, group = pair.horizons[1], pair.kind, group_of(pair)
     start = _start_with_interrupted_work(effect, episode.period.start, since)
     end = _end(effect, episode, compared_with)
     calm = start, end
@@ -242,7 +267,8 @@ def _name(kind: Kind, group: str | None, episode: Episode) -> str:
     return f"{name} ({kind.plural})" if uses[name] > 1 else name
 
 
-def _group_of(pair: Pair) -> str | None:
+def group_of(pair: Pair) -> str | None:
+    """Return the stream of some work, or ``None`` if it has several."""
     groups = {*pair.before.groups, *pair.after.groups}
     return groups.pop() if len(groups) == 1 else pair.group
 

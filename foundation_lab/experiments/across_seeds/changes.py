@@ -22,7 +22,7 @@ from foundation_lab.analytics.changes.objectives import SIDE, Objectives, Step
 from foundation_lab.analytics.changes.populations import NAMES
 from foundation_lab.analytics.changes.replicates import Contrast, Profile
 from foundation_lab.analytics.changes.result import Changes
-from foundation_lab.analytics.changes.settings import common_changes, of_scenario
+from foundation_lab.analytics.changes.settings import changed_faults, common_changes, of_scenario
 from foundation_lab.analytics.changes.skipped_steps import Skip, reach_in, skips_between
 from foundation_lab.analytics.display import About
 from foundation_lab.analytics.metrics.end_to_end import derived_name, derived_work
@@ -164,7 +164,11 @@ def _differing_values(
     if len({runs.call and runs.call.name for runs in pairs[0]}) > 1:  # nothing is comparable
         return ("", "") if before.name == after.name else (code(before.name), code(after.name))
     values = [(_values_of(old), _values_of(new)) for old, new in pairs]
-    return common_changes([(new, old) for old, new in values]), common_changes(values)
+    earlier, later = (runs._fault_changes for runs in pairs[0])
+    return (
+        common_changes([(new, old) for old, new in values], changed_faults(later, earlier)),
+        common_changes(values, changed_faults(earlier, later)),
+    )
 
 
 def _values_of(runs: Runs) -> Mapping[str, Any]:

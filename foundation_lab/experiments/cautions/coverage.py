@@ -24,6 +24,7 @@ from foundation_lab.recording.aggregates.intervals import wilson
 from foundation_lab.recording.objectives import names
 from foundation_lab.recording.work.kinds import JOURNEYS, MESSAGES, REQUESTS
 from foundation_lab.summary.judge import NOTABLE_SHARE, is_more_than, is_within
+from foundation_lab.summary.objectives import Verdict
 from foundation_lab.summary.requests import Client
 from foundation_lab.time_units import TimeUnit
 
@@ -39,6 +40,21 @@ _COUNTS_THE_UNSERVED: Final = (
     *("granted_share", "taken_share", "still_waiting", "items_left", "withdrawn"),
     names.STARTED_WITHIN,
 )
+
+
+class Gap(Note):
+    """A caution on lost or unfinished work, with a `limit` that would have noticed it."""
+
+    __slots__ = ("limit",)
+
+    limit: Limit
+
+    @classmethod
+    def of(cls, note: Note, metric: str, at_most: float) -> Gap:
+        """Return a caution with an upper limit."""
+        gap = cls(note.statement, note.advice)
+        gap.limit = Limit(metric, at_most, is_upper=True)
+        return gap
 
 
 def on_uncovered_work(runs: Collection[Outcome], limits: Sequence[Limit]) -> list[str]:
@@ -88,15 +104,15 @@ def unserved_at_resources(runs: Collection[Outcome], limits: Sequence[Limit]) ->
 
 def declared_limits(runs: Iterable[Outcome], *, with_period: bool) -> list[Limit]:
     """Return the objectives of some runs as limits, either those with a period or the others."""
-    limits = (
-        Limit(verdict.name, value, is_upper)
-        for run in runs
-        for verdict in run.verdicts
-        if ((verdict.start, verdict.until) != (None, None)) == with_period
-        for value, is_upper in ((verdict.at_most, True), (verdict.at_least, False))
-        if value is not None
-    )
-    return list(dict.fromkeys(limits))
+    verdicts = (verdict for run in runs for verdict in run.verdicts)
+    wanted = (one for one in verdicts if ((one.start, one.until) != (None, None)) == with_period)
+    return list(dict.fromkeys(limit for verdict in wanted for limit in limits_in(verdict)))
+
+
+def limits_in(verdict: Verdict) -> list[Limit]:
+    """Return the bounds of an objective as limits."""
+    bounds = (verdict.at_most, True), (verdict.at_least, False)
+    return [Limit(verdict.name, value, is_upper) for value, is_upper in bounds if value is not None]
 
 
 # -- What the limits cover -------------------------------------------------------------------------
@@ -302,7 +318,7 @@ class _StreamCheck:
         unit = "" if run.has_unknown_unit else " s"
         when = duration_text(first) if run.time_unit else f"{number_text(first)}{unit}"
         statement = f"{self.stream.subject} stalled at {when}"
-        return self._note(f"{statement} in {self._of_runs(len(times))}", "success")
+        return self._on_losses(f"{statement} in {self._of_runs(len(times))}")
 
     def _failures(self) -> str | None:
         # An objective with a period says that failures outside that period are expected.
@@ -328,7 +344,7 @@ class _StreamCheck:
         )
         if self._callers and uncovered < lost:
             statement += f", including {uncovered:,} in failed work that no limit covers"
-        return self._note(statement, "success")
+        return self._on_losses(statement)
 
     def _uncovered(self, run: Outcome, work: Client) -> int:
         """Return the lost work that was neither handled nor counted by another limit."""
@@ -381,7 +397,7 @@ class _StreamCheck:
         if is_expected or not (stuck and self.stream.is_client):
             return None
         statement = f"{stuck:,} of the {self.stream.subject} never finished{self._summed}"
-        return self._note(statement, "stuck")
+        return self._gap(self._note(statement, "stuck"), "stuck", 0)
 
     def _backlog(self) -> str | None:
         upstream = [
@@ -410,7 +426,8 @@ class _StreamCheck:
         if not is_common or sum(left) <= sum(work.in_flight for work in in_journeys):
             return None
         statement = f"{self.stream.subject} piled up in {self._of_runs(len(left))}"
-        return self._note(f"{statement}, leaving up to {max(left):,} unfinished", "p99")
+        note = self._note(f"{statement}, leaving up to {max(left):,} unfinished", "p99")
+        return self._gap(note, "in_flight", max(left) // 2)
 
     def _freeze(self) -> str | None:
         bounds = [*self._own, *self._of_totals]
@@ -452,6 +469,13 @@ class _StreamCheck:
     def _of_runs(self, count: int) -> str:
         return f"{count} of {count_text(len(self._runs), 'run')}"
 
+    def _on_losses(self, statement: str) -> Gap:
+        tolerance = round(self._cover.tolerance_for(self._totals), 12)  # as in 1 - 0.99
+        return self._gap(self._note(statement, "success"), "error_rate", tolerance)
+
+    def _gap(self, note: Note, key: str, at_most: float) -> Gap:
+        return Gap.of(note, names.join(self.stream.name, key), at_most)
+
     def _note(self, statement: str, key: str) -> Note:
         advice = f"set a limit on {code(names.join(self.stream.name, key))}."
         return Note(statement[0].upper() + statement[1:], advice)
@@ -476,10 +500,12 @@ def _background_backlogs(runs: Collection[Outcome], cover: _Cover) -> Iterator[s
                 left[service].append(waiting)
     for service, counts in left.items():
         if _is_common(len(counts), len(runs)):
-            yield Note(
+            metric = f"{service}.still_waiting"
+            note = Note(
                 f"Calls piled up at {code(service)}, leaving up to {max(counts):,.0f} waiting",
-                f"set a limit on {code(f'{service}.still_waiting')}.",
+                f"set a limit on {code(metric)}.",
             )
+            yield Gap.of(note, metric, max(counts) // 2)
 
 
 def _is_common(count: int, runs: int) -> bool:

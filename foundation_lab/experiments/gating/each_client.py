@@ -67,13 +67,13 @@ def _per_client(limit: Limit, every: Sequence[Limit], runs: Sequence[Outcome]) -
         return
     if not whose and (entities := sorted({name for run in runs for name in run.declared})):
         # A SimPy model's declared entities replace its inferred journeys.
-        unlimited = (name for name in entities if not _same_limit_on(name, limit, every))
+        unlimited = (name for name in entities if not same_limit_on(name, limit, every))
         yield from (limit._replace(metric=names.join(name, key)) for name in unlimited)
         return
     if not whose and any(run.work and (run.work.is_own or run.work == MODEL_CALLS) for run in runs):
         yield limit  # the main work belongs to no journey
     # Beside ``journeys.p99``, plain ``p99`` can only mean the response time.
-    is_of_responses = not whose and bool(_same_limit_on(total, limit, every))
+    is_of_responses = not whose and bool(same_limit_on(total, limit, every))
     responding = {client.name for run in runs for client in run.clients}
     for journeys in sorted(of_clients):
         client = journeys.removeprefix(f"{total}.")
@@ -81,14 +81,14 @@ def _per_client(limit: Limit, every: Sequence[Limit], runs: Sequence[Outcome]) -
             continue
         # A client's own limit makes an exception only if it is looser. A strict ``web.p99`` is
         # about responses, and must not switch off the check of what follows them.
-        own = _same_limit_on(client, limit, every)
+        own = same_limit_on(client, limit, every)
         value = (max if limit.is_upper else min)([limit.value, *own])
         stream = client if is_of_responses else journeys
-        if not _same_limit_on(stream, limit, every):
+        if not same_limit_on(stream, limit, every):
             yield ClientLimit(*limit._replace(metric=names.join(stream, key), value=value))
 
 
-def _same_limit_on(whose: str, limit: Limit, every: Sequence[Limit]) -> list[float]:
+def same_limit_on(whose: str, limit: Limit, every: Sequence[Limit]) -> list[float]:
     """Return the values that a stream has for a limit; a 1 % error rate is 99 % success."""
     key = names.split(limit.metric)[1]
     values = []

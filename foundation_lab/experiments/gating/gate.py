@@ -49,11 +49,12 @@ from foundation_lab.experiments.metrics import (
     note_on_limits,
     on_throughput,
 )
-from foundation_lab.experiments.models.source import Prepared, Runnable, source_of
+from foundation_lab.experiments.models.source import Prepared, Runnable, source_of, with_faults
 from foundation_lab.experiments.outcome import Outcome
 from foundation_lab.experiments.results import Results
 from foundation_lab.experiments.settings import SEEDS, VARIANT, Overrides, listed, printable
 from foundation_lab.experiments.sweep import sweep
+from foundation_lab.faults.outside import Faults
 from foundation_lab.formatting import count_text, first_few
 from foundation_lab.presentation.card import Card, advisory_lines
 from foundation_lab.presentation.prose import plain, sentence
@@ -107,6 +108,8 @@ def gate(
     variant: str | None = None,
     overrides: Overrides = (),
     until: float | str | timedelta | None = None,
+    inject: Faults = (),
+    faults: bool | None = None,
     **options: Any,
 ) -> Verdicts:
     """Check that a model meets its objectives (SLOs) and limits in every replication.
@@ -131,6 +134,8 @@ def gate(
         overrides: Scenario values or function arguments to change, such as
             ``"services.db.concurrency=8"``.
         until: Virtual time at which each run ends. Defaults to the scenario's horizon.
+        inject: Faults to add to the model. See `lab.run`.
+        faults: Pass ``False`` to leave out the model's own faults.
         **options: Passed to `sweep`, for example `workers` or `measure`.
 
     Returns:
@@ -171,12 +176,14 @@ def gate(
     setting = {} if variant is None else {VARIANT: variant}
     limits, model = limits_of(at_most, at_least), model_or_recording(model)
     is_recorded = False
-    if not (setting or overrides) and until is None and is_single_run(model, seeds):
+    is_changed = setting or overrides or inject or (until, faults) != (None, None)
+    if not is_changed and is_single_run(model, seeds):
         source, is_recorded, seeds = as_only_run(model, each=each), True, 1
         options |= {"workers": 0, "executor": None, "precision": None, "progress": False}
         has_checks = bool(limits or model.facts.objectives)
     else:
         source = source_of(model, overrides, until, time_unit=options.get("time_unit"))
+        source = with_faults(source, inject, faults)
         has_checks = bool(limits or source.objectives)
     as_written = at_most or {}, at_least or {}
     if each:

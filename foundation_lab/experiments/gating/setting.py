@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING
 from foundation_lab.experiments.models.parameters import arguments_in
 from foundation_lab.experiments.settings import VARIANT, Masks, as_text
 from foundation_lab.formatting import length_text, printable
+from foundation_lab.recording.texts.secrets import without_secrets
 from foundation_lab.time_units import to_seconds
 
 if TYPE_CHECKING:
@@ -30,7 +31,8 @@ def setting_of(runs: Runs, changes: Sequence[str]) -> list[str]:
         changes = [f"{name}={call.arguments[name]}" for name in given]
     variant = runs.setting.get(VARIANT)
     values = [] if variant is None else [f"variant {variant}"]
-    named, parts = ", ".join([*values, *changes]), []
+    of_faults = [without_secrets(str(stored))] if (stored := runs._fault_changes) else []
+    named, parts = ", ".join([*values, *changes, *of_faults]), []
     in_model_time = any(run.has_unknown_unit for run in runs.finished)
     since = max((run.since for run in runs.finished), default=0.0)
     if (end := _end_of(runs)) is not None:

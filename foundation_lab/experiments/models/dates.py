@@ -80,7 +80,7 @@ class _DatedRun:
 
 
 def _earlier_run(model: FunctionSource) -> _DatedRun | None:
-    call_of = attrgetter("function", "seed", "until", "arguments")
+    call_of = attrgetter("function", "seed", "until", "arguments", "faults")
     for run in _DATED_RUNS:
         with suppress(ValueError, TypeError):  # arrays and dataframes cannot be compared like this
             if call_of(run.model) == call_of(model) and not run.model.edits():

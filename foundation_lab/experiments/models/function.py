@@ -28,6 +28,7 @@ from foundation_lab.experiments.models.edits import Definition, has_recordings
 from foundation_lab.experiments.reuse.fingerprint import package_of
 from foundation_lab.experiments.running.seeding import seeded
 from foundation_lab.experiments.settings import printable
+from foundation_lab.faults.outside import UNCHANGED, FaultChanges
 from foundation_lab.instants import after, passed, reached
 from foundation_lab.output.reservation import whole_or_interrupted
 from foundation_lab.recording.aggregates.aggregates import Aggregates
@@ -99,6 +100,7 @@ class FunctionSource:
         time_unit: The unit of its clock, if the user passed one.
         until_in_seconds: The end as the user wrote it, if it was converted for a clock in seconds
             because no unit was passed. Only a run shows whether that was right.
+        faults: The changes to its faults.
     """
 
     function: Callable[..., Any]
@@ -116,6 +118,7 @@ class FunctionSource:
     failures: tuple[pl.Expr, ...] = ()
     time_unit: TimeUnit | None = None
     until_in_seconds: object = None
+    faults: FaultChanges = UNCHANGED
 
     sweep = None
 
@@ -292,6 +295,7 @@ class FunctionSource:
         overrides = f"{{{', '.join(given)}}}" if given else None
         options = {"overrides": overrides, "seed": self.seed, "until": self.until}
         keywords = [f"{name}={value}" for name, value in options.items() if value is not None]
+        keywords += [str(self.faults.stored())] if self.faults else []
         return f"lab.run({', '.join([redefinitions.expression_for(self.function), *keywords])})"
 
     def edits(self) -> tuple[str, ...]:
@@ -354,7 +358,8 @@ class FunctionSource:
 
     def build(self) -> Any:
         """Call the function, and return its result as it is."""
-        return parameters.call(self.function, self.seed, self.passing, _copied(self._given()))
+        with self.faults.applied():
+            return parameters.call(self.function, self.seed, self.passing, _copied(self._given()))
 
     @property
     def effective_seed(self) -> int:
@@ -583,7 +588,11 @@ class FunctionSource:
         if facts.failures is not None:
             failures = msgspec.structs.replace(facts.failures, is_applied=bool(self.failures))
             facts = msgspec.structs.replace(facts, failures=failures)
-        return msgspec.structs.replace(self.redacted(facts), function=self.call)
+        # The function repeats any changes that it makes itself, by calling `lab`.
+        changes = facts._fault_changes if self.faults else None
+        return msgspec.structs.replace(
+            self.redacted(facts), function=self.call, _fault_changes=changes
+        )
 
     def _with_origin(self, recording: Recording, obstacle: str | None) -> Recording:
         """Return a copy of a recording that names this call as its origin, and can be run again."""
@@ -617,6 +626,11 @@ class FunctionModel:
         return self.source.time_unit
 
     @property
+    def faults(self) -> FaultChanges:
+        """The changes to its faults."""
+        return self.source.faults
+
+    @property
     def takes_seed(self) -> bool:
         """Whether the function gets the seed as an argument."""
         return self.source.passing is not None
@@ -628,7 +642,7 @@ class FunctionModel:
         declared = (
             *map(repr, source.objectives),
             *(each.meta.serialize() for each in source.failures),
-            *filter(None, [source.time_unit]),
+            *filter(None, [source.time_unit, source.faults]),
         )
         return dict(source.arguments), source.until, source.passing, *declared
 
@@ -647,7 +661,7 @@ class FunctionModel:
             return result
         # A function that only runs a scenario gives a recording that stands for that scenario.
         is_of_scenario = obstacle is not None and result.facts.scenario is not None
-        if is_of_scenario and not (source.objectives or source.failures):
+        if is_of_scenario and not (source.objectives or source.failures or source.faults):
             return result
         return source._with_origin(result, obstacle)
 

@@ -18,6 +18,7 @@ from foundation_lab.experiments.settings import (
     override_texts,
     require_few_enough,
 )
+from foundation_lab.faults.outside import UNCHANGED, FaultChanges
 from foundation_lab.recording.objectives.declaring import Objective
 from foundation_lab.recording.objectives.stored import with_applied
 from foundation_lab.scenario.checks.volume import refuse_excessive_load, volumes
@@ -62,6 +63,7 @@ class ScenarioModel:
     before_what_if: dict[str, Any] | None = None
     objectives: tuple[Objective, ...] = ()
     protocols: tuple[str, ...] = ()
+    faults: FaultChanges = UNCHANGED
 
     takes_seed = True
 
@@ -81,7 +83,8 @@ class ScenarioModel:
         if self.work_factor != 1:
             scenario = _with_work_times(self.work_factor, scenario)
         scenario = remembering(self.before_what_if, scenario)
-        run = run_scenario(scenario, scenario.horizon, keep="events" if events else self.keep)
+        keep: Keep = "events" if events else self.keep
+        run = run_scenario(scenario, scenario.horizon, keep=keep, faults=self.faults)
         run.facts = with_applied(run.facts, self.objectives)
         return run
 
@@ -106,6 +109,7 @@ class ScenarioSource:
     seed: int | None = None
     notifiers: Sequence[Notifier] = ()
     objectives: tuple[Objective, ...] = ()
+    faults: FaultChanges = UNCHANGED
 
     function = None
 
@@ -133,13 +137,16 @@ class ScenarioSource:
             )
         scenario = _ready_to_run(scenario)
         options["notifiers"] = options.get("notifiers") or self.notifiers
-        run = run_scenario(scenario, scenario.horizon, keep=keep, may_end_early=True, **options)
+        run = run_scenario(
+            scenario, scenario.horizon, keep=keep, may_end_early=True, faults=self.faults, **options
+        )
         run.facts = with_applied(run.facts, self.objectives)
         return run
 
     def simulation(self, variant: str | None) -> Simulation:
         """Return the simulation that `run` would run."""
-        return watched_simulation(_ready_to_run(self._of_one_run(variant)), self.notifiers)
+        scenario = _ready_to_run(self._of_one_run(variant))
+        return watched_simulation(scenario, self.notifiers, self.faults)
 
     def changed(
         self, overrides: Overrides, until: float | None, seed: int | None, keep: Keep | None
@@ -195,6 +202,7 @@ class ScenarioSource:
             basis=basis_of(scenario),
             before_what_if=before_what_ifs(scenario),
             objectives=self.objectives,
+            faults=self.faults,
             protocols=(scenario.agents.sessions.protocol.build().name,) if scenario.agents else (),
         )
 

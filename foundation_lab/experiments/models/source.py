@@ -10,6 +10,7 @@ from __future__ import annotations
 
 from contextlib import suppress
 from dataclasses import dataclass, replace
+from inspect import signature
 from os import PathLike
 from typing import TYPE_CHECKING, Any, Protocol, TypeAlias, cast
 
@@ -41,6 +42,7 @@ if TYPE_CHECKING:
 
     from foundation_lab.experiments.outcome import Model
     from foundation_lab.experiments.settings import Overrides, Setting
+    from foundation_lab.faults.outside import FaultChanges, Faults
     from foundation_lab.learning.model import Model as LearnedModel
     from foundation_lab.recording.aggregates.aggregates import Aggregates
     from foundation_lab.recording.origin import Repeatable
@@ -77,6 +79,10 @@ class Source(Protocol):
     @property
     def objectives(self) -> tuple[Objective, ...]:
         """The objectives that were applied to the recording that it stands for."""
+
+    @property
+    def faults(self) -> FaultChanges:
+        """The changes to its faults."""
 
     def variants(self) -> Sequence[str]:
         """Return the names of the variants, or raise `ValueError` if it cannot have any."""
@@ -151,15 +157,30 @@ def source_of(
     from foundation_lab.scenario.model import Scenario
 
     if recorded is not None:
-        return ScenarioSource(
-            recorded.scenario(), overrides, end, keep, seed, recorded.notifiers(), objectives
-        )
+        inherited = recorded.notifiers(), objectives, recorded.faults
+        return ScenarioSource(recorded.scenario(), overrides, end, keep, seed, *inherited)
     is_learned = callable(getattr(given, "scenario", None))  # its class is slow to load
     if not (is_learned or is_inline(given) or isinstance(given, str | PathLike | Scenario)):
         raise TypeError(
             f"Cannot use an object of type {type(given).__name__} as a model here. {_remedy(given)}"
         )
     return ScenarioSource(given, overrides, end, keep, seed)  # type: ignore[arg-type]
+
+
+def with_faults(source: Source, inject: Faults, faults: bool | None) -> Source:  # noqa: FBT001  (as in `lab`)
+    """Return a model with further changes to its faults; `lab.run` describes the arguments."""
+    if faults is not None and has_parameter_for_faults(source):
+        raise TypeError(
+            f"faults={faults!r} is ambiguous, because {source.name} has its own parameter "
+            f"`faults`. To set that, pass overrides={{'faults': {faults!r}}}."
+        )
+    changes = source.faults.updated(inject, faults)
+    return replace(source, faults=changes) if changes or source.faults else source  # type: ignore[type-var]
+
+
+def has_parameter_for_faults(source: Source) -> bool:
+    """Return whether a user who passes `faults=` may mean a parameter of the model function."""
+    return source.function is not None and "faults" in signature(source.function).parameters
 
 
 def on_clock(
@@ -273,7 +294,9 @@ def _recorded_model(recording: Recording) -> FunctionSource | RecordedScenario:
     from foundation_lab.scenario.run import RecordedScenario, require_scenario
 
     require_scenario(facts)
-    return RecordedScenario(facts)
+    return (
+        replace(model, facts=facts) if type(model) is RecordedScenario else RecordedScenario(facts)
+    )
 
 
 def _remedy(given: object) -> str:

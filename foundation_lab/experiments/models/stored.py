@@ -18,6 +18,7 @@ from foundation_lab.experiments.models import parameters
 from foundation_lab.experiments.models.function import FunctionSource
 from foundation_lab.experiments.models.redefinitions import definitions_of
 from foundation_lab.experiments.settings import Setting, printable
+from foundation_lab.faults.outside import FaultChanges
 from foundation_lab.recording.difference import is_repeat
 from foundation_lab.recording.origin import made_by, model_of
 from foundation_lab.recording.recording import Recording
@@ -44,6 +45,7 @@ def joined(recording: Recording, function: Callable[..., Any], supplied: Setting
 def source_of_run(facts: Facts, function: Callable[..., Any], supplied: Setting) -> FunctionSource:
     """Return a function with the arguments, the seed and the end of a recorded run."""
     source = source_of_call(_call_of(facts), function, supplied)
+    source = replace(source, faults=FaultChanges.restored(facts._fault_changes))
     is_cut_short = facts.status != "complete" and source.until is not None
     end = from_seconds(facts.until, facts.time_unit)
     return replace(source, cut_short_at=end) if is_cut_short else source

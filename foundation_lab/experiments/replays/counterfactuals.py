@@ -2,7 +2,8 @@
 
 from __future__ import annotations
 
-from typing import Final
+from collections.abc import Callable
+from typing import Final, TypeVar
 from weakref import WeakKeyDictionary
 
 from foundation_lab.analytics.metrics.end_to_end import derived_work
@@ -17,6 +18,8 @@ from foundation_lab.summary.faults import Counterfactual
 from foundation_lab.summary.slos.error_budget import budgeted_work
 from foundation_lab.summary.spans import fault_spans
 
+_T = TypeVar("_T")
+
 _COUNTERFACTUALS: Final[
     WeakKeyDictionary[Recording, dict[tuple[str | None, str | None], Counterfactual]]
 ] = WeakKeyDictionary()
@@ -25,8 +28,12 @@ _COUNTERFACTUALS: Final[
 
 def counterfactual_for_report(run: Recording) -> Counterfactual | str:
     """Return the counterfactual without any fault, or else a clause that says why there is none."""
-    if known := _COUNTERFACTUALS.get(run, {}).get((None, None)):
-        return known
+    known = _COUNTERFACTUALS.get(run, {}).get((None, None))
+    return known or unless_impossible(counterfactual_without, run)
+
+
+def unless_impossible(measure: Callable[[Recording], _T], run: Recording) -> _T | str:
+    """Return the result of a function that reruns a model, or a clause that says why it cannot."""
     try:
         edits = model_for_counterfactuals(run).edits()
     except InvalidRecording:
@@ -34,9 +41,15 @@ def counterfactual_for_report(run: Recording) -> Counterfactual | str:
     if edits:
         return f"{', '.join(edits)} changed after the run"
     try:
-        return counterfactual_without(run)
+        return measure(run)
     except Exception as error:  # noqa: BLE001  (the user's model may raise anything)
         return f"a rerun failed with {type(error).__name__}"
+
+
+def is_remembered(run: Recording, faults: int) -> bool:
+    """Return whether a run with so many faults already has the counterfactual without each."""
+    known = _COUNTERFACTUALS.get(run, {})
+    return faults == 1 or sum(plan is not None and work is None for plan, work in known) >= faults
 
 
 def model_for_counterfactuals(run: Recording) -> Repeatable:
@@ -73,7 +86,7 @@ def counterfactual_without(
     if plans == [plan]:
         return counterfactual_without(run, None, work)
     edits = model.edits()
-    repeat, left_out = _repeat(model, plan, plans)
+    repeat, left_out, separate = _repeat(model, plan, plans)
 
     ledger, derived = ledger_of(repeat, work), derived_work(repeat) if work is None else None
     if repeat.horizon[1] > run.horizon[1]:  # the run was cut short
@@ -81,7 +94,7 @@ def counterfactual_without(
         derived = derived and derived._replace(ledger=derived.ledger.cut_to(run.horizon))
     budgeted = budgeted_work(run, repeat)
     counterfactual = Counterfactual(
-        ledger, reactions_of(repeat), left_out, edits, derived, budgeted
+        ledger, reactions_of(repeat), left_out, edits, derived, budgeted, separate
     )
     if not edits:
         known[plan, work] = counterfactual
@@ -92,8 +105,8 @@ def counterfactual_without(
 
 def _repeat(
     model: Repeatable, plan: str | None, plans: list[str]
-) -> tuple[Recording, tuple[str, ...]]:
-    """Run a model without a fault or without any, and return which of the `plans` it left out."""
+) -> tuple[Recording, tuple[str, ...], int]:
+    """Run a model without a fault or without any; see `Counterfactual` for the other results."""
     simulations = []
 
     def leave_out(sim: Simulation) -> None:
@@ -111,4 +124,4 @@ def _repeat(
             f"Cannot rerun without the fault {begun[0]}, because it began before the simulation "
             "ran. Start the fault from a process."
         )
-    return repeat, left_out
+    return repeat, left_out, len(set(map(simulations[0].faults.planned_with, plans)))

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 from pathlib import Path
-from typing import Any, cast
+from typing import Any, Final, cast
 
 from foundation_lab._interface.suggestions import explains_keywords
 from foundation_lab.analytics.replays.episodes import Episode
@@ -17,7 +17,9 @@ from foundation_lab.experiments.models.source import (
 )
 from foundation_lab.experiments.replays.counterfactuals import (
     counterfactual_without,
+    is_remembered,
     model_for_counterfactuals,
+    unless_impossible,
 )
 from foundation_lab.output.reservation import whole_or_interrupted
 from foundation_lab.recording.inputs import opened
@@ -29,6 +31,10 @@ from foundation_lab.scenario.inline import is_inline
 from foundation_lab.scenario.shipped import is_scenario_file
 from foundation_lab.summary.faults import Counterfactual, FaultEffects, Finding
 from foundation_lab.summary.slos.error_budget import splits_of
+
+_NOT_DETERMINISTIC: Final = (
+    "The model is not deterministic, so these results include random variation."
+)
 
 
 @explains_keywords
@@ -88,6 +94,28 @@ def impact(
                 "automatically if they show degradation that the other streams do not."
             )
     warn_if_redefined(model_for_counterfactuals(run))  # refuses a run that cannot be repeated
+    found = _measured(run, work)
+    if found.caution == _NOT_DETERMINISTIC:
+        warn(
+            f"{run.facts.name} is not deterministic: a rerun diverged before the fault began. "
+            "Draw random numbers from sim.stream(name), and create all state inside the function.",
+            doubtful(UserWarning),
+        )
+    elif found.caution:
+        warn(
+            f"{found.caution} Run the model again, and measure the new run.", doubtful(UserWarning)
+        )
+    return found
+
+
+def impact_for_report(run: Recording, faults: int) -> Impact | str:
+    """Return the impact of a run's `faults`, or else a clause that says why it is unknown."""
+    found = _measured(run) if is_remembered(run, faults) else unless_impossible(_measured, run)
+    is_doubtful = isinstance(found, Impact) and found.caution
+    return "a rerun differs even before the first fault" if is_doubtful else found
+
+
+def _measured(run: Recording, work: str | None = None) -> Impact:
     measured = FaultEffects(run, work)
     if not measured.faults:
         return Impact(run, ())
@@ -113,14 +141,8 @@ def impact(
         caution = (
             f"{', '.join(edits)} changed after the run, so these results may reflect that edit."
         )
-        warn(f"{caution} Run the model again, and measure the new run.", doubtful(UserWarning))
     elif not all(each.is_deterministic for each in effects):
-        caution = "The model is not deterministic, so these results include random variation."
-        warn(
-            f"{run.facts.name} is not deterministic: a rerun diverged before the fault began. "
-            "Draw random numbers from sim.stream(name), and create all state inside the function.",
-            doubtful(UserWarning),
-        )
+        caution = _NOT_DETERMINISTIC
     splits = splits_of(run, episodes, without_any, counterfactuals)
     return Impact(run, effects, episodes, caution, _splits=splits)
 

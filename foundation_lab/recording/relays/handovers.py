@@ -10,6 +10,7 @@ from typing import TYPE_CHECKING, Final
 
 import polars as pl
 
+from foundation_lab._upward import fault_kinds
 from foundation_lab.recording.call_roles import call_parts, has_role, kinds_with_role
 from foundation_lab.recording.relays.cache_loads import has_shared_loads, joined_loads
 from foundation_lab.telemetry import events as e
@@ -26,15 +27,6 @@ _LINKS: Final = {"sequence": pl.Int64, "inner": pl.Int64}
 _BACKENDS: Final = (e.backend.CALLS.name, e.event_loop.CALLS.name)
 _ERRORS_OF_BACKENDS: Final = ("BackendError", "ServiceDown", "ConnectionReset")
 """The events of a backend do not say which of these errors its caller saw."""
-
-_FAILING_FAULTS: Final = (
-    "error_rate",
-    "outage",
-    "crash",
-    "lost_request",
-    "lost_response",
-    "partition",
-)
 
 _HAS_FAILED = pl.col("outcome").is_in(FAILED)
 
@@ -141,9 +133,9 @@ def _jobs(recording: Recording, unexplained: pl.DataFrame) -> pl.DataFrame:
     jobs = unexplained.filter(pl.col("kind").is_in(_custom_kinds(recording)))
     if jobs.is_empty() or e.fault.Struck.event_name not in recording.counts:
         return jobs
-    strikes = recording.frame(e.fault.Struck, ["service", "kind", "correlation_id", "time"]).filter(
-        pl.col("kind").is_in(_FAILING_FAULTS)
-    )
+    strikes = recording.frame(e.fault.Struck, ["service", "kind", "correlation_id", "time"])
+    failing = [kind for kind in strikes["kind"].unique() if fault_kinds.class_of(kind).fails_calls]
+    strikes = strikes.filter(pl.col("kind").is_in(failing))
     struck = jobs.join(strikes, on=["service", "correlation_id"]).filter(
         pl.col("time_right").is_between("start", "time")
     )

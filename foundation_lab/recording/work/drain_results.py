@@ -28,6 +28,7 @@ from typing import TYPE_CHECKING, Final, NamedTuple
 import numpy as np
 from msgspec.structs import replace
 
+from foundation_lab._upward import fault_kinds
 from foundation_lab.instants import reached
 from foundation_lab.recording.aggregates.aggregates import Aggregates
 from foundation_lab.recording.aggregates.tally import OTHER
@@ -64,12 +65,6 @@ _NEGLIGIBLE_AGE: Final = 0.01
 Without it, most runs whose median duration is that of a cache hit would be drained: 24 of 40 were,
 compared with 6. It cost no verdicts, but doubling it cost one.
 """
-
-_LOSING_FAULTS: Final = frozenset({"hang", "lost_request", "lost_response", "partition"})
-"""Work affected by these faults may stay in flight even after the fault is cleared."""
-
-_BLOCKING_FAULTS: Final = _LOSING_FAULTS | {"crash", "pause"}
-"""These faults can block work for as long as they are active."""
 
 
 class Suspect(NamedTuple):
@@ -262,9 +257,10 @@ def _at_risk_until(run: Recording | Aggregates) -> float:
     """Return the last time at which an injected fault could block work permanently."""
     injected, cleared = (_faults(run, each.event_name) for each in (fault.Injected, fault.Cleared))
     active = Counter(kind for kind, _ in injected) - Counter(kind for kind, _ in cleared)
-    if not _BLOCKING_FAULTS.isdisjoint(active):
+    if any(kind == "crash" or fault_kinds.class_of(kind).stops_calls for kind in active):
         return run.facts.until
-    return max((time for kind, time in cleared if kind in _LOSING_FAULTS), default=-math.inf)
+    losses = (time for kind, time in cleared if fault_kinds.class_of(kind).loses_calls)
+    return max(losses, default=-math.inf)
 
 
 def _faults(run: Recording | Aggregates, event: str) -> list[tuple[str, float]]:

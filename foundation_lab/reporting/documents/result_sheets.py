@@ -196,6 +196,11 @@ def _of_best(best: Any) -> dict[str, Sheet]:
     return {"ranking": Sheet(best.frame, dict.fromkeys(_ESTIMATES, unit) | {"success": SHARE})}
 
 
+def _of_fault_sweep(found: Any) -> dict[str, Sheet]:
+    units = dict.fromkeys(("breaks_at", "stays_down_at", "defect_at", "start"), SECONDS)
+    return {"fault sweep": Sheet(found.frame, units)}
+
+
 def _of_validation(checked: Any) -> dict[str, Sheet]:
     by_row = tuple(map(unit_of_name, checked.frame["metric"]))
     units = dict.fromkeys(("unchanged", "forecast", "truth", *_RANGES), by_row)
@@ -213,6 +218,7 @@ _SHEETS: Final[dict[str, Callable[[Any], dict[str, Sheet]]]] = {
     "Verdicts": _of_gate,
     "Found": _of_search,
     "Best": _of_best,
+    "FaultSweep": _of_fault_sweep,
     "Impact": lambda impact: {"fault impact": fault_sheet(impact.table, impact.recording)},
     "Checked": _of_validation,
     "Assessment": _of_assessment,

@@ -24,7 +24,7 @@ from foundation_lab.output.ownership import REPORT_AUTHOR
 from foundation_lab.presentation import markup
 from foundation_lab.presentation.card import Card, advisory_lines
 from foundation_lab.presentation.prose import sentence
-from foundation_lab.recording.overview import sample_text
+from foundation_lab.recording.overview import fault_changes_text, sample_text
 from foundation_lab.recording.recording import Recording
 from foundation_lab.reporting.documents.labels import labelled
 from foundation_lab.reporting.documents.run_parts import (
@@ -144,6 +144,7 @@ def render(
         most_rows=MAX_ROWS,
         command="foundation-lab reproduce RECORDING" if command is None else command,
         function=facts.function,
+        fault_changes=fault_changes_text(facts),
         placeholder=command is None,
         files=facts.files,
         unread=unquoted(facts.unread),

@@ -30,7 +30,7 @@ from foundation_lab.reporting.impact.table import fault_frame
 from foundation_lab.reporting.key_findings import answer, reasons
 from foundation_lab.reporting.key_findings.tiles import tiles
 from foundation_lab.reporting.workbook import workbook
-from foundation_lab.summary.slos.budget_table import budget_table
+from foundation_lab.summary.slos.budget_table import table_of_splits
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
@@ -89,8 +89,9 @@ def run_workbook(
     lists = {"answer": rows, "run": list(msgspec.to_builtins(summary.run).items())}
 
     main, components = tables_of(run, summary, as_sheets=True)
-    components.append(budget_table(run, evidence.faults))
-    impact = fault_sheet(fault_frame(evidence.faults.rows), run).table("impact", numbers=numbers)
+    together, splits = evidence.faults.for_sheets()
+    components.append(table_of_splits(run, splits))
+    impact = fault_sheet(fault_frame(together), run).table("impact", numbers=numbers)
     if numbers:
         main = [_key_metrics(key_metrics, summary), *(_numeric(each, summary) for each in main)]
         components = [_numeric(each, summary) for each in components]
@@ -100,6 +101,10 @@ def run_workbook(
     of_run = [*main, impact, *results, *components]
     tables = [*own_tables, *(table for table in of_run if table.rows), *last]
     tables += overviews.sheets_of(overviews.of_run(run))
+    if evidence.faults.impact and (added := evidence.faults.impact._added_rows):
+        tables.append(
+            fault_sheet(fault_frame(added), run).table("impact of each fault", numbers=numbers)
+        )
     return workbook(lists, tables, is_report=True, blank_nan=numbers)
 
 

@@ -26,6 +26,7 @@ _TITLES: Final = {
     "Best": "Best setting",
     "Verdicts": "Gate",
     "Found": "Search",
+    "FaultSweep": "Fault sweep",
 }
 """By the name of the result's class, since most belong to a higher layer."""
 

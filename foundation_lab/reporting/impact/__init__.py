@@ -4,7 +4,7 @@ Start with `table`, which lays out the fault table computed by `analytics.replay
 
 - `wording`: its headline, labels and notes.
 - `ranking`: chooses the row and the metric of the headline.
-- `culprits`: leaves harmless faults out of a headline.
+- `culprits`: finds which of several faults harmed each stream.
 - `report_data`: the fault data that a report needs.
 - `result`, `effect`: the result of `lab.impact`, and its entry for each fault.
 """

@@ -2,16 +2,19 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from functools import cached_property
 from typing import Final
 
 from foundation_lab._upward import repeats
-from foundation_lab.analytics.replays.episodes import Effect, Episode, period_of
+from foundation_lab.analytics.replays.episodes import Episode, period_of
 from foundation_lab.analytics.replays.fault_table import FaultRow, fault_rows
 from foundation_lab.recording.recording import Recording
+from foundation_lab.reporting.impact.result import Impact
 from foundation_lab.summary.faults import Counterfactual, FaultEffects, Finding
+from foundation_lab.summary.objectives import Verdict
+from foundation_lab.summary.slos.error_budget import Split, splits_of
 from foundation_lab.telemetry.events import fault
 
 MOST_REPEATED_EVENTS: Final = 1_000_000
@@ -21,57 +24,89 @@ seconds, which a user will wait for a report."""
 MOST_REPEATED_WORK: Final = 50_000
 """Nor does it repeat a run with more requests or messages, whose own past is a good baseline."""
 
+MOST_SEPARATE_FAULTS: Final = 8
+"""Each fault costs a call of the model and an analysis, however few events the run has."""
+
+_ALL_REPEATS: Final = 3
+"""All repeats together may have this many times the events that a single one may have."""
+
 
 @dataclass(frozen=True)
 class Faults:
-    """The episodes in order of time, and either the `counterfactual` or the `obstacle` to one."""
+    """What a report knows of its run's faults: their `impact`, or what happened during each.
 
+    Attributes:
+        run: The run.
+        findings: The episodes in order of time.
+        impact: The result of `lab.impact`, unless there is an `obstacle` to its reruns.
+        obstacle: A clause that says what it is.
+        counterfactual: The rerun without any fault. It may exist despite an obstacle to the others.
+    """
+
+    run: Recording
     findings: Sequence[Finding] = ()
-    counterfactual: Counterfactual | None = None
+    impact: Impact | None = None
     obstacle: str | None = None
+    counterfactual: Counterfactual | None = None
 
     @cached_property
     def rows(self) -> list[FaultRow]:
-        """The fault table."""
-        episodes = [finding.episode for finding in self.findings]
-        return fault_rows(episodes, "before" if self.counterfactual is None else "no faults")
+        """The fault table as it is displayed."""
+        if self.impact is not None:
+            return self.impact._shown_rows
+        return fault_rows([finding.episode for finding in self.findings], "before")
 
     @property
-    def harms(self) -> list[Effect]:
-        """The streams in trouble, in the order of the table; a run's only stream needs no name."""
-        are_named = any(len(finding.episode.of_pairs) > 1 for finding in self.findings)
-        return [
-            row.effect.changed(group=row.group if are_named else row.effect.pair.group)
-            for row in self.rows
-            if row.is_trouble
-        ]
+    def harms(self) -> list[FaultRow]:
+        """The rows of the streams in trouble."""
+        return [row for row in self.rows if row.is_trouble and row.compared_with != "other faults"]
+
+    @cached_property
+    def splits(self) -> Mapping[Verdict, Split | None]:
+        """The split of each error budget as it is displayed."""
+        if self.impact is not None:
+            return self.impact._splits or {}
+        return splits_of(self.run, self.findings, None)
+
+    def for_sheets(self) -> tuple[list[FaultRow], Mapping[Verdict, Split | None]]:
+        """Return the rows and the splits for all faults together, as a workbook has them."""
+        if self.counterfactual is None:
+            return self.rows, self.splits
+        if self.impact is not None:
+            findings, rows = self.impact.episodes, self.impact._joint_rows
+        else:
+            findings = tuple(FaultEffects(self.run).jointly(self.counterfactual))
+            rows = fault_rows([finding.episode for finding in findings], "no faults")
+        return rows, splits_of(self.run, findings, self.counterfactual)
 
 
 def faults_of(run: Recording, *, may_call_function: bool, most_events: int | None = None) -> Faults:
-    """Return what the faults did; this repeats the run at most once."""
+    """Return what the faults did. This repeats a short run without any, and without each."""
     if fault.Injected.event_name not in run.counts:
-        return Faults()
+        return Faults(run)
     measured = FaultEffects(run)
-    counterfactual: Counterfactual | str
+    without_any: Counterfactual | str
     most_events = MOST_REPEATED_EVENTS if most_events is None else most_events
     work = max(map(len, measured.ledger.pieces.values()), default=0)
     if len(run) > most_events or work > MOST_REPEATED_WORK:
-        counterfactual = "that would take long"
+        without_any = "that would take long"
     elif run.facts.function is not None and not may_call_function:
-        counterfactual = "only lab.impact and lab.report repeat a model function"
+        without_any = "only lab.impact and lab.report repeat a model function"
     else:
-        counterfactual = repeats.counterfactual_for_report(run)
+        without_any = repeats.counterfactual_for_report(run)
 
-    if not measured.ledger.kinds and (
-        isinstance(counterfactual, str) or not counterfactual.ledger.kinds
-    ):
+    if not measured.ledger.kinds and (isinstance(without_any, str) or not without_any.ledger.kinds):
         episode = Episode(tuple(measured.faults), period_of(measured.faults, run.horizon[1]), ())
-        return Faults([Finding(episode, [], has_struck=False)])
-    if isinstance(counterfactual, str):
-        return Faults(measured.without_counterfactual(), obstacle=counterfactual)
-    if not measured.begins_like(counterfactual):
-        return Faults(
-            measured.without_counterfactual(),
-            obstacle="a rerun differs even before the first fault",
-        )
-    return Faults(measured.jointly(counterfactual), counterfactual)
+        return Faults(run, [Finding(episode, [], has_struck=False)])
+    if not isinstance(without_any, str) and not measured.begins_like(without_any):
+        without_any = "a rerun differs even before the first fault"
+    if isinstance(without_any, str):
+        return Faults(run, measured.without_counterfactual(), obstacle=without_any)
+
+    count = without_any.separate_faults
+    impact: Impact | str = f"one rerun for each of its {count:,} faults would take long"
+    if count <= MOST_SEPARATE_FAULTS and (count + 1) * len(run) <= _ALL_REPEATS * most_events:
+        impact = repeats.impact_for_report(run, count)
+    if isinstance(impact, str):
+        return Faults(run, measured.without_counterfactual(), None, impact, without_any)
+    return Faults(run, impact.episodes, impact, None, without_any)

@@ -9,7 +9,7 @@ from typing import Any, Final
 import polars as pl
 
 from foundation_lab.analytics.replays.episodes import Occurrence
-from foundation_lab.analytics.replays.fault_table import FaultRow, fault_rows
+from foundation_lab.analytics.replays.fault_table import FaultRow, fault_rows, with_recovery_of
 from foundation_lab.analytics.tabular import Tabular
 from foundation_lab.presentation.card import Card
 from foundation_lab.presentation.prose import sentence
@@ -18,6 +18,7 @@ from foundation_lab.recording.failures.cautions import cautions_on_failures
 from foundation_lab.recording.overview import cautions_on_run
 from foundation_lab.recording.recording import Recording
 from foundation_lab.reporting.impact import wording
+from foundation_lab.reporting.impact.culprits import Culprits
 from foundation_lab.reporting.impact.effect import Effect
 from foundation_lab.reporting.impact.table import (
     fault_card,
@@ -56,9 +57,9 @@ _NOT_MEASURED: Final = (
 class Impact(Tabular):
     """The result of `lab.impact`, with the measured effect of each fault.
 
-    It displays as a headline and a table of faults, and `plot` draws it. Use `table` for the
-    metrics of each affected stream, `frame` for one row per fault, and `error_budget` for each
-    fault's share of the objectives' error budgets.
+    It displays as a headline and a table of the faults that harmed each stream, and `plot` draws
+    it. Use `table` for the metrics of each affected stream, `frame` for one row per fault, and
+    `error_budget` for each fault's share of the objectives' error budgets.
 
     Attributes:
         recording: The run that was measured.
@@ -100,13 +101,14 @@ class Impact(Tabular):
         - `count`, `failed`, `stuck`, `error_rate`, `p50`, `p99`, `throughput`: metrics with the
           fault. Stuck work counts as failed. The same names prefixed with ``baseline_`` are the
           metrics without it.
-        - `recovered_at`: when new work returned to the baseline, if the run shows a recovery.
+        - `recovered_at`: when new work returned to the baseline, if the run shows a recovery. It
+          does not wait for those of the faults that do no harm to this stream.
         - `outcome`: ``recovered``, ``left stuck work``, ``not recovered``, ``unknown`` or
           ``no harm``.
         - `compared_with`: ``no faults``, or ``other faults`` in the final rows, which isolate the
           contribution of each overlapping fault.
         """
-        return fault_frame(self._rows)
+        return fault_frame([*self._joint_rows, *self._added_rows])
 
     @property
     def frame(self) -> pl.DataFrame:
@@ -175,17 +177,36 @@ class Impact(Tabular):
         return {finding.episode.faults for finding in self.episodes}
 
     @cached_property
-    def _rows(self) -> list[FaultRow]:
+    def _attributed(self) -> list[tuple[FaultRow, FaultRow]]:
+        """Each row for the faults together, with its version for those that harm its stream."""
         joint = [finding.episode for finding in self.episodes]
-        rows = fault_rows(joint, "no faults")
-        for effect in self.effects if len(self.effects) > 1 else ():
-            if effect.finding.episode.faults not in self._joint_faults:
-                rows += fault_rows([effect.finding.episode], "other faults")
-        return rows
+        culprits = Culprits(joint, [effect.finding.episode for effect in self.effects])
+        return [(row, culprits.row_for(row)) for row in fault_rows(joint, "no faults")]
+
+    @property
+    def _joint_rows(self) -> list[FaultRow]:
+        return [with_recovery_of(own, row) for row, own in self._attributed]
+
+    @cached_property
+    def _added_rows(self) -> list[FaultRow]:
+        added = [effect.finding.episode for effect in self.effects if len(self.effects) > 1]
+        inseparable = (each for each in added if each.faults not in self._joint_faults)
+        return [row for each in inseparable for row in fault_rows([each], "other faults")]
+
+    @cached_property
+    def _shown_rows(self) -> list[FaultRow]:
+        """The rows by culprit, and what each fault adds unless such a row has said that."""
+        rows = [own for _, own in self._attributed]
+        order = {
+            faults: place for place, faults in enumerate(dict.fromkeys(r.faults for r in rows))
+        }
+        rows.sort(key=lambda row: order[row.faults])
+        known = {(row.faults, row.stream) for row in rows}
+        return rows + [row for row in self._added_rows if (row.faults, row.stream) not in known]
 
     @cached_property
     def _card(self) -> Card:
-        card = fault_card(self.recording, self.episodes, self._rows)
+        card = fault_card(self.recording, self.episodes, self._shown_rows)
         reactions = reaction_lines(self.episodes, formatter_of(self.recording))
         of_run = [*cautions_on_run(self.recording.facts), *cautions_on_failures(self.recording)]
         cautions = [*filter(None, [self.caution]), *of_run, *card.cautions]

@@ -22,7 +22,6 @@ from foundation_lab.presentation.table import Strong, TextTable
 from foundation_lab.presentation.values import COUNT, Formatter
 from foundation_lab.recording.time_units import has_unknown_unit
 from foundation_lab.reporting.impact import wording
-from foundation_lab.reporting.impact.culprits import without_bystanders
 from foundation_lab.reporting.impact.ranking import leading_row
 
 if TYPE_CHECKING:
@@ -77,9 +76,7 @@ def fault_card(run: Recording, findings: Sequence[Finding], rows: Sequence[Fault
     lead = leading_row(run, rows)
     # These rows would look harmless, since the table has no column for the mean.
     unseen = [row for row in joint if row.degraded[:1] == ["mean"] and row is not lead]
-    headline, *lines = (
-        wording.headline(without_bystanders(row, rows), findings, write) for row in (lead, *unseen)
-    )
+    headline, *lines = (wording.headline(row, findings, write) for row in (lead, *unseen))
     if new := new_streams([finding.episode for finding in findings]):
         lines.append(wording.on_new_streams(new))
     lines += on_ignored_failures(_ignored_failures(run, findings))
@@ -103,7 +100,7 @@ def text_table(rows: Sequence[FaultRow], write: Formatter) -> TextTable:
     numeric = [*map(column_label, metrics), "recovered at"]
     cells, previous = [], None
     for row in rows:
-        group = row.faults, row.compared_with
+        group = row.faults, row.compared_with, row.is_isolated
         name = "" if group == previous else plain(wording.label(row, write))
         changes = [_change(row, metric, write) for metric in metrics]
         cells.append([name, row.stream, *changes, wording.recovery(row, write)])

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections import Counter
 from typing import TYPE_CHECKING, Final
 
+from foundation_lab._upward import fault_kinds
 from foundation_lab.analytics.explore.wording.phrases import (
     LATENCY_EXCLUDES_FAILURES,
     metric_name,
@@ -38,16 +39,6 @@ _SCOPES: Final = {
     "for work started between the fault and recovery",
 }
 
-_ACT_ON_CALLS: Final = {
-    "error_rate",
-    "hang",
-    "lost_request",
-    "lost_response",
-    "outage",
-    "slow_down",
-}
-"""The kinds of fault that can act only by hitting a call, unlike a crash or a load step."""
-
 _MOST_NAMED: Final = 2
 """With more kinds of fault than this, the headline only counts them and the table names them."""
 
@@ -59,7 +50,9 @@ def headline(row: FaultRow, findings: Sequence[Finding], write: Formatter) -> st
         finding = next(each for each in findings if each.episode.faults == row.faults)
         return _harmless(row, finding, fault)
     ending = ", with no recovery" if row.outcome == "not recovered" else ""
-    if row.compared_with != "before":
+    if not row.is_isolated:
+        ending += "; no single fault accounts for this"
+    elif row.compared_with != "before":
         return f"{fault} {_caused(row, write)}{ending}"
     when = "during and after" if row.end > max(each.end for each in row.faults) else "during"
     if all(each.start == each.end for each in row.faults):
@@ -90,6 +83,7 @@ def without_work(findings: Sequence[Finding], write: Formatter) -> str:
 def label(row: FaultRow, write: Formatter) -> str:
     """Return the cell that names the faults of a row."""
     added = ", on top of the others" if row.compared_with == "other faults" else ""
+    added += "" if row.is_isolated else ", no single cause"
     return f"{fault_name(row.faults)}, {_times(row.faults, write)}{added}"
 
 
@@ -207,10 +201,10 @@ def _harmless(row: FaultRow, finding: Finding, fault: str) -> str:
 
 
 def _without_effect(finding: Finding) -> str:
-    kinds = {fault.kind for fault in finding.episode.faults}
-    if finding.has_struck or not kinds <= _ACT_ON_CALLS:
+    kinds = {fault_kinds.class_of(fault.kind) for fault in finding.episode.faults}
+    if finding.has_struck or not all(kind.only_strikes for kind in kinds):
         return "had no effect"
-    if kinds == {"slow_down"} and finding.is_on_agent:
+    if finding.is_on_agent and all(hasattr(kind, "slowdown") for kind in kinds):
         return "hit no calls; it slows an agent only in `think()`"
     return "hit no calls"
 

@@ -142,7 +142,7 @@ def _with_faults(evidence: Evidence) -> Card:
     card = fault_card(evidence.recording, faults.findings, faults.rows)
     if not faults.obstacle:
         return card
-    reason = f"the model was not rerun, because {faults.obstacle}"
+    reason = f"no rerun shows the causes, because {faults.obstacle}"
     # The notebook summary is not expected to rerun the model.
     return replace(card, footer=[*card.footer, reason]) if evidence.may_call_function else card
 

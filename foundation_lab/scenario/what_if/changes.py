@@ -76,6 +76,12 @@ def before_what_ifs(scenario: Scenario) -> dict[str, Any] | None:
     return scenario._before_what_if.sections
 
 
+def is_what_if(fault: object, scenario: Scenario) -> bool:
+    """Return whether one of a scenario's faults stands for a what-if, such as twice the load."""
+    written = (before_what_ifs(scenario) or {}).get("faults", scenario.faults)
+    return any(each is fault for each in scenario.faults[len(written) :])
+
+
 def remembering(sections: dict[str, Any] | None, scenario: Scenario) -> Scenario:
     """Give a new copy of a scenario the `before_what_ifs` of the original, and return it."""
     scenario._before_what_if = Before(sections)

@@ -121,6 +121,7 @@ class CircuitBreaker(CountingService):
     """
 
     kind: ClassVar[str] = "circuit_breaker"
+    _runs_in_caller: ClassVar[bool] = True
     CallStart = events.circuit_breaker.CallStart
     CallSuccess = events.circuit_breaker.CallSuccess
     CallFailure = events.circuit_breaker.CallFailure

@@ -71,6 +71,7 @@ class AdaptiveLimiter(CallLimiter):
     """
 
     kind: ClassVar[str] = "adaptive_limiter"
+    _runs_in_caller: ClassVar[bool] = True
     refusal: ClassVar[type[Rejected]] = LimitReached
     Permitted = events.adaptive_limit.Permitted
     Rejected = events.adaptive_limit.Rejected

@@ -146,6 +146,7 @@ class Bulkhead(CallLimiter):
     """
 
     kind: ClassVar[str] = "bulkhead"
+    _runs_in_caller: ClassVar[bool] = True
     refusal: ClassVar[type[Rejected]] = BulkheadFull
     Permitted = events.bulkhead.Permitted
     Rejected = events.bulkhead.Rejected

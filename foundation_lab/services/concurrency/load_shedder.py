@@ -86,6 +86,7 @@ class LoadShedder(SlotService):
     """
 
     kind: ClassVar[str] = "load_shedder"
+    _runs_in_caller: ClassVar[bool] = True
     Admitted = events.load_shed.Admitted
     Rejected = events.load_shed.Rejected
     Expired = events.load_shed.Expired

@@ -83,6 +83,7 @@ class RateLimiter(Service):
     """
 
     kind: ClassVar[str] = "rate_limiter"
+    _runs_in_caller: ClassVar[bool] = True
     CallStarted = events.rate_limiter.Started
     Finished = events.rate_limiter.Finished
     Allowed = events.rate_limiter.Allowed

@@ -100,6 +100,7 @@ class Retry(CountingService):
     """
 
     kind: ClassVar[str] = "retry"
+    _runs_in_caller: ClassVar[bool] = True
     AttemptStart = events.retry.AttemptStart
     AttemptSuccess = events.retry.AttemptSuccess
     AttemptFailure = events.retry.AttemptFailure

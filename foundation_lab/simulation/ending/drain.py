@@ -21,6 +21,7 @@ from typing import TYPE_CHECKING, Any, Final, NamedTuple, TypeVar
 import msgspec
 from simpy.resources.resource import PriorityRequest, Request
 
+from foundation_lab._upward import fault_kinds
 from foundation_lab.errors import ignoring_warnings
 from foundation_lab.instants import passed
 from foundation_lab.output.reservation import at_first_interrupt, whole_or_interrupted
@@ -62,11 +63,6 @@ _FEWEST_STEPS: Final = 10_000
 _FIRST_CHECK: Final = 0.001
 _CHECKS_PER_DOUBLING: Final = 8
 """The first check for completion is at 1/1000 of the run's length, and each next one 1/8 later."""
-
-_FAULTS_THAT_HOLD_NOTHING: Final = frozenset(
-    {"clock_skew", "cpu_stress", "duplication", "latency", "load_step", "slow_down", "slow_node"}
-)
-"""Work continues under these faults, so it never waits for them to clear."""
 
 
 class DrainResult(NamedTuple):
@@ -221,7 +217,7 @@ class _DrainPhase:
             self._queued[record["message_id"]] = Cause.END_OF_ARRIVALS
 
     def _note_cleared_fault(self, record: Record) -> None:
-        if record["kind"] not in _FAULTS_THAT_HOLD_NOTHING:
+        if fault_kinds.class_of(record["kind"]).holds_work:
             age = self._end - (record.time - record["duration"])
             self._age_of_cleared_fault = max(self._age_of_cleared_fault, age)
 

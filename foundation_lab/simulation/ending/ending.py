@@ -119,6 +119,14 @@ class Ending:
             self._calls.look_at(self._sim)
         return self._calls.watching()
 
+    def abandon(self) -> None:
+        """End a simulation that will never run, without warnings from its monitors and tasks."""
+        self.is_silent, self.purpose = True, "repeat"
+        self.conclude()
+        loop = self._sim._coroutines.loop
+        for task in () if loop is None else loop.pending_tasks():
+            task.get_coro().close()
+
     def conclude(self) -> tuple[Defect, ...]:
         """Look for defects and send the alerts; return the defects that were not known before."""
         self.foreign_use.check_waits()

@@ -17,7 +17,6 @@ if TYPE_CHECKING:
     from foundation_lab.recording.recording import Recording
     from foundation_lab.summary.objectives import Verdict
     from foundation_lab.summary.slos.error_budget import Split
-    from foundation_lab.summary.slos.table import MeasuredFaults
 
 _COLUMNS: Final = (
     Column("objective", "text"),
@@ -29,12 +28,10 @@ _COLUMNS: Final = (
 )
 
 
-def budget_table(run: Recording, faults: MeasuredFaults | None = None) -> Table:
+def budget_table(run: Recording) -> Table:
     """Return the total of each error budget, and its parts. This never reruns the model."""
     summary, splits = lazy_summary(run), {}
-    if faults is not None:
-        splits = splits_of(run, faults.findings, faults.counterfactual)
-    elif summary.objectives and summary.faults and (effects := FaultEffects(run)).ledger.kinds:
+    if summary.objectives and summary.faults and (effects := FaultEffects(run)).ledger.kinds:
         splits = splits_of(run, effects.without_counterfactual(), None)
     return table_of_splits(run, splits)
 

@@ -26,7 +26,6 @@ from foundation_lab.summary.slos.error_budget import (
     Split,
     budget_of,
     overspending,
-    splits_of,
     used_text,
 )
 from foundation_lab.summary.summary import lazy_summary
@@ -35,7 +34,6 @@ if TYPE_CHECKING:
     from collections.abc import Iterator, Mapping, Sequence
 
     from foundation_lab.recording.recording import Recording
-    from foundation_lab.summary.faults import Counterfactual, Finding
     from foundation_lab.summary.objectives import Verdict
 
 _HEADINGS: Final = ("objective", "observed", "verdict", "error budget used")
@@ -48,12 +46,8 @@ class MeasuredFaults(Protocol):
     """The data of the fault table, which the error budget shares."""
 
     @property
-    def findings(self) -> Sequence[Finding]:
-        """The episodes in order of time."""
-
-    @property
-    def counterfactual(self) -> Counterfactual | None:
-        """The rerun without faults, if there was one."""
+    def splits(self) -> Mapping[Verdict, Split | None]:
+        """The split of each error budget."""
 
 
 class VerdictTable(NamedTuple):
@@ -69,7 +63,7 @@ def verdict_table(run: Recording, faults: MeasuredFaults | None = None) -> Verdi
     if not objectives:
         return None
     verdicts = lazy_summary(run).objectives
-    splits = {} if faults is None else splits_of(run, faults.findings, faults.counterfactual)
+    splits = {} if faults is None else faults.splits
     doubts = dict.fromkeys(filter(None, (doubt_on(run, objective) for objective in objectives)))
     others = [*on_limits_beyond_the_run(run, objectives), *on_unnamed_work(run, objectives)]
     return table_of(verdicts, run.clock, splits, [*doubts, *others])

@@ -43,6 +43,8 @@ def harbour(seed=1, faults=()):
         (["tug down 20 10", "crane down 28 10", "kiosk down 15 30"], ["tug", "crane"]),
         (["tug down 20 10", "crane down 20 10"], ["tug", "crane"]),
         (["tug down 20 15", "crane down 20 15", "pilot down 33 6"], ["pilot", "tug", "crane"]),
+        (["tug down 20 10", "crane down 20 10", "kiosk down 15 30"], ["tug", "crane"]),
+        (["tug down 20 10", "crane down 22 5", "kiosk down 15 30"], ["tug", "crane"]),
     ],
 )
 def test_only_culprits_are_named(faults, culprits):

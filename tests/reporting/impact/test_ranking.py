@@ -36,7 +36,7 @@ def library(seed=1, *, at_most=None, search_fails=False):
 def lead(**arguments):
     run = lab.run(library, overrides=arguments, until=40)
     impact = lab.impact(run)
-    row = leading_row(run, impact._rows)
+    row = leading_row(run, impact._shown_rows)
     assert f"`{row.stream}`" in impact.headline
     return row.stream, leading_metric(row)
 

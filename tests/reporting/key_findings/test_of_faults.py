@@ -46,7 +46,7 @@ def run_of(*faults, until=60, **options):
     return lab.run(lambda seed=1: shop(*faults, seed=seed, **options), until=until)
 
 
-def test_crashes_in_a_loop_are_one_cause_and_cost_one_repeat_for_all_reports():
+def test_crashes_in_a_loop_share_a_row_and_all_reports_share_their_reruns():
     builds = []
 
     def council(seed=1):
@@ -63,12 +63,13 @@ def test_crashes_in_a_loop_are_one_cause_and_cost_one_repeat_for_all_reports():
 
     run = lab.run(council, until=59.9)
     assert answer_on(run).sentence == (
-        "`a`, `b` and `c` crash (20.5–30.5 s) caused 10 `majority_vote` votes to fail."
+        "10 `majority_vote` votes failed during the `a`, `b` and `c` crash (20.5–30.5 s); "
+        "no single fault accounts for this."
     )
     assert not answer_on(run).card.findings
     assert "majority_vote" in [row["stream"] for row in read_table(render(run), "overview")]
     assert "10 <code>majority_vote</code> votes failed" in run._repr_html_()
-    assert len(builds) == 2
+    assert len(builds) == 1 + 1 + len("abc")
 
 
 def test_an_edited_model_is_not_repeated_for_a_report_and_impact_warns(monkeypatch):

@@ -15,7 +15,7 @@ from foundation_lab import (
 )
 from foundation_lab.errors import ServiceError
 from foundation_lab.reporting.views.evidence import Evidence
-from foundation_lab.summary.slos.budget_table import budget_table
+from foundation_lab.summary.slos.budget_table import table_of_splits
 from foundation_lab.summary.slos.table import verdict_table
 
 UNTIL, REQUESTS = 200.9, 200
@@ -93,7 +93,7 @@ def test_a_batch_does_not_hide_the_waits_that_a_fault_adds(flooded):
 
 
 def test_a_report_uses_its_rerun_for_waits_too(flooded):
-    table = budget_table(flooded, Evidence(flooded, may_call_function=True).faults)
+    table = table_of_splits(flooded, Evidence(flooded, may_call_function=True).faults.splits)
     assert [row[-1] for row in table.rows if row[1] == "mail slowdown"] == [0, 0]
 
 
@@ -102,7 +102,7 @@ def test_only_a_rerun_names_a_cause(may_rerun, word):
     run = run_with(("db", 40, 10))
     faults = Evidence(run, may_call_function=may_rerun).faults
     assert word in verdict_table(run, faults).card.table.headings[-1].split()
-    assert word in budget_table(run, faults).title.split()
+    assert word in table_of_splits(run, faults.for_sheets()[1]).title.split()
 
 
 @pytest.mark.parametrize(

@@ -12,6 +12,7 @@ from typing import TYPE_CHECKING, Final
 import numpy as np
 import polars as pl
 
+from foundation_lab._upward import fault_kinds
 from foundation_lab.analytics.analyses.breakdown.worker_waits import passed_to_jobs
 from foundation_lab.analytics.metrics.ledger import ROUNDING
 from foundation_lab.analytics.usage.history import Capacities, History, Integral, Steps
@@ -41,8 +42,6 @@ _SCHEMA: Final = {
     "only_in": pl.String,
     "held_by": pl.String,
 }
-
-_STOPPING_FAULTS: Final = ("hang", "pause", "lost_request", "lost_response", "partition")
 
 _TIME, _DURATION = pl.col("time"), pl.col("duration")
 
@@ -236,13 +235,15 @@ def _in_faults(recording: Recording) -> pl.DataFrame:
     resuming = [
         fault_id
         for fault_id, kind, parameters in injected.iter_rows()
-        if kind == "pause" or (kind == "hang" and json.loads(parameters).get("release", True))
+        if not fault_kinds.class_of(kind).loses_calls
+        or json.loads(parameters).get("release", kind == "hang")
     ]
+    strikes = recording.frame(e.fault.Struck, ["sequence", "service", "time", "fault_id", "kind"])
+    stopping = [kind for kind in strikes["kind"].unique() if fault_kinds.class_of(kind).stops_calls]
     resumes = pl.col("fault_id").is_in(resuming)
     cleared = recording.frame(e.fault.Cleared, ["fault_id", "time"]).filter(resumes)
     return (
-        recording.frame(e.fault.Struck, ["sequence", "service", "time", "fault_id", "kind"])
-        .filter(pl.col("kind").is_in(_STOPPING_FAULTS))
+        strikes.filter(pl.col("kind").is_in(stopping))
         .rename({"time": "start"})
         .join(cleared, on="fault_id", how="left", maintain_order="left")
         .select(

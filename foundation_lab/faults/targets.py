@@ -1,0 +1,108 @@
+"""Finds the targets of faults by name, for scenarios and for faults from outside the model.
+
+A name belongs to a component, an agent or a mailbox, or to a link, as in ``ada -> bela``. If two
+things share a name and both support the fault, the kind tells them apart: ``jobs (queue)``.
+"""
+
+from __future__ import annotations
+
+import re
+from collections import Counter
+from typing import TYPE_CHECKING, Any
+
+from foundation_lab.errors import nearest
+from foundation_lab.faults.injection import misfit
+from foundation_lab.formatting import first_few
+
+if TYPE_CHECKING:
+    from foundation_lab.faults.fault import Fault
+    from foundation_lab.simulation.engine import Simulation
+
+_MOST_CHOICES = 30
+"""An error lists this many targets, which is all of them in most models."""
+
+
+def targets_for(sim: Simulation, fault: Fault) -> dict[str, Any]:
+    """Return everything that supports a fault, in order of creation, by unambiguous names."""
+    able = [each for each in _everything(sim) if misfit(fault, each) is None]
+    uses = Counter(each.name for each in able)
+    return {each.name if uses[each.name] == 1 else full_name(each): each for each in able}
+
+
+def targets_named(sim: Simulation, name: str, fault: Fault) -> list[Any]:
+    """Return what a fault on `name` strikes: one target, the replicas of a set, or a link's sides.
+
+    Raises:
+        ValueError: The name is unknown or ambiguous, or its owner does not support the fault.
+    """
+    named = [each for each in _everything(sim) if name in {each.name, full_name(each)}]
+    if not named and (links := _links(sim, name)):
+        return links
+    able = [each for each in named if misfit(fault, each) is None]
+    if len(able) == 1:
+        return able
+    if not able and (replicas := _fixed_replicas(sim, named, fault)):
+        return replicas
+
+    choices = list(map(full_name, able) if able else targets_for(sim, fault))
+    if able:
+        problem = "several components have this name."
+    elif named:
+        problem = str(misfit(fault, named[0]))
+    else:
+        problem = "the model has no such component." if name else "the fault names no target."
+        choices = list(dict.fromkeys([*nearest(name, choices), *choices]))
+    remedy = f"Set service= to one of: {first_few(map(repr, choices), _MOST_CHOICES)}."
+    raise ValueError(
+        f"Cannot inject {fault.kind} into {name!r}: {problem} "
+        f"{remedy if choices else 'Nothing in the model supports this fault.'}"
+    )
+
+
+def full_name(target: Any) -> str:
+    """Return a name with its kind."""
+    return f"{target.name} ({target.kind})"
+
+
+def directions(target: str) -> list[tuple[str, str]]:
+    """Return the sender and the receiver of each direction of a link; nothing for other targets.
+
+    >>> directions("a <-> b"), directions("a")
+    ([('a', 'b'), ('b', 'a')], [])
+    """
+    found = re.fullmatch(r"(.+?) *(<?)-> *(.+)", target)
+    if found is None:
+        return []
+    sender, both, to = found.groups()
+    return [(sender, to), (to, sender)] if both else [(sender, to)]
+
+
+def _everything(sim: Simulation) -> list[Any]:
+    found: dict[int, Any] = {}  # by identity, since a registry and a network have the same agents
+    for (kind, name), component in sim.components.items():
+        # The balancer that a replica set makes for itself has the name of the set.
+        if not (kind == "load_balancer" and ("replica_set", name) in sim.components):
+            members: list[Any] = getattr(component, "_members", list)()
+            found |= {id(each): each for each in (component, *members)}
+    return list(found.values())
+
+
+def _of_kind(sim: Simulation, kind: str) -> list[Any]:
+    return [each for each in sim.components.values() if each.kind == kind]
+
+
+def _links(sim: Simulation, name: str) -> list[Any]:
+    return [
+        network.link(*ends)
+        for network in _of_kind(sim, "network")
+        for ends in directions(name)
+        if len(set(ends).intersection(network.addresses)) == len(ends)
+    ]
+
+
+def _fixed_replicas(sim: Simulation, named: list[Any], fault: Fault) -> list[Any]:
+    """Return the replicas of a set, unless an autoscaler may add some that the fault would miss."""
+    scaled = [autoscaler.replicas for autoscaler in _of_kind(sim, "autoscaler")]
+    sets = (each for each in named if each.kind == "replica_set" and each not in scaled)
+    replicas = [backend for each in sets for backend in each.backends()]
+    return [] if any(misfit(fault, each) for each in replicas) else replicas

@@ -1,0 +1,36 @@
+"""Lets the caller of a model function prepare a simulation before the function builds on it."""
+
+from __future__ import annotations
+
+import threading
+from contextlib import contextmanager
+from typing import TYPE_CHECKING, Final
+
+if TYPE_CHECKING:
+    from collections.abc import Callable, Iterable, Iterator
+
+    from foundation_lab.simulation.engine import Simulation
+
+
+@contextmanager
+def preparing_simulations(steps: Iterable[Callable[[Simulation], None]]) -> Iterator[None]:
+    """Apply some steps to each simulation that this thread creates, after those of outer blocks."""
+    outer = _THREAD.steps
+    _THREAD.steps = (*outer, *steps)
+    try:
+        yield
+    finally:
+        _THREAD.steps = outer
+
+
+def prepare(sim: Simulation) -> None:
+    """Apply the steps of the current blocks to a new simulation."""
+    for step in _THREAD.steps:
+        step(sim)
+
+
+class _Thread(threading.local):
+    steps: tuple[Callable[[Simulation], None], ...] = ()
+
+
+_THREAD: Final = _Thread()
