@@ -54,6 +54,7 @@ MAIN_NAMES = {
     "Test": {
         "Simulation.add_objectives": "guide/slos",
         "lab.gate": "guide/slos",
+        "lab.fault_sweep": "guide/faults",
         "testing.assert_event": "guide/test",
         "testing.refute_event": "guide/test",
         "testing.virtual_time": "virtual_time",

@@ -18,6 +18,7 @@ nav:
       - guide/replay.md
       - guide/experiments.md
       - guide/slos.md
+      - guide/faults.md
       - guide/report.md
       - guide/test.md
       - guide/races.md

@@ -21,6 +21,7 @@ try:
         catalogue,
         collect as collecting,
         compare as comparing,
+        fault_sweep as sweeping_faults,
         importing,
         learn as learning,
         new as starting,
@@ -50,4 +51,5 @@ __all__ = [
     "running",
     "starting",
     "sweeping",
+    "sweeping_faults",
 ]

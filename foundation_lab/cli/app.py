@@ -31,7 +31,7 @@ if TYPE_CHECKING:
 
 GROUPS: Final = {
     "Get started": ("new", "notebooks", "list"),
-    "Run simulations": ("run", "compare", "sweep", "find", "sensitivity"),
+    "Run simulations": ("run", "compare", "sweep", "find", "sensitivity", "fault-sweep"),
     "Inspect results": ("report", "export", "print-events", "events"),
     "Test and validate": ("gate", "alerts", "reproduce", "validate", "schema"),
     "Add-ons": ("import", "collect", "learn", "check", "audit-sleeps"),

@@ -11,6 +11,8 @@ from foundation_lab.analytics.analyses.api import (
 from foundation_lab.analytics.analyses.breakdown.api import breakdown as breakdown
 from foundation_lab.analytics.explore.result import Analysis as Analysis
 from foundation_lab.collecting import Collected as Collected, collect as collect
+from foundation_lab.experiments.fault_sweep.api import fault_sweep as fault_sweep
+from foundation_lab.experiments.fault_sweep.result import FaultSweep as FaultSweep
 from foundation_lab.experiments.forecasts.validation import Checked as Checked
 from foundation_lab.experiments.gating.gate import Verdicts as Verdicts, gate as gate
 from foundation_lab.experiments.replays.measuring import impact as impact

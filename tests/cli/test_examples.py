@@ -25,6 +25,7 @@ BEFORE_OPTIONS = {
     "find": "first_run horizon=2 --at-most p50=1",
     "sensitivity": "first_run services.db_pool.size=2..8 --trajectories 2",
     "gate": "first_run --seeds 2 --at-most p50=1",
+    "fault-sweep": "first_run --until 20s --at-most p99=1s --seeds 1 --fault pause --duration 1s",
     "validate": "first_run",
     "import": "access.csv --no-report --set duration=ms",
     "check": "model.yaml first_run --seeds 1",
@@ -64,7 +65,7 @@ def test_example_runs(folder: Path, example: str) -> None:
     name, *arguments = shlex.split(example)
     options = {text for option in GROUP.commands[name].params for text in option.opts}
     quick = ["--until", "1s"] if "--until" in options and "after.log" not in arguments else []
-    quick += ["--no-report"] if "--report" in options else []
+    quick += ["--no-report"] if "--report" in options and name != "fault-sweep" else []
     done = command_line(name, *quick, *arguments, folder=folder)
     assert done.returncode == 0, done.stderr
 

@@ -1,0 +1,145 @@
+"""``foundation-lab fault-sweep``."""
+
+from __future__ import annotations
+
+from pathlib import Path
+from typing import TYPE_CHECKING, Annotated
+
+import typer
+
+from foundation_lab.cli.app import (
+    AsJson,
+    Overrides,
+    ScenarioFile,
+    Seed,
+    Until,
+    Variant,
+    WarmUp,
+    app,
+    examples,
+    print_json,
+    print_table,
+    refuse,
+    say,
+    until_pipe_is_closed,
+)
+from foundation_lab.cli.models import Model, name_of, runnable
+from foundation_lab.cli.sweep import (
+    AtLeast,
+    AtMost,
+    Each,
+    Scheduler,
+    Texts,
+    Workers,
+    execution,
+    interrupted,
+    limits_in,
+    option,
+    reported,
+)
+
+if TYPE_CHECKING:
+    from foundation_lab.faults import Fault
+
+Faults = Annotated[
+    Texts,
+    option(
+        "--fault",
+        "FAULT",
+        "Fault to try, such as pause or Hang(). Repeatable. Defaults to six kinds.",
+    ),
+]
+Durations = Annotated[
+    Texts, option("--duration", "TIME", "Duration to try, such as 2s. Repeatable.")
+]
+Pairs = Annotated[bool, typer.Option("--pairs", help="Also try pairs that were tolerated alone.")]
+Seeds = Annotated[int, option("--seeds", "N", "Number of seeds per fault.", min=1)]
+Out = Annotated[
+    Path | None,
+    option("--out", "DIR", "Directory for the finished runs. Defaults to runs/SCENARIO-faults."),
+]
+Report = Annotated[
+    Path | None,
+    option("--report", "FILE", "Report (.html, .pdf, .xlsx or .md). Defaults to DIR/faults.html."),
+]
+
+
+@app.command(
+    "fault-sweep", epilog=examples("fault-sweep first_run --until 20s --at-most p99=1s --seeds 1")
+)
+def fault_sweep(
+    context: typer.Context,
+    scenario: ScenarioFile,
+    at_most: AtMost = None,
+    at_least: AtLeast = None,
+    faults: Faults = None,
+    durations: Durations = None,
+    pairs: Pairs = False,
+    seeds: Seeds = 3,
+    each: Each = False,
+    variant: Variant = None,
+    seed: Seed = None,
+    until: Until = None,
+    warm_up: WarmUp = None,
+    overrides: Overrides = None,
+    model: Model = None,
+    workers: Workers = None,
+    scheduler: Scheduler = None,
+    out: Out = None,
+    report: Report = None,
+    as_json: AsJson = False,
+) -> None:
+    """Find the faults that break a model, and how long they must last.
+
+    Tries each standard fault on each component, and writes a report with a heat map. Exits with
+    code 0 whatever it finds; to fail a CI job, use the test that it prints.
+    """
+    from foundation_lab import lab
+    from foundation_lab.cli.printing.sweep_tables import render_card
+
+    given, folder = (
+        runnable(scenario, model, overrides),
+        out or Path("runs", f"{name_of(scenario)}-faults"),
+    )
+    options = execution(
+        context, scenario, overrides, seed, until, workers, scheduler, folder, warm_up=warm_up
+    )
+    with reported():
+        found = lab.fault_sweep(
+            given,
+            faults=[*map(_fault, faults)] if faults else None,
+            durations=durations,
+            pairs=pairs,
+            seeds=seeds,
+            each=each,
+            variant=variant,
+            **limits_in(at_most, at_least),
+            **options,
+        )
+    with until_pipe_is_closed():
+        if as_json:
+            facts = {name: getattr(found, name) for name in ("headline", "cautions", "interrupted")}
+            print_json({**facts, "faults": found.frame.to_dicts()})
+        else:
+            print_table(render_card(found._card))
+    if found.interrupted:
+        raise interrupted(folder)
+    with reported():
+        page = found.report(report or folder / "faults.html")
+    say(f"note: Report saved to {page}")
+
+
+def _fault(text: str) -> Fault:
+    """Return the standard fault of a kind, or the fault in a text such as ``Hang()``."""
+    from foundation_lab.experiments.fault_sweep.cells import STANDARD
+    from foundation_lab.faults.as_code import from_code
+
+    standard = {fault.kind: fault for fault in STANDARD}
+    return (
+        standard.get(text)
+        or from_code(text)
+        or refuse(
+            f"--fault {text!r} is invalid. Use one of {', '.join(standard)}, or a fault with its "
+            'arguments, such as "ErrorRate(rate=0.5)".'
+        )
+    )

@@ -1,0 +1,12 @@
+"""`lab.fault_sweep`, which tries every fault on every component and finds how long it must last.
+
+Start with `api`, then read `search`.
+
+- `cells`: chooses the faults, their targets and their times.
+- `criteria`: judges one run by the model's limits and monitors, which gives a `trial`.
+- `baseline`: checks the model without faults.
+- `search`: bisects the duration of one fault on one target.
+- `runner`: makes the runs that the searches ask for, on the workers of a sweep.
+- `result`, `wording`, `plot`: the result, its sentences and its heat map.
+- `regression`: writes the call of `lab.gate` that repeats a finding.
+"""

@@ -1,0 +1,157 @@
+"""The cells of a fault sweep: which fault strikes which target, when, and for how long."""
+
+from __future__ import annotations
+
+import math
+from itertools import combinations, pairwise
+from typing import TYPE_CHECKING, Final, NamedTuple
+
+from msgspec.structs import replace
+
+from foundation_lab.faults import CacheFlush, Crash, LoadStep, Partition, Pause, SlowDown
+from foundation_lab.faults.targets import targets_for, targets_named
+from foundation_lab.instants import reached
+from foundation_lab.quantities import seconds
+
+if TYPE_CHECKING:
+    from collections.abc import Iterable, Sequence
+    from datetime import timedelta
+
+    from foundation_lab.faults import Fault
+    from foundation_lab.simulation.engine import Simulation
+
+STANDARD: Final = (
+    Crash(),
+    Pause(),
+    SlowDown(factor=10),
+    Partition(),
+    LoadStep(factor=3),
+    CacheFlush(),
+)
+
+
+class Timing(NamedTuple):
+    """The measured part of a run, from its start or the end of its warm-up.
+
+    For a run of 120 s, a fault starts at 20 s and lasts up to 30 s. Recovery is judged from 90 s
+    on, in five `periods` of 30 s, of which the last four exist only in a run of 240 s.
+    """
+
+    since: float
+    until: float
+
+    @property
+    def quarter(self) -> float:
+        """A quarter of the length."""
+        return (self.until - self.since) / 4
+
+    @property
+    def start(self) -> float:
+        """The start of a fault: after a sixth of the length, rounded to one digit."""
+        return self.since + float(f"{(self.until - self.since) / 6:.1g}")
+
+    @property
+    def doubled(self) -> float:
+        """The end of a run of twice the length."""
+        return self.until + (self.until - self.since)
+
+    @property
+    def periods(self) -> list[tuple[float, float]]:
+        """The last quarter of the run, and the four that follow it."""
+        edges = [self.until + number * self.quarter for number in range(-1, 5)]
+        return list(pairwise(edges))
+
+    def durations(self, given: Iterable[float | str | timedelta] | None) -> list[float]:
+        """Return the durations to try in ascending order; by default 0.1, 0.2, 0.5, 1, 2, ..."""
+        if given is None:
+            shortest = min(0.1, self.quarter / 100)  # a very short run still gets several steps
+            ladder = (float(f"{step}e{power}") for power in range(-12, 12) for step in (1, 2, 5))
+            return [each for each in ladder if shortest <= each <= self.quarter]
+        durations = sorted({seconds(each, "durations") for each in given})
+        if not durations or durations[0] <= 0:
+            raise ValueError("durations must be positive and not empty, as in [0.5, 2, '1m'].")
+        return durations
+
+
+class Cell(NamedTuple):
+    """One fault on one target, or on a pair of them.
+
+    Attributes:
+        fault: The fault with its start, but without a target.
+        targets: Their names.
+        durations: Those to try, in ascending order. A fault with its own length has only that, and
+            one without a known length has 0.
+    """
+
+    fault: Fault
+    targets: tuple[str, ...]
+    durations: Sequence[float]
+
+    def lasting(self, duration: float) -> tuple[Fault, ...]:
+        """Return the faults to inject for one of the `durations`."""
+        fault = (
+            self.fault
+            if _own_length(self.fault) is not None
+            else replace(self.fault, duration=duration)
+        )
+        return tuple(replace(fault, service=name) for name in self.targets)
+
+
+def cells_of(
+    sim: Simulation, faults: Sequence[Fault], timing: Timing, durations: Sequence[float]
+) -> list[Cell]:
+    """Return a cell for each fault and each target that supports it, or the one that it names."""
+    cells = []
+    for given in faults:
+        fault, length = (
+            replace(given, service="", start=given.start or timing.start),
+            _own_length(given),
+        )
+        tried = durations if length is None else [length]
+        _require_time_to_recover(fault, tried[-1], timing)
+        cells += [Cell(fault, (name,), tried) for name in _targets(sim, given)]
+    if not cells:
+        raise ValueError(
+            "Nothing in the model supports these faults. Add a service, workload or agent, or pass "
+            "other faults, as in faults=[Crash()]."
+        )
+    return cells
+
+
+def pairs_of(tolerated: Sequence[Cell]) -> list[Cell]:
+    """Return a cell for each two targets that tolerated the same fault."""
+    return [
+        first._replace(targets=first.targets + second.targets)
+        for first, second in combinations(tolerated, 2)
+        if first.fault == second.fault and first.targets != second.targets
+    ]
+
+
+def _targets(sim: Simulation, fault: Fault) -> list[str]:
+    if fault.service:
+        targets_named(sim, fault.service, fault)  # refuses a wrong name before any run
+        return [fault.service]
+    # A retry or a timeout runs in its caller's process, so it cannot crash on its own.
+    return [
+        name
+        for name, target in targets_for(sim, fault).items()
+        if not (isinstance(fault, Crash) and getattr(target, "_runs_in_caller", False))
+    ]
+
+
+def _own_length(fault: Fault) -> float | None:
+    """Return the length of a fault that has one anyway, such as ``Crash(down_for=5)``."""
+    length = fault.length(fault.duration)
+    if 0 < length < math.inf:
+        return length
+    return 0.0 if fault.has_own_length else None
+
+
+def _require_time_to_recover(fault: Fault, duration: float, timing: Timing) -> None:
+    end, latest = fault.start + duration, timing.until - timing.quarter
+    if not reached(end, now=latest):
+        raise ValueError(
+            f"A {fault.kind} fault from {fault.start:g} s to {end:g} s leaves no time to recover: "
+            f"it must end by {latest:g} s, before the last quarter of the run. Pass a later until= "
+            "or shorter durations=."
+        )

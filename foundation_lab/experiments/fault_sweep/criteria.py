@@ -1,0 +1,188 @@
+"""Judges one run of a fault sweep, with the rules of a gate and no others.
+
+Recovery is judged by the same limits. Each run carries an objective without bounds for every
+limited metric and every one of `Timing.periods`, so its outcome has the value in each period.
+"""
+
+from __future__ import annotations
+
+from contextlib import suppress
+from dataclasses import dataclass, field
+from typing import TYPE_CHECKING, Final, TypeAlias
+
+import msgspec
+
+from foundation_lab.errors import UnknownName
+from foundation_lab.experiments.cautions.coverage import (
+    Gap,
+    declared_limits,
+    limits_in,
+    uncovered_losses,
+)
+from foundation_lab.experiments.cautions.failed_runs import on_estimates
+from foundation_lab.experiments.fault_sweep.trial import Trial
+from foundation_lab.experiments.gating.each_client import limits_for_each, same_limit_on
+from foundation_lab.experiments.metrics import Limit, metric_named
+from foundation_lab.presentation.prose import Note, code
+from foundation_lab.recording.objectives import names
+from foundation_lab.recording.objectives.declaring import Objective
+from foundation_lab.recording.work.kinds import AGENT_MESSAGES, MESSAGES, SESSIONS
+from foundation_lab.telemetry.events import fault
+
+if TYPE_CHECKING:
+    from collections.abc import Iterable, Iterator, Sequence
+
+    from foundation_lab.experiments.outcome import Outcome
+    from foundation_lab.summary.objectives import Verdict
+
+_ByPeriod: TypeAlias = dict[str, list[float | None]]
+
+_STEADY_WORK: Final = 10
+"""A stream with this many items in a period has none in another run only once in 20,000 times."""
+
+
+@dataclass(frozen=True)
+class Criteria:
+    """What each run must meet.
+
+    Attributes:
+        limits: The caller's limits, and the model's objectives as they apply to single streams.
+        declared: The model's objectives, without their periods.
+        streams: The names of the streams.
+        ignored: The metrics of the gaps that runs have even without a fault.
+    """
+
+    limits: tuple[Limit, ...]
+    declared: tuple[Limit, ...]
+    streams: tuple[str, ...]
+    ignored: frozenset[str] = field(default_factory=frozenset)
+
+    @classmethod
+    def of(cls, limits: Sequence[Limit], run: Outcome, *, each: bool) -> Criteria:
+        """Return the criteria for a model, given one of its runs; `each` is that of a gate."""
+        general, streams = declared_limits([run], with_period=False), _streams_of(run)
+        if each:
+            expanded = limits_for_each(limits, [run])
+        else:
+            # As in a gate, the model's objectives never loosen a limit that the caller passed.
+            expanded = [one for limit in limits for one in _on_each(limit, limits, run) or [limit]]
+            expanded += [one for own in general for one in _on_each(own, [*limits, *general], run)]
+        declared = [*general, *declared_limits([run], with_period=True)]
+        return cls(tuple(dict.fromkeys(expanded)), tuple(dict.fromkeys(declared)), tuple(streams))
+
+    def objectives(self, periods: Iterable[tuple[float, float]]) -> tuple[Objective, ...]:
+        """Return the objectives that measure each period, in order."""
+        limited = (each.metric for each in (*self.limits, *self.declared))
+        metrics = [metric for metric in limited if names.unit_of(names.split(metric)[1])]
+        metrics += [names.join(one, key) for one in self.streams for key in ("error_rate", "count")]
+        return tuple(
+            Objective.named(metric, start=start, until=until, dated_by="start")
+            for start, until in periods
+            for metric in dict.fromkeys(metrics)
+        )
+
+    def judge(self, run: Outcome, usual: Outcome | None = None) -> Trial:
+        """Return the verdict on a run with the `objectives`; `usual` is that without a fault."""
+        if run.error or run.defects:
+            is_violation = not run.error and run.defects[0].kind == "violation"
+            return Trial(run.digest, run.error or run.defects[0].text, is_violation)
+        missed = {limit: text for limit in self.limits if (text := self._miss(limit, run))}
+        own = [each for each in run.verdicts if _has_bounds(each)]
+        missed |= {
+            one: each.observed_text for each in own if not each.met for one in limits_in(each)
+        }
+
+        # An objective with a period excuses the model's own faults, and not those of the sweep.
+        general = tuple(each for each in own if (each.start, each.until) == (None, None))
+        cautions = uncovered_losses([msgspec.structs.replace(run, verdicts=general)], self.limits)
+        gaps = [one for one in cautions if isinstance(one, Gap)]
+        doubts = [*(one for one in cautions if one not in gaps), *on_estimates({"": [run]})]
+        gaps = [gap for gap in gaps if gap.limit.metric not in self.ignored]
+        missed |= {gap.limit: gap.statement for gap in gaps}
+
+        by_period = _values_by_period(run)
+        if usual is not None:
+            before = _values_by_period(usual)
+            doubts[:0] = self._on_stopped_streams(by_period, before)
+            by_period = {name: by_period[name] for name in by_period if None not in before[name]}
+        return Trial(
+            run.digest,
+            missed=missed,
+            gaps=tuple(gaps),
+            doubts=tuple(doubts),
+            by_period=by_period,
+            met_no_work=usual is not None and _has_same_work(run, usual),
+        )
+
+    def _on_stopped_streams(self, values: _ByPeriod, usual: _ByPeriod) -> Iterator[Note]:
+        """Yield a caution on each stream that has ended, which a failover may have intended."""
+        for stream in self.streams:
+            metric = names.join(stream, "count")
+            (count,), (expected,) = values[metric], usual[metric]
+            if not count and (expected or 0) >= _STEADY_WORK:
+                yield Note(
+                    f"{code(stream)} has no work in the last quarter of the run, but "
+                    f"{expected:,.0f} items without the fault",
+                    f"to count that, set a limit on {code(names.join(stream, 'throughput'))}",
+                )
+
+    def _miss(self, limit: Limit, run: Outcome) -> str | None:
+        """Return the observed value if a run misses a limit. An idle stream misses none."""
+        whose = names.split(limit.metric)[0]
+        if whose in self.streams and whose not in _streams_of(run) and not _is_volume(limit):
+            return None
+        with suppress(UnknownName):  # the metric exists only in other runs
+            metric = metric_named(limit.metric, [run])
+            met, value, undecided = limit.judge(metric, run)
+            return None if met else undecided or metric.text(value)
+        return "no value"
+
+
+def _streams_of(run: Outcome) -> list[str]:
+    """Return the streams that had work. The messages of agents count only as the main work."""
+    parts = {MESSAGES.name: run.consumers, SESSIONS.name: run.protocols}
+    kinds = (
+        work
+        for kind, work in run.kinds
+        if not parts.get(kind.name) and (kind != AGENT_MESSAGES or kind == run.work)
+    )
+    active = (each.name for each in (*run.clients, *run.consumers, *kinds) if each.started)
+    return [*active, *run.protocols]
+
+
+def _on_each(limit: Limit, every: Sequence[Limit], run: Outcome) -> list[Limit]:
+    """Return a limit without a stream's name for each stream that has no such limit of its own."""
+    whose, key = names.split(limit.metric)
+    if whose or not names.is_of_work(key) or _is_volume(limit) or key in run.measured:
+        return []
+    cannot_fail = {work.name for _, work in run.kinds if work.success is None}
+    return [
+        limit._replace(metric=names.join(stream, key))
+        for stream in _streams_of(run)
+        if not same_limit_on(stream, limit, every)
+        if stream not in cannot_fail or key not in {"success", "error_rate", "failed"}
+    ]
+
+
+def _is_volume(limit: Limit) -> bool:
+    """Return whether a limit demands an amount of work, which the streams provide together."""
+    return not limit.is_upper and not names.is_share(names.split(limit.metric)[1])
+
+
+def _has_bounds(verdict: Verdict) -> bool:
+    return (verdict.at_most, verdict.at_least) != (None, None)
+
+
+def _values_by_period(run: Outcome) -> _ByPeriod:
+    values: _ByPeriod = {}
+    for verdict in run.verdicts:
+        if not _has_bounds(verdict):
+            values.setdefault(verdict.name, []).append(verdict.observed)
+    return values
+
+
+def _has_same_work(run: Outcome, usual: Outcome) -> bool:
+    """Return whether a fault struck nothing, changed no metric and prevented no event."""
+    has_all = all(run.events.get(name, 0) >= count for name, count in usual.events.items())
+    struck = {each.events.get(fault.Struck.event_name) for each in (run, usual)}
+    return has_all and len(struck) == 1 and run.figures == usual.figures

@@ -1,0 +1,168 @@
+"""The result of `lab.fault_sweep`."""
+
+from __future__ import annotations
+
+from dataclasses import KW_ONLY, dataclass
+from functools import cached_property
+from operator import index
+from typing import TYPE_CHECKING, Any, Final
+
+import polars as pl
+
+from foundation_lab.analytics.result import Result
+from foundation_lab.analytics.result_frame import with_units
+from foundation_lab.errors import InvalidRecording, SimulationFailed
+from foundation_lab.experiments.fault_sweep import wording
+from foundation_lab.experiments.fault_sweep.search import TOLERATED
+from foundation_lab.presentation.prose import sentence
+from foundation_lab.recording.objectives import names
+from foundation_lab.recording.objectives.declaring import Objective
+
+if TYPE_CHECKING:
+    from collections.abc import Sequence
+
+    from foundation_lab.experiments.fault_sweep.regression import GateCall
+    from foundation_lab.experiments.fault_sweep.runner import Models
+    from foundation_lab.experiments.fault_sweep.search import Finding
+    from foundation_lab.presentation.card import Card
+    from foundation_lab.recording.recording import Recording
+    from foundation_lab.reporting.drawing.chart import Chart
+
+_SCHEMA: Final = {
+    **dict.fromkeys(("target", "fault", "verdict"), pl.String),
+    "breaks_at": pl.Float64,
+    "missed": pl.String,
+    "stays_down_at": pl.Float64,
+    "failed_seeds": pl.Int64,
+    **dict.fromkeys(("defect_at", "start"), pl.Float64),
+    **dict.fromkeys(("parameters", "test"), pl.String),
+}
+
+
+@dataclass(frozen=True, repr=False, eq=False)
+class FaultSweep(Result):
+    """The result of `lab.fault_sweep`. It is truthy if every fault was tried and tolerated.
+
+    Attributes:
+        name: The name of the model.
+        seeds: The seeds with which each fault was tried.
+        runs: The number of runs that the search needed.
+    """
+
+    name: str
+    _findings: Sequence[Finding]
+    _models: Models
+    _call: GateCall
+    _: KW_ONLY
+    seeds: Sequence[int]
+    runs: int
+    _unfinished: int
+    _setting: Sequence[str]
+    _cautions: Sequence[str]
+
+    @property
+    def interrupted(self) -> bool:
+        """Whether Ctrl-C ended the search, so that some rows are missing."""
+        return self._unfinished > 0
+
+    @cached_property
+    def frame(self) -> pl.DataFrame:
+        """One row per target and fault, with the worst verdict and the shortest duration first.
+
+        - `target`, `fault`, `start`, `parameters`: the component (a pair is joined by `` + ``),
+          the kind of fault, when it starts, and its settings, such as ``factor=10``.
+        - `verdict`: ``tolerated``, ``limit missed``, ``not recovered``, or ``defect`` for a
+          violated invariant or an exception.
+        - `breaks_at`, `stays_down_at`, `defect_at`: the shortest duration in seconds that breaks a
+          limit or an invariant, that is permanent, and that causes a defect. Each is null if no
+          duration does, and 0 for a fault without a duration.
+        - `missed`, `failed_seeds`: the metrics or the defect behind the verdict, and how many seeds
+          have it, at the shortest duration with that verdict.
+        - `test`: an assertion with `lab.gate` that fails until the model is fixed.
+        """
+        rows = [
+            (
+                " + ".join(each.cell.targets),
+                each.cell.fault.kind,
+                each.verdict,
+                each.breaks_at,
+                wording.missed_text(each) or None,
+                each.stays_down_at,
+                len(each.failed_seeds),
+                each.defect_at,
+                each.cell.fault.start,
+                wording.parameters_text(each.cell.fault),
+                self._call.line_for(each),
+            )
+            for each in self._findings
+        ]
+        units = dict.fromkeys(("breaks_at", "stays_down_at", "defect_at", "start"), "seconds")
+        return with_units(pl.DataFrame(rows, _SCHEMA, orient="row"), units)
+
+    @property
+    def headline(self) -> str:
+        """A one-sentence summary of the first row."""
+        return self._card.headline
+
+    @property
+    def cautions(self) -> list[str]:
+        """Caveats that apply to this result."""
+        return list(map(sentence, self._card.cautions))
+
+    def recording(self, row: int) -> Recording:
+        """Rerun the fault of a row, and return a recording that shows its verdict.
+
+        The run has the shortest duration with that verdict, or the longest if the fault was
+        tolerated. Its objectives include the limits that it missed. If the fault made the model
+        raise an exception, the recording ends there.
+
+        Args:
+            row: The index of a row of `frame`.
+
+        Raises:
+            InvalidRecording: If the rerun differs, so the model depends on more than its seed.
+        """
+        if not -len(self._findings) <= index(row) < len(self._findings):
+            raise IndexError(
+                f"row={row} is out of range. The frame has {len(self._findings)} rows."
+            )
+        finding = self._findings[row]
+        objectives = [
+            Objective.named(metric, **{"at_most" if is_upper else "at_least": value})
+            for metric, value, is_upper in finding.missed
+            if names.unit_of(names.split(metric)[1])
+            and (metric, value, is_upper) not in self._call.declared
+        ]
+        try:
+            run: Any = self._models.of(finding.probe, objectives).run(
+                finding.probe.seed, events=True
+            )
+        except SimulationFailed as error:
+            if not finding.trial.defect:
+                raise
+            run = error.recording
+        if finding.trial.digest not in {None, run.digest}:
+            raise InvalidRecording(
+                f"Cannot reproduce row {row}: the rerun has a different digest. The model has "
+                "changed since the sweep, or is not deterministic."
+            )
+        return run  # type: ignore[no-any-return]
+
+    def __bool__(self) -> bool:
+        return not self.interrupted and all(each.verdict == TOLERATED for each in self._findings)
+
+    def __repr__(self) -> str:
+        return self._card.text()
+
+    def _repr_html_(self) -> str:
+        return self._card.html()
+
+    @cached_property
+    def _card(self) -> Card:
+        return wording.card_of(self)
+
+    def _chart(self, *, title: str | None = None) -> Chart:
+        """Return the heat map, which `lab.plot` draws."""
+        from foundation_lab.experiments.fault_sweep.plot import heat_map  # noqa: PLC0415  (slow)
+
+        return heat_map(self, title)

@@ -1,0 +1,179 @@
+"""The headline, the table and the notes of a fault sweep."""
+
+from __future__ import annotations
+
+from collections import Counter
+from textwrap import shorten
+from typing import TYPE_CHECKING, Final
+
+from foundation_lab.experiments.fault_sweep.search import DEFECT, DOWN, MISSED, TOLERATED, VERDICTS
+from foundation_lab.faults.as_code import arguments_of
+from foundation_lab.faults.fault import SCHEDULE
+from foundation_lab.formatting import count_text, duration_text, first_few
+from foundation_lab.presentation.card import Card
+from foundation_lab.presentation.prose import Note, code, plain, sentence, statement_of
+from foundation_lab.presentation.table import Phrase, Strong, TextTable
+from foundation_lab.recording.objectives import names
+from foundation_lab.recording.texts.secrets import without_secrets
+from foundation_lab.summary.fault_names import name_faults, noun_of_fault
+
+if TYPE_CHECKING:
+    from collections.abc import Iterator, Sequence
+
+    from foundation_lab.experiments.fault_sweep.result import FaultSweep
+    from foundation_lab.experiments.fault_sweep.search import Finding
+    from foundation_lab.faults import Fault
+
+_HEADINGS: Final = ("target", "fault", "verdict", "breaks at", "stays down at", "seeds", "missed")
+
+_MOST_ROWS: Final = 20
+"""The rows that fit on a screen. The heat map, the frame and a workbook have all of them."""
+
+_LONGEST_DEFECT: Final = 80
+
+_NO_PROOF: Final = (
+    "a tolerated fault is no proof: another start time or seed may break the model, and a shorter "
+    "fault is assumed to be no worse"
+)
+
+
+def card_of(found: FaultSweep) -> Card:
+    """Return the faults that break the model; the tolerated ones are only counted."""
+    findings = found._findings
+    broken = [each for each in findings if each.verdict != TOLERATED]
+    rows = [_row(each, len(found.seeds)) for each in broken[:_MOST_ROWS]]
+    verdicts = Counter(each.verdict for each in findings)
+    counts = [f"{verdicts[each]:,} {each}" for each in reversed(VERDICTS) if verdicts[each]]
+    lines = []
+    if broken:
+        hidden = f" The table has the first {len(rows)}." if broken[len(rows) :] else ""
+        lines.append(f"{count_text(len(findings), 'fault')} tried: {', '.join(counts)}.{hidden}")
+        lines += [broken[0].trial.defect] if broken[0].trial.defect else []
+        lines.append(f"to keep the first row as a test: {code(found._call.line_for(broken[0]))}")
+    idle = _on_idle_targets(findings)
+    tested_nothing = all(each.met_no_work for each in findings)
+    cautions = [*_on_interruption(found), *found._cautions, *_doubts(findings)]
+    return Card(
+        sentence(_headline(found)),
+        TextTable(_HEADINGS, rows, _HEADINGS[3:6]),
+        [*found._setting, *scope(found), _NO_PROOF] if findings else [],
+        cautions + idle if tested_nothing else cautions,
+        findings=lines if tested_nothing else [*lines, *map(statement_of, idle)],
+    )
+
+
+def scope(found: FaultSweep) -> Iterator[str]:
+    """Yield the clauses on what was tried."""
+    starts = dict.fromkeys(duration_text(each.cell.fault.start) for each in found._findings)
+    durations = sorted({one for each in found._findings for one in each.cell.durations} - {0})
+    ends = dict.fromkeys(map(duration_text, durations[:1] + durations[-1:]))
+    lasting = f" and last {' to '.join(ends)}" if ends else ""
+    yield f"faults start at {first_few(starts, 3)}{lasting}"
+    if any(each.verdict == DOWN for each in found._findings):
+        yield f"recovery was checked until {duration_text(found._call.timing.doubled)}"
+    yield f"{count_text(len(found.seeds), 'seed')}, {count_text(found.runs, 'run')}"
+
+
+def fault_text(fault: Fault) -> str:
+    """Return the name of a fault with its settings, such as "slowdown (factor=10)"."""
+    settings = parameters_text(fault)
+    return noun_of_fault(fault.kind) + (f" ({settings})" if settings else "")
+
+
+def parameters_text(fault: Fault) -> str:
+    """Return the settings of a fault that are not its defaults, its target or its time."""
+    arguments = arguments_of(fault).items()
+    return without_secrets(
+        ", ".join(f"{key}={text}" for key, text in arguments if key not in SCHEDULE)
+    )
+
+
+def missed_text(finding: Finding) -> str:
+    """Return the defect, or the missed metrics. A general one gives way to those of its streams."""
+    if finding.trial.defect:
+        return finding.trial.defect.partition("\n")[0]
+    metrics = [limit.metric for limit in finding.missed]
+    keys = {key for whose, key in map(names.split, metrics) if whose}
+    return ", ".join(metric for metric in metrics if metric not in keys)
+
+
+def length_text(duration: float | None) -> str:
+    """Return a duration, or the words for a fault that has none."""
+    return "" if duration is None else duration_text(duration) if duration else "at once"
+
+
+def _headline(found: FaultSweep) -> str:
+    if not found._findings:
+        return "the search was interrupted before any fault had a verdict"
+    first = found._findings[0]
+    if first.verdict == TOLERATED:
+        tried = count_text(len(found._findings), "fault")
+        return (
+            f"{tried} tolerated before the interruption"
+            if found.interrupted
+            else (f"every fault was tolerated ({tried} tried)")
+        )
+    metrics = first_few(map(code, missed_text(first).split(", ")), 2)
+    is_gap = any(gap.limit in first.missed for gap in first.trial.gaps)
+    effect = {
+        DEFECT: "violates an invariant"
+        if first.trial.is_violation
+        else "exposes a bug in the model",
+        DOWN: "is enough to keep the system down",
+        MISSED: f"loses work that no limit covers ({metrics})"
+        if is_gap
+        else f"breaks the limit on {metrics}",
+    }[first.verdict]
+    length = f" lasting {duration_text(first.duration)}" if first.duration else ""
+    return f"{_name(first)}{length} {effect}"
+
+
+def _name(finding: Finding) -> str:
+    return name_faults((finding.cell.fault.kind, target) for target in finding.cell.targets)
+
+
+def _row(finding: Finding, seeds: int) -> list[str]:
+    verdict = finding.verdict
+    if verdict == DEFECT and finding.defect_at != finding.breaks_at:
+        verdict += f" at {length_text(finding.defect_at)}"
+    missed = plain(missed_text(finding))
+    return [
+        " + ".join(finding.cell.targets),
+        fault_text(finding.cell.fault),
+        verdict if finding.verdict == MISSED else Strong(verdict),
+        length_text(finding.breaks_at),
+        length_text(finding.stays_down_at),
+        f"{len(finding.failed_seeds)} of {seeds}",
+        Phrase(
+            shorten(missed, _LONGEST_DEFECT)
+            if finding.trial.defect
+            else first_few(missed.split(", "), 2)
+        ),
+    ]
+
+
+def _on_interruption(found: FaultSweep) -> Iterator[str]:
+    if found.interrupted:
+        yield f"Ctrl-C ended the search with {count_text(found._unfinished, 'fault')} undecided"
+
+
+def _doubts(findings: Sequence[Finding]) -> Iterator[str]:
+    """Yield the first reason why a verdict may be misleading, for each verdict that has one."""
+    for verdict in (DOWN, MISSED, TOLERATED):
+        if doubted := [each for each in findings if each.verdict == verdict and each.doubts]:
+            reason = doubted[0].doubts[0]
+            which = " (with the first)" if doubted[1:] else ""
+            statement = f"check the verdict “{verdict}” for {_names(doubted)}{which}"
+            yield Note(f"{statement}: {statement_of(reason)}", getattr(reason, "advice", ""))
+
+
+def _on_idle_targets(findings: Sequence[Finding]) -> list[str]:
+    idle = [each for each in findings if each.met_no_work]
+    statement = f"{count_text(len(idle), 'tolerated fault')} met no work: {_names(idle)}"
+    return (
+        [Note(statement, "to try another time, pass `faults=[Crash(start=...)]`")] if idle else []
+    )
+
+
+def _names(findings: Sequence[Finding]) -> str:
+    return first_few(map(_name, findings), 3)

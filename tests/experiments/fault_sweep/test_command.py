@@ -1,0 +1,54 @@
+"""``foundation-lab fault-sweep``, and commands that rerun injected faults."""
+
+import json
+
+import pytest
+
+import foundation_lab as fl
+from foundation_lab import lab
+from tests.cli.running import command_line, refused
+
+LIMITED = ("--at-most", "max=900ms")
+ARGUMENTS = ("fault-sweep", "first_run", "--until", 6, "--seeds", 1, "--workers", 0, *LIMITED)
+
+
+def test_command_gives_the_rows_of_python_and_writes_a_report(tmp_path):
+    chosen = [
+        "--fault",
+        "pause",
+        "--fault",
+        "SlowDown(factor=2)",
+        "--duration",
+        "100ms",
+        "--duration",
+        "1",
+    ]
+    done = command_line(*ARGUMENTS, *chosen, "--json", folder=tmp_path)
+    found = lab.fault_sweep(
+        "first_run",
+        until=6,
+        seeds=1,
+        at_most={"max": 0.9},
+        faults=[fl.Pause(), fl.SlowDown(factor=2)],
+        durations=[0.1, 1],
+        workers=0,
+    )
+    assert found.frame["verdict"].to_list() == ["limit missed", "tolerated"]
+    assert json.loads(done.stdout)["faults"] == found.frame.to_dicts()
+    assert "missed: 1 s" in (tmp_path / "runs/first_run-faults/faults.html").read_text("utf-8")
+
+    shown = command_line(*ARGUMENTS, *chosen, "--report", "faults.md", folder=tmp_path).stdout
+    assert found.headline in shown
+    assert found.frame["test"][0] in (tmp_path / "faults.md").read_text("utf-8")
+
+
+def test_unknown_fault_is_refused(tmp_path):
+    assert "cache_flush" in refused(command_line(*ARGUMENTS, "--fault", "melt", folder=tmp_path))
+
+
+@pytest.mark.parametrize("keep", ["events", "aggregates"])
+def test_run_of_a_recording_keeps_its_injected_faults(keep, tmp_path):
+    run = lab.run("first_run", until=2, inject=[fl.Outage(service="db", start=1)])
+    run.save(tmp_path / "saved")
+    done = command_line("run", "saved", "--keep", keep, "--json", folder=tmp_path)
+    assert json.loads(done.stdout)["run"]["events"] == len(run)
