@@ -10,6 +10,7 @@ from msgspec.structs import replace
 
 from foundation_lab import Aggregates, Recording, lab, reporting
 from foundation_lab.reporting import key_findings
+from foundation_lab.reporting.documents.findings import above_overview
 from foundation_lab.reporting.key_findings.problems import problems_of
 from tests.verdicts.case import LIMITS, NAMES, PERIODS, Case, Run, command, words
 from tests.verdicts.defects import DEFECTS
@@ -145,15 +146,19 @@ def _check_page_and_cell(run: Run) -> None:
     answer = key_findings.answer(run.evidence, replace(run.summary, objectives=()))
     page = lab.report(run.recording, run.case.folder / "report.html").read_text(encoding="utf-8")
     heading = "What went wrong" if answer.is_trouble else "What happened"
-    is_shown = f"{heading} {words(answer.card.html())}" in words(page)
+    opening = above_overview(answer, run.evidence).card
+    is_shown = f"{heading} {words(opening.html())}" in words(page)
     expect("the page shows the answer", is_shown, answer)
     all_met = all(verdict.met for verdict in run.summary.objectives)
     is_marked = 'id="objectives" class="trouble"' in page
     expect("the page marks unmet objectives", is_marked != all_met, run)
-    if "requests" in run.truths:
-        shown = float(re.search(r"Success rate</span><b[^>]*>([\d.]+)", page)[1])
-        agrees = abs(shown - 100 * run.summary.requests.success) < 0.1
-        expect("the key figure agrees with the summary", agrees, shown, run)
+    for client in run.summary.clients:
+        row = re.search(
+            rf" {client.name} ([\d,]+) ([\d,]+) ", words(page.split('id="overview"')[1])
+        )
+        count, failed = (int(each.replace(",", "")) for each in row.groups())
+        agrees = abs(1 - failed / count - client.success) < 1e-9
+        expect("the overview agrees with the summary", agrees, row[0], run)
     agrees = (STANDSTILL in run.cell) == (STANDSTILL in answer.text)
     expect("the cell agrees on a standstill", agrees, run.cell, answer)
 

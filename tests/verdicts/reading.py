@@ -85,8 +85,11 @@ def _check_culprits(run: Run) -> None:
     for (joint, own), in_frame in zip(run.impact._attributed, run.impact._joint_rows, strict=True):
         whole, part = (Episode(row.faults, run.events, healthy) for row in (joint, own))
         part.cutoff, part.until = whole.cutoff, whole.until
-        whole.last_change, whole.is_open = part.last_change, part.is_open
-        for row, episode in (own, part), (in_frame, whole):
+        if own.recovered_at is not None:
+            whole.last_change, whole.is_open = part.last_change, part.is_open
+        # While another fault keeps a stream from recovering, its culprit's end cannot be seen.
+        is_hidden = (own.outcome, in_frame.outcome) == ("unknown", "not recovered")
+        for row, episode in [(in_frame, whole), *[(own, part)] * (not is_hidden)]:
             with _checking(run, (row, row.outcome)):
                 check_row(row, episode)
 

@@ -187,7 +187,8 @@ def narrowed(row: FaultRow, episode: Episode, faults: Sequence[Occurrence]) -> F
 
 def with_recovery_of(own: FaultRow, row: FaultRow) -> FaultRow:
     """Return a joint row that ends as its `narrowed` one does, if it waited for a later fault."""
-    if not max(each.end for each in own.faults) < max(each.end for each in row.faults):
+    ends_sooner = max(each.end for each in own.faults) < max(each.end for each in row.faults)
+    if not ends_sooner or own.recovered_at is None:
         return row
     pair = own.effect.pair.whole
     before, after = (measure(side, pair.horizons[1], row.start, own.end) for side in pair.runs)
