@@ -211,7 +211,7 @@ def _answer(card: Card, colour: str) -> str:
 def _figures(summary: Summary, *, has_outcomes: bool) -> str:
     requests = summary.requests
     notes = markup.small_print(summary.run.estimate) if summary.run.estimate else ""
-    if not (judged := requests.finished + requests.overdue):
+    if not (judged := requests._rates.total):
         return notes
     figures = {
         "requests": number_text(judged),

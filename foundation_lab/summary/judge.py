@@ -141,7 +141,7 @@ def _rests_on_long_work(reading: Reading, work: Client, at_least: float | None) 
         return _hides_quantile(reading.quantile, work.too_long, work)
     if work.success is None or is_more_than(_MAJORITY, work.too_long, work):
         return True
-    worst = work.ok / (work.finished + work.overdue + work.too_long)
+    worst = (work.ok + work.late) / (work.finished + work.overdue + work.late + work.too_long)
     return is_within(work.success, at_least, None) and not is_within(worst, at_least, None)
 
 

@@ -11,7 +11,7 @@ from typing import ClassVar
 import msgspec
 import polars as pl
 
-from foundation_lab.analytics.metrics.definitions import OF_OBJECTIVES, Interval, Rules
+from foundation_lab.analytics.metrics.definitions import OF_OBJECTIVES, Interval, Rates, Rules
 from foundation_lab.instants import reached
 from foundation_lab.recording.recording import Recording
 from foundation_lab.recording.texts.redaction import shown_errors
@@ -41,7 +41,8 @@ class Client(msgspec.Struct, frozen=True):
         timeout: Requests that timed out.
         rejected: Rejected requests.
         cancelled: Cancelled requests.
-        success: Success rate: `ok` / (`finished` + `overdue`); ``None`` if there are none.
+        success: Success rate: `ok` / (`finished` + `overdue`), with the `late` and `too_long`
+            requests on both sides if any failed; ``None`` if there are none.
         throughput: Finished requests per second; ``None`` if the recording has a duration of 0.
         latency: Latency of successful requests, with the `late` ones. Others are left out, because
             requests that are rejected at once would make an outage look fast.
@@ -51,7 +52,7 @@ class Client(msgspec.Struct, frozen=True):
             Several clients together stood still only if no request of any ended after that.
         mean_age: The mean age of the requests in flight.
         late: Requests in flight that were unusually old, and succeeded when the simulation went on.
-        too_long: Those that needed more than the length of the run for that; no figure counts them.
+        too_long: Those that needed more than the length of the run for that; latency omits them.
     """
 
     about: ClassVar = Description(
@@ -91,6 +92,18 @@ class Client(msgspec.Struct, frozen=True):
         """The verdict on the requests in flight."""
         total_age = self.mean_age * self.in_flight
         return OpenWork(self.overdue, self.standstill, total_age, self.doubtful)
+
+    @property
+    def _rates(self) -> Rates:
+        """The count, the failures and the two rates that follow from them."""
+        failed = self.finished + self.overdue - self.ok
+        return OF_OBJECTIVES.rates(
+            succeeded=self.ok,
+            finished=self.finished,
+            stuck=self.overdue,
+            seconds=0,
+            drained=self.late + self.too_long if failed else 0,
+        )
 
 
 class Account:
@@ -275,13 +288,13 @@ def client_of(
     rates = rules.rates(
         succeeded=counts["ok"], finished=finished, stuck=still_open.overdue, seconds=seconds
     )
-    return Client(
+    client = Client(
         name=name,
         started=started,
         finished=finished,
         in_flight=in_flight,
         **counts,
-        success=rates.success,
+        success=None,
         throughput=rates.throughput,
         latency=latency,
         overdue=still_open.overdue,
@@ -290,6 +303,7 @@ def client_of(
         mean_age=round(still_open.total_age / in_flight, 6) if in_flight else 0.0,
         **(slow_work or SlowWork())._asdict(),
     )
+    return msgspec.structs.replace(client, success=client._rates.success)
 
 
 # -- Errors ----------------------------------------------------------------------------------------

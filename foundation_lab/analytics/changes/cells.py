@@ -49,12 +49,14 @@ class Column(NamedTuple):
         codes: For each cell, the position of its value; `len(values)` for a rare value.
         is_new: For each value, whether it was too rare before to be compared with itself.
         is_renamed: Whether most later requests have new values.
+        lost_share: How far the share moved of the requests that lack it because they failed.
     """
 
     values: list[str]
     codes: np.ndarray
     is_new: np.ndarray
     is_renamed: bool
+    lost_share: float = 0.0
 
 
 @dataclass(frozen=True)
@@ -82,7 +84,7 @@ def cells_of(sides: Populations) -> Cells:
     block = np.concatenate(
         [side * BLOCKS + np.arange(count) * BLOCKS // count for side, count in enumerate(counts)]
     )
-    columns = {each.name: _column(each, sides.side) for each in sides.labels.iter_columns()}
+    columns = {each.name: _column(each, sides) for each in sides.labels.iter_columns()}
     varied = {name: column for name, column in columns.items() if column is not None}
     first, cell = _numbered([block, *(column.codes for column in varied.values())])
     terms = _terms(sides)
@@ -101,10 +103,27 @@ def cells_of(sides: Populations) -> Cells:
 # -- Private ---------------------------------------------------------------------------------------
 
 
-def _column(labels: pl.Series, side: np.ndarray) -> Column | None:
+def _only_failures_lack(labels: pl.Series, sides: Populations) -> bool:
+    """Return whether a missing label is a result of failing, and so explains nothing.
+
+    A request that is refused on its way reaches no route, and a dead letter has no consumer.
+    """
+    if sides.failed is None or labels.null_count() < FEWEST:
+        return False
+    return bool(sides.failed[labels.is_null().to_numpy()].all())
+
+
+def _column(labels: pl.Series, sides: Populations) -> Column | None:
     """Return a column with a code for each request; ``None`` if it separates none of a side."""
-    labels = labels.fill_null(NO_VALUE).alias("value")
-    counts = labels.value_counts().filter(pl.col("count") >= FEWEST)
+    side, lost_share = sides.side, 0.0
+    if _only_failures_lack(labels, sides):
+        if labels.drop_nulls().n_unique() <= 1:
+            return None
+        lost_share = np.ptp(np.bincount(side, labels.is_null().to_numpy()) / np.bincount(side))
+    else:
+        labels = labels.fill_null(NO_VALUE)
+    labels = labels.alias("value")
+    counts = labels.drop_nulls().value_counts().filter(pl.col("count") >= FEWEST)
     values = counts.sort("count", "value", descending=[True, False])["value"][:MAX_VALUES]
     if values.is_empty():
         return None
@@ -116,7 +135,7 @@ def _column(labels: pl.Series, side: np.ndarray) -> Column | None:
     is_new = by_side[:-1, BEFORE] < FEWEST
     later = by_side[:-1, AFTER]
     shown = column_without_secrets(values).to_list()
-    return Column(shown, codes, is_new, bool(later[is_new].sum() > later.sum() / 2))
+    return Column(shown, codes, is_new, bool(later[is_new].sum() > later.sum() / 2), lost_share)
 
 
 def _numbered(codes: list[np.ndarray]) -> tuple[np.ndarray, np.ndarray]:
@@ -146,14 +165,15 @@ def _ranks(values: np.ndarray) -> np.ndarray:
 def _terms(sides: Populations) -> dict[Measure, tuple[np.ndarray, ...]]:
     """Return the terms of each measure. Each request is held against its own route before."""
     everything = np.ones(len(sides.side))
-    stratum = np.zeros(len(sides.side), dtype=np.int64)
-    if sides.strata.width:
-        stratum = _numbered([_codes(column) for column in sides.strata.iter_columns()])[1]
+    strata = sides.strata.get_columns()
+    stratum = _strata(strata, len(everything))
     terms: dict[Measure, tuple[np.ndarray, ...]] = {"traffic": (everything,)}
     is_shared = everything > 0 if sides.is_shared is None else sides.is_shared
     if sides.failed is not None:
         failed = sides.failed & is_shared
-        terms["errors"] = _of_events(failed, everything * is_shared, stratum, sides.side)
+        known = [column for column in strata if not _only_failures_lack(column, sides)]
+        own = stratum if len(known) == len(strata) else _strata(known, len(everything))
+        terms["errors"] = _of_events(failed, everything * is_shared, own, sides.side)
     excess, slow_from = _against_usual_durations(sides, stratum)
     is_timed = np.isfinite(excess) & is_shared
     if is_timed[sides.side == AFTER].any():
@@ -163,6 +183,10 @@ def _terms(sides: Populations) -> dict[Measure, tuple[np.ndarray, ...]]:
         is_slow = (sides.duration > slow_from) & is_shared
         terms["tail"] = _of_events(is_slow, has_tail, stratum, sides.side)
     return terms
+
+
+def _strata(columns: list[pl.Series], size: int) -> np.ndarray:
+    return _numbered([*map(_codes, columns)])[1] if columns else np.zeros(size, dtype=np.int64)
 
 
 def _codes(column: pl.Series) -> np.ndarray:

@@ -9,6 +9,7 @@ import numpy as np
 
 from foundation_lab.analytics.changes.cells import BLOCKS
 from foundation_lab.analytics.changes.replicates import ratio, values_in
+from foundation_lab.analytics.changes.unsettled import unbiased_changes
 from foundation_lab.analytics.metrics.definitions import percentiles_of
 from foundation_lab.analytics.metrics.significance import change_size, mean_effect
 from foundation_lab.analytics.metrics.table import KEY_PERCENTILES, KEY_TAILS, QUANTILES
@@ -53,7 +54,8 @@ class Effect(NamedTuple):
         before, after: The values over the whole runs.
         outcome: Whether the change is significant, or at least large enough to be inconclusive.
         level: The confidence level of the test, corrected for multiple comparisons.
-        is_survivor_bias: Whether latency differs, but perhaps mostly because slow work failed.
+        is_survivor_bias: Whether latency differs, but perhaps mostly because slow work failed; or
+            the error rate does, but mostly because slow successes were cut off.
     """
 
     stream: Contrast
@@ -111,6 +113,9 @@ def effects_of(
         is_bias = is_spurious = False
         if is_notable and metric in LATENCIES:
             is_bias, is_spurious = _survivor_bias(stream, metric)
+        elif is_notable and not is_significant:
+            is_spurious = _is_due_to_backlog(stream, metric)
+            is_bias = is_spurious and metric == "errors"
         is_large = is_large_change_of_share if PART_OF[metric] == "errors" else is_large_change
         outcome = Outcome.of(
             is_significant=is_significant and not is_spurious,
@@ -152,7 +157,21 @@ def _p_value(stream: Contrast, metric: str, changes: Numbers) -> float | None:
     if not known.any() or (not stream.is_sweep and len(known) < BLOCKS / 2):
         return None
     before, after = stream.values(metric)
-    return interval_of(stream, known).p_value if known.mean() * (after - before) > 0 else 1.0
+
+    def tested(view: Numbers) -> float | None:
+        return interval_of(stream, view).p_value if np.nansum(view) * (after - before) > 0 else 1.0
+
+    p_value, unbiased = tested(known), map(tested, unbiased_changes(stream, metric))
+    confirmed = min((each for each in unbiased if each is not None), default=0.0)
+    return None if p_value is None else max(p_value, confirmed)
+
+
+def _is_due_to_backlog(stream: Contrast, metric: str) -> bool:
+    """Return whether no unbiased view shows even half of a change in failed or stuck work."""
+    before, after = stream.values(metric)
+    views = [view[~np.isnan(view)] for view in unbiased_changes(stream, metric)]
+    shares = [view.mean() / (after - before) for view in views if len(view)]
+    return bool(shares) and max(shares) < 1 / 2
 
 
 def _survivor_bias(stream: Contrast, metric: str) -> tuple[bool, bool]:

@@ -24,7 +24,8 @@ if TYPE_CHECKING:
     from foundation_lab.analytics.stats.floats import Numbers
 
 _QUANTILES: Final = {name: QUANTILES[name] for name in KEY_PERCENTILES}
-_WEIGHTS: Final = {"error_rate": "total", "errors": "ended", "mean": "succeeded"}
+WEIGHTS: Final = {"error_rate": "total", "errors": "ended", "mean": "succeeded"}
+"""The count that each average is taken over."""
 
 
 class Summary(NamedTuple):
@@ -32,7 +33,7 @@ class Summary(NamedTuple):
 
     Attributes:
         values: The `Metrics`, the remaining measures of a `Change`, and the counts `started`,
-            `ended`, `succeeded` and `backlog`.
+            `ended`, `succeeded`, `cut_off` and `backlog`.
         sample: A sketch of the latencies.
     """
 
@@ -119,7 +120,7 @@ class Contrast:
 
     def pooled(self, metric: str) -> tuple[float, float]:
         """Return a metric of all seeds' work together, as `lab.percentiles` shows it."""
-        if len(self.runs) == 1 or metric not in {*_QUANTILES, *_WEIGHTS}:
+        if len(self.runs) == 1 or metric not in {*_QUANTILES, *WEIGHTS}:
             return self.values(metric)
         before, after = (_pooled(side, metric) for side in zip(*self.wholes, strict=True))
         return before, after
@@ -127,12 +128,13 @@ class Contrast:
 
 def _values(work: Pieces, metrics: Metrics, start: float, end: float) -> dict[str, float]:
     """Return the `Summary.values` of the work that started in an interval."""
-    ended, waits = metrics.total - metrics.stuck, work.wait[~work.is_failed]
+    ended, waits = metrics.total - metrics.stuck - metrics.drained, work.wait[~work.is_failed]
     has_backlog = not metrics.stuck and ends_with_backlog(work, start, end)
     return metrics._asdict() | {
         "started": len(work),
         "ended": ended,
         "succeeded": metrics.total - metrics.failed,
+        "cut_off": int(work.is_cut_off.sum()),
         "backlog": metrics.in_flight * has_backlog,
         "errors": ratio(metrics.failed - metrics.stuck, ended),
         "unfinished": ratio(metrics.stuck, len(work)),
@@ -145,7 +147,7 @@ def _pooled(seeds: Sequence[Summary], metric: str) -> float:
     if metric in _QUANTILES:
         return intervals.pooled_quantile([seed.sample for seed in seeds], _QUANTILES[metric])
     values, weights = np.array(
-        [(seed.values[metric], seed.values[_WEIGHTS[metric]]) for seed in seeds]
+        [(seed.values[metric], seed.values[WEIGHTS[metric]]) for seed in seeds]
     ).T
     return ratio(np.nansum(values * weights), weights.sum())
 

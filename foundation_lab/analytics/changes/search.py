@@ -115,7 +115,8 @@ class Search:
         self._columns = {
             name: column
             for name, column in cells.columns.items()
-            if measure != "traffic" or not column.is_renamed
+            if measure != "traffic"
+            or not (column.is_renamed or column.lost_share >= LEAST_MOVE["traffic"])
         }
 
     def slices(self, left: np.ndarray) -> tuple[list[Estimate], np.ndarray]:

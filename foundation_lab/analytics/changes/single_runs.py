@@ -17,7 +17,7 @@ import numpy as np
 import polars as pl
 
 from foundation_lab.analytics.changes import wording
-from foundation_lab.analytics.changes.cells import BLOCKS, NO_VALUE
+from foundation_lab.analytics.changes.cells import BLOCKS
 from foundation_lab.analytics.changes.changed_metrics import Move, Overview, move_of
 from foundation_lab.analytics.changes.effects import (
     LATENCIES,
@@ -45,7 +45,7 @@ from foundation_lab.analytics.metrics.table import KEY_PERCENTILES
 from foundation_lab.analytics.outcomes import Outcome
 from foundation_lab.analytics.replays.arrivals import rate_noise
 from foundation_lab.analytics.replays.comparison import DELAYS, WHOLE_RUN, Measure, Pair, compare
-from foundation_lab.analytics.replays.degradation import DEVIATIONS, is_due_to_mix
+from foundation_lab.analytics.replays.degradation import DEVIATIONS, TOLERANCE, is_due_to_mix
 from foundation_lab.analytics.replays.end_to_end import (
     Account,
     additions,
@@ -168,6 +168,7 @@ class TwoRuns:
             if has_other_mix
             or self._adds_to_streams(change, searched, by_stream=by_stream)
             or self._is_tail_of(change, self._delays)
+            if not self._is_due_to_backlog(change)
         ]
         shifts, of_mix = [], []
         for shift in self.shifts:
@@ -213,6 +214,15 @@ class TwoRuns:
             of_streams=self._of_streams(overview, shifts, slices),
             _overview=overview,
         )
+
+    def _is_due_to_backlog(self, change: Change) -> bool:
+        """Return whether a slice's error rate moved no further than cut-off successes explain."""
+        is_biased = any(one.is_survivor_bias and one.metric == "errors" for one in self._effects)
+        if change.measure != "errors" or not is_biased:
+            return False
+        worse = self.pairs[0].runs[change.after > change.before]
+        low, high = sorted([change.before, change.after])
+        return bool(high * (1 - worse.is_cut_off.mean()) < (1 + TOLERANCE) * low)
 
     def _comes_last(self, change: Change) -> bool:
         """Return whether a finding is about an end-to-end, new or vanished stream."""
@@ -296,7 +306,6 @@ class TwoRuns:
     ) -> OfStreams:
         """Return the panels: the largest move of each kind of work, topic and direction."""
         slices = [change for change in slices if not self._repeats(change, shifts)]
-        slices = _without_refusals(slices, shifts)
         largest: dict[object, Move] = {}
         for move in overview.plotted:
             largest.setdefault((move.row.noun, move.topic, move.is_harm), move)
@@ -487,24 +496,6 @@ def _is_of_mix(effect: Effect, pair: Pair) -> bool:
     if effect.metric not in LATENCIES:
         return False
     return bool(is_due_to_mix(pair if effect.rose else pair.swapped, "wait", *WHOLE_RUN).item())
-
-
-def _without_refusals(slices: Sequence[Change], shifts: Sequence[Shift]) -> list[Change]:
-    """Leave out the failures of requests without a route, if those of a stream are stated.
-
-    A request that is refused on its way reaches no route. So that slice is a result of the
-    failures, and the run without them may have no such request.
-    """
-    stated = {shift.is_harm for shift in shifts if shift.measure == "errors"}
-    failures = [change for change in slices if change.measure == "errors"]
-    left_out = [
-        change
-        for change in failures
-        if change.conditions.get("route") == NO_VALUE and change.is_regression in stated
-    ]
-    if left_out and not any(change.conditions for change in failures if change not in left_out):
-        left_out = failures  # "the other requests" need the slice that they leave out
-    return [change for change in slices if change not in left_out]
 
 
 def _alike(shifts: Sequence[Shift], shift: Shift) -> list[Shift]:

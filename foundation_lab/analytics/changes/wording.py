@@ -184,6 +184,8 @@ def cautions(found: Overview, *, is_sweep: bool) -> list[str]:
     notes = list(found.run_cautions)
     for move in found.biased[:1]:
         reason = "includes work that failed before" if move.is_harm else "excludes the new failures"
+        if move.topic != "latency":
+            reason = "is because failures finish sooner than the work that was still in flight"
         text = f"{clause(move, found.write)}, but that {reason}"
         notes.append(_with_setting(move.row.setting, text))
     for move, skip in list(found.shortened.items())[:1]:

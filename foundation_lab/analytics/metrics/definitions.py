@@ -1,7 +1,10 @@
 """Defines the metrics of a stream over an interval: a window, a fault period or the whole run.
 
 Stuck work counts as failed. Work that was merely cut off by the end of the run has no outcome.
-However, if it was unusually slow and succeeded in the drain phase, its latency is included.
+However, if it was unusually slow and succeeded in the drain phase, its latency is included. Its
+failure would have counted as stuck, so its success counts too: a backlog of 100 requests, of which
+2 fail in the drain phase, has an error rate of 2 %. If nothing failed, there is no rate to correct,
+and the count stays that of the work that finished.
 
 Analyses and objectives share these definitions, and differ only in the two switches of `Rules`.
 Take a request that starts at 59 s and fails at 61 s. `OF_ANALYSES` puts it in the first minute and
@@ -54,17 +57,21 @@ class Rules(NamedTuple):
         """Return the time that assigns each item to an interval. Open work has only a start."""
         return start if self.dated_by == "start" else np.where(is_open, start, end)
 
-    def rates(self, *, succeeded: int, finished: int, stuck: int, seconds: float) -> Rates:
-        """Return the rates of the work in an interval.
+    def rates(
+        self, *, succeeded: int, finished: int, stuck: int, seconds: float, drained: int = 0
+    ) -> Rates:
+        """Return the rates of the work in an interval. `drained` counts the later successes.
 
         >>> OF_ANALYSES.rates(succeeded=6, finished=7, stuck=1, seconds=2)
         Rates(total=8, failed=2, success=0.75, error_rate=0.25, throughput=3.0)
         >>> OF_OBJECTIVES.rates(succeeded=6, finished=7, stuck=1, seconds=2).throughput
         3.5
+        >>> OF_ANALYSES.rates(succeeded=6, finished=7, stuck=1, seconds=2, drained=2).error_rate
+        0.2
         """
-        total = finished + stuck
-        failed, completed = total - succeeded, finished if self.includes_failures else succeeded
-        success, error_rate = (succeeded / total, failed / total) if total else (None, None)
+        total, failed = finished + stuck + drained, finished + stuck - succeeded
+        completed = finished if self.includes_failures else succeeded
+        success, error_rate = ((total - failed) / total, failed / total) if total else (None, None)
         return Rates(
             total, failed, success, error_rate, completed / seconds if seconds > 0 else None
         )
@@ -132,7 +139,8 @@ def _with_all_metrics(declared: Any) -> Any:
     They come last and default to NaN, so results pickled before a metric was added still load.
     """
     added = [name for name in METRICS if name not in declared._fields]
-    fields, defaults = [*declared._fields, *added], [math.nan] * len(added)
+    fields = [*declared._fields, *added]
+    defaults = [*declared._field_defaults.values(), *[math.nan] * len(added)]
     extended = namedtuple(declared.__name__, fields, defaults=defaults)  # type: ignore[misc]  # noqa: PYI024  (the fields are computed)
     extended.__doc__ = declared.__doc__
     return extended
@@ -143,8 +151,8 @@ class Metrics(NamedTuple):
     """The metrics of the work that started in an interval. Undefined metrics are NaN.
 
     Attributes:
-        total: The number of items with a known outcome, finished or stuck. Tables call it
-            ``count``.
+        total: The number of items with a known outcome: finished, stuck or `drained`. Tables call
+            it ``count``.
         failed: How many of those did not succeed.
         stuck: How many of the failed items never finished.
         error_rate: `failed` divided by `total`.
@@ -154,6 +162,7 @@ class Metrics(NamedTuple):
         p95: Their 95th percentile latency.
         p99: Their 99th percentile latency.
         in_flight: The number of items unfinished at the end of the interval, whenever they started.
+        drained: How many items of the `total` succeeded only in the drain phase.
     """
 
     total: int
@@ -166,6 +175,7 @@ class Metrics(NamedTuple):
     p95: float
     p99: float
     in_flight: int
+    drained: int = 0
 
 
 LATENCY: Final = "latency"
@@ -193,6 +203,7 @@ def measure_windows(
     return {
         name: column.astype(np.int64 if UNITS[name] == COUNT else np.float64)
         for name, column in zip(Metrics._fields, rows.T, strict=True)
+        if name in UNITS
     }
 
 
@@ -243,9 +254,11 @@ def measure_intervals(
     # Running totals give the counts of all intervals at once, and where their latencies begin.
     within, bounds = work[started.min() : started.max()], started - started.min()
     is_stuck = within.is_open & within.is_overdue
+    # The intervals share this choice, so that the counts of windows add up to that of their run.
+    is_drained = within.succeeds_later & (within.is_failed | is_stuck).any()
     *totals, timed = (
         mask.nonzero()[0].searchsorted(bounds)
-        for mask in (~within.is_open, within.is_ok, is_stuck, within.has_latency)
+        for mask in (~within.is_open, within.is_ok, is_stuck, is_drained, within.has_latency)
     )
     counts = np.array([after - before for before, after in totals]).clip(0).T.tolist()
     latencies = within.latencies
@@ -265,8 +278,10 @@ def _cuts(
 
 
 def _metrics(latencies: Numbers, counts: list[int], seconds: float, in_flight: int) -> Metrics:
-    finished, succeeded, stuck = counts
-    rates = OF_ANALYSES.rates(succeeded=succeeded, finished=finished, stuck=stuck, seconds=seconds)
+    finished, succeeded, stuck, drained = counts
+    rates = OF_ANALYSES.rates(
+        succeeded=succeeded, finished=finished, stuck=stuck, seconds=seconds, drained=drained
+    )
     return Metrics(
         total=rates.total,
         failed=rates.failed,
@@ -275,5 +290,6 @@ def _metrics(latencies: Numbers, counts: list[int], seconds: float, in_flight: i
         throughput=math.nan if rates.throughput is None else rates.throughput,
         mean=float(np.add.reduce(latencies)) / len(latencies) if len(latencies) else math.nan,
         in_flight=in_flight,
+        drained=drained,
         **latency_columns(latencies),
     )

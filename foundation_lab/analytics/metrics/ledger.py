@@ -45,6 +45,8 @@ class Pieces:
         is_timed: Whether the duration is known, since logs may omit it. ``None`` if all are known.
         late: The final duration of items in `Work.late`, NaN for others. ``None`` if there are
             none.
+        is_too_long: Whether it succeeded in the drain phase without a duration that counts, as
+            `Work.too_long` does. ``None`` if no item did.
     """
 
     start: np.ndarray
@@ -57,6 +59,7 @@ class Pieces:
     outcomes: pl.Series | None = None
     is_timed: np.ndarray | None = None
     late: np.ndarray | None = None
+    is_too_long: np.ndarray | None = None
 
     def __getstate__(self) -> dict[str, Any]:
         """Leave the cached properties out of pickles."""
@@ -78,6 +81,7 @@ class Pieces:
             self.groups,
             is_timed=None if self.is_timed is None else self.is_timed[chosen],
             late=None if self.late is None else self.late[chosen],
+            is_too_long=None if self.is_too_long is None else self.is_too_long[chosen],
         )
 
     @property
@@ -91,6 +95,17 @@ class Pieces:
         """Whether each item succeeded."""
         succeeded: np.ndarray = ~(self.is_failed | self.is_open)
         return succeeded
+
+    @property
+    def succeeds_later(self) -> np.ndarray:
+        """Whether each item was unusually old at the end, and succeeded in the drain phase."""
+        is_late = np.zeros(len(self), bool) if self.late is None else ~np.isnan(self.late)
+        return is_late if self.is_too_long is None else is_late | self.is_too_long
+
+    @property
+    def is_cut_off(self) -> np.ndarray:
+        """Whether each item was still in flight at the end, without being stuck."""
+        return np.asarray(self.is_open & ~self.is_overdue)
 
     @property
     def has_latency(self) -> np.ndarray:
@@ -146,7 +161,7 @@ class Pieces:
 
     @property
     def judged(self) -> int:
-        """The number of finished or stuck items. The rest were cut off by the end of the run."""
+        """The number of items that finished or are stuck."""
         return int(np.count_nonzero(~self.is_open | self.is_overdue))
 
     def of_group(self, name: str) -> Pieces:
@@ -168,9 +183,10 @@ class Pieces:
         is_open = seen.is_open | (seen.end >= end - ROUNDING)
         wait = np.minimum(seen.wait, end - seen.start)
         is_failed = seen.is_failed & ~is_open
-        return Pieces(
-            seen.start, wait, is_failed, is_open, seen.is_overdue, seen.group, seen.groups
-        )
+        # Like stuck work, the successes of the drain phase keep their outcome but no duration.
+        later = None if seen.late is None and seen.is_too_long is None else seen.succeeds_later
+        state = seen.start, wait, is_failed, is_open, seen.is_overdue, seen.group, seen.groups
+        return Pieces(*state, is_too_long=later)
 
     @cached_property
     def _latest_ends(self) -> np.ndarray:
@@ -276,11 +292,12 @@ def _as_arrays(work: Work) -> Pieces:
         outcomes[or_null(np.where(is_open[order], NO_ROW, order))],
         is_timed[order],
         joined(np.nan, unfinished["late"].to_numpy())[order] if len(work.late) else None,
+        joined(0, unfinished["too_long"].to_numpy())[order] > 0 if len(work.too_long) else None,
     )
 
 
 def _unfinished(work: Work) -> pl.DataFrame:
-    """Return the `group`, `start` and `is_overdue` of in-flight work, and `late` if any is."""
+    """Return the `group`, `start` and `is_overdue` of open work, and what its drain showed."""
     unfinished, overdue = (
         pl.DataFrame([work.groups_of(each), each["start"]])
         for each in (work.unfinished, work.overdue)
@@ -289,13 +306,16 @@ def _unfinished(work: Work) -> pl.DataFrame:
     if len(overdue):
         is_overdue = unfinished.to_struct().is_in(overdue.to_struct().implode())
     unfinished = unfinished.hstack([is_overdue.alias("is_overdue")])
-    if not len(work.late):
+    if not (len(work.late) or len(work.too_long)):
         return unfinished
     tie = pl.int_range(pl.len()).over("group", "start")
-    late = work.late.select("group", "start", tie=tie, late="duration")
+    later = pl.concat([work.late, work.too_long]).select(
+        "group", "start", tie=tie, late="duration", too_long=pl.col("duration").is_null()
+    )
     # Items that started together are interchangeable, so any that is not stuck can be late.
     unfinished = unfinished.sort("is_overdue", maintain_order=True).with_columns(tie=tie)
-    return unfinished.join(late, ["group", "start", "tie"], "left", maintain_order="left")
+    joined = unfinished.join(later, ["group", "start", "tie"], "left", maintain_order="left")
+    return joined.with_columns(pl.col("too_long").fill_null(value=False))
 
 
 def _sorted_codes(names: pl.Series) -> tuple[np.ndarray, tuple[str, ...]]:

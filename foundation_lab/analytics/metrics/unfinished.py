@@ -112,4 +112,4 @@ def unfinished_in(
 
 def is_unmeasured(work: Pieces) -> np.ndarray:
     """Return whether the end of the run left each item with neither an outcome nor a latency."""
-    return np.asarray(work.is_open & ~work.is_overdue & ~work.has_latency)
+    return np.asarray(work.is_cut_off & ~work.has_latency)

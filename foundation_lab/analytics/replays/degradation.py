@@ -12,6 +12,7 @@ from typing import Final
 
 import numpy as np
 
+from foundation_lab.analytics.metrics.backlog import SMALLEST_BACKLOG
 from foundation_lab.analytics.metrics.ledger import Pieces
 from foundation_lab.analytics.replays.comparison import (
     DELAYS,
@@ -39,6 +40,9 @@ NO_BAD_LUCK: Final = 0.05
 """If work never fails in the other run, a larger share of failures counts however few they are.
 Sparse work would otherwise never have enough of them. The value is a convention."""
 
+_BY_CHANCE: Final = 0.001
+"""Stuck work counts if ordinary failures would explain it in fewer runs than this."""
+
 
 def is_worse(
     pair: Pair,
@@ -48,15 +52,43 @@ def is_worse(
     deviations: float | np.ndarray = DEVIATIONS,
 ) -> np.ndarray:
     """Return for each period whether a measure is worse, beyond both noise and tolerance."""
-    before, after = pair.levels(measure, starts, ends)
-    reference = pair.whole.before
-    if measure == "errors" and not reference.failures:
+    if measure == "errors" and not pair.whole.before.failures:
+        _, after = pair.levels(measure, starts, ends)
         fails: np.ndarray = after > NO_BAD_LUCK
         if (after > 0).any():
             found = pair.within(measure, starts, ends)
             fails |= found._replace(before=np.zeros(1)).is_clear(deviations)
         return fails
-    if len(reference) >= FEW and (has_no_work := np.isnan(before)).any():
+    if measure == "errors" and pair.after.is_cut_off.sum() >= SMALLEST_BACKLOG:
+        return _fails_more_despite_backlog(pair, starts, ends, deviations)
+    return _is_large_and_clear(pair, measure, starts, ends, deviations)
+
+
+def _fails_more_despite_backlog(
+    pair: Pair, starts: np.ndarray, ends: np.ndarray, deviations: float | np.ndarray
+) -> np.ndarray:
+    """Allow for failures that finish sooner than successes; see `analytics.changes.unsettled`."""
+    found = _is_large_and_clear(pair, "errors", starts, ends, deviations)
+    if not found.any():
+        return found
+    is_cut_off = pair.after.is_cut_off
+    settled_ends = ends.clip(starts, np.maximum(starts, pair.after.start[is_cut_off].min()))
+    all_succeed = replace(pair.after, is_open=pair.after.is_open & ~is_cut_off)
+    at_best = replace(pair, after=all_succeed, part_of=pair.whole)
+    shows_early = _is_large_and_clear(pair, "errors", starts, settled_ends, deviations)
+    shows_anyway = _is_large_and_clear(at_best, "errors", starts, ends, deviations)
+    return np.asarray(found & (shows_early | shows_anyway))
+
+
+def _is_large_and_clear(
+    pair: Pair,
+    measure: Measure,
+    starts: np.ndarray,
+    ends: np.ndarray,
+    deviations: float | np.ndarray,
+) -> np.ndarray:
+    before, after = pair.levels(measure, starts, ends)
+    if len(pair.whole.before) >= FEW and (has_no_work := np.isnan(before)).any():
         usual, _ = pair.whole.levels(measure, *WHOLE_RUN)  # it stands in for such periods
         before = np.where(has_no_work, usual, before)
     is_both = _is_large(before, after, measure)
@@ -128,6 +160,13 @@ def leaves_overdue_work(pair: Pair) -> bool:
     usual, left = (
         int(np.sum(run.is_overdue & (run.wait > ordinary))) for run in (pair.before, pair.after)
     )
+    if left and (drained := int(pair.after.succeeds_later.sum())):
+        from scipy import special  # noqa: PLC0415  (heavy)
+
+        # A drained backlog has its share of ordinary failures, which also count as stuck.
+        error_rate = pair.whole.before.failures / max(pair.whole.before.judged, 1)
+        if special.bdtrc(left - 1, left + drained, error_rate) > _BY_CHANCE:
+            return False
     return is_clearly_more(left, usual) if usual else left > 0
 
 

@@ -127,7 +127,7 @@ def _requests(summary: AggregateSummary) -> Section:
     rows = [
         (
             client.name,
-            f"{client.finished + client.overdue:,}",
+            f"{client._rates.total:,}",
             share_text(None if client.success is None else 1 - client.success),
             number_text(client.goodput),
             *_percentiles(client.latency),

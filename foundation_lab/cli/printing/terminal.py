@@ -74,8 +74,8 @@ def _card_of(summary: AggregateSummary, cautions: Sequence[str]) -> Card:
             facts.append(f"{code(client.name)} requests {stood_still(client.standstill)}")
         if client.too_long:
             facts.append(f"{client.too_long:,} {code(client.name)} requests {TOO_LONG}")
-    if total := summary.requests.finished + summary.requests.overdue:
-        facts.append(f"{total - summary.requests.ok:,} of {count_text(total, 'request')} failed")
+    if (rates := summary.requests._rates).total:
+        facts.append(f"{rates.failed:,} of {count_text(rates.total, 'request')} failed")
     headline, *others = facts or [f"the run had {count_text(summary.run.events, 'event')}"]
     return Card(sentence(headline), details=others, footer=[_NOT_KEPT], cautions=cautions)
 

@@ -361,7 +361,7 @@ def _of_run(run: Run, by: str | Sequence[str] | None) -> _OfRun:
     work = work_in(run, by=by)
     streams = {}
     for part in work.parts:
-        pieces = _pieces(part, *work.period, are_durations=isinstance(run, Recording))
+        pieces = _pieces(part, work.period[0], are_durations=isinstance(run, Recording))
         streams[part.key] = _Stream(part.words, part.noun, Profile.of(pieces, work.period))
     end_to_end, reach = {}, {}
     if isinstance(run, Recording) and work.subject.groups == (STREAM,):
@@ -393,18 +393,19 @@ def _end_to_end(
             yield (derived_name(kind, group, taken),), stream
 
 
-def _pieces(part: Part, first: float, last: float, *, are_durations: bool) -> Pieces:
+def _pieces(part: Part, first: float, *, are_durations: bool) -> Pieces:
     """Return the work that started after the warm-up, and all that never ended."""
-    ages = np.sort(part.ages)[::-1]  # the stuck work is the oldest
-    starts = np.append(part.times - part.values if are_durations else part.times, last - ages)
-    rank = np.arange(-len(part.times), len(ages))
+    if part.whole is not None:
+        return _after_warm_up(part.whole, first)
+    starts = part.times - part.values if are_durations else part.times
+    none = np.zeros(len(starts), bool)
     pieces = Pieces(
         start=starts,
-        wait=np.append(part.values, ages),
-        is_failed=np.append(np.logical_not(part.is_ok), np.zeros(len(ages), bool)),
-        is_open=rank >= 0,
-        is_overdue=(rank >= 0) & (rank < part.overdue),
-        group=np.zeros(len(starts), int),
+        wait=part.values,
+        is_failed=np.logical_not(part.is_ok),
+        is_open=none,
+        is_overdue=none,
+        group=none.astype(int),
     )[np.argsort(starts, kind="stable")]
     return _after_warm_up(pieces, first)
 

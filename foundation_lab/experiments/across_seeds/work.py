@@ -11,6 +11,7 @@ import polars as pl
 from foundation_lab.analytics.arguments import group_columns, require_numbers
 from foundation_lab.analytics.frames import as_polars, holds_seconds
 from foundation_lab.analytics.metrics.end_to_end import leading_streams
+from foundation_lab.analytics.metrics.ledger import Pieces
 from foundation_lab.analytics.metrics.streams import Stream, streams_of
 from foundation_lab.analytics.stats.floats import Numbers
 from foundation_lab.analytics.subjects import require_calls, unmixed
@@ -70,8 +71,8 @@ class Part(NamedTuple):
         times: When each piece ended.
         values: The measured value of each.
         is_ok: Whether each succeeded.
-        ages: The age of each piece that had not ended; only a whole stream has them.
-        overdue: How many of those should have ended long ago.
+        whole: All work of a stream, including what had not ended; ``None`` for other groups.
+        overdue: How many pieces should have ended long ago.
     """
 
     key: tuple[Any, ...]
@@ -81,12 +82,12 @@ class Part(NamedTuple):
     times: Numbers
     values: Numbers
     is_ok: Numbers
-    ages: Numbers = _NOTHING
+    whole: Pieces | None = None
     overdue: int = 0
 
     def without_values(self) -> Part:
         """Return the part without its arrays, which are too large to leave a worker."""
-        return self._replace(times=_NOTHING, values=_NOTHING, is_ok=_NOTHING, ages=_NOTHING)
+        return self._replace(times=_NOTHING, values=_NOTHING, is_ok=_NOTHING, whole=None)
 
 
 class Work(NamedTuple):
@@ -155,9 +156,8 @@ def _of_stream(stream: Stream, begin: float) -> Part:
     pieces = stream.pieces
     ended = pieces[~pieces.is_open & (pieces.end >= begin)]
     ended = ended[np.argsort(ended.end, kind="stable")]
-    ages, overdue = pieces.wait[pieces.is_open], int(pieces.is_overdue.sum())
     names = (stream.name,), stream.words, stream.noun, f"duration of the {stream.words}"
-    return Part(*names, ended.end, ended.wait, ended.is_ok, ages, overdue)
+    return Part(*names, ended.end, ended.wait, ended.is_ok, pieces, int(pieces.is_overdue.sum()))
 
 
 def _tables(

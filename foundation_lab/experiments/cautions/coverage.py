@@ -325,9 +325,7 @@ class _StreamCheck:
         bounds = [*self._own, *(each for each in self._of_totals if each.has_period)]
         if any(each.covers_failures for each in bounds):
             return None
-        counts = [
-            (self._uncovered(run, work), work.finished + work.overdue) for run, work in self._runs
-        ]
+        counts = [(self._uncovered(run, work), work._rates.total) for run, work in self._runs]
         uncovered, total = map(sum, zip(*counts, strict=True))
         if not uncovered:
             return None

@@ -98,7 +98,7 @@ def on_open_work(settings: Settings) -> Iterator[str]:
         if shares := _shares(by_setting, attrgetter("too_long"), lambda run: run.too_long > 0):
             yield Note(
                 f"{listed(shares, settings)} of the {subject} {TOO_LONG}. They are excluded from "
-                "the success rate and latency",
+                "latency",
                 "use a longer run.",
             )
 

@@ -165,7 +165,7 @@ def _background(evidence: Evidence, stream: Stream) -> tuple[Metrics, Scope]:
         usual = measure(work, rerun.ledger.horizon)
         if usual.stuck or (usual.error_rate > USUAL_FAILURES and not own.stuck):
             return usual, "rerun"
-    return own, "run" if own.total == stream.pieces.judged else "outside the faults"
+    return own, "run" if own.total - own.drained == stream.pieces.judged else "outside the faults"
 
 
 def _outside_faults(evidence: Evidence, stream: Stream) -> Metrics:

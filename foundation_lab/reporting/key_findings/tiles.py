@@ -53,14 +53,15 @@ def _main_tiles(evidence: Evidence) -> Iterator[Tile]:
 
 def _count(run: Recording, total: Total) -> Tile:
     kind, metrics, seconds = total.kind, total.metrics, total.seconds
-    detail = f"{number_text(metrics.total / seconds if seconds else None)} per second"
+    within_the_run = metrics.total - metrics.drained
+    detail = f"{number_text(within_the_run / seconds if seconds else None)} per second"
     if (share := run.facts.sample_rate) and seconds:
         rate = number_text(metrics.total / share / seconds)
         detail = f"in the sample; about {rate} per second in all"
     if metrics.failed:  # the throughput in the table excludes them
         detail += ", including failures"
     detail += pooling(run, total)
-    if cut_off := metrics.in_flight - metrics.stuck:
+    if cut_off := metrics.in_flight - metrics.stuck - metrics.drained:
         detail += f"; {cut_off:,} more had not ended"
     heading = kind.plural if kind.is_own else kind.plural.capitalize()
     return Tile(heading, f"{metrics.total:,}", detail, number=metrics.total)

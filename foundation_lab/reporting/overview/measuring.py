@@ -112,7 +112,7 @@ def stream_tracks(source: Source, edges: Numbers, limits: Limits) -> Iterator[Tr
             windows["in_flight"] = unknown
 
         rows = _finished_rows(subject, rows_by_group)
-        cut_off = work[work.is_open & ~work.is_overdue & ~work.has_latency]
+        cut_off = work[work.is_cut_off & ~work.has_latency]
         details = Details(
             _failures(subject, rows, source.data) if totals["failed"] else [],
             _peak(subject.all_work, period) if has_durations else None,

@@ -71,7 +71,10 @@ def items_of(run: Recording, objective: Objective, until: float = math.inf) -> I
         raise Unmeasurable(f"the duration is missing for {untimed:,} of the successes")
     period, rules = interval_of(run, objective), rules_of(objective)
     is_inside = period.holds(rules, pieces.start, pieces.end, is_open=pieces.is_open)
-    return Items(pieces.start, pieces.end, is_bad).where((pieces.is_ok | is_bad) & is_inside)
+    is_good = pieces.is_ok
+    if not names.deadline_of(objective.key) and (is_bad & is_inside).any():
+        is_good = is_good | pieces.succeeds_later  # as in the success rate
+    return Items(pieces.start, pieces.end, is_bad).where((is_good | is_bad) & is_inside)
 
 
 def _waits(run: Recording, objective: Objective, until: float) -> Items:

@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING, Final
 import numpy as np
 import polars as pl
 
-from foundation_lab.analytics.metrics.definitions import OF_OBJECTIVES, Rules, percentiles_of
+from foundation_lab.analytics.metrics.definitions import Rules, percentiles_of
 from foundation_lab.errors import UnknownName
 from foundation_lab.recording.failures.cautions import cautions_on_failures
 from foundation_lab.recording.objectives import names
@@ -167,9 +167,7 @@ def reading_of_aggregates(
 def reading_of_totals(key: str, totals: Client) -> Reading:
     """Return a metric of a stream. It has no value unless it `names.is_in_totals`."""
     quantile = names.quantile_of(key)
-    rates = OF_OBJECTIVES.rates(
-        succeeded=totals.ok, finished=totals.finished, stuck=totals.overdue, seconds=0
-    )
+    rates = totals._rates
     has_outcomes = totals.success is not None
     derived = {
         "count": rates.total,

@@ -100,11 +100,11 @@ def _row(part: Part, metrics: Metrics) -> dict[str, Any]:
         **{metric.label: getattr(metrics, name) for name, metric in METRICS.items()},
         "from": part.start,
         "to": part.end,
-        "finished": metrics.total - metrics.stuck,
+        "finished": metrics.total - metrics.stuck - metrics.drained,
         "failed": metrics.failed - metrics.stuck,  # these tables count stuck work as overdue
         "overdue": metrics.stuck,
         "success": 1 - metrics.error_rate,
-        "per second": metrics.total / seconds if seconds > 0 else math.nan,
+        "per second": (metrics.total - metrics.drained) / seconds if seconds > 0 else math.nan,
     }
     return {
         "period": part.period,

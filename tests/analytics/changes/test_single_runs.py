@@ -227,7 +227,7 @@ def test_requests_that_a_breaker_refuses_are_no_slice_of_the_verdict():
         return sim.recording
 
     cure = analytics.what_changed(guarded(fl.Outage(start=30, duration=200)), guarded())
-    assert "route = (none)" in [change.slice for change in cure.findings]
+    assert [change.slice for change in cure.findings] == ["all requests"]
     assert [row[:2] for row in cure._card.table.rows] == [["web", "81 % → 0 %*"]]
 
 

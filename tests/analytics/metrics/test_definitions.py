@@ -38,12 +38,12 @@ MIXED = work(
 
 
 def test_metrics_of_a_whole_run():
-    assert measure(MIXED, RUN) == pytest.approx((6, 3, 1, 0.5, 3 / 20, 3, 4, 7.5, 7.9, 2))
+    assert measure(MIXED, RUN) == pytest.approx((6, 3, 1, 0.5, 3 / 20, 3, 4, 7.5, 7.9, 2, 0))
 
 
 def test_work_belongs_to_the_interval_in_which_it_started():
-    assert measure(MIXED, RUN, 0, 10) == pytest.approx((4, 2, 1, 0.5, 0.2, 2, 2, 2.9, 2.98, 2))
-    assert measure(MIXED, RUN, 10, 20) == pytest.approx((2, 1, 0, 0.5, 0.1, 8, 8, 8, 8, 2))
+    assert measure(MIXED, RUN, 0, 10) == pytest.approx((4, 2, 1, 0.5, 0.2, 2, 2, 2.9, 2.98, 2, 0))
+    assert measure(MIXED, RUN, 10, 20) == pytest.approx((2, 1, 0, 0.5, 0.1, 8, 8, 8, 8, 2, 0))
 
 
 def test_windows_are_intervals_and_add_up():
@@ -51,7 +51,7 @@ def test_windows_are_intervals_and_add_up():
     assert windows["total"].tolist() == [1, 4, 1]
     assert windows["in_flight"].tolist() == [0, 3, 2]
     assert windows["total"].dtype == np.int64
-    assert tuple(column[1] for column in windows.values()) == measure(MIXED, RUN, 1.5, 11)
+    assert tuple(column[1] for column in windows.values()) == measure(MIXED, RUN, 1.5, 11)[:-1]
 
 
 def test_windows_beyond_the_run_count_nothing_twice():

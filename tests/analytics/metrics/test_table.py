@@ -48,7 +48,7 @@ def test_added_percentile_is_in_the_overview_and_the_appendix(shown):
 
 def test_results_pickled_without_the_percentile_still_load(shown):
     (*metrics, added), latency = shown["unpickled"]
-    assert (metrics, latency) == ([*range(10)], [*range(6), None])
+    assert (metrics, latency) == ([*range(10), 0], [*range(6), None])
     assert math.isnan(added)
 
 
