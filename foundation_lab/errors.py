@@ -375,7 +375,13 @@ class AgentsBusy(DoubtfulResult, UserWarning):
 
 
 class RunInterrupted(DoubtfulResult, UserWarning):
-    """A warning that Ctrl-C ended a run early, so that its figures describe only a part of it."""
+    """A warning that Ctrl-C ended a run or a sweep early, so that its figures are partial."""
+
+
+class Notice(str):
+    """The text of a warning that ``--lab-strict`` shows without failing the test."""
+
+    __slots__ = ()
 
 
 class InvariantError(FoundationLabError, AssertionError):

@@ -467,8 +467,10 @@ def _report_rules(chosen: Scenario, recording: Recording) -> None:
 
 
 def _warn_of_lost_waits(facts: Facts) -> None:
+    from foundation_lab.recording.missing_data import gaps_in
+
     for caution in facts._all_cautions:
-        if not caution.is_about_a_fault:
+        if not caution.is_about_a_fault and caution.kind not in gaps_in(facts):
             say(f"warning: {caution.note}")
 
 

@@ -20,6 +20,8 @@ from foundation_lab.errors import (
     DoubtfulResult,
     EstimatedSuccess,
     ModelDefect,
+    Notice,
+    RunInterrupted,
     UnknownName,
     doubtful,
     warn,
@@ -321,7 +323,15 @@ class Experiment:
             warn_of_lost_waits(caution for outcome in outcomes for caution in outcome.cautions)
             for caution in () if self.expects_failures else on_estimates(finished):
                 warn_without_failing(printable(caution), EstimatedSuccess)
+        if self.results.interrupted:
+            self._warn_of_interrupt()
         return self.results.interrupted
+
+    def _warn_of_interrupt(self) -> None:
+        done = count_text(sum(len(runs.outcomes) for runs in self._entries), "run")
+        message = f"Ctrl-C interrupted {self.name} after {done}, so the results are incomplete."
+        # The results say so too, so a test that interrupts a sweep on purpose is still right.
+        warn_without_failing(Notice(printable(message)), RunInterrupted)
 
     def _pass_on(self, of_worker: Iterable[worker_warnings.Forwarded]) -> None:
         for warning in of_worker:

@@ -9,6 +9,7 @@ from functools import lru_cache
 from itertools import islice
 from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
+import msgspec
 import numpy as np
 
 from foundation_lab.errors import too_deep
@@ -16,6 +17,8 @@ from foundation_lab.formats.attributes import AttributeFilter
 from foundation_lab.formats.samples.joining import rows_of
 from foundation_lab.formats.samples.parts import GrowingPart, Key, pairs_of
 from foundation_lab.formats.selection import Selection
+from foundation_lab.recording.missing_data import on_dropped_iterations, on_unread_records
+from foundation_lab.recording.schema import Facts
 from foundation_lab.recording.texts.secrets import column_without_secrets, without_secrets
 from foundation_lab.tables.agreement import apart
 
@@ -81,7 +84,7 @@ class Contents:
         self.dated: set[bool] = set()
         self.nested: set[bool] = set()
         self.origins: set[int] = set()
-        self.unread = 0
+        self.unread = self.unread_records = self.dropped = self.sent = 0
         self.after_spans: Callable[[], None] | None = None
         self._listed: list[str] = []
         self._notes: Counter[tuple[str, Path]] = Counter()
@@ -173,19 +176,34 @@ class Contents:
             f"{path}: {title}: {text}" for title, (path, text) in self._examples.items()
         ]
 
-    def skip(self, path: Path, position: str, reason: object, count: int = 1) -> None:
+    def skip(
+        self, path: Path, position: str, reason: object, count: int = 1, *, is_record: bool = True
+    ) -> None:
         """Add one or more parts that could not be read for the same reason."""
         text = too_deep() if isinstance(reason, RecursionError) else str(reason)
-        self.skip_all(path, [(position, text)], count)
+        self.skip_all(path, [(position, text)], count, count * is_record)
 
-    def skip_rows(self, table: Table, wrong: pl.Series, reason: Callable[[int], str]) -> None:
+    def skip_rows(
+        self,
+        table: Table,
+        wrong: pl.Series,
+        reason: Callable[[int], str],
+        records: int | None = None,
+    ) -> None:
         """Add the marked rows of a table; `reason` gets the number of a row."""
         rows = wrong.arg_true()
-        self.skip_all(table.path, ((table.line(row), reason(row)) for row in rows), len(rows))
+        parts = ((table.line(row), reason(row)) for row in rows)
+        self.skip_all(table.path, parts, len(rows), len(rows) if records is None else records)
 
-    def skip_all(self, path: Path, parts: Iterable[tuple[str, str]], count: int) -> None:
-        """Add so many parts by position and reason; only those that are listed are evaluated."""
+    def skip_all(
+        self, path: Path, parts: Iterable[tuple[str, str]], count: int, records: int
+    ) -> None:
+        """Add so many parts by position and reason; only those that are listed are evaluated.
+
+        `records` of them are missing data. The others are banners, tracebacks or duplicates.
+        """
         self.unread += count
+        self.unread_records += records
         first = islice(parts, MOST - len(self._listed))
         self._listed += [f"{path}: {at}: {without_secrets(reason)}" for at, reason in first]
 
@@ -195,6 +213,16 @@ class Contents:
         if self.unread <= len(self._listed):
             return tuple(self._listed)
         return (*self._listed, f"{self.unread:,} items in total were not read")
+
+    def with_gaps(self, facts: Facts) -> Facts:
+        """Return the facts of the import with its cautions on missing data."""
+        if self.unread_records:
+            facts = facts._with_cautions(on_unread_records(self.unread_records))
+        if not self.dropped:
+            return facts
+        share = self.dropped / (self.dropped + self.sent)
+        facts = facts._with_cautions(on_dropped_iterations(self.dropped, share))
+        return msgspec.structs.replace(facts, _dropped_share=share)
 
     def add_series(
         self,
@@ -241,6 +269,9 @@ class Contents:
         self.nested |= other.nested
         self.origins |= other.origins
         self.unread += other.unread
+        self.unread_records += other.unread_records
+        self.dropped += other.dropped
+        self.sent += other.sent
         self._listed += map(moved, other._listed[: MOST - len(self._listed)])
         for (text, own), number in other._notes.items():
             self._notes[text, path or own] += number

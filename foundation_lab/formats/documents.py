@@ -43,6 +43,7 @@ _ESCAPES: Final = re.compile(
 """A backslash or a pair of surrogates, which are the group; or else a lone surrogate."""
 
 _ANSWER = msgspec.json.Decoder(dict[str, Any])
+_RECORD = re.compile(rb"[\[\s]*\{")
 _VISIBLE = re.compile(rb"[^\s\0\x1a,]")
 _FIRST_KEY = re.compile(rb'\s*(\[\s*)?\{\s*"(\w+)"')
 _LEVEL: msgspec.json.Decoder[list[msgspec.Raw] | dict[str, msgspec.Raw]] = msgspec.json.Decoder(
@@ -166,7 +167,8 @@ class _Search(Generic[Document]):
             except (msgspec.DecodeError, RecursionError) as error:
                 deep = isinstance(error, RecursionError)
                 reason = error if deep else f"invalid JSON ({error}); the file may be truncated"
-                self._contents.skip(self._path, f"line {line}", reason)
+                is_record = _RECORD.match(text, offset) is not None
+                self._contents.skip(self._path, f"line {line}", reason, is_record=is_record)
                 after = following.search(text, offset)
                 offset = after.start() if after else len(text)
             else:

@@ -45,7 +45,7 @@ class File(NamedTuple):
         except UnknownFormat as error:
             if self.is_named:
                 raise
-            contents.skip(self.path, "the whole file", "unknown format")
+            contents.skip(self.path, "the whole file", "unknown format", is_record=False)
             return error
         return None
 

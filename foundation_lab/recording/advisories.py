@@ -12,6 +12,7 @@ from typing import TYPE_CHECKING
 
 from foundation_lab.formatting import first_few
 from foundation_lab.presentation.prose import code
+from foundation_lab.recording.missing_data import UNREAD, gaps_in
 from foundation_lab.recording.work import kinds
 from foundation_lab.recording.work.declared.entities import leading_work
 
@@ -26,7 +27,13 @@ def advisories_on(run: Recording, shown: Collection[kinds.Kind] | None = None) -
 
     A sweep shows each text once for all its runs, so a text must not depend on the seed.
     """
-    return tuple(_on_balking(run, shown))
+    return (*_on_skipped_input(run), *_on_balking(run, shown))
+
+
+def _on_skipped_input(run: Recording) -> Iterator[str]:
+    """Mention banners, tracebacks and the like. Unread records have a caution instead."""
+    if run.facts.unread and UNREAD not in gaps_in(run.facts):
+        yield "parts of the input were skipped; `facts.unread` lists them"
 
 
 def _on_balking(run: Recording, shown: Collection[kinds.Kind] | None) -> Iterator[str]:

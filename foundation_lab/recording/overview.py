@@ -10,7 +10,6 @@ from foundation_lab.clock import Clock
 from foundation_lab.errors import doubtful
 from foundation_lab.formatting import printable
 from foundation_lab.presentation.prose import plain
-from foundation_lab.recording.schema import INCOMPLETE
 from foundation_lab.recording.texts.secrets import without_secrets
 from foundation_lab.telemetry.events.simpy import known_unit
 from foundation_lab.time_units import from_seconds
@@ -42,19 +41,9 @@ def _length(facts: Facts, counts: Mapping[str, int]) -> str:
     return f"{until - since:g} {units}" + f" from t={since:g}" * bool(since)
 
 
-def cautions_on_missing_events(facts: Facts) -> tuple[str, ...]:
-    """Return a caution if the recording is only a checkpoint."""
-    caution = (
-        "This recording is incomplete: its process was killed, is still running or could not "
-        "write to disk. Any events after the last checkpoint are missing."
-    )
-    return (caution,) if facts.status == INCOMPLETE else ()
-
-
 def cautions_on_run(facts: Facts) -> tuple[str, ...]:
     """Return the cautions that every analysis of a run repeats."""
     return (
-        *cautions_on_missing_events(facts),
         *(defect.text for defect in facts.defects),
         *(caution.note for caution in facts._all_cautions),
     )

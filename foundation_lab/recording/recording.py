@@ -16,6 +16,7 @@ from foundation_lab.clock import Clock, clock_in
 from foundation_lab.errors import InvalidRecording, UnknownName, warn_without_failing
 from foundation_lab.output.ownership import RECORDING
 from foundation_lab.output.reservation import expanded, reserved
+from foundation_lab.presentation.prose import plain, sentence
 from foundation_lab.quantities import Seconds, seconds
 from foundation_lab.recording import dataframes, overview
 from foundation_lab.recording.absent_events import NoRows, absent_columns, warn_if_misnamed
@@ -32,7 +33,7 @@ from foundation_lab.recording.calls import (
 from foundation_lab.recording.dates import dated, indexed
 from foundation_lab.recording.failures.declaring import with_failures
 from foundation_lab.recording.objectives.stored import objectives_in
-from foundation_lab.recording.schema import STAMPS, Facts, TableFacts
+from foundation_lab.recording.schema import CHECKPOINT, STAMPS, Facts, TableFacts
 from foundation_lab.recording.sessions.table import are_sessions, ended_sessions, open_sessions
 from foundation_lab.recording.storage.batches import ROWS, batches_of
 from foundation_lab.recording.storage.checkpoints import read_checkpoint
@@ -1013,8 +1014,8 @@ class Recording:
         """
         source = expanded(folder)
         parts, manifest = read_checkpoint(source)
-        for caution in overview.cautions_on_missing_events(manifest.facts):
-            warn_without_failing(f"{source}: {caution}")
+        if CHECKPOINT in manifest.facts._all_cautions:
+            warn_without_failing(f"{source}: {plain(sentence(CHECKPOINT.note))}")
         if parts is not None:
             return Recording(parts, manifest.facts, versions=manifest.versions)
         part = open_folder(source, manifest)

@@ -172,6 +172,12 @@ class Caution(msgspec.Struct, frozen=True):
 _ASSERTED_KINDS: Final = {"late_fault", "ineffective_fault", "real_sleep", "unused_timeout"}
 """The kinds in `Facts.cautions`. Tests assert that it is empty, so a new kind would fail them."""
 
+CHECKPOINT: Final = Caution(
+    "checkpoint",
+    "this recording is incomplete, and lacks any events after its last checkpoint",
+    "check whether its process was killed, is still running or could not write to disk",
+)
+
 _UNDECLARED: Final = Caution(
     "lost_declaration",
     "aggregates have the recorded outcomes, and ignore `with_failures`",
@@ -369,15 +375,17 @@ class Facts(msgspec.Struct, frozen=True):
     time_unit: TimeUnit | None = None
     _further_cautions: tuple[Caution, ...] = msgspec.field(default=(), name="further_cautions")
     _fault_changes: StoredFaults | None = msgspec.field(default=None, name="fault_changes")
+    _dropped_share: float = msgspec.field(default=0.0, name="dropped_share")
 
     @property
     def _all_cautions(self) -> tuple[Caution, ...]:
         """The cautions that results show."""
-        return self.cautions + self._further_cautions
+        on_status = (CHECKPOINT,) if self.status == INCOMPLETE else ()
+        return on_status + self.cautions + self._further_cautions
 
     def _with_cautions(self, *added: Caution) -> Facts:
         """Return the facts with more cautions, each in the field for its kind."""
-        every = (*self._all_cautions, *added)
+        every = (*self.cautions, *self._further_cautions, *added)
         return msgspec.structs.replace(
             self,
             cautions=tuple(each for each in every if each.kind in _ASSERTED_KINDS),

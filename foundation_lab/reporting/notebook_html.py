@@ -25,6 +25,7 @@ from foundation_lab.presentation.card import Card
 from foundation_lab.presentation.table import TextTable
 from foundation_lab.recording import overview
 from foundation_lab.recording.failures.cautions import cautions_on_failures
+from foundation_lab.recording.missing_data import gaps_in
 from foundation_lab.recording.time_units import has_unknown_unit
 from foundation_lab.reporting.agent_sections.findings import key_figures
 from foundation_lab.reporting.imported_tables import has_outcomes, with_known_outcomes
@@ -94,8 +95,7 @@ def recording_cell(recording: Recording) -> str:
             findings = _findings(recording)
         except Exception as error:  # noqa: BLE001  (a damaged recording must still show its name)
             findings = [markup.small_print(f"No summary: {type(error).__name__}: {error}")]
-        cautions = map(_caution, overview.cautions_on_missing_events(recording.facts))
-        parts = [_headline(recording), *cautions, *findings, *_origin(recording)]
+        parts = [_headline(recording), *findings, *_origin(recording)]
         _SHOWN[recording] = markup.cell(*parts)
     return _SHOWN[recording]
 
@@ -141,7 +141,8 @@ def _findings(recording: Recording) -> list[str]:
     )
     found = answer_below_verdicts(evidence, summary)
     # Without a rerun, a fault that looks harmless may have had effects that only the report finds.
-    is_unsure = evidence.faults.obstacle or not are_known or cautions_on_failures(recording)
+    has_doubtful_data = cautions_on_failures(recording) or gaps_in(recording.facts)
+    is_unsure = evidence.faults.obstacle or not are_known or has_doubtful_data
     colour = RED if found.is_trouble else GREY if is_unsure else GREEN
     parts = [_verdicts(recording, evidence.faults), _answer(found.card, colour)]
     if evidence.is_searched:

@@ -45,10 +45,15 @@ def complete(
         SimulationFailed: A model failed, or emitted an event that cannot be recorded; the exception
             carries the recording or the aggregates so far.
     """
+
+    def interrupt() -> None:
+        sim._ending.is_interrupted = True
+        sim.stop()
+
     try:
         with (
             Scope("model"),
-            at_first_interrupt(sim.stop),
+            at_first_interrupt(interrupt),
             _watched(sim, until, progress=progress, live=live) as watcher,
         ):
             sim.run(until=until, progress=watcher)

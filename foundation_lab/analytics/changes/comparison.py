@@ -32,6 +32,7 @@ from foundation_lab.presentation.prose import Note, prefixed
 from foundation_lab.recording.advisories import advisories_on
 from foundation_lab.recording.failures.cautions import cautions_on_failures
 from foundation_lab.recording.inputs import opened_result
+from foundation_lab.recording.missing_data import gaps_in
 from foundation_lab.recording.recording import Recording
 from foundation_lab.recording.time_arguments import require_comparable
 
@@ -180,13 +181,13 @@ def _of_requests(
         for name, side in zip(NAMES, (before, after), strict=True)
         if isinstance(side, Recording) and side.facts.unknown_outcomes
     )
-    on_failures = (
+    on_data = (
         prefixed(f"{name}: ", caution)
         for name, side in zip(NAMES, (before, after), strict=True)
         if isinstance(side, Recording)
-        for caution in cautions_on_failures(side)
+        for caution in (*gaps_in(side.facts).values(), *cautions_on_failures(side))
     )
-    notes = (*found.notes, *on_failures, *_on_other_work(before, after))
+    notes = (*found.notes, *on_data, *_on_other_work(before, after))
     return replace(found, notes=notes, _without_outcomes=without_outcomes)
 
 

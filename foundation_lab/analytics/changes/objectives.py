@@ -16,6 +16,7 @@ from foundation_lab.analytics.objectives.frame import frame_of
 from foundation_lab.analytics.objectives.table import Cell, ObjectiveTable, Setting
 from foundation_lab.formatting import count_text, first_few
 from foundation_lab.presentation.prose import sentence
+from foundation_lab.recording.missing_data import ends_early
 from foundation_lab.recording.objectives.stored import objectives_in
 from foundation_lab.recording.recording import Recording
 
@@ -61,7 +62,7 @@ class Objectives:
 
     Attributes:
         table: The verdicts of all settings on both sides.
-        steps: The settings that are compared.
+        steps: The settings that are compared; none if a run ended early.
         keys: The columns that identify the settings in `frame`.
     """
 
@@ -78,6 +79,8 @@ class Objectives:
             return None
         sides = zip(NAMES, (before, after), strict=True)
         table = ObjectiveTable([Setting(name, [run._checks()]) for name, run in sides])
+        if ends_early(before.facts) or ends_early(after.facts):  # it may lack the outage
+            return cls(table)
         return cls(table, [Step(0, 1, phrase=edits and f"with {edits}")])
 
     @property
@@ -122,6 +125,8 @@ class Objectives:
         """Return the table under the headline of the comparison."""
         card = display.card_of(self.table)
         details = [] if self.flips else ["no objective changed its verdict"]
+        if not self.steps:
+            details = ["these verdicts are not comparable, because a run ended early"]
         if len(self.steps) > 1:
             details += [card.headline, *card.details]
         return replace(card, headline=headline, details=details)

@@ -8,7 +8,7 @@ from dataclasses import replace
 from typing import TYPE_CHECKING, Any, Final, cast
 
 from foundation_lab._interface.suggestions import explains_options
-from foundation_lab.errors import RunInterrupted, ignoring_warnings, warn_without_failing
+from foundation_lab.errors import ignoring_warnings
 from foundation_lab.experiments.experiment import Experiment, next_seeds
 from foundation_lab.experiments.fault_sweep import baseline
 from foundation_lab.experiments.fault_sweep.cells import STANDARD, Cell, Timing, cells_of, pairs_of
@@ -173,7 +173,7 @@ def fault_sweep(
             _announce(experiment, twos, chosen)
             findings += runner.findings(twos, chosen)
 
-    found = FaultSweep(
+    return FaultSweep(
         experiment.name,
         sorted(_in_order(findings, cells), key=_gravity),
         models,
@@ -184,9 +184,6 @@ def fault_sweep(
         _setting=_described(experiment, first, () if source.function else changes_in(overrides)),
         _cautions=cautions,
     )
-    if found.interrupted:
-        warn_without_failing(printable(f"{found.name}: {found.cautions[0]}"), RunInterrupted)
-    return found
 
 
 def _without_own_faults(source: Source) -> Source:

@@ -28,6 +28,7 @@ from foundation_lab.experiments.cautions.failed_runs import on_doubtful_metrics,
 from foundation_lab.experiments.cautions.objective_terms import on_objective_terms
 from foundation_lab.experiments.forecasts.ranges import SLOWER, meaning
 from foundation_lab.experiments.gating import summaries
+from foundation_lab.experiments.gating.dropped_load import on_dropped_load
 from foundation_lab.experiments.gating.each_client import is_general, limits_for_each
 from foundation_lab.experiments.gating.recorded import (
     as_only_run,
@@ -175,10 +176,10 @@ def gate(
     _require_valid_options(each, options)
     setting = {} if variant is None else {VARIANT: variant}
     limits, model = limits_of(at_most, at_least), model_or_recording(model)
-    is_recorded = False
+    recorded = None
     is_changed = setting or overrides or inject or (until, faults) != (None, None)
     if not is_changed and is_single_run(model, seeds):
-        source, is_recorded, seeds = as_only_run(model, each=each), True, 1
+        source, recorded, seeds = as_only_run(model, each=each), model.facts, 1
         options |= {"workers": 0, "executor": None, "precision": None, "progress": False}
         has_checks = bool(limits or model.facts.objectives)
     else:
@@ -218,13 +219,13 @@ def gate(
         if options.get("out") is not None and not results.interrupted:
             results.save(options["out"], force=True)  # the sweep saved them without these limits
     verdicts = Verdicts(results)
-    verdicts._is_recorded = is_recorded
+    verdicts._is_recorded = recorded is not None
     verdicts._overrides = changes_in(overrides) if scenario else ()
     _warn_of_doubtful_metrics(results)
     if verdicts:
         weak = on_weak_limits(*as_written, results.runs[0].finished)
         verdicts._weak_limits = tuple(map(sentence, weak))
-        _warn_of_gaps(verdicts)
+        _warn_of_gaps(verdicts, on_dropped_load(recorded, results) if recorded else [])
     else:
         _warn_if_discarded(verdicts)
     return verdicts
@@ -297,10 +298,11 @@ def _warn_if_discarded(failed: Verdicts) -> None:
         )
 
 
-def _warn_of_gaps(verdicts: Verdicts) -> None:
+def _warn_of_gaps(verdicts: Verdicts, on_load: Sequence[str]) -> None:
     """Warn once of all that a pass does not vouch for, since pytest shows no passing result."""
     runs, limits = verdicts.results.runs[0].finished, verdicts.results.limits
     gaps = [
+        *on_load,
         *verdicts._weak_limits,
         *on_objective_terms({"": runs}, limits),
         *on_implausible_runs({"": runs}, only_gaps=True),  # the sweep has warned of the others

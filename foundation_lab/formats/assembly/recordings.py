@@ -134,7 +134,7 @@ def described(
     """Return the recording of finished parts, with the notes on what was understood."""
     if tally.repeated:
         again = f"{tally.repeated:,} spans are duplicates"
-        contents.skip(files[0], "all files", again, tally.repeated)
+        contents.skip(files[0], "all files", again, tally.repeated, is_record=False)
     rate = sample_rate(files[0], tally.rates, contents)
     if contents.selection.is_period:
         contents.note(files[0], f"only the traces that began {contents.selection.period_text()}")
@@ -155,7 +155,7 @@ def described(
         contents.doubt(files[0], f"{outliers.text(recording)}; {remedy}")
     doubts = (f"{DOES_NOT_FIT} {doubt}" for doubt in contents.doubts)
     notes = (*doubts, *totals(recording), *contents.notes, *contents.attributes.notes)
-    recording.facts = msgspec.structs.replace(facts, notes=notes)
+    recording.facts = contents.with_gaps(msgspec.structs.replace(facts, notes=notes))
     return recording
 
 

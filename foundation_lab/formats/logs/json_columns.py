@@ -32,6 +32,9 @@ if TYPE_CHECKING:
 
 _Record: TypeAlias = dict[str, Any]
 
+_BEGINS_OBJECT = re.compile(r'\s*\{|\S[^{]*\s\{"')
+"""An object, also after a prefix such as ``web-1 |``. The code in a traceback is indented."""
+
 _RECORDS = msgspec.json.Decoder(_Record)
 _OBJECT_IN_LINE = rb"(?m)^(?:\w[^{\n]*)?\{.*\}\s*$"
 """Container runtimes and syslog write a prefix before the object."""
@@ -204,7 +207,9 @@ def _records(
             yield number, _RECORDS.decode(line[line.find("{") :])
         except (ValueError, RecursionError):  # includes msgspec's
             if line.strip(" \t\r\0\x1a"):
-                contents.skip(path, f"line {number}", f"expected a JSON object, got {line[:100]!r}")
+                reason = f"expected a JSON object, got {line[:100]!r}"
+                is_record = _BEGINS_OBJECT.match(line) is not None
+                contents.skip(path, f"line {number}", reason, is_record=is_record)
 
 
 def _text(texts: Iterable[bytes]) -> str:

@@ -67,13 +67,32 @@ def table_of(path: Path, rows: pl.DataFrame, options: Options) -> Table:
     return Table(path, frame, frame.columns, options.parsing, line=lambda n: f"line {numbers[n]}")
 
 
-def skip_lines(path: Path, lines: pl.DataFrame, reason: str, contents: Contents) -> None:
-    """List lines as not read."""
+def skip_lines(
+    path: Path, lines: pl.DataFrame, reason: str, contents: Contents, read: pl.Series | None = None
+) -> None:
+    """List lines as not read. Those that begin like any of the `read` lines are missing data."""
     parts = (
         (f"line {number}", f"{reason}: {_beginning(text)!r}")
         for number, text in lines[[LINE, "text"]].iter_rows()
     )
-    contents.skip_all(path, parts, len(lines))
+    records = _count_alike(lines["text"], read) if read is not None and len(lines) else 0
+    contents.skip_all(path, parts, len(lines), records)
+
+
+def _count_alike(lines: pl.Series, records: pl.Series) -> int:
+    """Return how many lines begin like a record, judging by how their first five words start.
+
+    ``10.0.0.1 - - [02/Mar/2026:09:00:00 +0000] "GET`` has the shape ``9--[+``, even if it is cut
+    off after that. ``Listening on port 8080`` has ``aaa9``. A line that was cut off earlier needs
+    only the start of a shape, but a few plain words do not count.
+    """
+
+    def shapes(texts: pl.Series) -> pl.Series:
+        initials = texts.str.head(_QUOTED).str.replace_all(r"\s*(\S)\S*\s*", "${1}").str.head(5)
+        return initials.str.replace_all(r"\p{L}", "a").str.replace_all(r"\d", "9")
+
+    starts = {shape[:length] for shape in shapes(records).unique() for length in range(1, 6)}
+    return int(shapes(lines).is_in([each for each in starts if each.strip("a")]).sum())
 
 
 def _with_last_line(parts: Iterator[bytes]) -> Iterator[bytes]:

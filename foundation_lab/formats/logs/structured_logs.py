@@ -246,7 +246,7 @@ def _read_objects(
         return
     time = find(rows.columns, [found.get("time", ""), *HEADINGS["time"]])
     if message is None or time is None:
-        contents.skip_rows(table, ~is_call, lambda _: "no duration, status or message")
+        contents.skip_rows(table, ~is_call, lambda _: "no duration, status or message", records=0)
         return
     rows, headings = rows.filter(~is_call), (time, message)
     if is_call.any():  # the other messages would describe the same calls again

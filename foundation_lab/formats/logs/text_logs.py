@@ -235,7 +235,10 @@ def _extract_calls(
     if is_guessed and len(left):  # messages quote the lines as they were written
         left = lines.join(left, on=LINE, how="semi", maintain_order="left")
     wrong = left.filter(~pl.col("text").str.contains(form.others))
-    skip_lines(path, wrong, "the line does not match the format of the other requests", contents)
+    read = lines.join(left, on=LINE, how="anti")["text"] if len(wrong) else None
+    skip_lines(
+        path, wrong, "the line does not match the format of the other requests", contents, read
+    )
     others = len(left) - len(wrong)
     contents.count(path, "lines left out because they are comments or other messages", others)
     if others and form in options.formats:

@@ -84,7 +84,13 @@ def _rows(path: Path, lines: pl.DataFrame, names: list[str], contents: Contents)
         values = values.zip_with(fits, text.str.extract_all(r'"(?:[^"]|"")*"|\S+'))
         fits = values.list.len() == len(names)
     wrong = _without_private_values(lines.filter(~fits), names)
-    skip_lines(path, wrong, f"expected {len(names)} values, as listed in #Fields", contents)
+    skip_lines(
+        path,
+        wrong,
+        f"expected {len(names)} values, as listed in #Fields",
+        contents,
+        text.filter(fits),
+    )
     values = values.filter(fits)
     columns = {name: values.list.get(number) for number, name in enumerate(names)}
     rows = pl.DataFrame({**columns, LINE: lines[LINE].filter(fits)})

@@ -98,7 +98,12 @@ def _samples(
     for position, line in _lines(text):
         found = pattern.match(line)
         if found is None:
-            contents.skip(path, position, f"expected a metric sample, got {line[:100]!r}")
+            contents.skip(
+                path,
+                position,
+                f"expected a metric sample, got {line[:100]!r}",
+                is_record=line.split("{")[0].isidentifier() and "{" in line,
+            )
             series = None if "=>" in line else series  # the values below are of another series
             continue
         series = found["series"] or series

@@ -242,7 +242,7 @@ def _without_repetitions(table: Table, rows: pl.DataFrame, contents: Contents) -
         "a later row has the same timestamp; if the rows are calls, specify their duration column "
         "with duration="
     )
-    contents.skip_rows(table, earlier.to_series(), lambda _: reason)
+    contents.skip_rows(table, earlier.to_series(), lambda _: reason, records=0)
     return rows.filter(present & ~earlier.to_series())
 
 

@@ -148,7 +148,7 @@ def _add_samples(
                 share = (chunk.last - period.start) / (period.end - period.start)
                 progress.update(100 * (number + share) / len(metrics), 100)
             if not is_found:
-                contents.skip(path, selector, _why_empty(server, selector, period))
+                contents.skip(path, selector, _why_empty(server, selector, period), is_record=False)
     for problem, selector in server.problems.items():
         contents.skip(path, selector, f"the server's response may be incomplete: {problem}")
     contents.note(path, *(f"the server notes: {each}" for each in server.remarks))

@@ -92,6 +92,8 @@ def read_call_table(table: Table, dialect: Dialect, options: Options, contents: 
     needed = [role for role in TIMES if role in found and (timed or role != "duration")]
     calls = _calls_only(table, dialect)
     other_rows = len(table.frame) - len(calls.frame)
+    if dialect.iterations:
+        _count_iterations(table, dialect, found["duration"], contents)
     untimed = _untimed_calls(calls, found, needed, dialect, options)
     table = without_gaps(calls, {role: found[role] for role in needed}, contents, untimed)
     if table.frame.is_empty():
@@ -159,8 +161,20 @@ def without_gaps(
         table,
         ~whole,
         lambda row: f"missing timestamp or duration in {[each[row] for each in columns]}",
+        0 if whole.all() else _count_records(table.frame.filter(~whole), columns[0].filter(~whole)),
     )
     return table.where(whole)
+
+
+def _count_records(rows: pl.DataFrame, times: pl.Series) -> int:
+    """Count the rows with several cells and no word for a time, unlike a banner or a total."""
+    texts = (each for each in rows if not each.dtype.is_nested() and each.dtype != pl.Object)
+    cells = sum(
+        (each.cast(pl.String, strict=False) != "").fill_null(value=False).cast(int)
+        for each in texts
+    )
+    is_blank = times.cast(pl.String).str.strip_chars(" -").fill_null("") == ""
+    return int(((has_number(times) | is_blank) & (cells > 1)).sum())
 
 
 def has_number(column: pl.Series) -> pl.Series:
@@ -338,6 +352,17 @@ def _require_times(table: Table, found: Mapping[str, str], *, timed: bool) -> No
         remedy += ". If this is a log, set format."
         raise InvalidFile(f"{table.path}: no timestamp column found. {remedy}")
     raise InvalidFile(f"{table.path}: no {missing}. Available columns: {headings}. {_IF_METRICS}")
+
+
+def _count_iterations(table: Table, dialect: Dialect, values: str, contents: Contents) -> None:
+    """Add up the iterations that a load test dropped, and those that it ran."""
+    heading, calls = dialect.rows.split("=")
+    metrics = texts_of(table, heading, heading)
+    amounts = texts_of(table, values, "duration").cast(pl.Float64, strict=False)
+    finished, dropped = (amounts.filter(metrics == name).sum() for name in dialect.iterations)
+    contents.dropped += round(dropped)
+    # A file that was reduced to its calls lacks the finished iterations.
+    contents.sent += round(finished) or int(metrics.is_in(calls.split("|")).sum())
 
 
 def _calls_only(table: Table, dialect: Dialect) -> Table:

@@ -127,7 +127,12 @@ def read_otlp(path: Path, parts: Iterable[bytes], contents: Contents) -> None:
     for position, line in streamed_documents(path, parts, _Line[msgspec.Raw], contents, faultless):
         lists = astuple(line)
         if lists.count(None) == len(lists):
-            contents.skip(path, position, "expected resourceSpans, resourceMetrics or resourceLogs")
+            contents.skip(
+                path,
+                position,
+                "expected resourceSpans, resourceMetrics or resourceLogs",
+                is_record=False,
+            )
         for each in chain.from_iterable(filter(None, lists)):
             reader.read(position, each)
     reader.finish()

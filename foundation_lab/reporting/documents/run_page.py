@@ -24,6 +24,7 @@ from foundation_lab.output.ownership import REPORT_AUTHOR
 from foundation_lab.presentation import markup
 from foundation_lab.presentation.card import Card, advisory_lines
 from foundation_lab.presentation.prose import sentence
+from foundation_lab.recording.missing_data import ends_early
 from foundation_lab.recording.overview import fault_changes_text, sample_text
 from foundation_lab.recording.recording import Recording
 from foundation_lab.reporting.documents.labels import labelled
@@ -148,6 +149,7 @@ def render(
         placeholder=command is None,
         files=facts.files,
         unread=unquoted(facts.unread),
+        ends_early=ends_early(facts),
         understood=facts.notes,
         doubts=facts.doubts,
         sample=sample_text(facts),

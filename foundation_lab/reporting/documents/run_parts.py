@@ -91,11 +91,8 @@ def heading_of(found: Answer) -> str:
 def cautions_of(recording: Recording, summary: Summary) -> list[str]:
     """Return the caveats on the recording itself, such as that it is a sample."""
     facts = recording.facts
-    cautions = [*facts.doubts, *unquoted(facts.unread[:1])]
-    cautions += filter(None, [sample_text(facts), summary.run.estimate])
-    if summary.run.status != "complete":
-        cautions.append("This recording is partial.")
-    return cautions
+    cautions = [*facts.doubts, *filter(None, [sample_text(facts), summary.run.estimate])]
+    return cautions + ["This recording is partial."] * (facts.status == "failed")
 
 
 def period_of(recording: Recording, clock: Clock) -> str:

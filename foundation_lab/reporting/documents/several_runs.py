@@ -20,6 +20,7 @@ from foundation_lab.presentation.card import Card
 from foundation_lab.presentation.prose import code, prefixed
 from foundation_lab.presentation.table import Strong, TextTable
 from foundation_lab.presentation.values import MISSING, TEXT, TIME
+from foundation_lab.recording.missing_data import gaps_in
 from foundation_lab.recording.recording import Recording
 from foundation_lab.reporting.documents import overviews
 from foundation_lab.reporting.documents.cards import (
@@ -160,7 +161,8 @@ def _runs_card(runs: Mapping[Any, Recording]) -> Card:
         status = about.status if about.status == "complete" else Strong(about.status)
         digest = run.digest[:_DIGEST_LENGTH]
         rows.append([str(name), about.call or about.name, seed, period, status, digest])
-        cautions += [f"{code(name)}: {text}" for text in cautions_of(run, lazy_summary(run))]
+        own = [*gaps_in(run.facts).values(), *cautions_of(run, lazy_summary(run))]
+        cautions += [prefixed(f"{code(name)}: ", text) for text in own]
     headings = [RUN, "source", "seed", "period", "status", "digest"]
     return Card("", TextTable(headings, rows, {"seed"}), cautions=cautions)
 

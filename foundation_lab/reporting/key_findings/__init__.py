@@ -15,6 +15,7 @@ from typing import TYPE_CHECKING, Final
 from foundation_lab.presentation.prose import statement_of, statements_of
 from foundation_lab.recording.advisories import advisories_on
 from foundation_lab.recording.failures.cautions import cautions_on_failures
+from foundation_lab.recording.missing_data import gaps_in
 from foundation_lab.recording.objectives.stored import objectives_in
 from foundation_lab.reporting.agent_sections import findings as of_agents
 from foundation_lab.reporting.key_findings import simulated_runs
@@ -37,7 +38,7 @@ _NOTABLE_SECONDS: Final = 10
 
 def answer(evidence: Evidence, summary: Summary) -> Answer:
     """Return what happened, and whether something went wrong."""
-    return _with_caution_on_failures(evidence, summary, shown=[])
+    return _with_cautions_on_data(evidence, summary, shown=[])
 
 
 def answer_below_verdicts(evidence: Evidence, summary: Summary) -> Answer:
@@ -45,7 +46,7 @@ def answer_below_verdicts(evidence: Evidence, summary: Summary) -> Answer:
     run = evidence.recording
     objectives = objectives_in(run.facts) if cautions_on_failures(run) else []
     shown: list[str | None] = [doubt_on(run, objective) for objective in objectives]
-    return _with_caution_on_failures(evidence, without_objectives(summary), shown)
+    return _with_cautions_on_data(evidence, without_objectives(summary), shown)
 
 
 def reasons(evidence: Evidence, summary: Summary) -> list[Line]:
@@ -67,14 +68,13 @@ def reasons(evidence: Evidence, summary: Summary) -> list[Line]:
     return lines
 
 
-def _with_caution_on_failures(
-    evidence: Evidence, summary: Summary, shown: list[str | None]
-) -> Answer:
-    """Return the answer with that caution once and in full, unless it is `shown` above it."""
-    found, own = _answer(evidence, summary), cautions_on_failures(evidence.recording)
+def _with_cautions_on_data(evidence: Evidence, summary: Summary, shown: list[str | None]) -> Answer:
+    """Return the answer with those cautions once and in full, unless they are `shown` above."""
+    run, found = evidence.recording, _answer(evidence, summary)
+    own = [*gaps_in(run.facts).values(), *cautions_on_failures(run)]
     others = [each for each in found.card.cautions if statement_of(each) not in statements_of(own)]
     cautions = [*(each for each in own if each not in shown), *others]
-    advisories = advisories_on(evidence.recording)
+    advisories = advisories_on(run)
     return found._replace(card=replace(found.card, cautions=cautions, advisories=advisories))
 
 

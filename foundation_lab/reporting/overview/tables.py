@@ -16,8 +16,8 @@ from foundation_lab.presentation.prose import Note, code, plain, sentence
 from foundation_lab.presentation.table import Phrase, Strong, TextTable
 from foundation_lab.presentation.titled_tables import Table
 from foundation_lab.presentation.values import COUNT, MISSING, NUMBER, SECONDS, SHARE
+from foundation_lab.recording.missing_data import IN_BRIEF, gaps_in
 from foundation_lab.recording.recording import Recording
-from foundation_lab.recording.schema import INCOMPLETE
 from foundation_lab.reporting.overview.faults import period_text
 from foundation_lab.reporting.overview.measuring import RESOURCE, STREAM
 from foundation_lab.summary.slos.table import label_of, period_of, subject_of, verdict_table
@@ -63,8 +63,7 @@ def problems_of(facts: Facts) -> list[str]:
     """Return a clause on each reason why the numbers of a run are not the whole story."""
     clauses = [_DEFECTS.get(defect.kind, "the model has a bug") for defect in facts.defects]
     clauses += ["the run ended with an error"] * (facts.status == "failed")
-    clauses += ["the recording is incomplete"] * (facts.status == INCOMPLETE)
-    clauses += ["parts of the input could not be read"] * bool(facts.unread)
+    clauses += map(IN_BRIEF.__getitem__, gaps_in(facts))
     return list(dict.fromkeys(clauses))
 
 

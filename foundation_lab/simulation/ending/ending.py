@@ -45,6 +45,7 @@ class Ending:
         unsent: The callbacks that send the pending alerts of each open watch.
         defects: The defects that `conclude` has found.
         is_drained: Whether the simulation has been drained; see `drain`.
+        is_interrupted: Whether Ctrl-C ended its latest run.
         is_silent: Whether alert notifications are disabled for every run of this simulation.
         plausibility: The checks whose findings are cautions rather than defects.
         foreign_use: The check for components of other simulations.
@@ -57,6 +58,7 @@ class Ending:
         self.unsent: list[Callable[[], None]] = []
         self.defects: tuple[Defect, ...] = ()
         self.is_drained = False
+        self.is_interrupted = False
         self.is_silent = False
         self.plausibility = Plausibility(sim)
         self.foreign_use = ForeignUse(sim)

@@ -419,7 +419,7 @@ class Run:
     def fail(self, error: BaseException) -> None:
         """Mark the recording as partial, because an exception ended the model."""
         if isinstance(error, KeyboardInterrupt):
-            self.sim.stopped = True
+            self.sim.stopped = self.sim._ending.is_interrupted = True
         elif not isinstance(error, SystemExit):
             self.sim.failure = f"{type(error).__name__}: {error}"
 

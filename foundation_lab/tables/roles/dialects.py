@@ -26,6 +26,7 @@ class Dialect(NamedTuple):
         remark: What the user should know about the tool's files.
         parts: The headings from which other columns were computed; they are not attributes.
         idle: The heading of the milliseconds by which the logged start precedes the call.
+        iterations: The values in the column of `rows` that count finished and dropped iterations.
     """
 
     name: str
@@ -39,6 +40,7 @@ class Dialect(NamedTuple):
     remark: str = ""
     parts: str = ""
     idle: str = ""
+    iterations: tuple[str, ...] = ()
 
     def special_statuses(self) -> dict[str, str]:
         """Return the outcomes of `statuses`."""
@@ -87,6 +89,7 @@ DIALECTS: Final = (
         "ms",
         f"metric_name={_K6_CALLS}",
         side="client",
+        iterations=("iterations", "dropped_iterations"),
     ),
     Dialect(
         "results of k6",
@@ -97,6 +100,7 @@ DIALECTS: Final = (
         "ms",
         f"metric={_K6_CALLS}",
         side="client",
+        iterations=("iterations", "dropped_iterations"),
     ),
     Dialect(
         "results of vegeta",

@@ -1,6 +1,6 @@
 """Work that is in flight at the end counts the same whether it fails or succeeds."""
 
-from itertools import count
+from itertools import count, cycle
 
 import pytest
 
@@ -23,7 +23,7 @@ from foundation_lab import (
 pytestmark = pytest.mark.filterwarnings("ignore::foundation_lab.errors.EstimatedSuccess")
 
 
-def desk(seed=1, work=0.05, refused=0, spoilt=0, slowdown=None, surge=None, routes=False):
+def desk(seed=1, *, work=0.05, refused=0, spoilt=0, slowdown=None, surge=None, routes=False):
     """Every `refused`-th request fails at once, and every `spoilt`-th one after its service."""
     sim, numbers = Simulation(seed), count(1)
     clerk = Backend(sim, "clerk", service_time=exponential(work))
@@ -38,9 +38,10 @@ def desk(seed=1, work=0.05, refused=0, spoilt=0, slowdown=None, surge=None, rout
             raise ServiceError("spoilt")
 
     if routes:
-        office, turns = Server(sim, "office", workers=5000), count()
+        office = Server(sim, "office", workers=5000)
         doors = office.endpoint(apply, "apply"), office.endpoint(lambda _: clerk.request(), "ask")
-        Workload(sim, "web", poisson(10), lambda: doors[next(turns) % 2]())
+        turns = cycle(doors)
+        Workload(sim, "web", poisson(10), lambda: next(turns)())  # noqa: PLW0108  (each call takes the next door)
     else:
         Workload(sim, "web", poisson(10), apply)
     if slowdown:

@@ -1,0 +1,235 @@
+"""A result on partial data never looks like a result on all of it."""
+
+import json
+import signal
+import warnings
+from contextlib import suppress
+
+import pytest
+import simpy
+from msgspec.structs import replace
+
+from foundation_lab import (
+    Backend,
+    Outage,
+    Simulation,
+    Window,
+    Workload,
+    formats,
+    inject,
+    lab,
+    poisson,
+)
+from foundation_lab.errors import RunInterrupted
+from foundation_lab.presentation.prose import plain, statement_of
+from foundation_lab.recording.advisories import advisories_on
+from foundation_lab.recording.missing_data import gaps_in
+from tests.testing.inner import run_pytest
+
+pytest_plugins = ["pytester"]
+pytestmark = [
+    pytest.mark.filterwarnings("ignore::foundation_lab.errors.RunInterrupted"),
+    pytest.mark.filterwarnings("ignore::foundation_lab.formats.NotAllRead"),
+]
+
+
+@pytest.fixture(autouse=True)
+def _ctrl_c_raises():
+    before = signal.signal(signal.SIGINT, signal.default_int_handler)
+    yield
+    signal.signal(signal.SIGINT, before)
+
+
+def shop(seed=1, ctrl_c_at=None, stop_at=None):
+    sim = Simulation(seed)
+    db = Backend(sim, "db", service_time=0.02, concurrency=2)
+    Workload(sim, "web", poisson(15), db.request)
+    inject(sim, db, Outage(), when=Window(start=5, duration=0.1))
+    inject(sim, db, Outage(), when=Window(start=40, duration=8))
+    sim.add_objectives(at_most={"web.error_rate": "5%"})
+    if ctrl_c_at:
+        sim.call_at(ctrl_c_at, lambda: signal.raise_signal(signal.SIGINT))
+    if stop_at:
+        sim.call_at(stop_at, sim.stop)
+    return sim
+
+
+def written(folder, name, lines):
+    (folder / name).write_text("\n".join(lines) + "\n")
+    return lab.read(folder / name)
+
+
+def json_lines(count=200):
+    return [
+        json.dumps({"timestamp": 1772442000 + n, "route": "/a", "latency_ms": 20, "status": 200})
+        for n in range(count)
+    ]
+
+
+def k6_lines(*, dropped, slow=0, per_iteration=1):
+    """Return 1,000 iterations, of which the first are dropped and the next take a second."""
+    lines = ["metric_name,timestamp,metric_value,name,scenario,status,expected_response"]
+    for n in range(1000):
+        time, latency = 1772442000 + n, 1000 if n < dropped + slow else 100
+        if n < dropped:
+            lines.append(f"dropped_iterations,{time},1.000000,,steady,,")
+        else:
+            lines += [f"http_req_duration,{time},{latency},cart,steady,200,true"] * per_iteration
+            lines.append(f"iterations,{time},1.000000,,steady,,")
+    return lines
+
+
+def partial_run(kind, folder):
+    if kind == "interrupted":
+        return lab.run(shop(ctrl_c_at=30), until=60)
+    if kind == "unread_records":
+        return written(folder, "a.jsonl", [*json_lines(), '{"timestamp": 1772442300, "rou'])
+    if kind == "dropped_iterations":
+        return written(folder, "k6.csv", k6_lines(dropped=1))
+    run = written(folder, "a.jsonl", json_lines())
+    run.facts = replace(run.facts, status="incomplete")
+    return run
+
+
+@pytest.mark.filterwarnings("ignore:.*recording is incomplete", "ignore:The gate passed")
+@pytest.mark.parametrize(
+    "kind", ["interrupted", "unread_records", "dropped_iterations", "checkpoint"]
+)
+def test_every_result_on_a_saved_run_repeats_the_caution(kind, tmp_path):
+    partial_run(kind, tmp_path).save(tmp_path / "run")
+    run = lab.load(tmp_path / "run")
+    assert list(gaps_in(run.facts)) == [kind]
+    assert not run.facts.cautions
+    wanted = plain(statement_of(gaps_in(run.facts)[kind]))[1:]
+    analyses = lab.percentiles, lab.histogram, lab.trends, lab.anomalies, lab.correlations
+    results = [analyse(run) for analyse in (*analyses, lab.overview)]
+    results += [lab.compare(run, run), lab.gate(run, at_most={"p50": 1})]
+    results += [lab.percentiles(run.between(2, 20))]
+    assert [wanted in plain(" ".join(each.cautions)) for each in results] == [True] * 9
+    for suffix in "md", "html":
+        page = lab.report(run, tmp_path / f"report.{suffix}").read_text(encoding="utf-8")
+        assert wanted[:25] in page
+
+
+def test_a_model_that_stops_itself_lacks_nothing(tmp_path):
+    run = lab.run(shop, until=60, overrides={"stop_at": 55})
+    assert run.facts.status == "interrupted"
+    assert not lab.percentiles(run).cautions
+    assert "partial" not in lab.report(run, tmp_path / "report.md").read_text(encoding="utf-8")
+
+
+def test_a_comparison_reports_no_new_verdict_for_an_interrupted_run():
+    whole = lab.run(shop, until=60)
+    stopped, interrupted = (
+        lab.replay(whole, overrides={how: 30}) for how in ("stop_at", "ctrl_c_at")
+    )
+    assert lab.compare(whole, stopped)._objectives.flips
+    for pair in (whole, interrupted), (interrupted, whole):
+        comparison = lab.compare(*pair)
+        assert not comparison._objectives.flips
+        assert {*comparison.objective_table()["verdict"]} == {"met", "missed"}
+
+
+def test_ctrl_c_marks_aggregates_and_simpy_models():
+    def press_ctrl_c(env):
+        yield env.timeout(5)
+        signal.raise_signal(signal.SIGINT)
+
+    totals = lab.aggregate(shop, until=60, overrides={"ctrl_c_at": 30})
+    with suppress(KeyboardInterrupt), lab.record(seed=1) as runs:
+        env = simpy.Environment()
+        env.process(press_ctrl_c(env))
+        env.run(until=10)
+    assert [list(gaps_in(each.facts)) for each in (totals, runs[-1])] == [["interrupted"]] * 2
+
+
+def test_a_simulation_that_is_resumed_after_ctrl_c_is_whole_again():
+    sim = shop(ctrl_c_at=30)
+    with suppress(KeyboardInterrupt):
+        sim.run(until=60)
+    assert list(gaps_in(sim.recording.facts)) == ["interrupted"]
+    sim.run(until=60)
+    assert not gaps_in(sim.recording.facts)
+
+
+def test_an_interrupted_sweep_warns():
+    with pytest.warns(RunInterrupted) as caught:
+        results = lab.sweep(shop, {"ctrl_c_at": [None, 10]}, seeds=1, until=20, workers=0)
+    assert (results.interrupted, len(caught)) == (True, 1)
+
+
+def test_an_interrupted_sweep_fails_no_strict_test(pytester):
+    pytester.makepyfile("""
+        from foundation_lab import lab
+
+        def model(seed):
+            raise KeyboardInterrupt
+
+        def test_it():
+            assert lab.sweep(model, seeds=2, workers=0).interrupted
+    """)
+    run_pytest(pytester, "--lab-strict").assert_outcomes(passed=1, warnings=1)
+
+
+ACCESS = '10.0.0.{n} - - [02/Mar/2026:09:00:{n:02} +0000] "GET /a HTTP/1.1" 200 12'
+GOOD = {
+    "a.jsonl": json_lines(40),
+    "a.log": [ACCESS.format(n=n) for n in range(40)],
+    "a.csv": ["timestamp,route,latency_ms", *(f"{1772442000 + n},/a,20" for n in range(40))],
+    "w3c.log": [
+        "#Fields: date time cs-uri-stem sc-status time-taken",
+        *(f"2026-03-02 09:00:{n:02} /a 200 20" for n in range(40)),
+    ],
+}
+TRACEBACK = [
+    "Traceback (most recent call last):",
+    '  File "app.py", line 3, in handle',
+    '    send({"id": order})',
+    "KeyError: 'id'",
+]
+
+
+@pytest.mark.parametrize(
+    ("name", "lines", "records"),
+    [
+        *((name, ["Listening on port 8080"], 0) for name in GOOD),
+        *((name, TRACEBACK, 0) for name in ("a.jsonl", "a.log", "w3c.log")),
+        ("a.csv", ["Total,,800"], 0),
+        ("a.csv", ["1772442100,/a,", ",/a,20", "Total,,800"], 2),
+        ("a.jsonl", ['{"timestamp": 1772442100, "error": "no "cart""}', *TRACEBACK], 1),
+        ("a.jsonl", ['web-1 | {"timestamp": 17724'], 1),
+        ("a.log", [ACCESS.format(n=1)[:30], ACCESS.format(n=2)[:8], *TRACEBACK], 2),
+        ("w3c.log", ["2026-03-02 09:00:59 /a 200"], 1),
+    ],
+)
+def test_only_lines_that_begin_like_a_record_are_missing_data(name, lines, records, tmp_path):
+    with warnings.catch_warnings(record=True, action="always") as caught:
+        run = written(tmp_path, name, [*GOOD[name][:30], *lines, *GOOD[name][30:]])
+    assert len(run.facts.unread) == len(lines)
+    assert [each.category for each in caught] == [formats.NotAllRead]
+    counts = [int(next(filter(str.isdigit, each.split()))) for each in gaps_in(run.facts).values()]
+    assert counts == [records] * bool(records)
+    assert len(advisories_on(run)) == (not records)
+
+
+@pytest.mark.parametrize(
+    ("load", "limits", "warns"),
+    [
+        ({"dropped": 0}, {"at_most": {"error_rate": 0, "max": 1}}, False),
+        ({"dropped": 5}, {"at_most": {"error_rate": "1%", "p95": 0.3}}, False),
+        ({"dropped": 20}, {"at_most": {"error_rate": "1%"}}, True),
+        ({"dropped": 20, "per_iteration": 4}, {"at_most": {"error_rate": "1%"}}, True),
+        ({"dropped": 20}, {"at_least": {"success": "99%"}}, True),
+        ({"dropped": 20}, {"at_least": {"success": "97%", "throughput": 0.5}}, False),
+        ({"dropped": 20}, {"at_most": {"p95": 0.3}}, False),
+        ({"dropped": 20}, {"at_most": {"p99": 0.3}}, True),
+        ({"dropped": 20, "slow": 40}, {"at_most": {"p95": 0.3}}, True),
+        ({"dropped": 1}, {"at_most": {"max": 0.3}}, True),
+    ],
+)
+def test_a_gate_warns_if_dropped_iterations_could_change_its_verdict(load, limits, warns, tmp_path):
+    run = written(tmp_path, "k6.csv", k6_lines(**load))
+    with warnings.catch_warnings(record=True, action="always") as caught:
+        assert lab.gate(run, **limits)
+    assert len(caught) == warns
+    assert run.facts._dropped_share == load["dropped"] / 1000
