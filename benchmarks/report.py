@@ -38,6 +38,7 @@ PROGRAMS = (
     "import_report",
     "command",
     "overview",
+    "draws",
     "whole_study",
     "memory",
     "assertions",

@@ -57,6 +57,7 @@ def build(
         keep=scenario.keep if keep is None else keep,
         row_limit=row_limit,
         spill_folder=spill_folder,
+        draws=scenario.draws,
     )
     sim.scenario = scenario.model_dump(mode="json", by_alias=True)
     if any(workload.kind == "replay" for workload in scenario.workloads.values()):

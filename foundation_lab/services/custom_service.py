@@ -9,6 +9,7 @@ from contextlib import suppress
 from inspect import isfunction
 from typing import Any, ClassVar
 
+from foundation_lab.distributions.distribution import Distribution, as_distribution
 from foundation_lab.faults import Fault
 from foundation_lab.faults.impairments import OF_WHOLE_CALLS, SLOWING
 from foundation_lab.instants import reached
@@ -195,9 +196,9 @@ class CustomService(Service):
             log.looked(sim._now)
         return jobs.listed()
 
-    def work(  # noqa: C901  (not split: each further call would cost 2 % of a job)
+    def work(  # noqa: C901, PLR0912  (not split: each further call would cost 2 % of a job)
         self,
-        seconds: Seconds,
+        seconds: Seconds | Distribution,
         *,
         jobs: Job | Iterable[Job] | None = None,
         preemptible: bool = False,
@@ -225,7 +226,8 @@ class CustomService(Service):
         and pass ``jobs=[]`` for background work.
 
         Args:
-            seconds: The length of the work at full speed.
+            seconds: The length of the work at full speed, or a distribution of it. With
+                ``draws="per_request"``, that is drawn for the first of the `jobs`.
             jobs: The job or jobs that this work serves. Their other time counts as waiting, and
                 the service gets a row in `analytics.resource_usage`. Omit it for overhead that
                 serves no job, such as set-up time. Jobs that are no longer open are ignored.
@@ -239,6 +241,9 @@ class CustomService(Service):
             ValueError: It contains a job of another service.
         """
         if type(seconds) is not float or not 0.0 <= seconds < math.inf:
+            if hasattr(seconds, "sample"):
+                jobs = list(jobs) if isinstance(jobs, Iterable) else jobs
+                seconds = self.__draw(as_distribution(seconds, "seconds"), jobs)
             seconds = length("seconds", seconds, zero=True)
         impairments, log, turn = self._call_guard.impairments, self.__log, None
         slowdown = impairments.strike_slowdowns() if impairments.active else impairments.slowdown
@@ -290,6 +295,11 @@ class CustomService(Service):
 
     def _resource_facts(self) -> list[ResourceFacts]:
         return [self.__log.facts(self.__jobs.open, has_jobs=self.__jobs.arrivals > 0)]
+
+    def __draw(self, times: Distribution, jobs: Job | list[Job] | None) -> float:
+        first = next(iter(jobs), None) if isinstance(jobs, list) else jobs
+        with self.sim.telemetry.context(correlation_id=getattr(first, "_request", None)):
+            return times.sample(self.sim.stream(f"{self.kind}.{self.name}.work"))
 
     def __begin_without_jobs(self, worker: object) -> Turn:
         """Begin work in the background, which may be for callers that handed over no job."""

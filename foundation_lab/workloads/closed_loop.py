@@ -9,6 +9,7 @@ unlike those of an open loop (`Workload`).
 from __future__ import annotations
 
 import math
+from itertools import count
 from typing import TYPE_CHECKING, Any
 
 import simpy
@@ -112,6 +113,7 @@ class ClosedLoop(Sender):
         self.call = call
         self.think_first = think_first
         self._stream = sim.stream(f"workload.{name}.think_time")
+        self._numbers = count()
         self._users: list[_User] = []
         self._leaving = 0
         self._wanted = users
@@ -228,11 +230,12 @@ class ClosedLoop(Sender):
             )
 
     def _live(self, user: _User) -> Generator[Any, Any, None]:
+        next_id = self.sim._request_ids(self.name, next(self._numbers))
         try:
             if self.think_first and not user.leaving:
                 yield from self._think(user)
             while not user.leaving:
-                self._on_its_own(user.process)
+                self._on_its_own(user.process, next_id())
                 yield from self._request(self.call)
                 if not user.leaving:
                     yield from self._think(user)

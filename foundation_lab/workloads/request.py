@@ -83,7 +83,8 @@ def request(sim: Simulation, client: str, call: Callable[[], Any]) -> Generator[
         'error'
     """
     telemetry = sim.telemetry
-    own = telemetry.new_id() if telemetry.running.context.correlation_id is None else None
+    is_outermost = telemetry.running.context.correlation_id is None
+    own = sim._request_ids(client)() if is_outermost else None
     with telemetry.context(correlation_id=own):
         return (yield from entered(Ledger(sim, client), call))
 
@@ -234,8 +235,8 @@ class Sender:
         finally:
             del self._asking[process]
 
-    def _on_its_own(self, process: Process) -> None:
-        process.context = Context(self._node, self.sim.telemetry.new_id())
+    def _on_its_own(self, process: Process, request_id: str) -> None:
+        process.context = Context(self._node, request_id)
         process.cause = NO_CAUSE
 
 

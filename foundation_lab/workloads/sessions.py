@@ -120,9 +120,10 @@ class Sessions(Workload):
         session = self.sim.telemetry.new_id()
         steps = self.journey.steps(self._journeys)
         plan = [(step, self._think_time_of(step).sample(self._thoughts)) for step in steps]
+        next_id = self.sim._request_ids(self.name, self.sessions)
         self.sessions += 1
         self.active += 1
-        process = self.sim.process(self._session(session, plan), name=self.name)
+        process = self.sim.process(self._session(session, plan, next_id), name=self.name)
         process.context, process.cause = Context(self._node, session), NO_CAUSE
 
     def _think_time_of(self, step: Step) -> Distribution:
@@ -135,7 +136,9 @@ class Sessions(Workload):
             return thought
         return think_time.sample(self.sim.stream(f"workload.{self.name}.retries"))
 
-    def _session(self, session: str, plan: list[tuple[Step, float]]) -> Generator[Any, Any, None]:
+    def _session(
+        self, session: str, plan: list[tuple[Step, float]], next_id: Callable[[], str]
+    ) -> Generator[Any, Any, None]:
         sim, began = self.sim, self.sim.now
         emit, process = sim.telemetry.emit, sim.running_process("a session")
         done = failures = 0
@@ -149,7 +152,7 @@ class Sessions(Workload):
                     thought = self._before_retry(step, thought)
                 if done or failures:
                     yield thought
-                process.context = Context(self._node, sim.telemetry.new_id())
+                process.context = Context(self._node, next_id())
                 number = done + 1
                 emit(events.workload.SessionStep(self.name, session, number, step.page))
                 if (yield from self._request(step.call)) == "ok":

@@ -26,7 +26,15 @@ if TYPE_CHECKING:
 UNTIL = 42_000.0
 """Virtual seconds; the mean service time is one second."""
 
-QUEUES = {"M/M/1 at 0.7": (0.7, 1, 101), "M/M/4 at 0.8": (3.2, 4, 104)}
+PER_REQUEST = (201, 204)
+"""The seeds of the runs in which each request has its own random numbers."""
+
+QUEUES = {
+    "M/M/1 at 0.7": (0.7, 1, 101),
+    "M/M/4 at 0.8": (3.2, 4, 104),
+    "M/M/1 at 0.7, draws per request": (0.7, 1, 201),
+    "M/M/4 at 0.8, draws per request": (3.2, 4, 204),
+}
 queues = slow_but_first("rate, servers, seed", QUEUES)
 
 
@@ -38,7 +46,7 @@ def run(
     stages: int = 1,
     queue_limit: int | None = None,
 ) -> Recording:
-    sim = Simulation(seed=seed)
+    sim = Simulation(seed=seed, draws="per_request" if seed in PER_REQUEST else "per_component")
     backend = Backend(
         sim,
         "server",

@@ -16,6 +16,7 @@ from foundation_lab.services.custom.workers import Turn
 from foundation_lab.simulation.engine import Simulation
 from foundation_lab.simulation.kernel.timer import Timer
 from foundation_lab.simulation.kernel.waiting import Wait, trigger
+from foundation_lab.simulation.request_draws import RequestStreams
 from foundation_lab.telemetry.resource_facts import NO_EVENT
 
 _FEW_JOBS: Final = 200
@@ -40,6 +41,8 @@ class Job:
     _is_interrupted: bool  # whether it may have one of the following
     _parallel: list[Turn] = []  # noqa: RUF012  (turns that were in progress when the last began)
     _pauses: list[tuple[float, float]] = []  # noqa: RUF012  (the waits between its turns)
+
+    _request: str | None = None  # its correlation id, if random numbers belong to requests
 
     def __init__(self, jobs: Jobs, size: float, body: Any) -> None:
         self.size = size
@@ -90,6 +93,7 @@ class Jobs:
         self._subject = subject
         self.open: dict[Job, None] = {}
         self.arrivals = 0
+        self._notes_requests = isinstance(sim.stream, RequestStreams)
         self.awaited_answer = f"{subject} to finish the job"
         self._awaited_change = f"a job of {subject}"
         self._watchers: list[Wait] = []
@@ -101,6 +105,8 @@ class Jobs:
         job = Job(self, size, body)
         self.arrivals += 1
         self.open[job] = None
+        if self._notes_requests:
+            job._request = self.sim.telemetry.running.context.correlation_id
         if not self.log.is_undeclared:
             try:
                 job._event = self.sim._active_proc.cause
