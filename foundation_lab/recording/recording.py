@@ -158,7 +158,7 @@ class Recording:
             self._events = self.lazy().collect().rechunk()
             if self.facts.time_unit:  # so that analyses show its times in the unit of the run
                 self._events = dataframes.with_facts_of(self, self._events)
-        return self._events
+        return dataframes.handed_out(self._events)
 
     def lazy(self) -> pl.LazyFrame:
         """Return `events` as a lazy frame, for recordings that are larger than memory."""
@@ -198,14 +198,14 @@ class Recording:
             from foundation_lab.summary.tables import frames  # noqa: PLC0415  (a higher layer)
 
             table = frames.frame_named(self, dotted(event))
-            return table if columns is None else table.select(columns)
+            return dataframes.handed_out(table) if columns is None else table.select(columns)
         if self._is_split(event):
             return self.lazy_frame(event, columns).collect()
         name = self._name_of(event)
         rows = self._frame_of_event(name, columns)
         if columns is None and self.facts.time_unit and not rows.is_empty():
             return dataframes.with_facts_of(self, marked_as_seconds(rows, name, self.facts))
-        return rows
+        return dataframes.handed_out(rows)
 
     def _frame_of_event(self, name: str, columns: Sequence[str] | None) -> pl.DataFrame:
         parts = [part for part in self._parts if name in part.tables]
@@ -430,9 +430,9 @@ class Recording:
             calls = calls_of(self)
             calls = calls if "root_error" in calls else with_root_errors(self, calls, calls)
             self._calls = dataframes.with_facts_of(self, calls)
-        return self._calls
+        return dataframes.handed_out(self._calls)
 
-    @cached_property
+    @dataframes.cached_frame
     def requests(self) -> pl.DataFrame:
         """One row per finished request, with the same columns as `calls`.
 
@@ -466,7 +466,7 @@ class Recording:
             return self._requests
         return dataframes.with_all_facts_of(self._requests, with_root_errors(self, self._requests))
 
-    @cached_property
+    @dataframes.cached_frame
     def sessions(self) -> pl.DataFrame:
         """One row per finished agent session, such as a vote or an auction.
 
@@ -499,7 +499,7 @@ class Recording:
         ended = dataframes.with_facts_of(self, ended_sessions(self))
         return dataframes.beside_overdue(ended, Work(SESSIONS, self).overdue_text)
 
-    @cached_property
+    @dataframes.cached_frame
     def open_sessions(self) -> pl.DataFrame:
         """One row per agent session that was still in flight at the end of the recording.
 
@@ -586,7 +586,7 @@ class Recording:
             return dataframes.beside_overdue(own, work.overdue_text_of(group))
         if is_of_clients:
             return self.requests
-        return dataframes.beside_overdue(work.ended, work.overdue_text)
+        return dataframes.beside_overdue(dataframes.handed_out(work.ended), work.overdue_text)
 
     def lazy_calls(self) -> pl.LazyFrame:
         """Return `calls` as a lazy frame, for imports that are larger than memory.

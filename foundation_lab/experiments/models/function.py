@@ -8,14 +8,13 @@ from __future__ import annotations
 
 import inspect
 import math
-from contextlib import contextmanager, nullcontext, suppress
-from copy import copy, deepcopy
+from contextlib import contextmanager, nullcontext
+from copy import copy
 from dataclasses import dataclass, field, replace
 from functools import cached_property, partial
 from typing import TYPE_CHECKING, Any, NoReturn, TypeVar, cast
 
 import msgspec
-import numpy as np
 import simpy
 
 from foundation_lab.errors import EventsNotKept, SimulationFailed, warn_without_failing
@@ -26,6 +25,7 @@ from foundation_lab.experiments.layout import Layout
 from foundation_lab.experiments.models import dates, parameters, redefinitions
 from foundation_lab.experiments.models.edits import Definition, has_recordings
 from foundation_lab.experiments.reuse.fingerprint import package_of
+from foundation_lab.experiments.running.copies import copied
 from foundation_lab.experiments.running.seeding import seeded
 from foundation_lab.experiments.settings import printable
 from foundation_lab.faults.outside import UNCHANGED, FaultChanges
@@ -165,7 +165,7 @@ class FunctionSource:
         changes, end = parameters.arguments_in(overrides), self.until if until is None else until
         is_shadowed = "until" in changes and self._takes_until
         warn_of_ignored_overrides(changes, seed=seed, until=end if is_shadowed else None)
-        arguments = {**self.arguments, **_copied(changes)}
+        arguments = {**self.arguments, **copied(changes)}
         named = redefinitions.definitions_of(self.function, *arguments.values())
         overridden_seed = arguments.pop("seed", self.seed)
         return replace(
@@ -359,7 +359,7 @@ class FunctionSource:
     def build(self) -> Any:
         """Call the function, and return its result as it is."""
         with self.faults.applied():
-            return parameters.call(self.function, self.seed, self.passing, _copied(self._given()))
+            return parameters.call(self.function, self.seed, self.passing, copied(self._given()))
 
     @property
     def effective_seed(self) -> int:
@@ -710,12 +710,3 @@ def _drained(result: Any, sim: Simulation | None, rerun: Rerun) -> Any:
 
 def _kept_by(sim: Simulation) -> Recording | Aggregates:
     return sim.recording if sim.keep == "events" else sim.aggregates
-
-
-def _copied(arguments: Setting) -> Setting:
-    """Return a copy if that is possible: as in a worker, a run must not change later values."""
-    # SciPy's distributions refer to NumPy's global generator. A copy of it would not be seeded.
-    generator = vars(np.random.mtrand).get("_rand")  # noqa: TID251  (nothing is drawn)
-    with suppress(TypeError):
-        return deepcopy(arguments, {id(generator): generator})
-    return arguments

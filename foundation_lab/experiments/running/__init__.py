@@ -3,6 +3,7 @@
 Start with `pool`.
 
 - `model_transfer`: sends the model to a worker and checks that it runs the caller's code.
+- `copies`: gives each run its own copy of the arguments.
 - `pickler`, `structs`: pickle whatever the worker cannot import.
 - `worker`: the entry point on the worker.
 - `process`, `import_path`: start a local worker process with the caller's import path.

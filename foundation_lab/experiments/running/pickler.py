@@ -17,6 +17,7 @@ from foundation_lab._user_code.own_code import is_own_module
 from foundation_lab.experiments.reuse.caches import CACHED_FUNCTION
 from foundation_lab.experiments.reuse.fingerprint import Variable, object_of_the_process
 from foundation_lab.experiments.running import structs
+from foundation_lab.experiments.running.copies import reduced_as_it_is
 
 
 def pickled(value: object) -> bytes:
@@ -52,7 +53,7 @@ class Pickler(cloudpickle.Pickler):  # type: ignore[misc]
         if isinstance(value, CodeType):
             _, arguments = self.dispatch_table[CodeType](value)
             return _code_in_file, (value.co_filename, arguments)
-        reduced = super().reducer_override(value)
+        reduced = reduced_as_it_is(value) or super().reducer_override(value)
         if type(value) is FunctionType and reduced is not NotImplemented:
             create, arguments, *rest = reduced
             return _after_importing, (_submodules(value), create, arguments), *rest

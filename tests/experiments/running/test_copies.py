@@ -1,0 +1,48 @@
+"""An argument keeps its parameters, even if its usual copy has another type."""
+
+import pickle
+
+import pytest
+
+from foundation_lab import lab
+from foundation_lab.experiments.running.copies import copied
+from foundation_lab.experiments.running.pickler import pickled
+
+
+class Price:
+    def __new__(cls, amount=None):
+        return object.__new__(cls if amount else Free)
+
+    def __init__(self, amount=None):
+        self._amount = amount
+
+    @property
+    def amount(self):
+        return self._amount
+
+
+class Free(Price):
+    amount = 0
+
+
+class Basket(list):
+    def __reduce__(self):
+        return list, (self[:],)
+
+
+def total(seed, prices):
+    return seed * 0 + sum(price.amount for price in prices["all"])
+
+
+@pytest.mark.parametrize("workers", [0, 1])
+def test_a_nested_argument_keeps_its_parameters(workers):
+    prices = {"all": [Price(20), Price(3)]}
+    results = lab.sweep(total, overrides={"prices": prices}, seeds=2, workers=workers)
+    assert results.frame["value"].to_list() == [23, 23]
+
+
+def test_only_that_object_is_shared():
+    given = {"price": Price(20), "other": [1], "basket": Basket([1])}
+    copy = copied(given)
+    assert [copy[name] is given[name] for name in given] == [True, False, False]
+    assert pickle.loads(pickled(given))["price"].amount == 20
