@@ -67,14 +67,17 @@ def selection(trials: range) -> None:
 
 
 def tails(trials: range) -> None:
-    for load, seeds in product((0.5, 0.8, 0.9), (5, 20)):
-        truth = math.log(100) * load / (1 - load)
+    for load, seeds in product((0.5, 0.8, 0.9, 0.95), (5, 20)):
+        steady_state = math.log(100) * load / (1 - load)
+        # A run starts empty, and near saturation it is too short to forget that.
+        truth = float(np.quantile([queue(10**6 + seed, load) for seed in range(2000)], 0.99))
         found: Counter[str] = Counter()
         for trial in trials:
             results = quick_sweep(trial, seeds, (load,), paired=True)
             low, high = results.summary("p99").select("low", "high").row(0)
             has_caveat = bool(results.best("p99", direction="min").cautions)
             found["covered"] += low <= truth <= high
+            found["covered the steady state"] += low <= steady_state <= high
             found["caveat"] += has_caveat
             found["missed without a caveat"] += not (low <= truth <= high or has_caveat)
         print(f"p99 at load {load}, {seeds} seeds: {dict(found)}")

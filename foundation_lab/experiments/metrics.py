@@ -16,6 +16,7 @@ from foundation_lab.formatting import duration_text, number_text, rate_text, sha
 from foundation_lab.instants import equal
 from foundation_lab.recording.aggregates import intervals
 from foundation_lab.recording.aggregates.intervals import Interval
+from foundation_lab.recording.aggregates.tail_interval import reported_percentile
 from foundation_lab.recording.objectives import names as vocabulary
 from foundation_lab.recording.objectives.declaring import (
     Limits as Limits,  # noqa: PLC0414
@@ -133,7 +134,7 @@ class Metric(NamedTuple):
             tables = stored_names(self.source, outcome.events)
             return None if outcome.error else sum(outcome.events[name] for name in tables)
         if self.kind == "percentile" and self.name not in outcome.figures:
-            return self.estimate([outcome]).estimate
+            return self._percentile_of(outcome)
         return outcome.figures.get(self.name, outcome.usage.get(self.name))
 
     def values(self, outcomes: Sequence[Outcome]) -> list[Any]:
@@ -159,6 +160,15 @@ class Metric(NamedTuple):
                 if found.low is None or self.is_measured or not _are_simulations(outcomes):
                     return found
                 return found._replace(low=max(found.low, 0.0))  # it is a duration or a count
+
+    def reported(self, outcomes: Sequence[Outcome], confidence: float = 0.95) -> Interval:
+        """Return the `estimate` as results show it; see `tail_interval`."""
+        if self.kind != "percentile":
+            return self.estimate(outcomes, confidence)
+        if len(outcomes) == 1:  # it has its own percentile, which is exact if it kept events
+            return Interval(self.value(outcomes[0]))
+        samples = [each for each in map(self._data, outcomes) if each is not None]
+        return reported_percentile(samples, self.q, confidence)
 
     def difference(self, runs: Sequence[tuple[Outcome, Outcome]], confidence: float) -> Interval:
         """Return its change from the first to the second run of pairs with the same seed."""
@@ -214,6 +224,13 @@ class Metric(NamedTuple):
         client, _ = vocabulary.split(self.name.removeprefix(BUILT_IN))
         name = vocabulary.join(client, "success")
         return BUILT_IN + name if _is_measured(name, outcomes) else name
+
+    def _percentile_of(self, outcome: Outcome) -> float | None:
+        """Return the run's own value if it was asked for in time, and else that of its sketch."""
+        if isinstance(exact := outcome.readings.get(self.name), Reading):
+            return exact.value
+        sample = outcome.samples.get(self.source)
+        return sample.quantile(self.q) if sample is not None and sample.counts else None
 
     def _is_missing(self, outcome: Outcome) -> bool:
         sample = outcome.samples.get(self.source)

@@ -6,6 +6,7 @@ measured while the recording still exists, by the same code as objectives.
 
 from __future__ import annotations
 
+from contextlib import suppress
 from typing import TYPE_CHECKING, Final
 
 from foundation_lab.errors import UnknownName
@@ -74,10 +75,21 @@ def add_requested(outcome: Outcome, result: object, metrics: Iterable[str]) -> N
         else:
             if names.percentile_of(objective.key) is not None:
                 outcome.samples[REQUESTED + name] = Sample.of(meter.latencies(objective))
+    _add_exact_percentiles(outcome, meter, [name for name in metrics if name not in wanted])
     for objective in (*objectives_in(result.facts), *wanted.values()):
         if doubt := doubt_on(result, objective):
             whose = names.split(objective.name)[0]
             outcome.doubts.setdefault(whose, (doubt.statement, doubt.advice))
+
+
+def _add_exact_percentiles(outcome: Outcome, meter: Meter, metrics: list[str]) -> None:
+    """Measure the percentiles that would otherwise come from a sketch, and be up to 1 % off."""
+    for name in metrics:
+        whose, key = names.split(name)
+        is_latency = whose in outcome.streams and (whose or "value") not in outcome.measured
+        if is_latency and names.percentile_of(key) is not None and name not in outcome.all_figures:
+            with suppress(Unmeasurable, UnknownName):
+                outcome.readings[name] = meter.read(Objective.named(name))
 
 
 def _with_each_client(metrics: list[str], outcome: Outcome) -> list[str]:

@@ -203,7 +203,7 @@ class Results(Result):
         interrupted: Whether the experiment was stopped early with Ctrl-C.
         resumed: Number of runs that were loaded from the `out` directory.
         precise: Whether the requested precision was reached, or ``None`` if none was requested.
-        notes: Reasons why runs in `out` were not reused, or cannot be reused later.
+        notes: Remarks on reuse of the runs in `out`, and on the precision.
         workers: Where the runs were executed. Analyses rerun them in the same place.
     """
 
@@ -928,14 +928,12 @@ class Results(Result):
     ) -> dict[str, Any]:
         outcomes = runs.finished
         values = [float(value) for value in metric.values(outcomes)]
-        estimate = metric.estimate(outcomes, confidence)
+        estimate = metric.reported(outcomes, confidence)
         pairs = [] if runs is base else base.paired_with(runs)
         difference = metric.difference(pairs, confidence)
-        if len(outcomes) == len(values) == 1 and metric.kind == "percentile":
-            # A single run has its own percentile, which is exact if it kept events.
-            estimate = Interval(values[0])
-            if len(base.finished) == 1 and difference.estimate is not None:
-                difference = Interval(values[0] - metric.value(base.finished[0]))
+        are_single = len(outcomes) == len(values) == len(base.finished) == 1
+        if are_single and metric.kind == "percentile" and difference.estimate is not None:
+            difference = Interval(values[0] - metric.value(base.finished[0]))
         if runs.are_all_the_same and base.are_all_the_same:
             difference = difference._replace(p_value=None)
         met, share_met = None, Interval()

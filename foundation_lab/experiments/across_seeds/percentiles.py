@@ -22,6 +22,7 @@ from foundation_lab.presentation.prose import Note, code
 from foundation_lab.presentation.values import NUMBER, SECONDS, Formatter
 from foundation_lab.recording.aggregates import intervals
 from foundation_lab.recording.aggregates.sketch import Sample
+from foundation_lab.recording.aggregates.tail_interval import reported_percentile
 
 if TYPE_CHECKING:
     from foundation_lab.experiments.results import Results
@@ -59,7 +60,7 @@ def percentiles(
     for place, key, runs in result_frames.gathered(repeats, lambda found: found.parts):
         samples = [run.sample for run in runs]
         count = sum(sum(sample.counts) for sample in samples)
-        found = [intervals.percentile(samples, level, confidence) for level in q]
+        found = [reported_percentile(samples, level, confidence) for level in q]
         lacks_interval |= any(interval.low is None for interval in found)
         extremes = min(one.low for one in samples), max(one.high for one in samples)
         mean = sum(run.total for run in runs) / count if count else None

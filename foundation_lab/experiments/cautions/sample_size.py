@@ -46,7 +46,7 @@ def on_clustered_tails(settings: Settings, metrics: Iterable[Metric]) -> Iterato
         if texts:
             yield Note(
                 f"The tail beyond {code(metric.name)} comes from only {listed(texts, settings)}, "
-                "so its confidence interval may be too narrow",
+                "so it is very uncertain",
                 f"use longer runs, or `seeds={max(SEEDS, 2 * seeds)}`.",
             )
             return

@@ -316,7 +316,7 @@ class Estimates:
     """
 
     def __init__(self, metric: Metric, results: Results, options: Options) -> None:
-        self.found = [metric.estimate(runs.finished, options.confidence) for runs in results.runs]
+        self.found = [metric.reported(runs.finished, options.confidence) for runs in results.runs]
         self.by_seed: list[dict[int, float]] = [
             {
                 seed: value

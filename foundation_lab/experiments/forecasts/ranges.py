@@ -82,7 +82,7 @@ def range_of(
     if len(outcomes) == 1:  # its percentiles may be exact
         values = [metric.value(each) for (each,) in (outcomes, *ends)]
     else:
-        estimate, low, high, _ = metric.estimate(outcomes, confidence)
+        estimate, low, high, _ = metric.reported(outcomes, confidence)
         values = [estimate, low, high, *(metric.estimate(each).estimate for each in ends)]
     known = [float(value) for value in values if value is not None]
     return min(known, default=None), max(known, default=None)

@@ -132,7 +132,7 @@ def holm(p_values: Sequence[float | None], confidence: float) -> list[bool | Non
 
 def pooled_quantile(samples: Sequence[Sample], q: float) -> float:
     """Return the estimate of `percentile` without its interval; NaN without values."""
-    merged = _Merged(samples)
+    merged = Merged(samples)
     return math.nan if merged.is_empty else merged.quantile(q)
 
 
@@ -143,21 +143,14 @@ def percentile(samples: Sequence[Sample], q: float, confidence: float) -> Interv
     odds, is converted back to values (Woodruff, 1952). A few runs usually hold most of a tail, so
     that side is widened by their skewness. The result includes the quantile's bucket.
     """
-    merged = _Merged(samples)
+    merged = Merged(samples)
     if merged.is_empty:
         return Interval()
     estimate = merged.quantile(q)
     if not merged.has_interval(q):
         return Interval(estimate)
 
-    # By how much each run has more values below the quantile than its share `q`.
-    bucket, part = _position(merged.total, q)
-    in_lower_buckets = merged.counts[:, :bucket].sum(axis=1)
-    in_its_bucket = merged.counts[:, bucket]
-    below = in_lower_buckets + part * in_its_bucket
-    sizes = merged.counts.sum(axis=1)
-    residuals = (below - q * sizes) / sizes.mean()
-
+    residuals, (bucket, _) = merged.residuals(q), _position(merged.total, q)
     half_width = mean(residuals.tolist(), confidence).high or 0.0
     skew = _skew(residuals, confidence)
     widening_below = 1 + max(0.0, skew)
@@ -176,8 +169,8 @@ def percentile_difference(
     change: Callable[[float, float], float] = lambda first, second: second - first,
 ) -> Interval:
     """Return the `change` of a quantile from the first runs to the second, by the jackknife."""
-    first = _Merged([sample for sample, _ in pairs])
-    second = _Merged([sample for _, sample in pairs])
+    first = Merged([sample for sample, _ in pairs])
+    second = Merged([sample for _, sample in pairs])
     if first.is_empty or second.is_empty:
         return Interval()
 
@@ -198,7 +191,7 @@ def percentile_difference(
     return _student(estimate, standard_error, count, confidence)
 
 
-class _Merged:
+class Merged:
     """The samples of several runs in common buckets.
 
     Attributes:
@@ -228,9 +221,11 @@ class _Merged:
 
     @property
     def is_empty(self) -> bool:
+        """Whether no run has a value."""
         return not self.total.sum()
 
     def has_interval(self, q: float) -> bool:
+        """Return whether there are enough runs, and enough values beyond a quantile."""
         values_beyond = self.total.sum() * min(q, 1 - q)
         runs_with_values = np.count_nonzero(self.counts.sum(axis=1))
         return bool(values_beyond >= LEAST_BEYOND and runs_with_values >= LEAST_RUNS)
@@ -243,6 +238,18 @@ class _Merged:
         if low == high:  # also for infinity, which cannot be interpolated
             return float(low)
         return float(low + part * (high - low))
+
+    def residuals(self, q: float) -> Floats:
+        """Return by what share each run has more values below a quantile than `q`."""
+        bucket, part = _position(self.total, q)
+        below = self.counts[:, :bucket].sum(axis=1) + part * self.counts[:, bucket]
+        sizes = self.counts.sum(axis=1)
+        return np.asarray((below - q * sizes) / sizes.mean())
+
+    def design_effect(self, tail: float) -> float:
+        """Return how many times more the runs' shares of a tail vary than by independent values."""
+        if_independent = tail * (1 - tail) / self.counts.sum(axis=1).mean()
+        return float(self.residuals(1 - tail).var(ddof=1) / if_independent)
 
     def width(self, q: float) -> float:
         """Return the width of the bucket that holds a quantile."""

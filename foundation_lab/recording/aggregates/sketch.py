@@ -213,6 +213,13 @@ class Sample(msgspec.Struct, frozen=True, omit_defaults=True):
             for (first, last), low, high in zip(pairwise(bounds), lows, highs, strict=True)
         ]
 
+    def quantile(self, q: float) -> float:
+        """Return `Sketch.quantile`, within the exact extremes."""
+        if q in {0, 1}:
+            return self.high if q else self.low
+        rounded = Sketch(np.array(self.places), np.array(self.counts)).quantile(q)
+        return min(max(rounded, self.low), self.high)
+
     @classmethod
     def of_sketch(cls, sketch: Sketch, low: float, high: float) -> Self:
         """Return a sketch as a sample."""
