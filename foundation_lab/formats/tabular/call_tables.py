@@ -33,7 +33,7 @@ from foundation_lab.tables.headings import named_unit
 from foundation_lab.tables.numbers import in_unit
 from foundation_lab.tables.roles import jmeter_samples
 from foundation_lab.tables.roles.columns import HEADINGS, NO_COLUMN, TIMES, choose, find, letters
-from foundation_lab.tables.roles.dialects import JMETER, TABLE
+from foundation_lab.tables.roles.dialects import JMETER, K6, TABLE
 from foundation_lab.tables.roles.failure_marks import marks_in
 from foundation_lab.tables.roles.statuses import STATUS_HEADING, suggests_failure
 from foundation_lab.tables.times.seconds import Times
@@ -92,7 +92,7 @@ def read_call_table(table: Table, dialect: Dialect, options: Options, contents: 
     needed = [role for role in TIMES if role in found and (timed or role != "duration")]
     calls = _calls_only(table, dialect)
     other_rows = len(table.frame) - len(calls.frame)
-    if dialect.iterations:
+    if dialect.name == K6:
         _count_iterations(table, dialect, found["duration"], contents)
     untimed = _untimed_calls(calls, found, needed, dialect, options)
     table = without_gaps(calls, {role: found[role] for role in needed}, contents, untimed)
@@ -355,12 +355,12 @@ def _require_times(table: Table, found: Mapping[str, str], *, timed: bool) -> No
 
 
 def _count_iterations(table: Table, dialect: Dialect, values: str, contents: Contents) -> None:
-    """Add up the iterations that a load test dropped, and those that it ran."""
+    """Add up the iterations that k6 dropped, and those that it ran."""
     heading, calls = dialect.rows.split("=")
     metrics = texts_of(table, heading, heading)
     amounts = texts_of(table, values, "duration").cast(pl.Float64, strict=False)
-    finished, dropped = (amounts.filter(metrics == name).sum() for name in dialect.iterations)
-    contents.dropped += round(dropped)
+    finished = amounts.filter(metrics == "iterations").sum()
+    contents.dropped += round(amounts.filter(metrics == "dropped_iterations").sum())
     # A file that was reduced to its calls lacks the finished iterations.
     contents.sent += round(finished) or int(metrics.is_in(calls.split("|")).sum())
 

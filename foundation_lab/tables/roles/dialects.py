@@ -26,7 +26,6 @@ class Dialect(NamedTuple):
         remark: What the user should know about the tool's files.
         parts: The headings from which other columns were computed; they are not attributes.
         idle: The heading of the milliseconds by which the logged start precedes the call.
-        iterations: The values in the column of `rows` that count finished and dropped iterations.
     """
 
     name: str
@@ -40,7 +39,6 @@ class Dialect(NamedTuple):
     remark: str = ""
     parts: str = ""
     idle: str = ""
-    iterations: tuple[str, ...] = ()
 
     def special_statuses(self) -> dict[str, str]:
         """Return the outcomes of `statuses`."""
@@ -76,23 +74,23 @@ W3C: Final = Dialect(
     statuses="000=cancelled 0=cancelled",  # CloudFront's viewer closed the connection
 )
 
+K6: Final = "results of k6"
 _K6_CALLS = "http_req_duration|grpc_req_duration"
 _API_GATEWAY = "start=requestTimeEpoch|requestTime duration=responseLatency"
 
 DIALECTS: Final = (
     JMETER,
     Dialect(
-        "results of k6",
+        K6,
         "metric_name metric_value timestamp url|scenario|expected_response",
         "duration=metric_value operation=name|url success=expected_response client=scenario "
         "service=",
         "ms",
         f"metric_name={_K6_CALLS}",
         side="client",
-        iterations=("iterations", "dropped_iterations"),
     ),
     Dialect(
-        "results of k6",
+        K6,
         "metric data.time data.value",
         "time=data.time duration=data.value operation=data.tags.name|data.tags.url "
         "method=data.tags.method outcome=data.tags.status success=data.tags.expected_response "
@@ -100,7 +98,6 @@ DIALECTS: Final = (
         "ms",
         f"metric={_K6_CALLS}",
         side="client",
-        iterations=("iterations", "dropped_iterations"),
     ),
     Dialect(
         "results of vegeta",
