@@ -29,6 +29,7 @@ class WithDefects(NamedTuple):
     result: object
     defects: tuple[Defect, ...]
     cautions: tuple[Caution, ...] = ()
+    rules: dict[str, int | None] = {}  # noqa: RUF012  (never changed)
 
 
 class UnusableModel(ValueError):

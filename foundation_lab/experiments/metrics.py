@@ -317,7 +317,8 @@ def _unmeasured(name: str, outcomes: Sequence[Outcome]) -> UnknownName | None:
 
 def needs_events(metrics: Iterable[str]) -> bool:
     """Return whether any metric is measured only on request, and only from individual events."""
-    return any(vocabulary.deadline_of(_last_key(name)) for name in metrics)
+    keys = [*map(_last_key, metrics)]
+    return any(vocabulary.deadline_of(key) or key in vocabulary.PARTICULAR for key in keys)
 
 
 def extra_columns(wanted: Iterable[str], outcomes: Sequence[Outcome]) -> list[Metric]:

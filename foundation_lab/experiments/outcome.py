@@ -196,6 +196,7 @@ class Outcome(msgspec.Struct, omit_defaults=True):
         since: The time at which its clock started.
         advisories: The advice to display with its metrics.
         protocols: If it kept events, the protocols of its sessions.
+        rules: The monitored rules, as in `Ending.rules`.
     """
 
     error: str | None = None
@@ -252,6 +253,7 @@ class Outcome(msgspec.Struct, omit_defaults=True):
     since: float = 0.0
     advisories: tuple[str, ...] = ()
     protocols: tuple[str, ...] = ()
+    rules: dict[str, int | None] = {}
 
     @property
     def unit_of_clock(self) -> TimeUnit | None:
@@ -449,11 +451,11 @@ def _outcome_of(result: Any, model: Model, measure: Callable[[Any], Any] | None)
     kinds: list[_KindOfWork] = []
     further_kinds: list[_KindOfWork] = []
     if isinstance(result, WithDefects):
-        result, outcome.defects, outcome.cautions = result
+        result, outcome.defects, outcome.cautions, outcome.rules = result
     _add(outcome, result)
     if isinstance(result, Aggregates | Recording):
         outcome.defects, outcome.estimates = result.facts.defects, result.facts.estimates
-        outcome.cautions = result.facts._all_cautions
+        outcome.cautions, outcome.rules = result.facts._all_cautions, result.facts._rules
         if not is_simpy_model(result.counts):
             kinds = _counted_kinds(result) if isinstance(result, Aggregates) else _kinds(result)
         elif isinstance(result, Recording):

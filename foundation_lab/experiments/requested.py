@@ -16,7 +16,7 @@ from foundation_lab.recording.objectives import names
 from foundation_lab.recording.objectives.declaring import Objective
 from foundation_lab.recording.objectives.stored import objectives_in
 from foundation_lab.recording.recording import Recording
-from foundation_lab.recording.work.kinds import JOURNEYS
+from foundation_lab.recording.work.kinds import JOURNEYS, LEADERLESS
 from foundation_lab.summary.indicators.doubts import doubt_on
 from foundation_lab.summary.indicators.readings import Meter
 from foundation_lab.summary.indicators.subjects import Unmeasurable
@@ -37,7 +37,8 @@ def is_only_in_events(metric: str, protocols: Container[str]) -> bool:
     if names.is_of_resources(key):
         return key not in OF_SERVICES
     is_qualified = whose.endswith(")")  # as in "web (end to end)"
-    return bool(names.deadline_of(key)) or is_qualified or whose in protocols
+    is_particular = bool(names.deadline_of(key)) or key in names.PARTICULAR
+    return is_particular or is_qualified or whose in protocols or whose == LEADERLESS.name
 
 
 def unmeasured(metrics: Iterable[str], outcome: Outcome) -> list[str]:
@@ -49,7 +50,7 @@ def unmeasured(metrics: Iterable[str], outcome: Outcome) -> list[str]:
             return False
         if name in outcome.events or catalogue.get(name):
             return False
-        if names.deadline_of(key) or names.is_of_resources(key):
+        if names.deadline_of(key) or names.is_of_resources(key) or key in names.PARTICULAR:
             return True
         return whose not in outcome.streams and whose not in outcome.measured
 

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import ast
+import re
 from contextlib import suppress
 from copy import deepcopy
 from importlib import import_module
@@ -132,6 +133,16 @@ class Defect(msgspec.Struct, frozen=True):
 
     kind: str
     text: str
+
+    @property
+    def _rule(self) -> str | None:
+        """The subject of a violation, such as ``The rule 'a term has one leader'``."""
+        found = re.match(r"(The rule '.*?'|An invariant of .*?) (?:was|is) violated", self.text)
+        return found[1] if found else None
+
+
+COUNTEREXAMPLE: Final = " Counterexample: "
+"""What separates a violation from its events in `Defect.text`."""
 
 
 class Caution(msgspec.Struct, frozen=True):
@@ -375,6 +386,7 @@ class Facts(msgspec.Struct, frozen=True):
     time_unit: TimeUnit | None = None
     _further_cautions: tuple[Caution, ...] = msgspec.field(default=(), name="further_cautions")
     _fault_changes: StoredFaults | None = msgspec.field(default=None, name="fault_changes")
+    _rules: dict[str, int | None] = msgspec.field(default={}, name="rules")  # see `Ending.rules`
     _dropped_share: float = msgspec.field(default=0.0, name="dropped_share")
 
     @property

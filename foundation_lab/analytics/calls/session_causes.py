@@ -9,6 +9,7 @@ import polars as pl
 
 from foundation_lab.formatting import count_text, duration_text, first_few
 from foundation_lab.instants import passed
+from foundation_lab.recording.sessions.absences import absences
 from foundation_lab.recording.sessions.labels import ending_text, noun_for
 from foundation_lab.recording.sessions.legacy import NO_RESULT
 from foundation_lab.recording.sessions.table import TOO_LATE, later_ends, sessions_of
@@ -20,9 +21,6 @@ if TYPE_CHECKING:
     from foundation_lab.recording.sessions.table import Sessions
 
 Row = dict[str, Any]
-
-ABSENT: Final = ("failed", "stopped", "paused", "suspended", "unregistered")
-"""The states in which an agent does not answer."""
 
 _MOST_NAMED: Final = 8
 """The messages or agents that one sentence names; the others are counted."""
@@ -141,25 +139,6 @@ def explain(recording: Recording, session: Row) -> Explanation:
     other_losses = _other_losses(every, session, [*invited, leader])
     waited = _waited(recording, session)
     return Explanation(session, messages, without_secrets(outcome), obstacles, other_losses, waited)
-
-
-def absences(recording: Recording) -> pl.DataFrame:
-    """Return the periods in which agents were in a state of `ABSENT`.
-
-    Returns:
-        `agent`, `state`, `reason`, the `sequence` of the change, `start`, and `end`, which is null
-        if the state lasts to the end of the recording.
-    """
-    changes = recording.frame(events.agent.StateChange)
-    periods = changes.select(
-        "reason",
-        "sequence",
-        agent="agent_id",
-        state="to",
-        start="time",
-        end=pl.col("time").shift(-1).over("agent_id"),
-    )
-    return periods.filter(pl.col("state").is_in(ABSENT))
 
 
 def lost_results(recording: Recording) -> pl.DataFrame:

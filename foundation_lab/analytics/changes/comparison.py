@@ -25,6 +25,8 @@ from foundation_lab.analytics.changes.populations import (
 from foundation_lab.analytics.changes.result import GROSS_MOVE, Change, Changes
 from foundation_lab.analytics.changes.search import LEAST_RATIO, MAX_CONDITIONS, Estimate, Search
 from foundation_lab.analytics.changes.single_runs import TwoRuns
+from foundation_lab.analytics.changes.violations import Sides, changed_rule
+from foundation_lab.analytics.changes.wording import on_leaders
 from foundation_lab.analytics.runs import Sweep
 from foundation_lab.analytics.subjects import other_work
 from foundation_lab.formatting import share_text
@@ -32,7 +34,7 @@ from foundation_lab.presentation.prose import Note, prefixed
 from foundation_lab.recording.advisories import advisories_on
 from foundation_lab.recording.failures.cautions import cautions_on_failures
 from foundation_lab.recording.inputs import opened_result
-from foundation_lab.recording.missing_data import gaps_in
+from foundation_lab.recording.missing_data import ends_early, gaps_in
 from foundation_lab.recording.recording import Recording
 from foundation_lab.recording.time_arguments import require_comparable
 
@@ -160,6 +162,10 @@ def what_changed(
     found = compare(before, after, by, wanted, confidence)
     edits = found._overview.edits if found._overview else ""
     runs = [side for side in (before, after) if isinstance(side, Recording)]
+    if len(runs) == len(NAMES) and found._overview:
+        sides = Sides([before.facts.defects], [after.facts.defects], edits and f"with {edits}")
+        rule = changed_rule([sides], is_complete=not ends_early(after.facts))
+        found = replace(found, _rule=rule, _on_leaders=on_leaders([before.counts], [after.counts]))
     return replace(
         found,
         _objectives=Objectives.of_runs(before, after, edits),

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import html
 import math
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from typing import TYPE_CHECKING, Any, Final, Literal, NamedTuple
 
@@ -16,6 +16,7 @@ from foundation_lab.analytics.changes.search import LEAST_RATIO
 from foundation_lab.analytics.changes.settings import Replay
 from foundation_lab.analytics.changes.stream_table import SCHEMA, Statement
 from foundation_lab.analytics.changes.verdict import verdict
+from foundation_lab.analytics.changes.violations import ChangedRule
 from foundation_lab.analytics.display import About
 from foundation_lab.analytics.objectives.display import for_stdout
 from foundation_lab.analytics.tabular import Tabular
@@ -249,12 +250,16 @@ class Changes(Tabular):
     _without_outcomes: tuple[str, ...] = field(default=(), kw_only=True, compare=False)
     _objectives: Objectives | None = field(default=None, kw_only=True, compare=False)
     _advisories: tuple[str, ...] = field(default=(), kw_only=True, compare=False)
+    _rule: ChangedRule | None = field(default=None, kw_only=True, compare=False)
+    _on_leaders: tuple[str, ...] = field(default=(), kw_only=True, compare=False)
     # `lab.compare` adds the overview with which a report opens.
     _of_both_runs: Any = field(default=None, kw_only=True, compare=False)
 
     @property
     def headline(self) -> str:
-        """The main result in words: a changed verdict on an objective, or else the main change."""
+        """The main result: a changed verdict on a rule or an objective, or else the main change."""
+        if self._rule:
+            return self._rule.headline
         if self._objectives and (flips := self._objectives.flips):
             found = self._displayed
             harm = wording.harm_in(found, flips[0].step.setting) if found else ""
@@ -280,8 +285,11 @@ class Changes(Tabular):
         """Why this result may mislead, including what could not be compared."""
         of_runs = self.across_seeds.cautions if self.across_seeds else ()
         is_sweep = self.across_seeds is not None
-        found = self._overview if self.measures else None
-        of_table = wording.cautions(found, is_sweep=is_sweep) if found else ()
+        of_table: Sequence[str] = ()
+        if found := self._overview:
+            of_table = (
+                wording.cautions(found, is_sweep=is_sweep) if self.measures else found.run_cautions
+            )
         return (*of_runs, *of_table, *self.notes)
 
     @property
@@ -311,10 +319,14 @@ class Changes(Tabular):
         if (found := self._displayed) is None:
             return None
         if not self.measures:
-            return Card("The two sides cannot be compared.", cautions=self.cautions)
+            return Card(
+                "The two sides cannot be compared.",
+                cautions=self.cautions,
+                details=self._on_leaders,
+            )
         is_identical = self.replay is not None and not self.replay.differs
         headline = wording.headline(found, is_identical=is_identical)
-        details = wording.on_ignored_failures(found.ignored_failures or {})
+        details = [*self._on_leaders, *wording.on_ignored_failures(found.ignored_failures or {})]
         card = Card(headline, wording.table(found), wording.footer(found), self.cautions, details)
         return replace(card, advisories=self._advisories)
 
@@ -323,11 +335,12 @@ class Changes(Tabular):
         """The table of objectives, if there are any, and then `_card`."""
         metrics = self._card
         if self._objectives is None:
-            return [metrics] if metrics else []
+            return [card for card in (self._rule and Card(self.headline), metrics) if card]
         first = self._objectives.card(self.headline)
         if metrics is None:
             return [first]
-        return [first, metrics if self._objectives.flips else replace(metrics, headline="")]
+        has_own_headline = self._rule or self._objectives.flips
+        return [first, metrics if has_own_headline else replace(metrics, headline="")]
 
     @property
     def regressions(self) -> tuple[Change, ...]:

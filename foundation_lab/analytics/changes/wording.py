@@ -13,10 +13,11 @@ from foundation_lab.analytics.changes.skip_rule import skip_clause
 from foundation_lab.analytics.explore.wording import phrases
 from foundation_lab.analytics.explore.wording.unfinished import Leftover, on_cut_off_work
 from foundation_lab.analytics.metrics.definitions import UNITS
-from foundation_lab.formatting import count_text, first_few
+from foundation_lab.formatting import count_text, first_few, number_text
 from foundation_lab.presentation.prose import Note, code, plain, sentence
 from foundation_lab.presentation.table import Strong, TextTable
 from foundation_lab.presentation.values import COUNT, NUMBER, PER_SECOND, SECONDS, SHARE
+from foundation_lab.recording.work.leaderless import ELECTED
 
 if TYPE_CHECKING:
     from collections.abc import Mapping, Sequence
@@ -177,6 +178,20 @@ def on_ignored_failures(counts: Mapping[str, int]) -> list[str]:
     texts = [count_text(count, f"{code(service)} call") for service, count in counts.items()]
     reason = "handled and background failures do not count towards a stream's error rate"
     return [f"{first_few(texts, 3)} failed, but {reason}"] if texts else []
+
+
+def on_leaders(
+    before: Sequence[Mapping[str, int]], after: Sequence[Mapping[str, int]], setting: str = ""
+) -> tuple[str, ...]:
+    """Return how many leaders were elected, given each run's event counts, if any were.
+
+    A member that is refused its pre-votes fails many elections, and thus prevents new leaders.
+    """
+    old, new = ([counts.get(ELECTED, 0) for counts in side] for side in (before, after))
+    if not (old and new and any(old + new)):
+        return ()
+    means = " → ".join(number_text(sum(side) / len(side)) for side in (old, new))
+    return (_with_setting(setting, f"leaders elected{' per run' * (len(new) > 1)}: {means}"),)
 
 
 def cautions(found: Overview, *, is_sweep: bool) -> list[str]:

@@ -37,6 +37,7 @@ class Query:
     """The arguments of an analysis, as documented in `lab.percentiles`.
 
     `series` are event fields to analyse, whereas `offered` ones are possible explanations.
+    `optional` streams join the default ones, if the run has them.
     `failed` and `call` apply only to dataframes, so they are not part of a sweep's cache key.
     """
 
@@ -54,6 +55,7 @@ class Query:
     bins: int = 50
     failed: Any = field(default=None, compare=False, repr=False)
     call: UserCall = field(default=UserCall(), compare=False, repr=False)
+    optional: tuple[str, ...] = field(default=(), repr=False)
 
     @property
     def is_request_log(self) -> bool:

@@ -226,7 +226,7 @@ def _event_subjects(
 
 def _of_run(run: Recording, query: Query) -> Source:
     query, pooled = _with_resolved_names(run, query)
-    streams = [*explored_streams(run, query.streams), *pooled]
+    streams = [*explored_streams(run, [*query.streams, *query.optional]), *pooled]
     if not streams and (reasons := list(cautions_on_journeys(run, streams))):
         raise ValueError(f"This run has no work to analyse: {reasons[0]}")
     if not streams:

@@ -47,11 +47,22 @@ class DerivedWork(NamedTuple):
 def explored_streams(run: Recording, named: Collection[str] = ()) -> list[Stream]:
     """Return the streams of a run, including its SimPy entities and its `longer_journeys`.
 
-    Other process kinds and journeys are included only if they are listed in `named`.
+    Other process kinds, journeys and `leaderless_streams` are included only if they are `named`.
     """
     usual = [until_done(stream) for stream in streams_of(run)]
     journeys = [one for one in journey_streams(run) if one.name in named or _outlasts_response(one)]
-    return [*process_streams(run, named), *usual, *journeys]
+    of_elections = leaderless_streams(run) if kinds.LEADERLESS.name in named else []
+    return [*process_streams(run, named), *usual, *journeys, *of_elections]
+
+
+def leaderless_streams(run: Recording) -> list[Stream]:
+    """Return the time without a leader, if the run has elections and nothing else has its name."""
+    kind = kinds.LEADERLESS
+    if not kinds.has_elections(run) or kinds.obstacle_to_derived_work(run, kind):
+        return []
+    if any(kind.name in {stream.group, stream.kind.name} for stream in streams_of(run)):
+        return []
+    return [Stream(kind.name, kind, kind.name, pieces_of(kinds.Work(kind, run)), run)]
 
 
 def derived_work(run: Recording) -> DerivedWork:

@@ -24,6 +24,8 @@ from foundation_lab.analytics.changes.replicates import Contrast, Profile
 from foundation_lab.analytics.changes.result import Changes
 from foundation_lab.analytics.changes.settings import changed_faults, common_changes, of_scenario
 from foundation_lab.analytics.changes.skipped_steps import Skip, reach_in, skips_between
+from foundation_lab.analytics.changes.violations import Sides, changed_rule
+from foundation_lab.analytics.changes.wording import on_leaders
 from foundation_lab.analytics.display import About
 from foundation_lab.analytics.metrics.end_to_end import derived_name, derived_work
 from foundation_lab.analytics.metrics.ledger import ROUNDING, Pieces
@@ -44,6 +46,7 @@ from foundation_lab.recording.recording import Recording
 from foundation_lab.recording.work.kinds import Kind, words_for
 
 if TYPE_CHECKING:
+    from foundation_lab.experiments.outcome import Outcome as RunOutcome
     from foundation_lab.experiments.results import Results, Runs
     from foundation_lab.recording.work.journeys.members import Reach
 
@@ -146,12 +149,35 @@ def what_changed(
         list(ordinary), subject, basis, cautions, effects=effects, further=further, skips=skips
     )
     steps = [Step.to(old, new, result_frames.label(later, new), edits) for old, new in places]
+    compared = [
+        (
+            step,
+            _complete(before, step.before),
+            _complete(before if after is None else after, step.after),
+        )
+        for step in steps
+    ]
     return replace(
         found,
+        _rule=changed_rule(
+            Sides([run.defects for run in old], [run.defects for run in new], step.phrase)
+            for step, old, new in compared
+        ),
+        _on_leaders=tuple(
+            text
+            for step, old, new in compared
+            for text in on_leaders(
+                [run.events for run in old], [run.events for run in new], step.setting
+            )
+        ),
         _overview=found._overview and replace(found._overview, edits=edits),
         _objectives=_objectives(before, after, steps, (old_values, edits)),
         _advisories=tuple(text for run in earlier.every + later.every for text in run.advisories),
     )
+
+
+def _complete(results: Results, place: int) -> list[RunOutcome]:
+    return [run for run in results.runs[place].finished if not run.error]
 
 
 def _differing_values(

@@ -163,7 +163,7 @@ def fault_sweep(
         usual = runner.outcomes([Probe((), seed) for seed in chosen])
         by_seed = dict(zip(chosen, usual, strict=True))
         runner.criteria, cautions = baseline.calibrated(runner.criteria, limits, by_seed)
-        call = replace(call, declared=runner.criteria.declared)
+        call = replace(call, declared=runner.criteria.declared, has_rules=bool(sample.rules))
 
         findings += runner.findings(cells, chosen)
         if pairs:

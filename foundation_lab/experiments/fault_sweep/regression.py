@@ -36,6 +36,7 @@ class GateCall:
         options: The code for further arguments, by name.
         timing: That of the sweep.
         declared: The objectives that the model brings along.
+        has_rules: Whether it has a monitor.
     """
 
     model: str
@@ -43,6 +44,7 @@ class GateCall:
     options: Mapping[str, str]
     timing: Timing
     declared: Sequence[Limit]
+    has_rules: bool = False
 
     def line_for(self, finding: Finding) -> str | None:
         """Return the assertion for a finding, unless its fault was tolerated."""
@@ -66,8 +68,8 @@ class GateCall:
         for name, is_upper in ("at_most", True), ("at_least", False):
             if own := {each.metric: each.value for each in limits if each.is_upper == is_upper}:
                 arguments[name] = repr(own)
-        if finding.verdict == DEFECT and not self.declared:
-            arguments["at_least"] = "{'count': 0}"  # a gate needs a limit, which any defect fails
+        if finding.verdict == DEFECT and not (self.declared or self.has_rules):
+            arguments["at_least"] = "{'count': 0}"  # a gate needs a check, which any defect fails
         keywords = ", ".join(f"{name}={text}" for name, text in arguments.items())
         return without_secrets(f"assert lab.gate({self.model}, {keywords})")
 

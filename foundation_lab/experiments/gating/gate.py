@@ -84,8 +84,8 @@ _CONFIDENCE: Final = 0.95
 _SCHEMA: Final = {"objective": pl.String, "seed": pl.Int64, "value": pl.Float64, "met": pl.Boolean}
 
 _NOTHING_TO_CHECK: Final = (
-    "The gate has nothing to check. Declare objectives in the model, or pass a limit such as "
-    "at_least={'success': 0.99} (--at-least success=0.99 on the command line)."
+    "The gate has nothing to check. Give the model objectives or a monitor, or pass a limit such "
+    "as at_least={'success': 0.99} (--at-least success=0.99 on the command line)."
 )
 
 _SINGLE_RUN: Final = "Single run; the recording has no model to rerun with other seeds."
@@ -181,7 +181,7 @@ def gate(
     if not is_changed and is_single_run(model, seeds):
         source, recorded, seeds = as_only_run(model, each=each), model.facts, 1
         options |= {"workers": 0, "executor": None, "precision": None, "progress": False}
-        has_checks = bool(limits or model.facts.objectives)
+        has_checks = bool(limits or model.facts.objectives or model.facts._rules)
     else:
         source = source_of(model, overrides, until, time_unit=options.get("time_unit"))
         source = with_faults(source, inject, faults)
@@ -280,7 +280,7 @@ def _if_it_has_objectives(run: Callable[..., Results], seeds: int | Iterable[int
     if trial.interrupted:
         return trial
     (outcome,) = trial.runs[0].finished
-    if not (outcome.verdicts or outcome.error):
+    if not (outcome.verdicts or outcome.rules or outcome.error):
         raise ValueError(_NOTHING_TO_CHECK)
     return run(seeds=seeds)
 
@@ -303,6 +303,7 @@ def _warn_of_gaps(verdicts: Verdicts, on_load: Sequence[str]) -> None:
     runs, limits = verdicts.results.runs[0].finished, verdicts.results.limits
     gaps = [
         *on_load,
+        *(() if limits or any(run.verdicts for run in runs) else _on_untested_rules(runs)),
         *verdicts._weak_limits,
         *on_objective_terms({"": runs}, limits),
         *on_implausible_runs({"": runs}, only_gaps=True),  # the sweep has warned of the others
@@ -313,6 +314,12 @@ def _warn_of_gaps(verdicts: Verdicts, on_load: Sequence[str]) -> None:
         lines = "".join(f"\n  {gap}" for gap in gaps)
         message = f"The gate passed, but did not check everything in {verdicts.name}:{lines}"
         warn_without_failing(printable(message), IncompleteGate)
+
+
+def _on_untested_rules(runs: Sequence[Outcome]) -> list[str]:
+    rules = dict.fromkeys(rule for run in runs for rule in run.rules)
+    untested = [rule for rule in rules if all(run.rules.get(rule, 0) == 0 for run in runs)]
+    return [f"{rule} was tested by no event. Check the name of its event." for rule in untested]
 
 
 def _warn_of_doubtful_metrics(results: Results) -> None:
@@ -397,10 +404,15 @@ class Verdicts(Result, Redirecting):
 
     @cached_property
     def objectives(self) -> list[Objective]:
-        """The model's objectives followed by the limits. Empty if no run completed."""
+        """The model's objectives followed by the limits, or else its monitored rules.
+
+        A violated rule leaves every other objective without a verdict. The list is empty if no run
+        completed.
+        """
         if not self._complete:
             return []
-        return self._declared() + [self._of_limit(limit) for limit in self.results.limits]
+        limits = [self._of_limit(limit) for limit in self.results.limits]
+        return self._declared() + limits or self._monitored()
 
     @cached_property  # unlike a property, it lets a program assign a `frame` of its own
     def frame(self) -> pl.DataFrame:
@@ -578,7 +590,8 @@ class Verdicts(Result, Redirecting):
         verdict = next((each for each in declared if each.objective == objective.name), None)
         if verdict is not None:
             return self._implied_stream(verdict.name) + plain(label_of(verdict))
-        limits = self.results.limits
+        if not (limits := self.results.limits):  # it is a monitored rule
+            return objective.name
         of_limits = zip(limits, self.objectives[-len(limits) :], strict=True)
         metric = next(limit.metric for limit, each in of_limits if each is objective)
         return self._implied_stream(metric) + objective.name
@@ -600,6 +613,21 @@ class Verdicts(Result, Redirecting):
                 observation = Observation(each.observed, each.observed_text, each.met)
                 found[each.objective, repeats[each.objective]][seed] = observation
         return [Objective(name, observations) for (name, _), observations in found.items()]
+
+    def _monitored(self) -> list[Objective]:
+        found: dict[str, dict[int, Observation]] = defaultdict(dict)
+        for seed, outcome in self._complete.items():
+            violated = {defect._rule for defect in outcome.defects}
+            other_defect = objection(Reading(None, defects=outcome.defects))
+            for rule in outcome.rules:
+                if rule in violated:
+                    observation = Observation(1, "violated", met=False)
+                elif other_defect:
+                    observation = Observation(None, other_defect, met=False)
+                else:
+                    observation = Observation(0, "holds", met=True)
+                found[rule.removeprefix("The ")][seed] = observation
+        return [Objective(name, observations) for name, observations in found.items()]
 
     def _of_limit(self, limit: Limit) -> Objective:
         metric = metric_named(limit.metric, list(self._complete.values()))

@@ -678,18 +678,18 @@ def _concluded(result: Any, call: ModelCall) -> Any:
     if sim is not None:
         _conclude_once(sim)
     found = [*call.defects, *as_defects("unstarted", call.calls.unstarted())]
+    rules = {} if sim is None else dict(sim._ending.rules)
     if not isinstance(result, Recording | Aggregates):
-        has_findings = found or call.cautions
-        return (
-            WithDefects(result, tuple(dict.fromkeys(found)), call.cautions)
-            if has_findings
-            else result
-        )
+        findings = tuple(dict.fromkeys(found)), call.cautions, rules
+        return WithDefects(result, *findings) if any(findings) else result
     defects = tuple(dict.fromkeys([*result.facts.defects, *found]))
     sent = result.facts.sent if sim is None else sim.sent
-    if (defects, sent) != (result.facts.defects, result.facts.sent):
+    rules = result.facts._rules | rules
+    if (defects, sent, rules) != (result.facts.defects, result.facts.sent, result.facts._rules):
         result = copy(result)  # the function may keep the original
-        result.facts = msgspec.structs.replace(result.facts, defects=defects, sent=sent)
+        result.facts = msgspec.structs.replace(
+            result.facts, defects=defects, sent=sent, _rules=rules
+        )
     return result
 
 
@@ -705,7 +705,8 @@ def _drained(result: Any, sim: Simulation | None, rerun: Rerun) -> Any:
     drained(sim, _kept_by(sim), rerun.drain)
     withdrawn = known - set(sim._ending.defects)
     defects = tuple(defect for defect in result.defects if defect not in withdrawn)
-    return result._replace(defects=defects) if defects or result.cautions else result.result
+    has_findings = defects or result.cautions or result.rules
+    return result._replace(defects=defects) if has_findings else result.result
 
 
 def _kept_by(sim: Simulation) -> Recording | Aggregates:

@@ -38,6 +38,15 @@ OF_RESOURCES: Final[dict[str, Unit]] = {
 }
 """The keys of a resource, apart from `STARTED_WITHIN`. They are columns of `resource_usage`."""
 
+REACH: Final = "reach"
+REDELIVERED: Final = "redelivered"
+PARTICULAR: Final[dict[str, Unit]] = {
+    "messages_per_session": "number",
+    REACH: "share",
+    REDELIVERED: "number",
+}
+"""The keys that only a protocol has, and that of a queue."""
+
 PERCENTILE: Final = "p(?:[0-8]|[0-9]{2}|[0-9]{1,2}[._][0-9]+|99[0-9]+|100)"
 """The pattern of a percentile's key, which is also valid in a JSON Schema.
 
@@ -135,7 +144,9 @@ def unit_of(key: str) -> Unit | None:
     """Return what a key measures, or ``None`` if it is not in the vocabulary."""
     if deadline_of(key):
         return "share"
-    return "time" if quantile_of(key) is not None else (OF_WORK | OF_RESOURCES).get(key)
+    return (
+        "time" if quantile_of(key) is not None else (OF_WORK | OF_RESOURCES | PARTICULAR).get(key)
+    )
 
 
 def is_share(key: str) -> bool:
@@ -150,7 +161,7 @@ def is_of_resources(key: str) -> bool:
 
 def is_of_work(key: str) -> bool:
     """Return whether every stream has this key."""
-    return unit_of(key) is not None and not is_of_resources(key)
+    return unit_of(key) is not None and not is_of_resources(key) and key not in PARTICULAR
 
 
 def is_in_totals(key: str) -> bool:
@@ -160,9 +171,11 @@ def is_in_totals(key: str) -> bool:
 
 def higher_is_better(key: str) -> bool | None:
     """Return in which direction a metric improves, or ``None`` if that depends on the user."""
-    if key in {"success", "goodput", "granted_share", "taken_share"} or deadline_of(key):
+    if key in {"success", "goodput", "granted_share", "taken_share", REACH} or deadline_of(key):
         return True
-    is_cost = key in {"error_rate", "failed", "stuck", "rejected"} or key.endswith("_wait")
+    is_cost = key in {"error_rate", "failed", "stuck", "rejected", *PARTICULAR} or key.endswith(
+        "_wait"
+    )
     return False if is_cost or quantile_of(key) is not None else None
 
 
@@ -220,7 +233,7 @@ def require_known(name: str) -> None:
     if unit_of(key):
         return
     hint = "Use a name such as 'web.error_rate', 'web.p99' or 'db.utilisation'."
-    if similar := nearest(key, [*OF_WORK, *_USUAL_PERCENTILES, *OF_RESOURCES]):
+    if similar := nearest(key, [*OF_WORK, *_USUAL_PERCENTILES, *OF_RESOURCES, *PARTICULAR]):
         hint = f"Did you mean {join(whose, similar[0])!r}?"
     raise UnknownName(f"Unknown metric {name!r}. {suggestion_for(name) or hint}")
 

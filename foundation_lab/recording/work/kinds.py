@@ -39,6 +39,7 @@ from foundation_lab.recording.time_units import has_unknown_unit
 from foundation_lab.recording.work import (
     custom_events,
     drained_rows,
+    leaderless,
     rows,
     stores,
     traced_messages,
@@ -81,7 +82,7 @@ class Kind(NamedTuple):
     @property
     def is_own(self) -> bool:
         """Whether it is that of a user's own event or span."""
-        return self.name not in KINDS and self.name not in DERIVED
+        return self.name not in KINDS and self.name not in DERIVED and self != LEADERLESS
 
     def counted(self, count: int) -> str:
         """Return a number with the noun, such as ``1,200 messages``."""
@@ -115,6 +116,9 @@ STORE_ITEMS: Final = Kind(
 RESOURCE_VISITS: Final = Kind(
     "resource_visits", "visit", "from request to final release", "resource", "resource"
 )
+
+LEADERLESS: Final = Kind(leaderless.NAME, "leaderless period", "from loss to the next election")
+"""Like the `DERIVED` kinds, it is found only by name."""
 
 OF_SIMPY_MODELS: Final = (RESOURCE_USES, QUEUED_ITEMS)
 """The kinds whose figures are those of each resource; models withdraw such work by design."""
@@ -260,7 +264,7 @@ class Work:
     @property
     def has_outcomes(self) -> bool:
         """Whether the events state outcomes. If they do not, all the work counts as ``ok``."""
-        if self.kind.name in KINDS or self.kind in DERIVED.values():
+        if self.kind.name in KINDS or self.kind in {*DERIVED.values(), LEADERLESS}:
             return not self.recording.facts.unknown_outcomes
         events = custom_events.own_work_of(self.recording)[self.kind.name]
         return custom_events.states_outcomes(self.recording, events)
@@ -296,10 +300,10 @@ def work_named(recording: Recording, name: str) -> Work:
     found = _kinds_by_name(recording)
     if name in found:
         return Work(found[name], recording)
-    if name in KINDS:
-        return Work(KINDS[name], recording)
-    if name in DERIVED:
-        return Work(DERIVED[name], recording)
+    if built_in := KINDS.get(name) or DERIVED.get(name):
+        return Work(built_in, recording)
+    if name == LEADERLESS.name and has_elections(recording):
+        return Work(LEADERLESS, recording)
     for kind in found.values():
         if name == kind.plural:
             return Work(kind, recording)
@@ -343,6 +347,7 @@ def stream_named(recording: Recording, name: str) -> tuple[Work, str | None]:
         return work_named(recording, name), None  # unless derived, it raises with the remedy
     groups = [group for work, group in streams if work.kind != AGENT_MESSAGES]
     known = [*(work.kind.name for work in every), *groups, *_process_names(recording)]
+    known += [LEADERLESS.name] * has_elections(recording)
     known += [] if obstacle_to_derived_work(recording) else [JOURNEYS.name]
     raise UnknownName.among("kind of work", name, list(dict.fromkeys(known)))
 
@@ -384,6 +389,8 @@ def kind_of_rows(frame: pl.DataFrame) -> Kind | None:
     if len(names) != 1:
         return None
     is_derived = names[0] in DERIVED and DERIVED[names[0]].group in frame.columns
+    if names[0] == LEADERLESS.name and "lost_leader" in frame.columns:
+        return LEADERLESS
     return DERIVED[names[0]] if is_derived else kind_named(names[0])
 
 
@@ -414,6 +421,15 @@ def has_entities(recording: Recording) -> bool:
     """Return whether its journeys are those of a SimPy model's processes and items."""
     run = whole_run(recording)
     return simpy.ProcessChanged.event_name in run.counts and not has_clients(run)
+
+
+def has_elections(recording: Recording) -> bool:
+    """Return whether it is a run of an `Election`, even if that never produced a leader."""
+    run = whole_run(recording)
+    has_peers = coordination.PeerStarted.event_name in run.counts
+    return leaderless.ELECTED in run.counts or (
+        has_peers and "election" in timeline_of(run)["protocol"]
+    )
 
 
 def has_spans(recording: Recording, name: str) -> bool:
@@ -503,7 +519,9 @@ def _names_of_stream(kind: Kind, group: str) -> set[str]:
 
 
 def _derived_stream(recording: Recording, name: str) -> tuple[Work, str] | None:
-    """Return the journeys of one client, or the processes of one kind, if they have a name."""
+    """Return the journeys of one client, the processes of one kind or the leaderless periods."""
+    if name == LEADERLESS.name and has_elections(recording):
+        return Work(LEADERLESS, recording), name
     if name.endswith(_END_TO_END):
         work, group = Work(JOURNEYS, recording), name.removesuffix(_END_TO_END)
         return (work, group) if group in work.groups else None
@@ -666,7 +684,7 @@ def _rows_of(recording: Recording, kind: Kind) -> _Rows:
     """Return the rows of a kind other than requests and sessions; they are computed only once."""
     found, name = _ROWS_FOUND.setdefault(recording, {}), kind.name
     if kind not in found:
-        if kind in DERIVED.values():
+        if kind in {*DERIVED.values(), LEADERLESS}:
             every = _derived_rows(recording, kind)
         elif name == MESSAGES.name and imported_calls(recording):
             every = traced_messages.messages(recording)
@@ -701,6 +719,8 @@ def _derived_rows(recording: Recording, kind: Kind) -> pl.DataFrame:
     if obstacle := obstacle_to_derived_work(recording, kind):
         raise ValueError(f"Cannot compute {kind.plural}: {obstacle}")
     whole = whole_run(recording)
+    if whole is recording and kind == LEADERLESS:
+        return leaderless.periods(recording)
     if whole is recording:
         is_of_entities = has_entities(recording) or kind != JOURNEYS
         return (_OF_ENTITIES[kind] if is_of_entities else journey_rows.journeys)(recording)

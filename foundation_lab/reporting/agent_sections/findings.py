@@ -10,7 +10,6 @@ from typing import Final
 import polars as pl
 
 from foundation_lab.analytics.calls.session_causes import (
-    absences,
     lost_results,
 )
 from foundation_lab.analytics.calls.session_example import (
@@ -23,6 +22,7 @@ from foundation_lab.analytics.metrics.totals import measure_total
 from foundation_lab.formatting import count_text, duration_text
 from foundation_lab.presentation.values import SECONDS
 from foundation_lab.recording.recording import Recording
+from foundation_lab.recording.sessions.absences import absences
 from foundation_lab.recording.sessions.labels import ending_text, noun_for
 from foundation_lab.recording.sessions.table import TOO_LATE, later_ends, open_sessions, sessions_of
 from foundation_lab.recording.texts.secrets import without_secrets

@@ -9,11 +9,11 @@ from typing import Final
 import polars as pl
 from msgspec.structs import replace
 
-from foundation_lab.analytics.calls.session_causes import absences
 from foundation_lab.analytics.metrics.definitions import measure
 from foundation_lab.analytics.metrics.ledger import pieces_of
 from foundation_lab.analytics.metrics.table import KEY_PERCENTILES
 from foundation_lab.recording.recording import Recording
+from foundation_lab.recording.sessions.absences import absences
 from foundation_lab.recording.sessions.table import NO_PROTOCOL, sessions_of
 from foundation_lab.recording.work.kinds import SESSIONS, work_named
 from foundation_lab.reporting.agent_sections.models import token_tables

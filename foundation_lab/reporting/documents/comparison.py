@@ -40,6 +40,7 @@ def comparison(result: Changes, title: str = "What changed?") -> View:
     elif cards:  # an opening with a card omits its reasons
         cards.append(Card("", findings=result._lines))
     has_new_miss = bool(result._objectives and result._objectives.new_misses)
+    has_new_miss |= bool(result._rule and result._rule.is_new)
     opening = Opening(
         plain(result.headline) if cards else result.headline,
         is_trouble=bool(result.regressions or result.undecided) or has_new_miss,

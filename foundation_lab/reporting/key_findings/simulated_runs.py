@@ -19,6 +19,7 @@ from foundation_lab.analytics.usage.simpy_models.store_workers import staff_of
 from foundation_lab.formatting import count_text, duration_text, share_text
 from foundation_lab.presentation.card import Card
 from foundation_lab.presentation.prose import code, sentence, statement_of, statements_of
+from foundation_lab.recording.schema import COUNTEREXAMPLE
 from foundation_lab.recording.work.kinds import REQUESTS
 from foundation_lab.reporting.agent_sections.findings import ended_twice, unannounced
 from foundation_lab.reporting.agent_sections.idle_agents import silence
@@ -64,7 +65,8 @@ _SCOPES: Final = {
 def answer(evidence: Evidence, summary: Summary) -> Answer:
     """Lead with a defect, a harmful fault or another problem, in this order."""
     run, faults = evidence.recording, evidence.faults
-    defects = [defect.text for defect in run.facts.defects[:_MOST_DEFECTS]]
+    texts = [defect.text for defect in run.facts.defects[:_MOST_DEFECTS]]
+    defects = [line for text in texts for line in _apart_from_counterexample(text)]
     defects += [] if summary.run.error is None else ["the run ended with an error"]
     defects += ended_twice(run)
     problems = problems_of(evidence, summary)
@@ -95,7 +97,7 @@ def answer(evidence: Evidence, summary: Summary) -> Answer:
         lines = [*defects, *trouble, card.headline, *remarks]
     else:
         lines = [*defects, *trouble, *remarks] or [card.headline]
-    cautions = [caution for caution in card.cautions if caution not in defects]
+    cautions = [caution for caution in card.cautions if caution not in {*texts, *defects}]
     # An analysis may repeat a plausibility check, but without the advice.
     checks = [each.note for each in run.facts._all_cautions]
     stated = statements_of(checks)
@@ -103,6 +105,11 @@ def answer(evidence: Evidence, summary: Summary) -> Answer:
     findings = [*lines[1:], *card.findings]
     card = replace(card, headline=sentence(lines[0]), findings=findings, cautions=cautions)
     return Answer(card, bool(defects or faults.harms or trouble))
+
+
+def _apart_from_counterexample(defect: str) -> list[str]:
+    statement, heading, events = defect.partition(COUNTEREXAMPLE)
+    return [statement, heading.lstrip() + events] if events else [statement]
 
 
 def reasons(evidence: Evidence, summary: Summary) -> list[Line]:

@@ -17,6 +17,7 @@ from foundation_lab.analytics.runs import RUN, Sweep
 from foundation_lab.analytics.usage.reading import is_too_large
 from foundation_lab.recording.inputs import opens_paths
 from foundation_lab.recording.recording import Recording
+from foundation_lab.recording.work.kinds import LEADERLESS
 from foundation_lab.reporting.drawing.scales import round_step
 from foundation_lab.reporting.overview import tables
 from foundation_lab.reporting.overview.faults import lanes_of
@@ -108,6 +109,7 @@ def overview_of(
 
     A report may choose the `clock`, and leaves out the resources of a run too large to sort.
     """
+    query = replace(query, optional=(LEADERLESS.name,))
     study = study_of("overview", data, query, partial(_with_work, clock=clock))
     sources = [variant.replicates[0] for variant in study.variants]
     if isinstance(data, Mapping):

@@ -7,9 +7,9 @@ from typing import TYPE_CHECKING, Final, NamedTuple
 
 import polars as pl
 
-from foundation_lab.analytics.calls.session_causes import absences
 from foundation_lab.presentation.prose import code
 from foundation_lab.recording.recording import Recording
+from foundation_lab.recording.sessions.absences import absences
 from foundation_lab.reporting.drawing.incidents import MAX_BANDS
 from foundation_lab.summary.fault_names import name_faults
 from foundation_lab.summary.spans import down_spans, fault_spans, merge_spans

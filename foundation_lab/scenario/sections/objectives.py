@@ -39,6 +39,7 @@ _UNLISTED = "^({})$".format(
             rf"(journeys\.)?(success_within_[0-9.].*|{names.PERCENTILE})",
             "started_within_[0-9.].*",
             *names.OF_RESOURCES,
+            *names.PARTICULAR,
         ]
     )
 )

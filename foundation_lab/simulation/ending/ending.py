@@ -42,6 +42,7 @@ class Ending:
     Attributes:
         purpose: Why the simulation runs.
         monitors: The monitors that may have a violation to report.
+        rules: The number of events that tested each monitored rule; ``None`` if it forbids events.
         unsent: The callbacks that send the pending alerts of each open watch.
         defects: The defects that `conclude` has found.
         is_drained: Whether the simulation has been drained; see `drain`.
@@ -55,6 +56,7 @@ class Ending:
         call = current_call()
         self.purpose: Purpose = "run" if call is None else call.purpose
         self.monitors: list[Checker] = []
+        self.rules: dict[str, int | None] = {}
         self.unsent: list[Callable[[], None]] = []
         self.defects: tuple[Defect, ...] = ()
         self.is_drained = False
@@ -95,6 +97,11 @@ class Ending:
         if (call := current_call()) is not None:
             call.defects = [defect for defect in call.defects if defect not in withdrawn]
         return withdrawn
+
+    def note_rule(self, name: str, hits: int | None) -> None:
+        """Add one of the `rules`, under the name that its defect would have."""
+        (defect,) = as_defects("violation", [f"The rule '{name}' was violated"])
+        self.rules[defect._rule or defect.text] = hits
 
     def advise(self, message: str, category: type[Warning]) -> None:
         """Warn of a likely oversight in the model, once per category, and not again in a replay."""

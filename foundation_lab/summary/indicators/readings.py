@@ -10,12 +10,15 @@ import polars as pl
 
 from foundation_lab.analytics.metrics.definitions import Rules, percentiles_of
 from foundation_lab.errors import UnknownName
+from foundation_lab.recording.excerpt import whole_run
 from foundation_lab.recording.failures.cautions import cautions_on_failures
 from foundation_lab.recording.objectives import names
 from foundation_lab.recording.objectives.declaring import OF_JOURNEYS, Objective
 from foundation_lab.recording.time_units import has_unknown_unit
-from foundation_lab.recording.work.kinds import JOURNEYS, MESSAGES, Work, has_clients
+from foundation_lab.recording.work.kinds import JOURNEYS, LEADERLESS, MESSAGES, Work, has_clients
+from foundation_lab.recording.work.leaderless import ELECTED
 from foundation_lab.summary import requests
+from foundation_lab.summary.indicators import particular
 from foundation_lab.summary.indicators.items import items_of, rules_of, waits_so_far
 from foundation_lab.summary.indicators.subjects import (
     Unmeasurable,
@@ -71,6 +74,10 @@ class Meter:
             raise Unmeasurable(f"this part of the run starts at {begin:g}")
         if names.is_of_resources(objective.key):
             return self._of_resource(objective)
+        if objective.key in names.PARTICULAR:
+            return Reading(
+                particular.value_of(self._run, objective), defects=self._run.facts.defects
+            )
         return self._of_stream(objective)
 
     def latencies(self, objective: Objective) -> Numbers:
@@ -95,12 +102,28 @@ class Meter:
             plural=work.kind.plural,
             journeys=included if work.kind == JOURNEYS or is_simpy_model(run.counts) else (),
         )
+        if work.kind == LEADERLESS and (own := self._of_leaderless(objective, reading)):
+            return own
         if names.deadline_of(key):
             return reading._replace(value=items_of(run, objective).good_share)
         if reading.value is None and reading.quantile is not None and totals.latency.count:
             (value,) = percentiles_of(self.latencies(objective), [reading.quantile])
             return reading._replace(value=value)
         return reading
+
+    def _of_leaderless(self, objective: Objective, reading: Reading) -> Reading | None:
+        """Judge a cluster that never lost its leader, or that ends without one."""
+        run, key = self._run, objective.key
+        if ELECTED not in whole_run(run).counts:
+            return reading._replace(obstacle="no leader was ever elected")
+        if not (reading.work and reading.work.started):
+            is_good_share = names.is_share(key) and names.higher_is_better(key)
+            return Reading(float(bool(is_good_share)), defects=run.facts.defects)
+        ages = run.horizon[1] - Work(LEADERLESS, run).unfinished["start"].to_numpy()
+        is_too_long = not is_within(ages.max(initial=0), None, objective.at_most)
+        if reading.quantile is not None and reading.work.in_flight and is_too_long:
+            return reading._replace(obstacle="the run ended without a leader")
+        return None
 
     def _of_resource(self, objective: Objective) -> Reading:
         run, work = self._run, self._callers(objective)

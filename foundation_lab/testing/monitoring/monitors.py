@@ -21,6 +21,8 @@ from foundation_lab.testing.expecting.pending import attempt, gather, is_kept, k
 from foundation_lab.testing.following.missed_events import Doubt
 from foundation_lab.testing.following.real_time import LATE_IN_REAL_TIME, Stopwatch, real_time_of
 from foundation_lab.testing.formatting import record_lines
+from foundation_lab.testing.monitoring.counterexamples import sentence_on
+from foundation_lab.testing.monitoring.machines import Never
 from foundation_lab.testing.monitoring.message_history import Traffic, message_history
 from foundation_lab.testing.monitoring.properties import as_property
 from foundation_lab.testing.past_events import now_in_test, timed_in_test
@@ -167,6 +169,7 @@ class Monitor:
             verdicts = self._verdicts()
             if self._sim.telemetry.enabled:
                 self._last = verdicts
+            self._note_rules(verdicts)
             unread = _unread(verdicts, self._read)
             self._gathered = gather(one for one in verdicts if one.holds or one in unread)
             self._sim.telemetry.detach(self._id)
@@ -260,8 +263,10 @@ class Monitor:
         }
         if self._receives_events and warns and not is_partial and not is_kept(sim):
             self._guard(None)
-        unread = _unread(self._last or self._verdicts(), self._read)
-        return [_sentence_on(one) for one in unread if not one.holds and one.name not in cut_off]
+        verdicts = self._last or self._verdicts()
+        self._note_rules(verdicts)
+        unread = _unread(verdicts, self._read)
+        return [sentence_on(one) for one in unread if not one.holds and one.name not in cut_off]
 
     def warn_of_unseen(self) -> None:
         """Warn of a `sometimes` whose event did not come, in a test that has no other run."""
@@ -315,6 +320,11 @@ class Monitor:
     @property
     def _receives_events(self) -> bool:
         return self._is_attached and self._sim.telemetry.enabled
+
+    def _note_rules(self, verdicts: list[Verdict]) -> None:
+        for machine, verdict in zip(self._machines, verdicts, strict=True):
+            hits = None if isinstance(machine, Never) else verdict.hits
+            self._sim._ending.note_rule(verdict.name, hits)
 
     def _guard(self, idle: str | None) -> None:
         """Warn at the end of the properties that hold, but could not have been violated."""
@@ -373,12 +383,6 @@ class Monitor:
                 return
             if self._stop and machine.why:
                 self._sim.stop()
-
-
-def _sentence_on(violated: Verdict) -> str:
-    events = violated.counterexample
-    when = f" by the event at t={events[-1].time:g} s" if events else ""
-    return f"The rule '{violated.name}' was violated{when}: {violated.why}"
 
 
 def _unread(verdicts: list[Verdict], read: list[Verdict] | None) -> list[Verdict]:

@@ -5,6 +5,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 from foundation_lab.telemetry.event import catalogue
+from foundation_lab.telemetry.events import coordination
 from foundation_lab.telemetry.near_names import family_of, why_misnamed
 from foundation_lab.testing.vacuity.subject import INTRODUCTIONS, families_of_components
 
@@ -22,7 +23,7 @@ def why_no_event(wanted: Wanted, subject: Subject) -> str | None:
         is_of_agents = set(map(family_of, declared)) <= {"agent", "coordination"}
         needs_session = is_of_agents and not INTRODUCTIONS.issuperset(declared)
         idle = why_no_session(subject) if needs_session else None
-        return idle or _why_no_emitter(declared, subject)
+        return idle or _why_no_emitter(declared, subject) or _why_only_peers(declared, subject)
     if any(map(wanted.matches_name, subject.event_names)):
         return None
     stem = wanted.pattern.rstrip("*.")
@@ -42,6 +43,20 @@ def why_no_session(subject: Subject) -> str | None:
     return (
         f"the session {subject.forgotten_session!r} was created but never started. Call its "
         "start() method, or use coordinator.coordinate(...) instead of coordinator.session(...)."
+    )
+
+
+def _why_only_peers(declared: list[str], subject: Subject) -> str | None:
+    """Return a reason if sessions failed, but without the coordinator that would emit this."""
+    failed, of_peers = coordination.Failed.event_name, coordination.PeerFailed.event_name
+    if failed not in declared or of_peers in declared or of_peers not in subject.event_names:
+        return None
+    has_coordinator = any(part.kind == "coordinator" for part in subject.parts)
+    if has_coordinator or coordination.Started.event_name in subject.event_names:
+        return None
+    return (
+        "sessions did fail, but only a Coordinator emits this event. Use "
+        "'mabeam.coordination.peer_failed' for the sessions that agents run themselves."
     )
 
 

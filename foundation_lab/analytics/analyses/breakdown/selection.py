@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from dataclasses import replace
 from typing import TYPE_CHECKING
 
 from foundation_lab.analytics.metrics.end_to_end import (
@@ -18,6 +19,7 @@ from foundation_lab.recording.excerpt import whole_run
 from foundation_lab.recording.work.declared.doubts import HOW_TO_DECLARE
 from foundation_lab.recording.work.declared.span_steps import can_be_followed
 from foundation_lab.recording.work.declared.span_tree import SpanTree, span_tree
+from foundation_lab.recording.work.journeys.peers import with_peer_journeys
 from foundation_lab.recording.work.kinds import has_entities, obstacle_to_derived_work
 
 if TYPE_CHECKING:
@@ -40,6 +42,8 @@ def chosen_streams(run: Recording, names: Sequence[str]) -> list[Stream]:
     names = with_all_journeys(run, names)
     journeys, processes = journey_streams(run), process_streams(run, names)
     known = {name: one for one in (*processes, *journeys) for name in (one.name, one.group)}
+    of_peers = _peer_sessions(run) if {*names} - {*known} or not journeys else []
+    known = {one.name: one for one in of_peers} | known
     custom = {one.name: one for one in streams_of(run) if one.kind.is_own}
     spans = {
         name: one
@@ -50,6 +54,7 @@ def chosen_streams(run: Recording, names: Sequence[str]) -> list[Stream]:
     leading = leading_spans(run)
     known = spans | known | {one.name: one for one in leading}
     default = [*leading, *journeys] or processes or [*filter(_has_steps, custom.values())]
+    default = default or of_peers
 
     names = [each for name in names for each in _known_as(run, name, known)]
     wanted = names or ([] if default else list(custom))
@@ -70,6 +75,12 @@ def chosen_streams(run: Recording, names: Sequence[str]) -> list[Stream]:
         if name not in known:
             raise _no_journey(run, name, [stream.group for stream in default])
     return [known[name] for name in names] or default
+
+
+def _peer_sessions(run: Recording) -> list[Stream]:
+    """Return the journeys of the sessions that agents start outside any request."""
+    view = with_peer_journeys(run) if whole_run(run) is run else None
+    return [] if view is None else [replace(one, name=one.group) for one in journey_streams(view)]
 
 
 def leading_spans(run: Recording) -> list[Stream]:

@@ -7,10 +7,10 @@ from typing import TYPE_CHECKING, Final
 
 import polars as pl
 
-from foundation_lab.analytics.calls.session_causes import absences
 from foundation_lab.analytics.metrics.streams import streams_of
 from foundation_lab.recording.recording import Recording
 from foundation_lab.recording.remembered import once_per_run
+from foundation_lab.recording.sessions.absences import absences
 from foundation_lab.recording.sessions.table import are_sessions, sessions_of, with_ids_of_requests
 from foundation_lab.recording.traces.failures import (
     with_root_errors,
@@ -149,7 +149,15 @@ def _with_roots_of_sessions(data: object, sessions: pl.DataFrame) -> pl.DataFram
     def is_excessive(count: pl.Expr) -> pl.Expr:
         return count > count.filter(pl.col("outcome") == "ok").median().fill_null(0)
 
-    network = pl.when(is_excessive(pl.col("lost"))).then(pl.lit(AGENT_MESSAGES.plural))
+    # A rumour with a low fan-out dies out whatever the network does. Losses are the more likely
+    # cause only if sessions with them fail over twice as often as the protocol's other sessions.
+    # If there are no others, only the loss of most messages is evidence.
+    sessions = sessions.with_columns(has_losses=is_excessive(pl.col("lost")))
+    fails = pl.col("outcome") != "ok"
+    with_losses, without = (fails.filter(has_losses=each).mean() for each in (True, False))
+    is_likely = (with_losses > 2 * without).over("protocol")
+    is_evident = is_likely.fill_null(2 * pl.col("lost") >= pl.col("messages"))
+    network = pl.when(pl.col("has_losses") & is_evident).then(pl.lit(AGENT_MESSAGES.plural))
     if not isinstance(data, Recording):
         return sessions.with_columns(root_service=network)
     members = sessions_of(data).ended.select(

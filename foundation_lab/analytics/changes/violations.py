@@ -1,0 +1,61 @@
+"""The rules and invariants that only one side of a comparison violates. They lead its result."""
+
+from __future__ import annotations
+
+from collections import Counter
+from typing import TYPE_CHECKING, NamedTuple
+
+from foundation_lab.analytics.explore.wording.phrases import with_variant
+from foundation_lab.formatting import count_text
+from foundation_lab.presentation.prose import sentence
+
+if TYPE_CHECKING:
+    from collections.abc import Iterable, Iterator, Sequence
+
+    from foundation_lab.recording.schema import Defect
+
+
+class Sides(NamedTuple):
+    """The defects of each run before and after a change, which the `phrase` describes."""
+
+    before: Sequence[Sequence[Defect]]
+    after: Sequence[Sequence[Defect]]
+    phrase: str
+
+
+class ChangedRule(NamedTuple):
+    """A headline on a rule, which `is_new` in being violated or else now holds."""
+
+    headline: str
+    is_new: bool
+
+
+def changed_rule(steps: Iterable[Sides], *, is_complete: bool = True) -> ChangedRule | None:
+    """Return the first new violation, or else the first that is gone.
+
+    Unless the later runs are complete, they may have ended before they could violate a rule.
+    """
+    found = [each for step in steps for each in _changes(step) if each.is_new or is_complete]
+    if not found:
+        return None
+    first, *others = sorted(found, key=lambda each: not each.is_new)
+    further = f"; {count_text(len(others), 'other rule')} changed too" if others else ""
+    return first._replace(headline=sentence(first.headline + further))
+
+
+def _changes(step: Sides) -> Iterator[ChangedRule]:
+    before, after = _violations(step.before), _violations(step.after)
+    for rule in before | after:
+        if rule not in before:
+            runs = f" in {after[rule]} of {len(step.after)} runs" if step.after[1:] else ""
+            text = f"{rule} is now violated{runs}"
+            yield ChangedRule(with_variant(step.phrase, text), is_new=True)
+        elif rule not in after and step.after:
+            text = f"{rule} is no longer violated"
+            yield ChangedRule(with_variant(step.phrase, text), is_new=False)
+
+
+def _violations(runs: Sequence[Sequence[Defect]]) -> Counter[str]:
+    """Count the runs that violate each rule."""
+    of_runs = (dict.fromkeys(defect._rule for defect in defects) for defects in runs)
+    return Counter(rule[0].lower() + rule[1:] for rules in of_runs for rule in rules if rule)

@@ -1,0 +1,54 @@
+"""The metrics that only protocols or queues have; see `names.PARTICULAR`."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING
+
+import polars as pl
+
+from foundation_lab.recording.objectives import names
+from foundation_lab.recording.work.kinds import MESSAGES, SESSIONS
+from foundation_lab.summary.indicators.items import interval_of, rules_of
+from foundation_lab.summary.indicators.subjects import Unmeasurable, stream_of
+from foundation_lab.telemetry.events import coordination, queue
+
+if TYPE_CHECKING:
+    from foundation_lab.recording.objectives.declaring import Objective
+    from foundation_lab.recording.recording import Recording
+
+
+def value_of(run: Recording, objective: Objective) -> float | None:
+    """Return such a metric in an objective's period.
+
+    Raises:
+        UnknownName: The run has no such stream.
+        Unmeasurable: The stream is of another kind.
+    """
+    work, group = stream_of(run, objective)
+    wanted = MESSAGES if objective.key == names.REDELIVERED else SESSIONS
+    if work.kind.name != wanted.name or run.facts.files:
+        raise Unmeasurable(f"only a simulated {wanted.group_noun} has this metric")
+    if wanted == MESSAGES:
+        events = run.frame(queue.Redelivered, ["time", "service_id"]).with_columns(start="time")
+        return len(_selected(run, objective, events, "service_id", group))
+    sessions = _selected(run, objective, work.ended, "protocol", group)
+    values = _reach(run, sessions) if objective.key == names.REACH else sessions["messages"]
+    return float(values.to_numpy().mean()) if len(values) else None
+
+
+def _selected(
+    run: Recording, objective: Objective, rows: pl.DataFrame, column: str, group: str | None
+) -> pl.DataFrame:
+    rows = rows if group is None else rows.filter(pl.col(column) == group)
+    times = rows["start"].to_numpy(), rows["time"].to_numpy()
+    return rows.filter(interval_of(run, objective).holds(rules_of(objective), *times))
+
+
+def _reach(run: Recording, sessions: pl.DataFrame) -> pl.Series:
+    """Return the share of its goal that each session last reported."""
+    progress = run.frame(coordination.PeerProgressed, ["session_id", "reached", "goal"])
+    last = progress.unique("session_id", keep="last")
+    rows = sessions.select("session_id").join(last, "session_id", "left", maintain_order="left")
+    if rows["goal"].has_nulls():
+        raise Unmeasurable("only sessions that report their progress, as gossip does, have a reach")
+    return (rows["reached"] / rows["goal"]).fill_nan(1)

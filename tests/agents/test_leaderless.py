@@ -1,0 +1,170 @@
+"""The time without a leader is a stream that is found by name."""
+
+import pytest
+
+from foundation_lab import (
+    Backend,
+    Crash,
+    Latency,
+    Pause,
+    Simulation,
+    Window,
+    Workload,
+    inject,
+    lab,
+    timestamps,
+    uniform,
+)
+from foundation_lab.agents import AgentRegistry, Elected, Election, Network
+
+HEARTBEAT = 0.075
+
+pytestmark = pytest.mark.filterwarnings("ignore:The gate passed")
+
+
+def add_cluster(sim, registry, names, trouble, *, spread=0.15, every=10):
+    election = Election(
+        names, timeout=uniform(0.15, 0.15 + spread), heartbeat=HEARTBEAT, pre_vote=False
+    )
+    nodes = [
+        registry.register(n, on_start=election.start, behaviour=election.handle) for n in names
+    ]
+
+    def strike():
+        while True:
+            yield every
+            leader = next((n for n in nodes if n.up and n.ram["leader"] == n.name), None)
+            if leader and trouble == "partition":
+                registry.network.partition([[leader.name], [n for n in names if n != leader.name]])
+                sim.call_in(3, registry.network.heal)
+            elif leader and trouble == "slow":
+                for name in [n for n in names if n != leader.name]:
+                    link = registry.network.link(leader.name, name)
+                    inject(sim, link, Latency(delay=2), when=Window(start=sim.now, duration=3))
+            elif leader and trouble == "majority":
+                for node in [leader, *[n for n in nodes if n is not leader][:2]]:
+                    inject(sim, node, Crash(), when=Window(start=sim.now, duration=1000))
+            elif leader and trouble:
+                fault = {"crash": Crash(), "pause": Pause()}[trouble]
+                inject(sim, leader, fault, when=Window(start=sim.now, duration=0.6 * every))
+
+    sim.process(strike(), daemon=True)
+
+
+def cluster(seed=1, trouble="crash", spread=0.15, *, loss=0, has_second=False, every=10):
+    sim = Simulation(seed)
+    registry = AgentRegistry(sim, network=Network(sim, latency=0.0075, loss=loss))
+    add_cluster(sim, registry, list("abcde"), trouble, spread=spread, every=every)
+    if has_second:
+        add_cluster(sim, registry, list("xyz"), "crash", every=7)
+    return sim
+
+
+def run_of(until=35, **overrides):
+    return lab.run(cluster, until=until, overrides=overrides)
+
+
+@pytest.mark.parametrize(
+    ("trouble", "error"), [("crash", 1e-9), ("pause", 1e-9), ("partition", HEARTBEAT)]
+)
+def test_a_period_lasts_from_the_loss_to_the_next_election(trouble, error):
+    run = run_of(trouble=trouble)
+    elected, periods = run.frame(Elected), run.work("leaderless")
+    assert periods["start"].to_list() == pytest.approx([10, 20, 30], abs=error)
+    assert periods["time"].equals(elected["time"][1:])
+    assert periods["lost_leader"].to_list() == elected["agent_id"][:-1].to_list()
+    shown = lab.percentiles(run, stream="leaderless").frame
+    assert shown["p50"].item() == pytest.approx((periods["time"] - periods["start"]).median())
+
+
+def test_heartbeats_that_arrive_after_the_election_do_not_count():
+    first = run_of(trouble="slow", until=15).work("leaderless").row(0, named=True)
+    assert first["start"] == pytest.approx(10, abs=HEARTBEAT)
+    assert first["duration"] > 0.05
+
+
+def test_a_deposed_leader_is_lost_when_it_learns_of_the_newer_term():
+    run = run_of(trouble=None, loss=0.2, until=10)
+    handled = run.frame("mabeam.coordination.message_handled")
+    sent = run.frame("mabeam.coordination.message_sent").filter(type="heartbeat")
+    periods = run.work("leaderless")
+    learned = [
+        start in handled.filter(to=leader)["time"]
+        for start, leader in periods["start", "lost_leader"].rows()
+    ]
+    assert any(learned)
+    assert all(
+        each or start in sent["time"] for each, start in zip(learned, periods["start"], strict=True)
+    )
+
+
+def test_two_clusters_have_their_own_leaders():
+    starts = run_of(has_second=True, until=25).work("leaderless")["start"]
+    assert sorted(starts) == pytest.approx([7, 10, 14, 20, 21])
+
+
+@pytest.mark.parametrize("until", [5, 5.013, 5.03, 5.05, 5.07])
+def test_a_healthy_cluster_has_none_and_meets_its_limits(until):
+    run = run_of(trouble=None, until=until)
+    limited = run.with_objectives(
+        at_most={"leaderless.max": 0, "leaderless.count": 0}, at_least={"leaderless.success": 1}
+    )
+    assert lab.overview(run).frame.filter(stream="leaderless")["count", "in_flight"].row(0) == (
+        0,
+        0,
+    )
+    assert {*limited.frame("objectives")["verdict"]} == {"met"}
+
+
+@pytest.mark.parametrize("overrides", [{"trouble": "majority"}, {"loss": 1}])
+def test_a_cluster_that_ends_without_a_leader_does_not_pass(overrides):
+    limits = {"leaderless.max": "1s"}
+    assert not lab.gate(cluster, at_most=limits, overrides=overrides, until=12, seeds=1, workers=0)
+
+
+def test_a_long_last_period_is_not_hidden_by_short_earlier_ones():
+    def fails_late(seed=1):
+        sim = Simulation(seed)
+        registry = AgentRegistry(sim, network=Network(sim, latency=0.0075))
+        add_cluster(sim, registry, list("abcde"), "crash", every=1)
+        sim.call_at(28.9, lambda: registry.network.partition([[name] for name in "abcde"]))
+        return sim
+
+    verdicts = [
+        bool(lab.gate(fails_late, at_most={"leaderless.max": 0.9}, until=end, seeds=1, workers=0))
+        for end in (28.8, 30)
+    ]
+    assert verdicts == [True, False]
+
+
+def test_only_the_overview_shows_it_unasked():
+    run = run_of()
+    assert lab.percentiles(run).frame["stream"].to_list() == ["election"]
+    assert lab.overview(run).frame["stream"].to_list() == ["election", "leaderless"]
+    for each in False, True:
+        assert lab.gate(cluster, at_most={"p99": "20ms"}, each=each, until=12, seeds=1, workers=0)
+
+
+def test_a_stream_of_the_user_keeps_the_name():
+    sim = cluster()
+    Workload(sim, "leaderless", timestamps([5]), Backend(sim, "db", service_time=3).request)
+    run = lab.run(sim, until=15)
+    assert lab.percentiles(run, stream="leaderless").frame["p50"].to_list() == [3]
+    assert lab.overview(run).frame["stream"].to_list().count("leaderless") == 1
+
+
+@pytest.mark.grid
+def test_downtime_is_lowest_at_a_moderate_spread_of_timeouts():
+    # Split votes cost time if the spread is small, and waiting for the first timer if it is large.
+    results = lab.sweep(
+        cluster, {"spread": [0.015, 0.15, 5]}, until=605, seeds=5, metrics="leaderless.mean"
+    )
+    means = results.summary("leaderless.mean")["estimate"].to_list()
+    assert means == pytest.approx([0.385, 0.165, 1.119], rel=0.15)
+
+
+def test_a_comparison_counts_the_leaders():
+    calm, struck = run_of(trouble=None), run_of()
+    sweep = lab.sweep(cluster, {"trouble": [None, "crash"]}, until=35, seeds=2, workers=0)
+    for comparison in lab.compare(calm, struck), lab.compare(sweep):
+        assert "1 → 4" in str(comparison)

@@ -1,0 +1,105 @@
+"""A violated rule counts like a missed objective, in gates, comparisons and reports."""
+
+import pytest
+
+from foundation_lab import Backend, Simulation, Workload, lab, poisson, testing
+from foundation_lab.telemetry import Invariant
+from foundation_lab.testing import always, never
+
+ONE_GUEST = Invariant("a room has one guest", "room.booked", lambda *_: True, by="room")
+
+pytestmark = pytest.mark.filterwarnings("ignore::foundation_lab.errors.ModelDefect")
+
+
+def hotel(seed=1, *, overbooks=False, guest="<b>Ann</b>", rules=(ONE_GUEST,), limit=None):
+    sim = Simulation(seed)
+    Workload(sim, "web", poisson(5), Backend(sim, "db", service_time=0.01).request)
+    secrets = {"password": "hunter2", "link": "https://hotel.test/pay?token=s3cr3tvalue"}
+    for n in range(5):
+        room = 1 if overbooks and n == 3 and seed % 2 else n
+        fields = {"room": f"r{room}", "guest": f"{guest}{n}", **secrets}
+        sim.call_at(n, lambda fields=fields: sim.telemetry.emit("room.booked", **fields))
+    if rules:
+        testing.monitor(sim, *rules).attach()
+    if limit:
+        sim.add_objectives(at_most={"web.p99": limit})
+    return sim
+
+
+def gate(model=hotel, **overrides):
+    return lab.gate(model, overrides=overrides, until=6, seeds=[1, 2], workers=0)
+
+
+def test_a_monitor_is_enough_for_a_gate():
+    rules = (ONE_GUEST, never("room.flooded"))
+    healthy, broken = gate(rules=rules), gate(rules=rules, overbooks=True)
+    assert (bool(healthy), bool(broken)) == (True, False)
+    assert broken.frame["seed", "value", "met"].rows() == [
+        (1, 1, False),
+        (1, None, False),
+        (2, 0, True),
+        (2, 0, True),
+    ]
+    assert broken.junit().count("<failure") == 2
+    assert "a room has one guest" in broken.markdown()
+
+
+def test_a_gate_with_objectives_lists_only_those():
+    assert gate(limit=1).frame["objective"].n_unique() == 1
+
+
+def test_a_gate_without_any_check_is_refused():
+    with pytest.raises(ValueError, match="nothing to check"):
+        gate(rules=())
+
+
+def test_a_function_that_returns_numbers_and_a_finished_run_have_their_rules():
+    def counted(seed, *, overbooks):
+        sim = hotel(seed, overbooks=overbooks)
+        sim.run(until=6)
+        return {"bookings": 5}
+
+    for overbooks in False, True:
+        options = {"overrides": {"overbooks": overbooks}, "seeds": [1], "workers": 0}
+        assert bool(lab.gate(counted, **options)) is not overbooks
+        assert bool(lab.gate(lab.run(hotel(overbooks=overbooks), until=6))) is not overbooks
+
+
+def test_a_rule_that_no_event_tests_gives_a_warning():
+    with pytest.warns(UserWarning, match="tested by no event"):
+        assert gate(rules=(always("room.boked", guest="Ann"),))
+
+
+@pytest.mark.parametrize("limit", [None, 1])
+def test_a_changed_rule_leads_a_comparison(limit, tmp_path):
+    sound = lab.run(hotel, until=6, overrides={"limit": limit})
+    broken = lab.replay(sound, overrides={"overbooks": True})
+    worse, better = lab.compare(sound, broken), lab.compare(broken, sound)
+    assert (worse._rule.is_new, better._rule.is_new) == (True, False)
+    assert lab.compare(broken, broken)._rule is lab.compare(sound, sound)._rule is None
+    assert ONE_GUEST.name in worse.headline
+    assert str(worse).startswith(worse.headline)
+    assert ONE_GUEST.name in worse.report(tmp_path / "page.md").read_text(encoding="utf-8")[:300]
+
+
+def test_a_comparison_of_sweeps_counts_the_runs():
+    results = lab.sweep(hotel, {"overbooks": [False, True]}, until=6, seeds=4, workers=0)
+    assert "2 of 4" in lab.compare(results).headline
+
+
+@pytest.mark.parametrize("suffix", ["md", "html"])
+@pytest.mark.parametrize("rule", [ONE_GUEST, always("room.booked", password="other")])
+def test_a_report_shows_the_events_as_text_without_their_secrets(rule, suffix, tmp_path):
+    run = lab.run(hotel, until=6, overrides={"overbooks": True, "rules": (rule,)})
+    page = run.report(tmp_path / f"page.{suffix}").read_text(encoding="utf-8")
+    (defect,) = run.facts.defects
+    guests = ["Ann</b>1", "Ann</b>3"] if rule is ONE_GUEST else ["Ann</b>0"]
+    assert all(guest in defect.text for guest in guests)
+    assert "room.booked(" in page
+    assert "<b>Ann" not in page.replace("\\<", "")
+    assert not any(secret in defect.text for secret in ("hunter2", "s3cr3tvalue"))
+
+
+def test_a_long_value_is_cut():
+    run = lab.run(hotel, until=6, overrides={"overbooks": True, "guest": "x" * 10_000})
+    assert len(run.facts.defects[0].text) < 600
