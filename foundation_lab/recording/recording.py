@@ -198,7 +198,7 @@ class Recording:
             from foundation_lab.summary.tables import frames  # noqa: PLC0415  (a higher layer)
 
             table = frames.frame_named(self, dotted(event))
-            return dataframes.handed_out(table) if columns is None else table.select(columns)
+            return table if columns is None else table.select(columns)
         if self._is_split(event):
             return self.lazy_frame(event, columns).collect()
         name = self._name_of(event)
