@@ -19,6 +19,7 @@ from foundation_lab.summary.incidents import fault_plans
 from foundation_lab.summary.requests import Client
 from foundation_lab.summary.simpy_models import model_stores, table_on_clock
 from foundation_lab.summary.summary import Summary, service_kinds
+from foundation_lab.summary.tables.frames import with_buffers
 from foundation_lab.summary.tables.streams import SUCCESSES_ONLY, periods_table
 
 __all__ = ["Column", "Table", "cell_text", "descriptions", "table_of", "tables"]
@@ -64,7 +65,7 @@ def displayed_tables(
 
     def displayed(table: Table) -> Table:
         if table.name != "clients":
-            return table
+            return table if as_sheets else with_buffers(table, recording)
         table = _with_throughput(table, summary, as_sheet=as_sheets)
         return table if as_sheets else _with_measured_latencies(table, recording, summary)
 

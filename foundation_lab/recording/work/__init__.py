@@ -4,6 +4,7 @@ Start with `kinds`, which lists the kinds of work in a recording and picks the m
 modules find the work items:
 
 - `rows`: a dataframe for each built-in kind of work.
+- `deliveries`: when messages waited for a consumer, in their queue or in a prefetch buffer.
 - `traced_messages`: messages in imported traces.
 - `stores`, `visits`: work at SimPy stores, and resource usage that resumes after preemption.
 - `custom_events`: user-defined events that have a duration.

@@ -22,7 +22,7 @@ from foundation_lab.analytics.analyses.breakdown.scheduled import DELAYS, with_d
 from foundation_lab.analytics.analyses.breakdown.selection import chosen_streams
 from foundation_lab.analytics.explore import subjects
 from foundation_lab.analytics.explore.journey_cautions import doubts_about
-from foundation_lab.analytics.explore.study import Row
+from foundation_lab.analytics.explore.study import MOST_ROWS, Row
 from foundation_lab.analytics.metrics.end_to_end import explored_streams
 from foundation_lab.analytics.metrics.ledger import ROUNDING
 from foundation_lab.analytics.metrics.unfinished import Unfinished
@@ -134,8 +134,9 @@ def conclude(study: Study[Summary]) -> Analysis:
     if first and all(stages.are_spans for stages in every):
         headline = wording.headline_of_spans(first)
         footer += wording.footer_of_spans({name for one in every for name in one.background})
+    delays = list(wording.other_delays(rows[:MOST_ROWS], first))
     return _with_own_scope(study, every).result(
-        "breakdown", headline, _COLUMNS, rows, footer=footer, cautions=cautions
+        "breakdown", headline, _COLUMNS, rows, footer=footer, cautions=cautions, findings=delays
     )
 
 
@@ -189,7 +190,7 @@ def _stages(stream: Stream, sample: _Sample, steps: pl.DataFrame) -> Stages:
     chosen, tree = sample.chosen, span_tree(stream.recording)
     mixed_stages = unseparated_stages(steps)
     doubts = doubts_about(stream.recording, [stream])
-    times = _means(with_delays(whole_run(stream.recording), steps, chosen), chosen)
+    times = _means(with_delays(whole_run(stream.recording), steps), chosen)
     workers = {store: staff.functions for store, staff in staff_of(stream.recording).items()}
     own = Stages(times, sample.is_sampled, sample.total, mixed_stages, doubts, workers)
     if tree is None:

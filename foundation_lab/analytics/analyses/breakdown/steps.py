@@ -48,9 +48,9 @@ def steps_of_each(recording: Recording, samples: Sequence[pl.DataFrame]) -> Iter
 def _steps(recording: Recording, journeys: pl.DataFrame, tree: Tree, paths: _Paths) -> pl.DataFrame:
     """Split each finished journey into steps that cover it with no gaps or overlaps.
 
-    In the result, `journey` is a row index into `journeys`, `time` is the end of the step, and
-    `doubt` is null unless its phase is uncertain; see `doubts`. The replicas behind a load balancer
-    count as one stage, as in the service map.
+    In the result, `journey` is a row index into `journeys`, `time` is the end of the step,
+    `sequence` is that of its node, and `doubt` is null unless its phase is uncertain; see `doubts`.
+    The replicas behind a load balancer count as one stage, as in the service map.
     """
     undeclared = undeclared_services(recording)
 
@@ -63,16 +63,17 @@ def _steps(recording: Recording, journeys: pl.DataFrame, tree: Tree, paths: _Pat
         is_undeclared = step["stage"] in undeclared and not step["is_waiting"]
         return doubts.UNDECLARED_JOBS if is_undeclared else step.get("doubt")
 
+    copied = ("is_waiting", "start", "time", "sequence")
     found = [
-        (number, stage(step), step["is_waiting"], step["start"], step["time"], doubt(step))
+        (number, stage(step), *map(step.get, copied), doubt(step))
         for number, journey in enumerate(journeys.iter_rows(named=True))
         for step in paths.of_journey(journey)
     ]
     calls = tree.calls.filter(pl.col("origin").is_in(journeys["origin"].implode()))
     groups = balancers(recording, calls)
     balancer_of = {replica: group.name for group in groups for replica in group.members}
-    names = ("journey", "stage", "is_waiting", "start", "time")
-    schema = {name: STEP_SCHEMA[name] for name in names} | {"doubt": pl.String}
+    types = STEP_SCHEMA | {"sequence": pl.Int64, "doubt": pl.String}
+    schema = {name: types[name] for name in ("journey", "stage", *copied, "doubt")}
     rows = pl.DataFrame(found, schema, orient="row")
     return rows.with_columns(pl.col("stage").replace(balancer_of))
 

@@ -6,11 +6,12 @@ from typing import TYPE_CHECKING, Any
 
 from foundation_lab.analytics.analyses.breakdown.scheduled import DELAYS
 from foundation_lab.analytics.explore.wording.phrases import with_variant
+from foundation_lab.analytics.usage.blocking import NEGLIGIBLE
 from foundation_lab.formatting import first_few, share_text
 from foundation_lab.presentation.prose import code
 
 if TYPE_CHECKING:
-    from collections.abc import Collection, Mapping, Sequence
+    from collections.abc import Collection, Iterator, Mapping, Sequence
 
     from foundation_lab.analytics.explore.study import Row
 
@@ -38,11 +39,31 @@ def headline(rows: Sequence[Row], workers: Mapping[str, Sequence[str]]) -> str:
 
 def _on_delays(values: Mapping[str, Any]) -> str:
     """Say so if most of a wait in a queue is a delay, which more consumers would not shorten."""
-    share = sum(values[name] for name in DELAYS) / values["slowest"] if values["slowest"] else 0
-    if share <= 1 / 2:
+    seconds, kinds = _delays(values)
+    if 2 * seconds <= values["slowest"]:
         return ""
-    kinds = " or ".join(name for name in DELAYS if values[name])
-    return f"; {share_text(round(share, 2))} of that is {kinds} delay, not a wait for a consumer"
+    share = share_text(round(seconds / values["slowest"], 2))
+    return f"; {share} of that is {kinds}, not a wait for a consumer"
+
+
+def other_delays(rows: Sequence[Row], headlined: Sequence[Row]) -> Iterator[str]:
+    """Yield a clause for each notable delay that the headline does not state."""
+    top = max(headlined, key=lambda row: row.values["slowest"], default=None)
+    for row in rows:
+        variant, label, values, unit = row
+        seconds, kinds = _delays(values)
+        is_notable = seconds * values["slowest_share"] > NEGLIGIBLE * values["slowest"]
+        if is_notable and not (row is top and _on_delays(values)):
+            total, part = (variant.scope.write.value(x, unit) for x in (values["slowest"], seconds))
+            name, stage = code(label.name), code(values["stage"])
+            wait = f"the slowest {name} journeys wait {total} for {stage}"
+            yield with_variant(variant.phrase, f"{wait}, of which {part} is {kinds}")
+
+
+def _delays(values: Mapping[str, Any]) -> tuple[float, str]:
+    """Return the seconds of a row's delays, and the words for them."""
+    kinds = " or ".join(words for name, words in DELAYS.items() if values[name])
+    return sum(values[name] for name in DELAYS), kinds
 
 
 def headline_of_spans(rows: Sequence[Row]) -> str:
