@@ -378,7 +378,7 @@ class RunInterrupted(DoubtfulResult, UserWarning):
     """A warning that Ctrl-C ended a run or a sweep early, so that its figures are partial."""
 
 
-class Notice(str):
+class _Notice(str):
     """The text of a warning that ``--lab-strict`` shows without failing the test."""
 
     __slots__ = ()

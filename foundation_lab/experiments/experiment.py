@@ -20,9 +20,9 @@ from foundation_lab.errors import (
     DoubtfulResult,
     EstimatedSuccess,
     ModelDefect,
-    Notice,
     RunInterrupted,
     UnknownName,
+    _Notice,
     doubtful,
     warn,
     warn_without_failing,
@@ -333,7 +333,7 @@ class Experiment:
         done = count_text(sum(len(runs.outcomes) for runs in self._entries), "run")
         message = f"Ctrl-C interrupted {self.name} after {done}, so the results are incomplete."
         # The results say so too, so a test that interrupts a sweep on purpose is still right.
-        warn_without_failing(Notice(printable(message)), RunInterrupted)
+        warn_without_failing(_Notice(printable(message)), RunInterrupted)
 
     def _pass_on(self, of_worker: Iterable[worker_warnings.Forwarded]) -> None:
         for warning in of_worker:

@@ -50,6 +50,7 @@ from foundation_lab.recording.calls import imported_calls
 from foundation_lab.recording.clock_outliers import clock_outliers_of
 from foundation_lab.recording.failures.cautions import cautions_on_failures
 from foundation_lab.recording.inputs import opened
+from foundation_lab.recording.missing_data import gaps_in
 from foundation_lab.recording.overview import sample_text
 from foundation_lab.recording.recording import Recording
 from foundation_lab.recording.texts.secrets import without_secrets
@@ -206,10 +207,11 @@ def investigate(
         found = replace(found, scope=f"{left_out} {found.scope or ''}".rstrip())
     if found.status == "unchanged" and _has_overdue_work(usual, asked):
         found = replace(found, status="changed")
-    on_failures = (plain(sentence(each)) for each in cautions_on_failures(recording))
+    cautions = *gaps_in(recording.facts).values(), *cautions_on_failures(recording)
+    on_data = (plain(sentence(each)) for each in cautions)
     return replace(
         found,
-        other_work=" ".join(filter(None, [_on_other_work(recording), *on_failures])) or None,
+        other_work=" ".join(filter(None, [_on_other_work(recording), *on_data])) or None,
         overdue=_on_overdue_work(usual),
         has_outcomes=not recording.facts.unknown_outcomes,
     )

@@ -33,7 +33,7 @@ def advisories_on(run: Recording, shown: Collection[kinds.Kind] | None = None) -
 def _on_skipped_input(run: Recording) -> Iterator[str]:
     """Mention banners, tracebacks and the like. Unread records have a caution instead."""
     if run.facts.unread and UNREAD not in gaps_in(run.facts):
-        yield "parts of the input were skipped; `facts.unread` lists them"
+        yield "parts of the input were not understood; `facts.unread` lists them"
 
 
 def _on_balking(run: Recording, shown: Collection[kinds.Kind] | None) -> Iterator[str]:

@@ -43,6 +43,12 @@ class RequestId(str):
     key: int
     counters: dict[int, int]
 
+    def renamed(self, text: str) -> RequestId:
+        """Return another id for the same request, such as the number of its order."""
+        other = RequestId(text)
+        other.key, other.counters = self.key, self.counters
+        return other
+
     def __reduce__(self) -> tuple[type[str], tuple[str]]:
         return str, (str(self),)
 

@@ -67,3 +67,15 @@ def test_one_seed_has_the_percentile_of_its_run(metric, q):
     asked_afterwards = lab.sweep(search, **options).summary(metric)["estimate"].item()
     assert gate.frame["met", "value"].row(0) == (True, pytest.approx(own))
     assert asked_afterwards == pytest.approx(own, rel=1 / 128)
+
+
+def test_percentiles_of_a_sweep_report_the_same_interval():
+    def busy(seed):
+        sim = Simulation(seed)
+        db = Backend(sim, "db", service_time=lognormal(0.095, 0.5))
+        Workload(sim, "web", poisson(9), db.request)
+        return sim
+
+    results = lab.sweep(busy, seeds=5, until=60, workers=0, metrics="p99")
+    shown = lab.percentiles(results).frame.row(0, named=True)
+    assert shown["p99_high"] == pytest.approx(results.summary()["high"].item(), rel=0.02)

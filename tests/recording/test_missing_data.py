@@ -130,6 +130,17 @@ def test_a_comparison_reports_no_new_verdict_for_an_interrupted_run():
         assert {*comparison.objective_table()["verdict"]} == {"met", "missed"}
 
 
+def test_the_impact_on_an_interrupted_run_is_that_of_its_faults_so_far():
+    whole = lab.run(shop, until=30)
+
+    def signalled_once(seed=1, ctrl_c=iter([30])):  # noqa: B008  (so that no rerun is interrupted)
+        return shop(seed, next(ctrl_c, None))
+
+    found = lab.impact(lab.run(signalled_once, until=60))
+    assert found.table["error_rate"].equals(lab.impact(whole).table["error_rate"])
+    assert len(found.cautions) == 1
+
+
 def test_ctrl_c_marks_aggregates_and_simpy_models():
     def press_ctrl_c(env):
         yield env.timeout(5)
@@ -176,6 +187,9 @@ GOOD = {
     "a.jsonl": json_lines(40),
     "a.log": [ACCESS.format(n=n) for n in range(40)],
     "a.csv": ["timestamp,route,latency_ms", *(f"{1772442000 + n},/a,20" for n in range(40))],
+    "pairs.log": [f"time={1772442000 + n} path=/a status=200 duration=20ms" for n in range(40)],
+    "ltsv.log": [f"time:{1772442000 + n}\turi:/a\tstatus:200\treqtime:0.02" for n in range(40)],
+    "hosts.log": [ACCESS.format(n=n).replace("10.0.0.", "gateway") for n in range(40)],
     "w3c.log": [
         "#Fields: date time cs-uri-stem sc-status time-taken",
         *(f"2026-03-02 09:00:{n:02} /a 200 20" for n in range(40)),
@@ -194,6 +208,11 @@ TRACEBACK = [
     [
         *((name, ["Listening on port 8080"], 0) for name in GOOD),
         *((name, TRACEBACK, 0) for name in ("a.jsonl", "a.log", "w3c.log")),
+        ("hosts.log", ["KeyError: -1", "  errno: -111,"], 0),
+        ("pairs.log", ["time=1772442100 path=/a", "time=1772442101 uptime=3"], 1),
+        ("ltsv.log", ["time:1772442100\turi:/a"], 1),
+        ("a.csv", ["2026-03-02T09:0"], 1),
+        ("a.log", [ACCESS.format(n=1).replace("200", "000")], 0),
         ("a.csv", ["Total,,800"], 0),
         ("a.csv", ["1772442100,/a,", ",/a,20", "Total,,800"], 2),
         ("a.jsonl", ['{"timestamp": 1772442100, "error": "no "cart""}', *TRACEBACK], 1),

@@ -196,3 +196,24 @@ def test_a_scenario_has_the_key_only_if_it_is_used():
 def test_an_unknown_kind_of_draws_is_refused():
     with pytest.raises(ValueError, match="per_request"):
         fl.Simulation(draws="per_reqest")
+
+
+@pytest.mark.parametrize("block", ["span", "context"])
+def test_a_request_keeps_its_numbers_under_an_id_of_the_user(block):
+    def durations(clients):
+        sim = fl.Simulation(1, draws="per_request")
+        db = fl.Backend(sim, "db", service_time=TIME, concurrency=100)
+        enter = (
+            partial(sim.telemetry.span, "shop.buy") if block == "span" else sim.telemetry.context
+        )
+
+        def buy():
+            with enter(correlation_id=f"order {sim.now}"):
+                yield from db.request()
+
+        for name in clients:
+            fl.Workload(sim, name, fl.poisson(5), buy)
+        return lab.run(sim, until=10).requests.filter(client="web")["duration"].to_list()
+
+    assert durations(["web", "probe"]) == pytest.approx(durations(["web"]))
+    assert len(set(durations(["web"]))) > 20

@@ -220,9 +220,10 @@ class TwoRuns:
         is_biased = any(one.is_survivor_bias and one.metric == "errors" for one in self._effects)
         if change.measure != "errors" or not is_biased:
             return False
-        worse = self.pairs[0].runs[change.after > change.before]
-        low, high = sorted([change.before, change.after])
-        return bool(high * (1 - worse.is_cut_off.mean()) < (1 + TOLERANCE) * low)
+        known = [1 - run.is_cut_off.mean() for run in self.pairs[0].runs]
+        sides = sorted(zip((change.before, change.after), known, strict=True))
+        low, high = (rate * share for rate, share in sides)
+        return bool(high < (1 + TOLERANCE) * low)
 
     def _comes_last(self, change: Change) -> bool:
         """Return whether a finding is about an end-to-end, new or vanished stream."""

@@ -53,12 +53,12 @@ def _of_known_outcomes(stream: Contrast, metric: str) -> list[Numbers]:
             [[[one.values.get(name, 0) for one in two] for two in own] for own in seeds]
         )
 
-    cut_off = by_section("cut_off") * is_worse
-    if cut_off.sum() < SMALLEST_BACKLOG * len(stream.runs) or not min(before, after):
+    cut_off = by_section("cut_off")
+    if np.sum(cut_off * is_worse) < SMALLEST_BACKLOG * len(stream.runs) or not min(before, after):
         return []
     counts = by_section(WEIGHTS[metric])
     if metric == "error_rate":  # it already counts the successes of the drain phase
-        cut_off -= by_section("drained") * is_worse
+        cut_off -= by_section("drained")
     failures = np.nan_to_num(by_section(metric)) * counts
     is_settled = ~cut_off.any(axis=2, keepdims=True)
 

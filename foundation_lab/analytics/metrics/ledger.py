@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from dataclasses import dataclass, fields
+from dataclasses import dataclass, fields, replace
 from functools import cached_property
 from itertools import pairwise
 from typing import Any, Final, NamedTuple
@@ -226,6 +226,10 @@ class Ledger(NamedTuple):
     def cut_to(self, horizon: tuple[float, float]) -> Ledger:
         """Return the ledger as it stood at an earlier end of the run."""
         pieces = {name: work.between(*horizon) for name, work in self.pieces.items()}
+        for name, seen in pieces.items():
+            if (outcomes := self.pieces[name].outcomes) is not None:
+                known = outcomes.head(len(seen)).set(pl.Series(seen.is_open), None)
+                pieces[name] = replace(seen, outcomes=known)
         return self._replace(pieces=pieces, horizon=horizon)
 
 

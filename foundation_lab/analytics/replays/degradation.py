@@ -71,10 +71,10 @@ def _fails_more_despite_backlog(
     found = _is_large_and_clear(pair, "errors", starts, ends, deviations)
     if not found.any():
         return found
-    is_cut_off = pair.after.is_cut_off
-    settled_ends = ends.clip(starts, np.maximum(starts, pair.after.start[is_cut_off].min()))
-    all_succeed = replace(pair.after, is_open=pair.after.is_open & ~is_cut_off)
-    at_best = replace(pair, after=all_succeed, part_of=pair.whole)
+    oldest = pair.after.start[pair.after.is_cut_off].min()
+    settled_ends = ends.clip(starts, np.maximum(starts, oldest))
+    before, after = (replace(run, is_open=run.is_overdue) for run in pair.runs)
+    at_best = replace(pair, before=before, after=after, part_of=pair.whole)
     shows_early = _is_large_and_clear(pair, "errors", starts, settled_ends, deviations)
     shows_anyway = _is_large_and_clear(at_best, "errors", starts, ends, deviations)
     return np.asarray(found & (shows_early | shows_anyway))

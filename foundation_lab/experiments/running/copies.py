@@ -8,15 +8,12 @@ from __future__ import annotations
 
 from contextlib import suppress
 from copy import deepcopy
-from typing import Any, Final, TypeVar
-from weakref import WeakSet
+from types import FunctionType
+from typing import Any, TypeVar
 
 import numpy as np
 
 _T = TypeVar("_T")
-
-_CHANGING: Final[WeakSet[type]] = WeakSet()
-"""The classes that a copy has lost. Arguments are copied before they are sent to a worker."""
 
 
 def copied(arguments: _T) -> _T:
@@ -27,23 +24,24 @@ def copied(arguments: _T) -> _T:
     with suppress(TypeError):
         copy = deepcopy(arguments, memo)
         originals = memo.get(id(memo), ())  # `deepcopy` keeps them alive here
-        changed = [each for each in originals if type(memo[id(each)]) is not type(each)]
-        if not (kept := [each for each in changed if _is_plain_object(each)]):
+        if not (kept := [each for each in originals if _loses_its_type(type(each))]):
             return copy
-        _CHANGING.update(map(type, kept))
         return deepcopy(arguments, {id(each): each for each in (generator, *kept)})
     return arguments
 
 
 def reduced_as_it_is(value: object) -> tuple[Any, ...] | None:
     """Return how to pickle an object without its class's help, if that would change its type."""
-    if type(value) not in _CHANGING:
+    if not _loses_its_type(type(value)):
         return None
     return object.__new__, (type(value),), object.__getstate__(value)
 
 
-def _is_plain_object(value: object) -> bool:
-    """Return false for subclasses of containers, whose copies keep their content."""
-    with suppress(TypeError):
-        return object.__new__(type(value)) is not None
+def _loses_its_type(cls: Any) -> bool:
+    """Return whether a class leaves copying to `object`, but its ``__new__`` picks another one."""
+    names = "__reduce__", "__reduce_ex__", "__getnewargs__", "__getnewargs_ex__", "__del__"
+    are_inherited = (getattr(cls, name, None) is getattr(object, name, None) for name in names)
+    if isinstance(cls.__new__, FunctionType) and all(are_inherited):
+        with suppress(Exception):  # then copying raises the same error
+            return type(cls.__new__(cls)) is not type(object.__new__(cls))
     return False

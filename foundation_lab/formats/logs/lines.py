@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import codecs
+import re
 from itertools import chain, islice
 from typing import TYPE_CHECKING
 
@@ -84,15 +85,17 @@ def _count_alike(lines: pl.Series, records: pl.Series) -> int:
 
     ``10.0.0.1 - - [02/Mar/2026:09:00:00 +0000] "GET`` has the shape ``9--[+``, even if it is cut
     off after that. ``Listening on port 8080`` has ``aaa9``. A line that was cut off earlier needs
-    only the start of a shape, but a few plain words do not count.
+    only the start of a shape. Plain words do not count, nor does ``KeyError: 3``.
     """
 
     def shapes(texts: pl.Series) -> pl.Series:
-        initials = texts.str.head(_QUOTED).str.replace_all(r"\s*(\S)\S*\s*", "${1}").str.head(5)
+        labelled = texts.str.head(_QUOTED).str.replace_all(r"(^|\s)\p{L}+[:=]\S", "${1}=")
+        initials = labelled.str.replace_all(r"(\S)\S*\s*", "${1}").str.head(5)
         return initials.str.replace_all(r"\p{L}", "a").str.replace_all(r"\d", "9")
 
     starts = {shape[:length] for shape in shapes(records).unique() for length in range(1, 6)}
-    return int(shapes(lines).is_in([each for each in starts if each.strip("a")]).sum())
+    telling = [each for each in starts if each.strip("a") and not re.fullmatch("a.", each)]
+    return int(shapes(lines).is_in(telling).sum())
 
 
 def _with_last_line(parts: Iterator[bytes]) -> Iterator[bytes]:

@@ -246,7 +246,11 @@ def _read_objects(
         return
     time = find(rows.columns, [found.get("time", ""), *HEADINGS["time"]])
     if message is None or time is None:
-        contents.skip_rows(table, ~is_call, lambda _: "no duration, status or message", records=0)
+        # Unlike JSON, pairs are still valid if the line was cut off before its status.
+        names = [found[role] for role in ("method", "operation") if role in found]
+        is_request = pl.any_horizontal(False, *(rows[name].is_not_null() for name in names))  # noqa: FBT003  (for no names)
+        cut = 0 if any_log is _JSON else len(rows.filter(~is_call & is_request))
+        contents.skip_rows(table, ~is_call, lambda _: "no duration, status or message", cut)
         return
     rows, headings = rows.filter(~is_call), (time, message)
     if is_call.any():  # the other messages would describe the same calls again

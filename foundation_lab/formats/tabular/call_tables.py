@@ -33,7 +33,7 @@ from foundation_lab.tables.headings import named_unit
 from foundation_lab.tables.numbers import in_unit
 from foundation_lab.tables.roles import jmeter_samples
 from foundation_lab.tables.roles.columns import HEADINGS, NO_COLUMN, TIMES, choose, find, letters
-from foundation_lab.tables.roles.dialects import JMETER, K6, TABLE
+from foundation_lab.tables.roles.dialects import JMETER, TABLE
 from foundation_lab.tables.roles.failure_marks import marks_in
 from foundation_lab.tables.roles.statuses import STATUS_HEADING, suggests_failure
 from foundation_lab.tables.times.seconds import Times
@@ -92,7 +92,7 @@ def read_call_table(table: Table, dialect: Dialect, options: Options, contents: 
     needed = [role for role in TIMES if role in found and (timed or role != "duration")]
     calls = _calls_only(table, dialect)
     other_rows = len(table.frame) - len(calls.frame)
-    if dialect.name == K6:
+    if dialect.name == "results of k6":
         _count_iterations(table, dialect, found["duration"], contents)
     untimed = _untimed_calls(calls, found, needed, dialect, options)
     table = without_gaps(calls, {role: found[role] for role in needed}, contents, untimed)
@@ -167,14 +167,15 @@ def without_gaps(
 
 
 def _count_records(rows: pl.DataFrame, times: pl.Series) -> int:
-    """Count the rows with several cells and no word for a time, unlike a banner or a total."""
+    """Count the rows that begin like a date, or have several cells and no word for a time."""
     texts = (each for each in rows if not each.dtype.is_nested() and each.dtype != pl.Object)
     cells = sum(
         (each.cast(pl.String, strict=False) != "").fill_null(value=False).cast(int)
         for each in texts
     )
     is_blank = times.cast(pl.String).str.strip_chars(" -").fill_null("") == ""
-    return int(((has_number(times) | is_blank) & (cells > 1)).sum())
+    is_cut_date = times.cast(pl.String).str.contains(r"^\d+[-/.:]\d").fill_null(value=False)
+    return int((is_cut_date | ((has_number(times) | is_blank) & (cells > 1))).sum())
 
 
 def has_number(column: pl.Series) -> pl.Series:
@@ -675,7 +676,7 @@ def _with_outcomes(
         )
     if choice is None:
         problem = f"in {heading!r} is not a known outcome, so the call counts as an error; {remedy}"
-        contents.skip_rows(table, unknown, lambda row: f"{statuses[row][:100]!r} {problem}")
+        contents.skip_rows(table, unknown, lambda row: f"{statuses[row][:100]!r} {problem}", 0)
     result = "left out" if choice == "skip" else f"counted as {choice or 'error'}"
     contents.count(table.path, f"calls with an unknown status, {result}", int(unknown.sum()))
     if choice == "skip":

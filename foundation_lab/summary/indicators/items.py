@@ -74,6 +74,10 @@ def items_of(run: Recording, objective: Objective, until: float = math.inf) -> I
     is_good = pieces.is_ok
     if not names.deadline_of(objective.key) and (is_bad & is_inside).any():
         is_good = is_good | pieces.succeeds_later  # as in the success rate
+    elif pieces.late is not None and (pieces.is_overdue & is_inside).any():
+        # The failures of the drain phase count, so its other outcomes do too.
+        is_good = is_good | (pieces.late <= _deadline(run, objective))
+        is_bad |= pieces.late > _deadline(run, objective)
     return Items(pieces.start, pieces.end, is_bad).where((is_good | is_bad) & is_inside)
 
 

@@ -74,14 +74,13 @@ W3C: Final = Dialect(
     statuses="000=cancelled 0=cancelled",  # CloudFront's viewer closed the connection
 )
 
-K6: Final = "results of k6"
 _K6_CALLS = "http_req_duration|grpc_req_duration"
 _API_GATEWAY = "start=requestTimeEpoch|requestTime duration=responseLatency"
 
 DIALECTS: Final = (
     JMETER,
     Dialect(
-        K6,
+        "results of k6",
         "metric_name metric_value timestamp url|scenario|expected_response",
         "duration=metric_value operation=name|url success=expected_response client=scenario "
         "service=",
@@ -90,7 +89,7 @@ DIALECTS: Final = (
         side="client",
     ),
     Dialect(
-        K6,
+        "results of k6",
         "metric data.time data.value",
         "time=data.time duration=data.value operation=data.tags.name|data.tags.url "
         "method=data.tags.method outcome=data.tags.status success=data.tags.expected_response "

@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING, Any
 
 import pytest
 
-from foundation_lab.errors import DoubtfulResult, Notice
+from foundation_lab.errors import DoubtfulResult, _Notice
 from foundation_lab.testing.plugin.repetitions import BENCH
 
 if TYPE_CHECKING:
@@ -64,7 +64,7 @@ class Strict:
         *more: Any,
         **named: Any,
     ) -> None:
-        is_notice = any(isinstance(text, Notice) for text in getattr(message, "args", ()))
+        is_notice = any(isinstance(text, _Notice) for text in getattr(message, "args", ()))
         if issubclass(category, DoubtfulResult) and not is_notice:
             self._doubts.append(f"{message}\n  ({category.__name__} at {filename}:{lineno})")
         if self._show is not None:

@@ -122,6 +122,8 @@ def test_work_that_outlasts_the_run_counts_beside_its_failures():
         ({"refused": 10}, {"work": 0.2, "refused": 5}, True),
         ({"spoilt": 10}, {"work": 0.16, "spoilt": 6}, True),
         ({"refused": 10}, {"work": 0.2, "surge": 2}, True),
+        ({"refused": 10, "work": 0.25}, {"surge": 2}, True),
+        ({"refused": 10, "work": 0.2}, {"work": 0.4}, False),
         ({"refused": 5, "routes": True}, {"work": 0.3, "refused": 2}, True),
     ],
 )
@@ -149,3 +151,15 @@ def test_a_comparison_of_sweeps_includes_late_work():
     shown = lab.percentiles(results).frame
     assert compared == pytest.approx(shown.sort("slowdown")["p99"].to_list(), rel=0.02)
     assert compared[1] > 20
+
+
+@pytest.mark.parametrize("deadline", [5, 30])
+def test_a_share_within_a_deadline_counts_every_outcome_of_the_drain(deadline):
+    run = run_of(slowdown=4, spoilt=10)
+    longer = lab.run(desk, until=200, overrides={"slowdown": 4, "spoilt": 10}).requests
+    truth = longer.sort("start").head(lab.percentiles(run).frame["count"].item())
+    is_good = (truth["outcome"] == "ok") & (truth["duration"] <= deadline)
+    limited = run.with_objectives(at_least={f"success_within_{deadline}s": 0.5})
+    assert reporting.summarise(run).requests.late > 50
+    observed = reporting.summarise(limited).objectives[0].observed
+    assert observed == pytest.approx(is_good.mean(), abs=0.002)

@@ -46,3 +46,13 @@ def test_only_that_object_is_shared():
     copy = copied(given)
     assert [copy[name] is given[name] for name in given] == [True, False, False]
     assert pickle.loads(pickled(given))["price"].amount == 20
+
+
+def test_an_object_that_was_never_copied_keeps_its_parameters_on_a_worker():
+    class Fare(Price):
+        pass
+
+    def model(seed, fare=Fare(20)):  # noqa: B008  (a default is sent with its function)
+        return seed * 0 + fare.amount
+
+    assert lab.sweep(model, seeds=1, workers=1).frame["value"].to_list() == [20]

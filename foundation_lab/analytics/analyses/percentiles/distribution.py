@@ -10,7 +10,7 @@ from foundation_lab.analytics.metrics.definitions import UNITS
 from foundation_lab.analytics.metrics.table import ADDED
 from foundation_lab.analytics.stats.quantiles import quantile_names
 from foundation_lab.presentation.values import COUNT, PER_SECOND, SECONDS, SHARE
-from foundation_lab.recording.aggregates import intervals
+from foundation_lab.recording.aggregates.tail_interval import reported_percentile
 
 if TYPE_CHECKING:
     from collections.abc import Mapping, Sequence
@@ -87,7 +87,7 @@ def pooled(
     sums = [seed.metrics.mean * size for seed, size in zip(seeds, sizes, strict=True) if size]
     values["mean"] = sum(sums) / sum(sizes) if sums else math.nan
     for name, quantile in quantiles.items():
-        found = intervals.percentile(sketches, quantile, _CONFIDENCE)
+        found = reported_percentile(sketches, quantile, _CONFIDENCE)
         values[name] = math.nan if found.estimate is None else found.estimate
         values |= {f"{name}_low": found.low, f"{name}_high": found.high}
     return values

@@ -30,7 +30,7 @@ def headline(rows: Sequence[Row], tail: str, typical: str) -> str:
     peers = [row for row in peers if row.values["count"]]
     has_groups = len(peers) > 1
     rows = [max(peers, key=lambda row: row.values[tail])] if has_groups else peers or rows
-    if not rows or not rows[0].values["count"]:
+    if not (rows := [row for row in rows if row.values["count"]]):
         return "no work finished in this interval"
     variant, label, values, unit = rows[0]
     name = code(label.name)
