@@ -24,6 +24,7 @@ from foundation_lab.services import (
     CircuitBreaker,
     ClientRateLimiter,
     ConnectionManager,
+    Consumer,
     Cpu,
     Delivery,
     EventLoop,
@@ -258,6 +259,10 @@ def replica(sim: Simulation) -> None:
     one.rolling_deploy()
 
 
+def consumer(sim: Simulation) -> None:
+    Consumer(sim, "one", Queue(sim, "jobs"), lambda _: None).resize(2)
+
+
 def autoscaler(sim: Simulation) -> None:
     replicas = ReplicaSet(sim, "one", lambda name: Backend(sim, name, service_time=1))
     Autoscaler(sim, "one", replicas, metric=lambda _: 2.0, target=1)
@@ -397,6 +402,7 @@ SCENES: dict[ModuleType, Callable[[Simulation], None]] = {
     events.adaptive_limit: adaptive_limit,
     events.async_operation: asynchronous,
     events.autoscaler: autoscaler,
+    events.consumer: consumer,
     events.backend: backend,
     events.cache: cache,
     events.circuit_breaker: circuit_breaker,

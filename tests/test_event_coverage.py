@@ -9,7 +9,7 @@ import pytest
 
 import foundation_lab
 from foundation_lab.agents import protocols
-from foundation_lab.services import Broker, Consumer, Service
+from foundation_lab.services import Broker, Service
 from foundation_lab.simulation.engine import Simulation
 from foundation_lab.telemetry import events, fields_of
 from foundation_lab.telemetry.event import Event, catalogue
@@ -30,7 +30,7 @@ ELSEWHERE = {
 }
 """Event families that are tested in the folders of their emitters, with the test modules."""
 
-WITHOUT_OWN_EVENTS = {Service, Broker, Consumer}  # the events of the last two are their queues'
+WITHOUT_OWN_EVENTS = {Service, Broker}  # the events of a broker are its queues'
 
 
 def shipped() -> list[type[Event]]:

@@ -257,6 +257,10 @@ def _use(resource: ModelResource | ServiceUsage, staff: Mapping[str, Staff]) -> 
         size = f"a pool of {number_text(resource.pool_size)}"
     elif resource.capacity is None:
         size = "no limit"
+    elif resource.kind == "consumers" and not resource.capacity:
+        if resource.utilisation is None:
+            return f"{resource.resource} (scaled to zero)"
+        size = "scaled to zero at the end"
     else:
         size = f"capacity {number_text(resource.capacity)}"
     return f"{resource.resource} ({size}, {share_text(resource.utilisation)} busy)"

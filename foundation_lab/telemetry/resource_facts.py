@@ -31,6 +31,12 @@ PHASES: Final = 5
 
 NO_EVENT: Final = -1
 
+SCALED_TO_ZERO: Final = -0.0
+"""The entry in `ResourceFacts.capacities` for a resource whose slots were all removed on purpose.
+
+It equals 0 in any calculation. Only its sign tells it from an outage, in which the slots stay idle.
+"""
+
 SPAN_FIELDS: Final = ("phase", "start", "end", "event")
 """The fields of a span. The end of an open one is infinite. `event` is the sequence number of an
 event of the same request, or `NO_EVENT`."""
@@ -54,7 +60,7 @@ class ResourceFacts(msgspec.Struct, frozen=True, omit_defaults=True):
         kind: Such as ``backend``, ``pool`` or ``consumers``.
         name: The name of its service.
         since: The time of its creation.
-        capacity: The last capacity above 0; ``None`` if there is no limit, or it is unknown.
+        capacity: The last capacity outside an outage; ``None`` if unlimited or unknown.
         slot_seconds: The integral of the capacity over time; ``None`` likewise.
         capacities: Each time at which the capacity changed, and the new one, as packed doubles.
         spans: The `SPAN_FIELDS` of each span, as packed doubles. A run that keeps no events keeps
@@ -70,6 +76,7 @@ class ResourceFacts(msgspec.Struct, frozen=True, omit_defaults=True):
         has_stages: Whether jobs pass from one kind of worker to another, so that they may have to
             wait although a worker is idle.
         away_seconds: The time in which workers neither were busy nor waited for jobs, where known.
+        at_zero_until: The last time at which it was scaled to zero, if it ever was.
     """
 
     kind: str
@@ -88,6 +95,7 @@ class ResourceFacts(msgspec.Struct, frozen=True, omit_defaults=True):
     busy_seconds: float | None = None
     has_stages: bool = False
     away_seconds: float = 0.0
+    at_zero_until: float | None = None
 
     def __post_init__(self) -> None:
         double = 8  # bytes

@@ -140,9 +140,10 @@ def resource_usage(
         - `requests`: for a store or container, the gets; so for the waits and `withdrawn`
         - `utilisation`: the share of the slots' time in use; null for containers and stocks. A
           slot that is still in use after the model lowered the capacity counts as a slot. So do
-          those of a service that is down, unless it never returns. For a store that is a queue, it
-          is the share of time in which its workers are neither starved nor blocked; null if that is
-          unknown, as for workers that poll.
+          those of a service that is down, unless it never returns. Consumers that are scaled to
+          zero have no slots. For a store that is a queue, it is the share of time in which its
+          workers are neither starved nor blocked; null if that is unknown, as for workers that
+          poll.
         - `mean_level`: slots in use, items or amount
         - `mean_queue`, `max_queue`: waiting requests, or gets and puts
         - `mean_wait`, `p95_wait`, `max_wait`: with the requests that were granted at once. Shared

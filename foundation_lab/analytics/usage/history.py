@@ -179,8 +179,14 @@ class Steps:
 
     @property
     def is_full(self) -> Array:
-        """Whether all slots are in use."""
-        return np.asarray((self.level >= self.capacity) & (self.capacity > 0))
+        """Whether all slots are in use, or requests wait at a resource that is scaled to zero."""
+        can_be_full = (self.capacity > 0) | ((self.waiting > 0) & ~self.is_down)
+        return np.asarray((self.level >= self.capacity) & can_be_full)
+
+    @property
+    def is_down(self) -> Array:
+        """Whether there are no slots for another reason than `resource_facts.SCALED_TO_ZERO`."""
+        return np.asarray((self.capacity == 0) & ~np.signbit(self.capacity))
 
     def lengths(self, first: float, last: float) -> Array:
         """Return for how long each step lasts within a period."""

@@ -153,13 +153,15 @@ def _slots(steps: Steps, resources: int) -> Array:
     """Return for each step the number of slots that is the denominator of the utilisation.
 
     A service keeps its slots through a crash or a pause, unless it never returns. A slot that is
-    still in use after the capacity was lowered counts, too.
+    still in use after the capacity was lowered counts, too. A service that is scaled to zero has
+    no slots.
     """
     # Few steps change the capacity, so each stretch with one capacity is treated as a whole.
-    is_first = np.roll(steps.is_last, 1)
-    starts = np.flatnonzero(is_first | (steps.capacity != np.roll(steps.capacity, 1)))
+    is_first, is_down = np.roll(steps.is_last, 1), steps.is_down
+    has_changed = (steps.capacity != np.roll(steps.capacity, 1)) | (is_down != np.roll(is_down, 1))
+    starts = np.flatnonzero(is_first | has_changed)
     capacity, resource, is_first = steps.capacity[starts], steps.resource[starts], is_first[starts]
-    kept = capacity[latest((capacity != 0) | is_first)]
+    kept = capacity[latest(~is_down[starts] | is_first)]
     is_gone = (capacity == 0) & np.roll(is_first, -1)
     largest = np.zeros(resources)
     np.fmax.at(largest, resource, capacity)

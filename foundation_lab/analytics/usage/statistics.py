@@ -153,12 +153,12 @@ def _level_figures(history: History, first: float, last: float) -> Figures:
     longest, is_lasting = steps.waiting[final], lengths > error
     np.maximum.at(longest, steps.resource[is_lasting], steps.waiting[is_lasting])
     # A service that is down at the end is shown with the capacity that it had.
-    is_shown = (steps.capacity != 0) | history.having(*OF_SIMPY)[steps.resource]
+    is_shown = ~steps.is_down | history.having(*OF_SIMPY)[steps.resource]
     has_slots = ~history.having(*WITHOUT_SLOTS)
     is_first = np.roll(steps.is_last, 1)
     last_shown = latest(is_shown | is_first)[final]
     return {
-        "capacity": steps.capacity[last_shown],
+        "capacity": np.abs(steps.capacity[last_shown]),
         "utilisation": np.where(has_slots, ratio(busy, slots).clip(max=1), np.nan),
         "mean_level": ratio(busy, age),
         "mean_queue": ratio(integral(steps.waiting * is_lasting), age),

@@ -15,7 +15,8 @@ An item that was in flight at the end of the run is classified as one of the fol
 
 The drain phase never overrules the run itself. A group that stalled during the run stays stalled,
 even if it recovers later. Also, some models simply end with their run, such as one that follows a
-timetable, so work that never ends counts as lost only if there is further evidence.
+timetable, so work that never ends counts as lost only if there is further evidence. A queue whose
+consumers were scaled to zero has not stalled if they then start and do its work.
 """
 
 from __future__ import annotations
@@ -76,6 +77,7 @@ class Suspect(NamedTuple):
         totals: The group's totals at the end of the run.
         guess: The heuristic verdict, without draining.
         at_risk_until: The last time at which an injected fault could block work permanently.
+        is_cold: Whether it is a queue that has ended no work since its consumers were at zero.
     """
 
     trail: from_aggregates.Trail
@@ -83,6 +85,7 @@ class Suspect(NamedTuple):
     totals: Counted
     guess: OpenWork
     at_risk_until: float = -math.inf
+    is_cold: bool = False
 
     def estimate(self, reason: str | None = None) -> Estimate:
         """Return the heuristic verdict as an estimate. `reason` is why it was not drained."""
@@ -103,7 +106,10 @@ def suspects_in(run: Recording | Aggregates) -> list[Suspect]:
         or (had_fault and _is_old_on_average(group.totals, length))
     ]
     at_risk_until = _at_risk_until(run) if suspects and had_fault else -math.inf
-    return [suspect._replace(at_risk_until=at_risk_until) for suspect in suspects]
+    return [
+        suspect._replace(at_risk_until=at_risk_until, is_cold=_is_cold(suspect, run))
+        for suspect in suspects
+    ]
 
 
 class Cause(Enum):
@@ -158,10 +164,12 @@ class Follower:
     def verdict(self, now: float) -> LaterWork | None:
         """Return the verdict of the drain phase, or ``None`` if the run's verdict stands."""
         totals, guess = self.suspect.totals, self.suspect.guess
-        if totals.finished and guess.standstill is not None:
+        was_starting = self.suspect.is_cold and any(end.is_ok for end in self._ends)
+        may_have_stalled = totals.finished > 0 and not was_starting
+        if may_have_stalled and guess.standstill is not None:
             return None
         silent_since = overdue.silent_since(totals, self._horizon)
-        if totals.finished and guess.overdue and silent_since is not None:
+        if may_have_stalled and guess.overdue and silent_since is not None:
             # This is also a stall, but with too little traffic for the heuristic to detect it.
             return LaterWork(self.suspect.trail.kind, self.suspect.group, totals.open, silent_since)
         if self._may_have_ended_with_run() or (self.still_open and self._is_slow_queue(now)):
@@ -251,6 +259,14 @@ class _Fate(Enum):
     LATE = auto()
     TOO_LONG = auto()
     OVERDUE = auto()
+
+
+def _is_cold(suspect: Suspect, run: Recording | Aggregates) -> bool:
+    return suspect.trail is from_aggregates.MESSAGES and any(
+        reached(suspect.totals.last_end, now=each.at_zero_until)
+        for each in run.facts.resources
+        if each.name == suspect.group and each.at_zero_until is not None
+    )
 
 
 def _at_risk_until(run: Recording | Aggregates) -> float:

@@ -5,12 +5,13 @@ from __future__ import annotations
 import math
 from collections import Counter
 from functools import partial
+from itertools import count
 from types import GeneratorType
 from typing import TYPE_CHECKING, Any, ClassVar, Final
 
 from foundation_lab.errors import ServiceDown
 from foundation_lab.instants import passed
-from foundation_lab.quantities import Many, converts_arguments
+from foundation_lab.quantities import Many, ManyOrZero, converts_arguments
 from foundation_lab.services.policy import Classifier, classifier
 from foundation_lab.services.queue.message import begin_on_behalf, end_on_behalf
 from foundation_lab.services.service import Health, Service
@@ -21,6 +22,7 @@ from foundation_lab.simulation.kernel.waiting import Changes
 from foundation_lab.simulation.mistakes import warn_if_uncalled
 from foundation_lab.simulation.queues.slots import Slots
 from foundation_lab.simulation.queues.usage_log import Span
+from foundation_lab.telemetry import events
 from foundation_lab.telemetry.resource_facts import BUFFERED, HOLDING
 
 if TYPE_CHECKING:
@@ -68,9 +70,11 @@ class Consumer(Service):
         queue: The queue to receive messages from.
         handler: Function called with each `Message`. Returns a generator, an event or a plain
             value.
-        concurrency: Maximum number of messages handled concurrently.
+        concurrency: Maximum number of messages handled concurrently. With 0, the consumer takes no
+            messages until it is scaled up.
         prefetch: Maximum number of unacknowledged messages that the consumer holds, including those
-            waiting for the handler. Defaults to `concurrency`.
+            waiting for the handler. Defaults to `concurrency`. When the consumer is scaled, it
+            changes in proportion. With a `concurrency` of 0, give the number for one worker.
         reject_on: Handler errors that cause a message to be dead-lettered instead of redelivered.
             In Python, pass exception types or a predicate that takes the exception.
         connection_bound: Whether a consumer crash requeues its messages immediately, as when a
@@ -89,6 +93,7 @@ class Consumer(Service):
     """
 
     kind: ClassVar[str] = "consumer"
+    Resized = events.consumer.Resized
 
     @converts_arguments
     def __init__(
@@ -98,26 +103,29 @@ class Consumer(Service):
         queue: Queue,
         handler: Callable[[Message], Any],
         *,
-        concurrency: Many = 1,
+        concurrency: ManyOrZero = 1,
         prefetch: Many | None = None,
         reject_on: Classifier = (),
         connection_bound: bool = True,
     ) -> None:
         warn_if_foreign(sim, queue)
-        self.prefetch = concurrency if prefetch is None else prefetch
-        if self.prefetch < concurrency:
+        if prefetch is not None and prefetch < concurrency:
             raise ValueError(f"prefetch={prefetch!r} must be at least concurrency={concurrency!r}.")
+        self._prefetch_ratio = (1, 1) if prefetch is None else (prefetch, max(concurrency, 1))
+        self.prefetch = self._prefetch_for(concurrency)
         self.queue = with_method("queue", queue, "offer", "Pass the Queue object to consume from.")
         self.handler = a_function("handler", handler, "Pass a function that takes a message.")
         self.connection_bound = connection_bound
         self._is_final = classifier("reject_on", reject_on)
-        self._handler_slots = Slots(sim, concurrency, f"a handler slot of consumer {name!r}")
+        self._handler_slots = _new_slots(sim, name, concurrency)
         self._workers: dict[Process, None] = {}
+        self._receiving: set[Process] = set()  # the workers that a resize has not retired
         self._held: dict[Process, Delivery] = {}
         self._handled: dict[Process, None] = {}
         self._changes = Changes(sim)
         self._backoff = _LoopBackoff()
         self._usage = queue._store.usage
+        self._slots_in_log = 0
         super().__init__(sim, name)
         queue._consumers.append(self._open_spans)
         self._start_workers()
@@ -137,6 +145,44 @@ class Consumer(Service):
         """Number of messages being handled."""
         return len(self._handled)
 
+    @converts_arguments
+    def resize(self, concurrency: ManyOrZero) -> None:
+        """Change the concurrency, to 0 or more, without interrupting a handler.
+
+        New slots take messages immediately. After shrinking, running handlers finish and
+        acknowledge, and no other starts until fewer than `concurrency` are left. A consumer that is
+        down or stopping has the new size when it restarts.
+
+        `prefetch` keeps its original ratio to the concurrency, rounded up: 8 for 2 slots becomes 20
+        for 5 slots, and 0 for none. Shrinking returns all prefetched messages to their places in
+        the queue, because behind fewer slots they could outlast their visibility timeout. Those
+        deliveries do not count towards `max_deliveries`, but the queue's `ttl` applies again.
+
+        Raises:
+            ValueError: `concurrency` is not a whole number from 0 to a million.
+
+        Examples:
+            >>> from foundation_lab import Consumer, Queue, Simulation
+            >>> jobs = Queue(sim := Simulation(seed=1), "jobs")
+            >>> worker = Consumer(sim, "worker", jobs, lambda message: sim.sleep(2), prefetch=3)
+            >>> messages = [jobs.offer(body) for body in "abc"]
+            >>> sim.run(until=1)
+            >>> worker.resize(0)
+            >>> sim.run(until=10)
+            >>> jobs.acknowledged, jobs.waiting, worker.holding
+            (1, 2, 0)
+        """
+        before = self.concurrency
+        if concurrency == before:
+            return
+        self.prefetch = self._prefetch_for(concurrency)
+        prefetched = self._retire_workers() if concurrency < before else []
+        self._handler_slots.resize(concurrency)
+        self._fill_up()
+        self._emit(events.consumer.Resized(self.name, before, concurrency))
+        if prefetched:
+            self.queue.deliveries.revoke(prefetched)
+
     def health(self) -> Health:
         """Return unhealthy when the consumer is down, degraded when its queue is down."""
         if not self.up:
@@ -150,7 +196,8 @@ class Consumer(Service):
     def violations(self) -> list[str]:
         """Return a message for each invariant that does not hold."""
         broken = self._handler_slots.violations()
-        if not self.handling <= self.holding <= self.prefetch:
+        is_shrinking = bool(self._held) and self._receiving.isdisjoint(self._held)
+        if self.handling > self.holding or (self.holding > self.prefetch and not is_shrinking):
             broken.append(f"{self.handling} handled of {self.holding} held, {self.prefetch} may be")
         return broken
 
@@ -168,15 +215,19 @@ class Consumer(Service):
         They return to the queue at once, or when their visibility timeout expires; see
         `connection_bound`.
         """
-        self._usage.add_slots(-self.concurrency)
+        self._log_slots()
         self._stop_workers(list(self._workers), give_back=self.connection_bound)
 
     def on_restart(self) -> None:
         """Start to receive messages again."""
-        self._handler_slots = Slots(self.sim, self.concurrency, self._handler_slots.description)
+        self._handler_slots = _new_slots(self.sim, self.name, self.concurrency)
         self._start_workers()
 
     # -- private -------------------------------------------------------------------------------
+
+    def _prefetch_for(self, concurrency: int) -> int:
+        messages, slots = self._prefetch_ratio
+        return math.ceil(concurrency * messages / slots)
 
     def _open_spans(self) -> list[Span]:
         return [span for worker in self._held for span in self._spans_of(worker, math.inf)]
@@ -189,17 +240,54 @@ class Consumer(Service):
         return [(phase, self._held[worker].since, end) for phase in phases]
 
     def _start_workers(self) -> None:
-        self._usage.add_slots(self.concurrency)
-        for number in range(1, self.prefetch + 1):
-            name = self.name if self.prefetch == 1 else f"{self.name}-{number}"
+        # Later workers must not inherit the node or the request of whoever resizes the consumer.
+        self._context = self.sim.telemetry.running.context
+        self._numbers = count(1)
+        self._fill_up()
+
+    def _fill_up(self) -> None:
+        """Start a worker process for each further message that the consumer may hold."""
+        self._log_slots()
+        if not self.up or self.stopping:
+            return
+        for _ in range(self.prefetch - len(self._workers)):
+            name = self.name if self.prefetch == 1 else f"{self.name}-{next(self._numbers)}"
             worker = self.sim.process(self._work(), name=name, daemon=True)
+            worker.context = self._context
             self._workers[worker] = None
+            self._receiving.add(worker)
+
+    def _log_slots(self) -> None:
+        """Update the capacity behind the utilisation. A removed slot counts until it is free."""
+        slots = max(self.concurrency, self.handling) if self.up else 0
+        self._usage.add_slots(slots - self._slots_in_log)
+        self._slots_in_log = slots
+        if not self.concurrency:
+            self._usage.scale_to_zero()
+
+    def _retire_workers(self) -> list[Delivery]:
+        """Let no present worker take another message; return those that wait for a slot.
+
+        Nobody knows which handlers will finish first, so all workers retire, and each is replaced
+        if there is room when it leaves. This also keeps checks of the size out of their loop.
+        """
+        self._receiving.clear()
+        prefetched = {
+            worker: delivery
+            for worker, delivery in self._held.items()
+            if worker in self._workers and worker not in self._handled
+        }
+        idle = [worker for worker in self._workers if worker in self.queue.deliveries.receivers]
+        self._stop_workers([*idle, *prefetched], give_back=False)
+        return list(prefetched.values())
 
     def _stop_workers(self, workers: list[Process], *, give_back: bool) -> None:
         """End worker processes, each at its next ``yield`` at the latest."""
+        for worker in workers:  # all at once, since ending one can run event handlers
+            del self._workers[worker]
+            self._receiving.discard(worker)
         for worker in workers:
             self.queue.leave(worker)  # first, or it would receive a returned message
-            del self._workers[worker]
             for span in self._spans_of(worker, self.sim.now):
                 self._usage.add(*span)
             self._handled.pop(worker, None)
@@ -215,17 +303,17 @@ class Consumer(Service):
     def _work(self) -> Generator[Any, Any, None]:  # noqa: C901, PLR0912  (more generators would be slow)
         sim, slots, workers = self.sim, self._handler_slots, self._workers
         worker, telemetry = sim.running_process("a consumer"), sim.telemetry
+        receiving = self._receiving
         try:
-            while worker in workers and self._winding_down is None:
+            while worker in receiving and self._winding_down is None:
                 try:
                     delivery = yield from self.queue.receive(self.name)
                 except ServiceDown:
                     yield from self.queue.back()
                     continue
-                if worker not in workers:  # stopped by a handler of the delivery's event
-                    if delivery.timer is None and self.connection_bound:
-                        delivery.give_back()  # no visibility timeout would return it
-                    return
+                if worker not in receiving:
+                    self._decline(worker, delivery)
+                    break
                 self._held[worker] = delivery
                 if (waiter := slots.claim()) is not None:
                     yield from slots.wait(waiter)
@@ -256,6 +344,16 @@ class Consumer(Service):
                     yield sim.at(sim.now + pause)
         except _WorkerStopped:
             return
+        if worker in workers and worker not in receiving:  # retired by a resize
+            del workers[worker]
+            self._fill_up()
+
+    def _decline(self, worker: Process, delivery: Delivery) -> None:
+        """Deal with a message that reached a worker just as it was retired or stopped."""
+        if worker in self._workers:
+            self.queue.deliveries.revoke([delivery])
+        elif delivery.timer is None and self.connection_bound:
+            delivery.give_back()  # no visibility timeout would return it
 
     def _wait(self, result: object) -> Generator[Any, Any, Any]:
         """Return the generator that waits for what the handler returned."""
@@ -299,6 +397,12 @@ class _LoopBackoff:
         if self.since is None:
             self.since = now
         return min(max(now - self.since, MIN_PAUSE), MAX_PAUSE)
+
+
+def _new_slots(sim: Simulation, name: str, concurrency: int) -> Slots:
+    slots = Slots(sim, 1, f"a handler slot of consumer {name!r}")
+    slots.resize(concurrency)  # unlike the constructor, this accepts 0
+    return slots
 
 
 def _end(worker: Process) -> None:

@@ -210,6 +210,15 @@ class Deliveries:
         self._dispatch_and_emit()
         return True
 
+    def revoke(self, deliveries: list[Delivery]) -> None:
+        """Requeue messages that a shrinking consumer has not begun, as if never delivered."""
+        for delivery in deliveries:
+            if delivery.is_current:
+                self.end(delivery)
+                delivery.message.deliveries -= 1
+                self.policy.requeue(delivery.message, "resized", 0.0)
+        self._dispatch_and_emit()
+
     def end(self, delivery: Delivery) -> None:
         """End a delivery; the caller then requeues or removes the message."""
         message = delivery.message

@@ -45,7 +45,7 @@ class Queue(Service):
     - Dead letters are dropped while their queue is down or full.
     - Every delivery that is not acknowledged counts towards `max_deliveries`. This includes
       messages that a stopping consumer returns unhandled, and those in flight when the queue
-      crashes.
+      crashes. It excludes those that `Consumer.resize` returns.
     - At every event, published = acknowledged + dead-lettered + dropped + redriven + waiting +
       delayed + in flight. ``sim.check_invariants()`` checks this equation.
     - Each queue operation makes all its changes before it emits any event. If an event handler

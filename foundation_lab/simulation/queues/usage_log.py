@@ -13,6 +13,7 @@ from foundation_lab.telemetry.resource_facts import (
     HOLDING,
     NO_EVENT,
     PHASES,
+    SCALED_TO_ZERO,
     WAITING,
     WITHDRAWN,
     ResourceFacts,
@@ -48,6 +49,8 @@ class UsageLog:
         self._counts, self._seconds = [0] * PHASES, [0.0] * PHASES
         self._since = self._resized_at = float(sim.now)
         self._capacity = self._last_capacity = self._slot_seconds = 0.0
+        self._is_at_zero = False
+        self._left_zero_at: float | None = None
         self.resize(capacity)
 
     def resize(self, capacity: float) -> None:
@@ -55,6 +58,8 @@ class UsageLog:
         capacity = math.inf if capacity >= _UNLIMITED else float(capacity)
         if capacity == self._capacity:
             return
+        if self._is_at_zero:
+            self._is_at_zero, self._left_zero_at = False, float(self._sim.now)
         if not self._capacity:  # its slots were idle during a crash or a pause
             self._capacity = self._last_capacity
         self._slot_seconds = self._slot_seconds_so_far()
@@ -67,6 +72,15 @@ class UsageLog:
     def add_slots(self, number: int) -> None:
         """Change the number of slots from now on; a negative number removes slots."""
         self.resize(self._capacity + number)
+
+    def scale_to_zero(self) -> None:
+        """If there are no slots, note that they are gone, rather than idle as in an outage."""
+        if self._capacity or self._is_at_zero:
+            return
+        self._slot_seconds += self._last_capacity * (self._sim.now - self._resized_at)
+        self._is_at_zero, self._last_capacity = True, 0.0
+        if self._keeps_spans:
+            self._capacities.extend((self._sim.now, SCALED_TO_ZERO))
 
     def add(self, phase: int, start: float, end: float, event: int | None = None) -> None:
         """Note a span of the running request, or of the request that emitted an event."""
@@ -145,11 +159,12 @@ class UsageLog:
             seconds[phase] += min(end, self._sim.now) - start
             open_spans.extend((phase, start, end, NO_EVENT))
         slot_seconds = self._slot_seconds_so_far()
+        is_limited = self._is_at_zero or 0 < self._last_capacity < math.inf
         return ResourceFacts(
             kind=self._kind,
             name=self._name,
             since=self._since,
-            capacity=self._last_capacity if 0 < self._last_capacity < math.inf else None,
+            capacity=self._last_capacity if is_limited else None,
             slot_seconds=slot_seconds if math.isfinite(slot_seconds) else None,
             capacities=self._capacities.tobytes(),
             spans=(self._spans + open_spans).tobytes() if self._keeps_spans else b"",
@@ -158,6 +173,7 @@ class UsageLog:
             seconds=tuple(float(each) if math.isfinite(each) else 0.0 for each in seconds),
             has_events=self._has_events,
             work=None if work is None else float(work),
+            at_zero_until=float(self._sim.now) if self._is_at_zero else self._left_zero_at,
         )
 
     def _slot_seconds_so_far(self) -> float:

@@ -31,7 +31,7 @@ _OF_CONSUMER: Final = {"service": "consumer"}
 
 Overflow = Annotated[str, Metadata(("reject", "block", "drop_oldest"))]
 Redelivery = Annotated[
-    str, Metadata(("rejected", "visibility_timeout", "consumer_lost", "queue_down"))
+    str, Metadata(("rejected", "visibility_timeout", "consumer_lost", "queue_down", "resized"))
 ]
 Death = Annotated[str, Metadata(("rejected", "expired", "maxlen", "delivery_limit"))]
 
@@ -107,7 +107,8 @@ class Rejected(Event, frozen=True):
 class Redelivered(Event, frozen=True):
     """A delivered message returned to the queue, or will return after `delay` seconds.
 
-    `reason` is ``rejected``, ``visibility_timeout``, ``consumer_lost`` or ``queue_down``.
+    `reason` is ``rejected``, ``visibility_timeout``, ``consumer_lost``, ``queue_down`` or
+    ``resized``. In the last case, no handler saw the message, and `deliveries` excludes that one.
     """
 
     event_name: ClassVar[str] = "foundation.queue.redelivered"
