@@ -81,6 +81,9 @@ def required(sim: Simulation, name: str, annotation: str) -> Any:
         r"Callable\[\[str\], Responder": lambda: (
             lambda name: services.Backend(sim, name, service_time=1)
         ),
+        r"ReplicaSet \| Consumer": lambda: services.Consumer(
+            sim, "worker", services.Queue(sim, "jobs"), nothing
+        ),
         "ReplicaSet": lambda: replica_set(sim),
         "LoadBalancer": lambda: services.LoadBalancer(sim, "lb"),
         "Queue": lambda: services.Queue(sim, "jobs"),

@@ -43,6 +43,14 @@ def figure(path: Path) -> Figure:
     if path.stem == "breaker_flapping":
         return charts.breakers(runs["baseline"])
     runs |= {name: lab.run(path, variant=name) for name in load_scenario(path).variants}
+    if path.stem == "scale_from_zero":
+        done = pl.concat(
+            run.frame("queue.acknowledged").select(
+                "time", pl.col("time").cum_count().alias("jobs done"), run=pl.lit(name)
+            )
+            for name, run in runs.items()
+        )
+        return charts.plot(done)
     if path.stem in CURVES:
         service, width, measure = CURVES[path.stem]
         curves = pl.concat(

@@ -302,6 +302,19 @@ def test_service_recovers_with_restart_backoff_or_a_parent_supervisor(
     assert success(recording, 125, 180) == 1
 
 
+@pytest.mark.parametrize(
+    ("variant", "first", "last"),
+    [(None, 40, 102), ("fast_polling", 22, 73), ("one_warm_worker", 10, 72)],
+)
+def test_burst_waits_for_consumers_to_scale_from_zero(
+    variant: str | None, first: float, last: float
+) -> None:
+    recording = run("scale_from_zero", variant)
+    ends = recording.frame(events.queue.Acknowledged)["time"]
+    assert len(ends) == 200
+    assert (ends.min(), ends.max()) == pytest.approx((first + 2, last), abs=0.01)
+
+
 def test_gallery_page_shows_every_scenario_with_variants() -> None:
     page = (FOLDER.parent / "docs" / "gallery.md").read_text(encoding="utf-8")
     for path in FOLDER.glob("*.yaml"):

@@ -78,7 +78,7 @@ def repetitions(
     service: Any
     for name, service in scenario.services.items():
         if service.tag() == "consumer":
-            yield _deliveries(scenario, service, graph, rate_of)
+            yield _deliveries(scenario, name, graph, rate_of)
         elif service.tag() == "retry" and service.max_attempts >= UNLIMITED:
             cap = math.inf if service.max_delay is None else service.max_delay
             pause = min(_late_delay(service.backoff), cap)
@@ -96,8 +96,11 @@ def repetitions(
 
 
 def _deliveries(
-    scenario: Scenario, consumer: Any, graph: CallGraph, rate_of: Callable[[str], float]
+    scenario: Scenario, name: str, graph: CallGraph, rate_of: Callable[[str], float]
 ) -> Repetitions:
+    consumer: Any = scenario.services[name]
+    scalers = (each for each in scenario.services.values() if each.tag() == "autoscaler")
+    sizes = [consumer.concurrency, *(each.maximum for each in scalers if each.replicas == name)]
     queue: Any = scenario.services[consumer.queue]
     pause, end = _late_delay(queue.retry_delay), consumer.call[-1]
     lifetime = min(scenario.horizon, queue.ttl or math.inf)
@@ -108,7 +111,7 @@ def _deliveries(
         if not each:
             return 0.0
         messages = rate_of(consumer.queue) * seconds / 2  # the mean number that has piled up
-        handled = consumer.concurrency * seconds / work if work else math.inf
+        handled = max(sizes) * seconds / work if work else math.inf
         return float(min(messages * each, handled))
 
     expected = in_a_period(_seconds_down(scenario, consumer.call, graph, pause), 0.0)

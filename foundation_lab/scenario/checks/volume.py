@@ -41,7 +41,10 @@ if TYPE_CHECKING:
 LARGE = 1e7
 """Number of requests, sessions or checks above which a run takes minutes and causes a warning."""
 
-PERIODS = ("health_interval", "health_check_interval", "housekeeping_period", "sync_period")
+PERIODS = (
+    "health_interval", "health_check_interval", "housekeeping_period", "sync_period",
+    "polling_interval",
+)  # fmt: skip
 """Keys of services and agents with the period of a repeated activity in seconds."""
 
 ENDLESS = 1e9

@@ -6,7 +6,7 @@ import warnings
 from functools import wraps
 from typing import TYPE_CHECKING, Annotated, Any, ClassVar, Literal, Self, TypeAlias
 
-from pydantic import Field, model_validator
+from pydantic import Field, SerializerFunctionWrapHandler, model_serializer, model_validator
 
 from foundation_lab import services as classes
 from foundation_lab.scenario.documents.diagnostics import refuse
@@ -257,6 +257,10 @@ def _divides(part: Any, total: Any) -> bool:
 # -- Autoscaler ------------------------------------------------------------------------------------
 
 
+CONSUMER_KEYS = ("start_time", "polling_interval", "cooldown")
+"""The keys that apply only if the autoscaler targets a consumer."""
+
+
 class ScalingPolicySpec(ValueSection, of=classes.ScalingPolicy):
     """A limit on the replicas added or removed within a period."""
 
@@ -273,14 +277,16 @@ register_type("ReplicaSet", Name, lambda name, services: services[name])
 
 
 class AutoscalerSpec(ServiceSection, of=classes.Autoscaler):
-    """Adjusts the number of replicas to keep a metric near its target, like Kubernetes' HPA."""
+    """Scales a replica set like Kubernetes' HPA, or a consumer like KEDA."""
 
     references: ClassVar = {
-        "replicas": Reference("replica_set", "An autoscaler must target a replica_set")
+        "replicas": Reference(
+            "replica_set", "An autoscaler must target a consumer or a replica_set"
+        )
     }
 
     replicas: Name
-    metric: Literal["utilisation", "queue_length"] = "utilisation"
+    metric: Literal["utilisation", "queue_length", "backlog"] = "utilisation"
     scale_up: ScalingRulesSpec | None = None
     scale_down: ScalingRulesSpec | None = None
 
@@ -293,8 +299,18 @@ class AutoscalerSpec(ServiceSection, of=classes.Autoscaler):
             raise ValueError(message)
         return self
 
+    @model_serializer(mode="wrap")
+    def _without_unused_keys(self, serialize: SerializerFunctionWrapHandler) -> Any:
+        """Omit the keys for consumers unless they are set, since dumps identify saved runs."""
+        unused = [key for key in CONSUMER_KEYS if getattr(self, key) is None]
+        return {key: value for key, value in serialize(self).items() if key not in unused}
+
     def incompatibility(self, key: str, part: str, spec: ServiceSection) -> str | None:
-        """Return why a service cannot be scaled; ``None`` for a suitable replica set."""
+        """Return why a service cannot be scaled with these keys, or ``None``."""
+        if spec.tag() == "consumer":
+            if self.metric == "backlog":
+                return None
+            return f"metric: {self.metric} does not apply to the consumer {part!r}. Remove metric."
         backend = spec.backend if isinstance(spec, ReplicaSetSpec) else None
         if isinstance(backend, ProcessorSharingSpec) and backend.concurrency is None:
             message = f"Cannot autoscale {part!r}, because its backends have no concurrency limit"
@@ -302,4 +318,26 @@ class AutoscalerSpec(ServiceSection, of=classes.Autoscaler):
         if isinstance(backend, ServerSpec) and backend.workers is None:
             message = f"Cannot autoscale {part!r}, because its servers have unlimited workers"
             return f"{message}. Set backend.workers."
-        return super().incompatibility(key, part, spec)
+        return super().incompatibility(key, part, spec) or self._misfit_for_replicas(part)
+
+    def _misfit_for_replicas(self, part: str) -> str | None:
+        unfit = [key for key in CONSUMER_KEYS if getattr(self, key) is not None]
+        if self.metric == "backlog":
+            unfit.append("metric")
+        if not self.minimum:
+            unfit.append("minimum")
+        if not unfit:
+            return None
+        message = f"This value of {unfit[0]} applies only to a consumer"
+        return f"{message}, but {part!r} is a replica_set. Remove {unfit[0]}."
+
+
+def with_default_metrics(services: Mapping[str, Any]) -> dict[str, Any]:
+    """Return the services, with the backlog as the metric of consumers unless another is given."""
+    consumers = {name for name, each in services.items() if each.tag() == "consumer"}
+    return dict(services) | {
+        name: each.model_copy(update={"metric": "backlog"})
+        for name, each in services.items()
+        if isinstance(each, AutoscalerSpec) and each.replicas in consumers
+        if "metric" not in each.model_fields_set
+    }

@@ -34,6 +34,7 @@ REMEDIES: dict[str, dict[str, Any] | Callable[..., dict[str, Any]]] = {
     r"autoscale '(\w+)'.*Set backend\.workers": lambda name: {
         f"/services/{name}/backend/workers": 2
     },
+    r"consumer.*\. Remove (\w+)\.$": lambda key: {f"../{key}": GONE},
     r"'(\w+)' has none\. Set its replicas to at least 1": lambda name: {
         f"/services/{name}/replicas": 1
     },
