@@ -82,6 +82,17 @@ def test_redeliveries_can_be_limited():
     assert verdicts == [True, False]
 
 
+def test_messages_that_a_resize_returns_are_no_redeliveries():
+    sim = Simulation(1)
+    letters = Queue(sim, "letters")
+    postman = Consumer(sim, "postman", letters, lambda _: sim.sleep(1), concurrency=2, prefetch=6)
+    for n in range(6):
+        letters.offer(n)
+    sim.call_at(0.5, lambda: postman.resize(1))
+    run = lab.run(sim, until=10)
+    assert (len(run.frame("queue.redelivered")), observed(run, "letters.redelivered")) == (4, 0)
+
+
 @pytest.mark.parametrize("metric", ["web.redelivered", "letters.reach", "web.messages_per_session"])
 def test_other_streams_lack_these_metrics(metric):
     with pytest.raises(ValueError, match=metric):

@@ -15,6 +15,7 @@ from foundation_lab import (
     Simulation,
     Window,
     Workload,
+    analytics,
     formats,
     inject,
     lab,
@@ -139,6 +140,13 @@ def test_the_impact_on_an_interrupted_run_is_that_of_its_faults_so_far():
     found = lab.impact(lab.run(signalled_once, until=60))
     assert found.table["error_rate"].equals(lab.impact(whole).table["error_rate"])
     assert len(found.cautions) == 1
+
+
+def test_resource_usage_and_an_investigation_repeat_the_caution():
+    run = lab.run(shop(ctrl_c_at=30), until=60)
+    wanted = statement_of(gaps_in(run.facts)["interrupted"])
+    assert wanted in str(analytics.resource_usage(run))
+    assert wanted in lab.investigate(run).other_work
 
 
 def test_ctrl_c_marks_aggregates_and_simpy_models():

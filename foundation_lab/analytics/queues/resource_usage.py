@@ -40,6 +40,7 @@ from foundation_lab.presentation.prose import Note
 from foundation_lab.recording.dataframes import backdrop_of, in_seconds
 from foundation_lab.recording.excerpt import whole_run
 from foundation_lab.recording.inputs import opens_paths
+from foundation_lab.recording.missing_data import gaps_in
 from foundation_lab.recording.recording import Recording
 from foundation_lab.recording.time_units import CLOCK_UNIT, has_unknown_unit
 from foundation_lab.telemetry.pattern import StoredName
@@ -345,6 +346,8 @@ def _about(usage: Usage, groups: list[str], source: object) -> About:
     title = "Utilisation, queues and waits" + (f" by {' and '.join(groups)}" if groups else "")
     about, resources = About("resource_usage", title, groups=tuple(groups)), usage.history.resources
     recording, count = usage.recording, count_text(len(resources), "resource")
+    if recording is not None:
+        about = replace(about, cautions=tuple(gaps_in(recording.facts).values()))
     if not resources:
         note = (
             "no capacity-limited services or SimPy resources were recorded; use lab.record to "

@@ -149,7 +149,7 @@ def gate(
             if warnings are errors.
 
     Raises:
-        ValueError: If there are no objectives or limits, a scenario has a limit above 1 for a
+        ValueError: If there is nothing to check, a scenario has a limit above 1 for a
             fraction such as `success`, or `sweep` rejects an argument.
         TypeError: If `options` includes `vary` or `variants`.
 
@@ -171,7 +171,7 @@ def gate(
         The warning repeats `Verdicts.cautions`, and the filter ``ignore:The gate passed`` hides it.
 
         If you pass no limits, a model function is called one extra time, to see whether it declares
-        any objectives.
+        any objectives or monitors. A violated monitor always fails the gate.
     """
     _require_valid_options(each, options)
     setting = {} if variant is None else {VARIANT: variant}

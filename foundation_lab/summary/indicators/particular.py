@@ -29,7 +29,9 @@ def value_of(run: Recording, objective: Objective) -> float | None:
     if work.kind.name != wanted.name or run.facts.files:
         raise Unmeasurable(f"only a simulated {wanted.group_noun} has this metric")
     if wanted == MESSAGES:
-        events = run.frame(queue.Redelivered, ["time", "service_id"]).with_columns(start="time")
+        events = run.frame(queue.Redelivered, ["time", "service_id", "reason"])
+        # No handler has seen the messages that a shrinking consumer returns.
+        events = events.filter(pl.col("reason") != "resized").with_columns(start="time")
         return len(_selected(run, objective, events, "service_id", group))
     sessions = _selected(run, objective, work.ended, "protocol", group)
     values = _reach(run, sessions) if objective.key == names.REACH else sessions["messages"]
