@@ -10,6 +10,7 @@ from __future__ import annotations
 import dataclasses
 import inspect
 import re
+import sys
 from collections import deque
 from collections.abc import Callable, Mapping
 from datetime import date, timedelta
@@ -23,7 +24,6 @@ from typing import Any, Final, TypeVar, cast
 from urllib.parse import quote
 
 import msgspec
-import numpy as np
 
 from foundation_lab.distributions.from_scipy import FromScipy, is_scipy, scipy_text
 from foundation_lab.recording.schema import LONGEST_LITERAL
@@ -208,7 +208,8 @@ def redacted(value: _T, arguments: Mapping[str, Any]) -> _T:
 
 def scalar(value: Any) -> Any:
     """Convert a NumPy scalar to a Python scalar; return any other value unchanged."""
-    return value.item() if isinstance(value, np.generic) else value
+    numpy = sys.modules.get("numpy")  # the light installation lacks it
+    return value.item() if numpy and isinstance(value, numpy.generic) else value
 
 
 # -- Free texts ------------------------------------------------------------------------------------

@@ -16,6 +16,7 @@ from foundation_lab import (
     uniform,
 )
 from foundation_lab.agents import AgentRegistry, Elected, Election, Network
+from foundation_lab.reporting import summarise
 
 HEARTBEAT = 0.075
 
@@ -135,6 +136,35 @@ def test_a_long_last_period_is_not_hidden_by_short_earlier_ones():
         for end in (28.8, 30)
     ]
     assert verdicts == [True, False]
+
+
+def test_an_open_period_counts_in_a_sweep_unless_it_is_young():
+    def dies(seed=1, at=15):
+        sim = Simulation(seed)
+        registry = AgentRegistry(sim, network=Network(sim, latency=0.0075))
+        add_cluster(sim, registry, list("abcde"), "crash", every=4)
+        for name in "abcde":
+            inject(sim, registry.get(name), Crash(), when=Window(start=at, duration=99))
+        return sim
+
+    metrics = ["leaderless.max", "leaderless.mean"]
+    frame = lab.sweep(
+        dies, {"at": [15, 15.99]}, until=16, seeds=[1], metrics=metrics, workers=0
+    ).frame
+    lengths = lab.run(dies, until=16).work("leaderless")["duration"].to_list()
+    assert frame["leaderless.max"].to_list() == pytest.approx([1, max(lengths)])
+    assert frame["leaderless.mean"].to_list() == pytest.approx(
+        [(sum(lengths) + 1) / 4, sum(lengths) / 3]
+    )
+
+
+@pytest.mark.parametrize("dated_by", ["start", "end"])
+def test_a_window_within_a_period_does_not_read_as_zero(dated_by):
+    run = run_of(until=12)
+    window = {"start": 10.01, "until": 10.03, "dated_by": dated_by}
+    limited = run.with_objectives(at_most={"leaderless.max": 0.01}, **window)
+    (verdict,) = summarise(limited).objectives
+    assert (verdict.met, verdict.observed) == (False, pytest.approx(0.03))
 
 
 def test_only_the_overview_shows_it_unasked():

@@ -132,6 +132,7 @@ def test_a_breakdown_takes_peer_sessions(has_clients):
     assert stages["typical"].sum() == pytest.approx(0.4)
     assert "doorman" not in stages["stage"]
     assert {*lab.breakdown(run).frame["stream"]} == {"web" if has_clients else "enquiry"}
+    assert "enquiry" in str(lab.breakdown(run))
     assert "enquiry" not in run.work("journeys")["client"]
 
 

@@ -163,7 +163,8 @@ def what_changed(
     edits = found._overview.edits if found._overview else ""
     runs = [side for side in (before, after) if isinstance(side, Recording)]
     if len(runs) == len(NAMES) and found._overview:
-        sides = Sides([before.facts.defects], [after.facts.defects], edits and f"with {edits}")
+        defects = [before.facts.defects], [after.facts.defects]
+        sides = Sides(*defects, edits and f"with {edits}", after.facts._rules)
         rule = changed_rule([sides], is_complete=not ends_early(after.facts))
         found = replace(found, _rule=rule, _on_leaders=on_leaders([before.counts], [after.counts]))
     return replace(

@@ -10,17 +10,21 @@ from foundation_lab.formatting import count_text
 from foundation_lab.presentation.prose import sentence
 
 if TYPE_CHECKING:
-    from collections.abc import Iterable, Iterator, Sequence
+    from collections.abc import Collection, Iterable, Iterator, Sequence
 
     from foundation_lab.recording.schema import Defect
 
 
 class Sides(NamedTuple):
-    """The defects of each run before and after a change, which the `phrase` describes."""
+    """The defects of each run before and after a change, which the `phrase` describes.
+
+    `monitored` names the rules that the later runs check.
+    """
 
     before: Sequence[Sequence[Defect]]
     after: Sequence[Sequence[Defect]]
     phrase: str
+    monitored: Collection[str]
 
 
 class ChangedRule(NamedTuple):
@@ -39,23 +43,33 @@ def changed_rule(steps: Iterable[Sides], *, is_complete: bool = True) -> Changed
     if not found:
         return None
     first, *others = sorted(found, key=lambda each: not each.is_new)
-    further = f"; {count_text(len(others), 'other rule')} changed too" if others else ""
+    further = (
+        f"; {count_text(len(others), 'other verdict')} on a rule changed too" if others else ""
+    )
     return first._replace(headline=sentence(first.headline + further))
 
 
 def _changes(step: Sides) -> Iterator[ChangedRule]:
     before, after = _violations(step.before), _violations(step.after)
-    for rule in before | after:
-        if rule not in before:
-            runs = f" in {after[rule]} of {len(step.after)} runs" if step.after[1:] else ""
+    for key in before | after:
+        subject, _ = key
+        rule = subject[0].lower() + subject[1:]
+        if key not in before:
+            runs = f" in {after[key]} of {len(step.after)} runs" if step.after[1:] else ""
             text = f"{rule} is now violated{runs}"
             yield ChangedRule(with_variant(step.phrase, text), is_new=True)
-        elif rule not in after and step.after:
-            text = f"{rule} is no longer violated"
+        elif key not in after and step.after:
+            is_checked = subject in step.monitored or not subject.startswith("The rule")
+            text = f"{rule} is no longer {'violated' if is_checked else 'checked'}"
             yield ChangedRule(with_variant(step.phrase, text), is_new=False)
 
 
-def _violations(runs: Sequence[Sequence[Defect]]) -> Counter[str]:
-    """Count the runs that violate each rule."""
-    of_runs = (dict.fromkeys(defect._rule for defect in defects) for defects in runs)
-    return Counter(rule[0].lower() + rule[1:] for rules in of_runs for rule in rules if rule)
+def _violations(runs: Sequence[Sequence[Defect]]) -> Counter[tuple[str, int]]:
+    """Count the runs that violate each rule. Rules that share a name are numbered."""
+    of_runs = (Counter(defect._rule or "" for defect in defects) for defects in runs)
+    return Counter(
+        (rule, number)
+        for rules in of_runs
+        for rule, count in rules.items()
+        for number in range(count if rule.startswith("The rule") else bool(rule))
+    )

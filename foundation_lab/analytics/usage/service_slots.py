@@ -23,7 +23,9 @@ from foundation_lab.analytics.usage.sources import SOURCES, Source, named, numbe
 from foundation_lab.recording.excerpt import whole_run
 from foundation_lab.recording.recording import Recording
 from foundation_lab.recording.storage.row_numbers import codes_of
+from foundation_lab.telemetry.events.queue import Delivered, Redelivered
 from foundation_lab.telemetry.resource_facts import (
+    BUFFERED,
     HOLDING,
     SPAN_FIELDS,
     WITHDRAWN,
@@ -120,11 +122,31 @@ def _spans_of_events(
     if source.phase is not None:
         phase = np.where(got_no_slot, WITHDRAWN, source.phase)
         waits = Spans.of(resource, phase, began - wait, began, length=wait, event=event)
+        if source.event is Delivered and (is_revoked := np.isin(event, _revoked(recording))).any():
+            # Such a wait is only a part of the wait for the next delivery, as in a buffer.
+            parts = waits.take(is_known & is_revoked)
+            for each in HOLDING, BUFFERED:
+                yield parts._replace(phase=np.full_like(parts.phase, each))
+            is_known &= ~is_revoked
         yield waits if is_known.all() else waits.take(is_known)
     if source.hold is not None:
         holds = Spans.of(resource, HOLDING, began, end, length=hold, event=event)
         is_held = is_known & ~got_no_slot
         yield holds if is_held.all() else holds.take(is_held)
+
+
+def _revoked(recording: Recording) -> Array:
+    """Return the sequence numbers of the deliveries that a shrinking consumer gave back."""
+    columns = ["sequence", "message_id"]
+    returns = recording.frame(Redelivered, [*columns, "reason"]).filter(reason="resized")
+    if returns.is_empty():
+        return np.array([])
+    rows = pl.concat([recording.frame(Delivered, columns), returns], how="diagonal").sort(
+        "sequence"
+    )
+    return rows.filter(pl.col("reason").shift(-1).over("message_id").is_not_null())[
+        "sequence"
+    ].to_numpy()
 
 
 def _looked_up(names: pl.Series, numbers: dict[str, int]) -> Array:

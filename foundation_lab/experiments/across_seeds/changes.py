@@ -160,7 +160,12 @@ def what_changed(
     return replace(
         found,
         _rule=changed_rule(
-            Sides([run.defects for run in old], [run.defects for run in new], step.phrase)
+            Sides(
+                [run.defects for run in old],
+                [run.defects for run in new],
+                step.phrase,
+                {rule for run in new for rule in run.rules},
+            )
             for step, old, new in compared
         ),
         _on_leaders=tuple(

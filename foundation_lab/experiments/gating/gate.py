@@ -658,5 +658,4 @@ class Verdicts(Result, Redirecting):
     def _misses_with_slower_work(self) -> int:
         """Return the runs of a learned model that do not pass at the slower end of its range."""
         slower = [each.ends[SLOWER] for each in self._complete.values() if each.ends]
-        (met,) = self.results.metrics(MET)
-        return sum(not met.value(each) for each in slower)
+        return sum(not self.results.metrics(MET)[0].value(each) for each in slower)

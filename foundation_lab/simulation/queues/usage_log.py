@@ -133,6 +133,10 @@ class UsageLog:
             self._counts[phase] += sign
             self._seconds[phase] += sign * wait
 
+    def revoke_grant(self) -> None:
+        """Correct the totals for a request that must wait again. Its wait so far still counts."""
+        self._counts[GRANTED] -= 1
+
     def facts(
         self,
         *,

@@ -9,6 +9,7 @@ import numpy as np
 import polars as pl
 
 from foundation_lab.analytics.metrics.definitions import Rules, percentiles_of
+from foundation_lab.analytics.metrics.ledger import pieces_of
 from foundation_lab.errors import UnknownName
 from foundation_lab.recording.excerpt import whole_run
 from foundation_lab.recording.failures.cautions import cautions_on_failures
@@ -19,7 +20,7 @@ from foundation_lab.recording.work.kinds import JOURNEYS, LEADERLESS, MESSAGES, 
 from foundation_lab.recording.work.leaderless import ELECTED
 from foundation_lab.summary import requests
 from foundation_lab.summary.indicators import particular
-from foundation_lab.summary.indicators.items import items_of, rules_of, waits_so_far
+from foundation_lab.summary.indicators.items import interval_of, items_of, rules_of, waits_so_far
 from foundation_lab.summary.indicators.subjects import (
     Unmeasurable,
     is_workload,
@@ -83,7 +84,12 @@ class Meter:
     def latencies(self, objective: Objective) -> Numbers:
         """Return the durations of the successful work that an objective counts."""
         work, group = stream_of(self._run, objective)
-        return self._account(work, objective).successful(group).to_numpy().astype(np.float64)
+        known = self._account(work, objective).successful(group).to_numpy().astype(np.float64)
+        if work.kind != LEADERLESS:
+            return known
+        # One endless period matters more than all others. Only a young one says nothing yet.
+        ages = self._ongoing(objective)
+        return np.append(known, ages[ages * len(known) >= known.sum()])
 
     def _of_stream(self, objective: Objective) -> Reading:
         run, key = self._run, objective.key
@@ -116,14 +122,24 @@ class Meter:
         run, key = self._run, objective.key
         if ELECTED not in whole_run(run).counts:
             return reading._replace(obstacle="no leader was ever elected")
-        if not (reading.work and reading.work.started):
+        is_ongoing = len(self._ongoing(objective)) > 0
+        if not (is_ongoing or (reading.work and reading.work.started)):
             is_good_share = names.is_share(key) and names.higher_is_better(key)
             return Reading(float(bool(is_good_share)), defects=run.facts.defects)
-        ages = run.horizon[1] - Work(LEADERLESS, run).unfinished["start"].to_numpy()
-        is_too_long = not is_within(ages.max(initial=0), None, objective.at_most)
-        if reading.quantile is not None and reading.work.in_flight and is_too_long:
-            return reading._replace(obstacle="the run ended without a leader")
-        return None
+        if not is_ongoing or reading.quantile is None:
+            return None
+        lengths = self.latencies(objective)
+        value = lengths.mean() if key == "mean" else percentiles_of(lengths, [reading.quantile])[0]
+        return reading._replace(value=float(value))
+
+    def _ongoing(self, objective: Objective) -> Numbers:
+        """Return the age of each leaderless period that is cut off by the objective's end."""
+        pieces = pieces_of(Work(LEADERLESS, self._run))
+        period, rules = interval_of(self._run, objective), rules_of(objective)
+        end = min(period.edges[1], self._run.horizon[1])
+        is_counted = ~pieces.is_open & period.holds(rules, pieces.start, pieces.end)
+        is_cut_off = (pieces.start < end) & (pieces.is_open | (pieces.end >= end))
+        return np.asarray(end - pieces.start[is_cut_off & ~is_counted])
 
     def _of_resource(self, objective: Objective) -> Reading:
         run, work = self._run, self._callers(objective)

@@ -7,10 +7,10 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Final
 
+from foundation_lab.experiments.arguments import MASK, noted, secrets_in
 from foundation_lab.formatting import first_few
 from foundation_lab.recording.schema import COUNTEREXAMPLE
 from foundation_lab.recording.texts.field_names import is_private
-from foundation_lab.recording.texts.secrets import without_secrets
 from foundation_lab.telemetry.event import NAMESPACE
 
 if TYPE_CHECKING:
@@ -18,16 +18,14 @@ if TYPE_CHECKING:
     from foundation_lab.testing.monitoring.machines import Verdict
 
 _MOST_FIELDS: Final = 8
-_LONGEST_VALUE: Final = 60
-_HIDDEN: Final = "***"
 
 
 def sentence_on(violated: Verdict) -> str:
     """Return the rule, the reason and the events of a violation."""
     events, why = violated.counterexample, violated.why
     for name, value in (field for event in events for field in event.fields.items()):
-        if is_private(name):  # the reason may quote it
-            why = why.replace(repr(value), _HIDDEN)
+        if is_private(name) or secrets_in(name, value):  # the reason may quote it
+            why = why.replace(repr(value), _shown(name, value))
     if not events:
         return f"The rule '{violated.name}' was violated: {why}"
     return (
@@ -43,7 +41,5 @@ def _described(event: Record) -> str:
 
 
 def _shown(name: str, value: object) -> str:
-    if is_private(name):
-        return _HIDDEN
-    text = without_secrets(repr(value))  # first, since a cut could hide that it is a secret
-    return text if len(text) <= _LONGEST_VALUE else f"{text[:_LONGEST_VALUE]}…"
+    """Show a value like a model's argument. Long texts are left out: a cut could hide a secret."""
+    return repr(MASK) if is_private(name) else noted(name, value)

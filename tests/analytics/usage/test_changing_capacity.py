@@ -90,3 +90,28 @@ def twice_busy(seed: int = 1, idle: str = "scaled") -> Simulation:
 def test_wait_for_a_scale_up_at_the_end_is_no_stall(until: float, idle: str, stuck: int) -> None:
     run = lab.run(twice_busy, until=until, overrides={"idle": idle})
     assert lab.overview(run).frame.filter(stream="jobs")["failed"].to_list() == [stuck]
+
+
+@pytest.mark.parametrize("prefetch", [None, 4, 10])
+def test_messages_that_a_resize_returns_count_once_with_their_whole_wait(prefetch):
+    def burst(seed=1):
+        sim = Simulation(seed)
+        jobs = Queue(sim, "jobs", visibility_timeout=None)
+
+        def handle(_):
+            sim.telemetry.emit("job.began")
+            yield 1
+
+        worker = Consumer(sim, "worker", jobs, handle, concurrency=2, prefetch=prefetch)
+        for number in range(10):
+            jobs.offer(number)
+        sim.call_at(1.5, lambda: worker.resize(1))
+        return sim
+
+    run = lab.run(burst, until=20)
+    truth = run.frame("job.began")["time"].mean()
+    assert analytics.resource_usage(run)["requests", "mean_wait"].row(0) == pytest.approx(
+        (10, truth)
+    )
+    (totals,) = rows_of_totals(run)
+    assert (totals["requests"], totals["mean_wait"]) == pytest.approx((10, truth))

@@ -100,6 +100,51 @@ def test_a_report_shows_the_events_as_text_without_their_secrets(rule, suffix, t
     assert not any(secret in defect.text for secret in ("hunter2", "s3cr3tvalue"))
 
 
-def test_a_long_value_is_cut():
+def test_a_long_value_is_left_out():
     run = lab.run(hotel, until=6, overrides={"overbooks": True, "guest": "x" * 10_000})
     assert len(run.facts.defects[0].text) < 600
+
+
+@pytest.mark.parametrize(
+    ("fields", "secret"),
+    [
+        ({"note": "sent sk-abcdefghijklmnopqrstuvwx1234"}, "sk-abc"),
+        ({"pin": 918273}, "918273"),
+        ({"note": "the front desk could not log in with the password hunter2SECRET"}, "hunter2"),
+        ({"form": {"user": "ann", "password": "hunter2"}}, "hunter2"),
+    ],
+)
+def test_events_hide_what_arguments_would(fields, secret):
+    def desk(seed=1, password="hunter2SECRET"):
+        sim = Simulation(seed)
+        testing.monitor(sim, always("desk.failed", **dict.fromkeys(fields, 0))).attach()
+        sim.call_at(1, lambda: sim.telemetry.emit("desk.failed", **fields, floor=3))
+        return sim
+
+    (defect,) = lab.run(desk, until=2).facts.defects
+    assert secret not in defect.text
+    assert "floor=3" in defect.text
+
+
+def test_a_gate_that_passes_on_its_monitor_can_be_shown(tmp_path):
+    passed = gate()
+    pages = str(passed), passed._repr_html_(), passed.report(tmp_path / "a.md").read_text("utf-8")
+    assert all(ONE_GUEST.name in page for page in pages)
+
+
+def test_a_removed_monitor_is_no_fix():
+    broken = lab.run(hotel, until=6, overrides={"overbooks": True})
+    fixed, unchecked = (
+        lab.replay(broken, overrides=each) for each in ({"overbooks": False}, {"rules": ()})
+    )
+    assert "no longer violated" in lab.compare(broken, fixed).headline
+    assert "no longer violated" not in lab.compare(broken, unchecked).headline
+
+
+def test_rules_with_one_name_are_counted_separately():
+    rules = ONE_GUEST, Invariant(ONE_GUEST.name, "room.booked", lambda *_: True)
+    one, both = (
+        lab.run(hotel, until=6, overrides={"rules": rules, "overbooks": each})
+        for each in (False, True)
+    )
+    assert lab.compare(one, both)._rule.is_new

@@ -17,7 +17,7 @@ import simpy
 from foundation_lab import Simulation, lab, telemetry, testing
 from foundation_lab.lab.application import autosave, termination
 from foundation_lab.lab.models import ROW_LIMIT_WITH_OUT
-from foundation_lab.recording.overview import cautions_on_missing_events
+from foundation_lab.recording.schema import CHECKPOINT
 from foundation_lab.recording.storage.checkpoints import CheckpointFolder
 from foundation_lab.recording.storage.columns import ColumnTypeError
 from foundation_lab.simulation.simpy_models.run import NotRecorded
@@ -107,7 +107,7 @@ def test_incomplete_recording_says_so(tmp_path):
         checkpoint()
         with pytest.warns(UserWarning, match="incomplete"):
             run = lab.load(tmp_path)
-    (caution,) = cautions_on_missing_events(run.facts)
+    caution = CHECKPOINT.text[1:]  # it is capitalised
     assert "incomplete" in repr(run)
     assert caution in run._repr_html_()
     assert caution in " ".join(str(lab.percentiles(run)).split())

@@ -9,6 +9,7 @@ from msgspec.structs import replace
 import foundation_lab as fl
 from foundation_lab import formats, lab, telemetry
 from foundation_lab.presentation.table import Strong
+from foundation_lab.recording.missing_data import on_unread_records
 from foundation_lab.recording.schema import Defect
 from tests.reporting.overview.models import (
     depot_run,
@@ -62,7 +63,7 @@ def test_an_objective_without_a_verdict_is_listed_too():
         ({"defects": (Defect("bug", "A task died."),)}, "The model has a bug"),
         ({"status": "failed"}, "The run ended with an error"),
         ({"status": "incomplete"}, "The recording is incomplete"),
-        ({"unread": ("line 3",)}, "Parts of the input"),
+        ({"_further_cautions": (on_unread_records(1),)}, "Some records"),
     ],
 )
 def test_a_defect_or_missing_data_comes_first(facts, start):

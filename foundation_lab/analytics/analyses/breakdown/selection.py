@@ -21,6 +21,7 @@ from foundation_lab.recording.work.declared.span_steps import can_be_followed
 from foundation_lab.recording.work.declared.span_tree import SpanTree, span_tree
 from foundation_lab.recording.work.journeys.peers import with_peer_journeys
 from foundation_lab.recording.work.kinds import has_entities, obstacle_to_derived_work
+from foundation_lab.telemetry.events.coordination import PeerStarted
 
 if TYPE_CHECKING:
     from collections.abc import Collection, Sequence
@@ -73,13 +74,20 @@ def chosen_streams(run: Recording, names: Sequence[str]) -> list[Stream]:
         )
     for name in names:
         if name not in known:
-            raise _no_journey(run, name, [stream.group for stream in default])
+            raise _no_journey(run, name, [stream.group for stream in (*default, *of_peers)])
     return [known[name] for name in names] or default
+
+
+def other_protocols(run: Recording, shown: Sequence[Stream]) -> tuple[str, ...]:
+    """Return the protocols of peers that a breakdown takes only by name."""
+    groups = {stream.group for stream in shown}
+    return tuple(one.group for one in _peer_sessions(run) if one.group not in groups)
 
 
 def _peer_sessions(run: Recording) -> list[Stream]:
     """Return the journeys of the sessions that agents start outside any request."""
-    view = with_peer_journeys(run) if whole_run(run) is run else None
+    has_peers = PeerStarted.event_name in run.counts and whole_run(run) is run
+    view = with_peer_journeys(run) if has_peers else None
     return [] if view is None else [replace(one, name=one.group) for one in journey_streams(view)]
 
 
@@ -128,7 +136,7 @@ def _known_as(run: Recording, name: str, known: Collection[str]) -> list[str]:
 
 def _no_journey(run: Recording, name: str, journeys: Sequence[str]) -> UnknownName:
     if find_stream(run, name) is None:
-        return UnknownName.among("stream", name, journeys)
+        return UnknownName.among("stream", name, list(dict.fromkeys(journeys)))
     return UnknownName(
         f"No journey starts at {name!r}, so it has no breakdown of its own. Look for it among the "
         f"stages of {first_few(map(repr, journeys), 5)}."

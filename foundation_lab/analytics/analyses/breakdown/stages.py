@@ -19,7 +19,7 @@ from foundation_lab.analytics.analyses.breakdown.doubts import (
 )
 from foundation_lab.analytics.analyses.breakdown.lost_parents import on_lost_parents
 from foundation_lab.analytics.analyses.breakdown.scheduled import DELAYS, with_delays
-from foundation_lab.analytics.analyses.breakdown.selection import chosen_streams
+from foundation_lab.analytics.analyses.breakdown.selection import chosen_streams, other_protocols
 from foundation_lab.analytics.explore import subjects
 from foundation_lab.analytics.explore.journey_cautions import doubts_about
 from foundation_lab.analytics.explore.study import MOST_ROWS, Row
@@ -89,10 +89,11 @@ class Stages(NamedTuple):
 
 
 class Summary(NamedTuple):
-    """The stages of the chosen streams in one run, and their `Scope.unfinished`."""
+    """The stages of the chosen streams in one run, their `Scope.unfinished`, and the others."""
 
     streams: dict[Label, Stages]
     unfinished: tuple[tuple[Label, Unfinished], ...]
+    left_out: tuple[str, ...] = ()
 
 
 def examine(source: Source, names: Sequence[str]) -> Summary:
@@ -116,7 +117,7 @@ def examine(source: Source, names: Sequence[str]) -> Summary:
         key = (stream.name if needs_full_name else stream.group,)
         own = next(steps) if _passes_services(stream) else _other_steps(stream, sample.chosen)
         found[subjects.of_stream(stream).label._replace(key=key)] = _stages(stream, sample, own)
-    return Summary(found, unfinished)
+    return Summary(found, unfinished, () if names else other_protocols(run, streams))
 
 
 def conclude(study: Study[Summary]) -> Analysis:
@@ -134,6 +135,8 @@ def conclude(study: Study[Summary]) -> Analysis:
     if first and all(stages.are_spans for stages in every):
         headline = wording.headline_of_spans(first)
         footer += wording.footer_of_spans({name for one in every for name in one.background})
+    runs = (run for variant in study.variants for run in variant.replicates)
+    footer += wording.on_left_out({name for run in runs for name in run.left_out})
     delays = list(wording.other_delays(rows[:MOST_ROWS], first))
     return _with_own_scope(study, every).result(
         "breakdown", headline, _COLUMNS, rows, footer=footer, cautions=cautions, findings=delays

@@ -8,7 +8,7 @@ from foundation_lab.analytics.analyses.breakdown.scheduled import DELAYS
 from foundation_lab.analytics.explore.wording.phrases import with_variant
 from foundation_lab.analytics.usage.blocking import NEGLIGIBLE
 from foundation_lab.formatting import first_few, share_text
-from foundation_lab.presentation.prose import code
+from foundation_lab.presentation.prose import Note, code
 
 if TYPE_CHECKING:
     from collections.abc import Collection, Iterator, Mapping, Sequence
@@ -64,6 +64,15 @@ def _delays(values: Mapping[str, Any]) -> tuple[float, str]:
     """Return the seconds of a row's delays, and the words for them."""
     kinds = " or ".join(words for name, words in DELAYS.items() if values[name])
     return sum(values[name] for name in DELAYS), kinds
+
+
+def on_left_out(protocols: Collection[str]) -> list[str]:
+    """Return a clause on the peer sessions that a default breakdown omits."""
+    names = sorted(protocols)
+    if not names:
+        return []
+    text = f"sessions of {first_few(map(code, names), 3)} are not shown"
+    return [Note(text, f"pass `stream={names[0]!r}`")]
 
 
 def headline_of_spans(rows: Sequence[Row]) -> str:
