@@ -191,7 +191,7 @@ def on_leaders(
     if not (old and new and any(old + new)):
         return ()
     means = " → ".join(number_text(sum(side) / len(side)) for side in (old, new))
-    return (_with_setting(setting, f"leaders elected{' per run' * (len(new) > 1)}: {means}"),)
+    return (_with_setting(setting, f"elected leaders{' per run' * (len(new) > 1)}: {means}"),)
 
 
 def cautions(found: Overview, *, is_sweep: bool) -> list[str]:
