@@ -21,6 +21,8 @@ def as_code(value: object) -> str:
     >>> from foundation_lab import Latency, exponential
     >>> as_code(Latency(service="db", start="1m", delay=exponential(0.2)))
     "Latency(service='db', start=60, delay=Exponential(mean=0.2))"
+    >>> as_code((1.0,))
+    '(1,)'
     """
     if isinstance(value, msgspec.Struct):
         arguments = (f"{name}={text}" for name, text in arguments_of(value).items())

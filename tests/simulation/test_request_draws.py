@@ -9,6 +9,7 @@ from scipy import stats
 
 import foundation_lab as fl
 from foundation_lab import lab
+from foundation_lab.simulation.request_draws import _STEP, _mixed
 from foundation_lab.workloads.sessions import Step
 
 TIME = fl.lognormal(0.05, 0.5)
@@ -217,3 +218,18 @@ def test_a_request_keeps_its_numbers_under_an_id_of_the_user(block):
 
     assert durations(["web", "probe"]) == pytest.approx(durations(["web"]))
     assert len(set(durations(["web"]))) > 20
+
+
+def test_the_hash_is_splitmix64():
+    # The first two outputs of the reference generator for the seed 0
+    outputs = [_mixed(n * _STEP % 2**64) for n in (1, 2)]
+    assert outputs == [0xE220A8397B1DCDAF, 0x6E789E6AA1B965F4]
+
+
+def test_a_seed_keeps_its_numbers():
+    sim = fl.Simulation(1, draws="per_request")
+    db = fl.Backend(sim, "db", service_time=fl.uniform(0, 1), concurrency=9)
+    fl.Workload(sim, "web", fl.timestamps([0, 2, 4]), db.request)
+    assert lab.run(sim, until=6).requests["duration"].to_list() == pytest.approx(
+        [0.151395, 0.202497, 0.364758], abs=1e-6
+    )

@@ -1,5 +1,6 @@
 """Work that is in flight at the end counts the same whether it fails or succeeds."""
 
+from functools import partial
 from itertools import count, cycle
 
 import pytest
@@ -163,3 +164,22 @@ def test_a_share_within_a_deadline_counts_every_outcome_of_the_drain(deadline):
     assert reporting.summarise(run).requests.late > 50
     observed = reporting.summarise(limited).objectives[0].observed
     assert observed == pytest.approx(is_good.mean(), abs=0.002)
+
+
+def test_a_backlog_that_shifts_the_mix_of_routes_is_no_change_in_errors():
+    def office(seed=1, work=0.05):
+        sim = Simulation(seed)
+        clerk = Backend(sim, "clerk", service_time=exponential(work))
+        server, random = Server(sim, "office", workers=5000), sim.stream("luck")
+
+        def serve(refused, _):
+            if random.random() < refused:
+                raise ServiceError("refused")
+            yield from clerk.request()
+
+        doors = [server.endpoint(partial(serve, p), f"door {p}") for p in (0.42, 0.02)]
+        Workload(sim, "web", poisson(12), lambda: random.choice(doors)())  # noqa: PLW0108  (each call chooses anew)
+        return sim
+
+    before, after = (lab.run(office, until=400, overrides={"work": each}) for each in (0.05, 0.8))
+    assert error_changes(lab.compare(before, after)) == 0

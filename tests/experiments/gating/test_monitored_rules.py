@@ -3,6 +3,7 @@
 import pytest
 
 from foundation_lab import Backend, Simulation, Workload, lab, poisson, testing
+from foundation_lab.recording.missing_data import INTERRUPTED
 from foundation_lab.telemetry import Invariant
 from foundation_lab.testing import always, never
 
@@ -148,3 +149,11 @@ def test_rules_with_one_name_are_counted_separately():
         for each in (False, True)
     )
     assert lab.compare(one, both)._rule.is_new
+
+
+def test_an_interrupted_run_does_not_show_that_a_rule_now_holds():
+    broken, sound = (
+        lab.run(hotel, until=6, overrides={"overbooks": each}) for each in (True, False)
+    )
+    sound.facts = sound.facts._with_cautions(INTERRUPTED)
+    assert lab.compare(broken, sound)._rule is None

@@ -157,7 +157,7 @@ print(lab.sweep(model, **{PLAN}, workers=2, out={str(tmp_path)!r}, progress=show
         output, errors = parent.communicate(timeout=60)  # a living worker keeps the pipes open
     if end == "Ctrl-C":
         assert "`troubled`: 7 runs of 2 settings; interrupted" in output
-        assert errors == ""
+        assert ["RunInterrupted" in line for line in errors.splitlines()] == [True]
     (tmp_path / "once").touch()
     results = sweep_here(partial(troubled, str(tmp_path), "hangs"), **PLAN, out=tmp_path)
     assert (results.digest, results.resumed) == (serial.digest, 7)

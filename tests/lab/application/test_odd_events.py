@@ -51,7 +51,7 @@ def format_of(folder):
 
 def kinds(run):
     assert run.facts.cautions == ()
-    return [each.kind for each in run.facts._all_cautions]
+    return [each.kind for each in run.facts._further_cautions]
 
 
 @pytest.mark.parametrize(
@@ -162,7 +162,9 @@ def test_null_warns_at_once_and_is_in_every_checkpoint(usual, odd, checkpoint, t
         telemetry.emit("job", value=usual)
         run = checkpoint()
     assert run.frame("job")["value"].is_null().to_list() == [False, True, True, False]
-    assert [(each.kind, each.text[0]) for each in run.facts._all_cautions] == [("null_values", "2")]
+    assert [(each.kind, each.text[0]) for each in run.facts._further_cautions] == [
+        ("null_values", "2")
+    ]
 
 
 def test_span_ends_with_an_unprintable_exception():
