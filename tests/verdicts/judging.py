@@ -9,6 +9,7 @@ import warnings
 from msgspec.structs import replace
 
 from foundation_lab import Aggregates, Recording, lab, reporting
+from foundation_lab.recording.schema import COUNTEREXAMPLE
 from foundation_lab.reporting import key_findings
 from foundation_lab.reporting.documents.findings import above_overview
 from foundation_lab.reporting.key_findings.problems import problems_of
@@ -215,7 +216,9 @@ def _check_defect(case: Case) -> None:
     texts = [str(each.message) for each in caught]
     expect("a defect warns once", sum(told in text for text in texts) == 1, kind, texts)
     expect("a defect is stored", [each.kind for each in stored] == [kind], kind, stored)
-    is_first = stored and run.answer.is_trouble and run.answer.text.startswith(stored[0].text)
+    statement, _, events = stored[0].text.partition(COUNTEREXAMPLE) if stored else ("", "", "")
+    is_first = stored and run.answer.is_trouble and run.answer.text.startswith(statement)
+    is_first = is_first and events in run.answer.text
     expect("a defect opens the answer", is_first, kind, run.answer)
     gate = run.gate
     expect("the gate stops a defect and names it", not gate and told in str(gate), kind, gate)
