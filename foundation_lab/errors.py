@@ -52,7 +52,10 @@ from collections.abc import Iterable
 from functools import lru_cache, partial
 from heapq import nlargest
 from itertools import pairwise
-from typing import Any, ClassVar, Final
+from typing import TYPE_CHECKING, Any, ClassVar, Final
+
+if TYPE_CHECKING:
+    from types import FrameType
 
 
 class FoundationLabError(Exception):
@@ -379,7 +382,7 @@ class RunInterrupted(DoubtfulResult, UserWarning):
 
 
 class _Notice(str):
-    """The text of a warning that ``--lab-strict`` shows without failing the test."""
+    """The text of a warning that fails a test under ``--lab-audit``, but not ``--lab-strict``."""
 
     __slots__ = ()
 
@@ -413,11 +416,21 @@ def warn(message: str, category: type[Warning] | None = None) -> None:
 
     By default it is a doubt. Pass `UserWarning` for advice that leaves the result beyond doubt.
     """
-    frame, level = sys._getframe(), 1
+    warnings.warn(message, category or doubtful(UserWarning), stacklevel=users_frame()[1])
+
+
+def users_frame() -> tuple[FrameType, int]:
+    """Return the first frame outside this package, and its `stacklevel` for the caller."""
+    frame, level = sys._getframe(1), 1
     skipped = "foundation_lab.", "contextlib"
     while frame.f_back and frame.f_globals.get("__name__", "").startswith(skipped):
         frame, level = frame.f_back, level + 1
-    warnings.warn(message, category or doubtful(UserWarning), stacklevel=level)
+    return frame, level
+
+
+def is_notice(warning: object) -> bool:
+    """Return whether a warning was issued with a `_Notice` as its text."""
+    return any(isinstance(text, _Notice) for text in getattr(warning, "args", ()))
 
 
 TEST_FILTERS: Final[list[Any]] = []

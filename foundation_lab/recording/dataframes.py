@@ -229,10 +229,12 @@ def handed_out(frame: pl.DataFrame) -> pl.DataFrame:
 
 def cached_frame(compute: Callable[[Any], pl.DataFrame]) -> cached_property[pl.DataFrame]:
     """Return a cached property whose frame is `handed_out`."""
-    return _CachedFrame(compute)
+    return CachedFrame(compute)
 
 
-class _CachedFrame(cached_property[pl.DataFrame]):
+class CachedFrame(cached_property[pl.DataFrame]):
+    """The result of `cached_frame`."""
+
     def __get__(self, instance: Any, owner: type | None = None) -> Any:
         found = super().__get__(instance, owner)
         return handed_out(found) if isinstance(found, pl.DataFrame) else found

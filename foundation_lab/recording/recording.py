@@ -53,6 +53,7 @@ from foundation_lab.recording.time_units import marked_as_seconds
 from foundation_lab.recording.traces.attributes import with_attributes
 from foundation_lab.recording.traces.failures import with_root_errors
 from foundation_lab.recording.work.declared.open_spans import open_requests_or_spans
+from foundation_lab.recording.work.elsewhere import cached_requests, warn_if_work_is_elsewhere
 from foundation_lab.recording.work.kinds import REQUESTS, SESSIONS, Work, main_work, stream_named
 from foundation_lab.recording.work.period import period_between
 from foundation_lab.telemetry.event import catalogue, fields_of, is_dotted
@@ -430,16 +431,19 @@ class Recording:
             calls = calls_of(self)
             calls = calls if "root_error" in calls else with_root_errors(self, calls, calls)
             self._calls = dataframes.with_facts_of(self, calls)
+        if self._calls.is_empty():
+            warn_if_work_is_elsewhere(self, "calls")
         return dataframes.handed_out(self._calls)
 
-    @dataframes.cached_frame
+    @cached_requests
     def requests(self) -> pl.DataFrame:
         """One row per finished request, with the same columns as `calls`.
 
         A request is what a user waits for: a call from a simulated client, the root span of a
         trace, or a line in an access log. For a simulation without clients, this frame contains the
         outermost calls, and for one with only agents, it is `sessions`. Consumer spans count as
-        requests only in traces that have no other requests (see ``work("messages")``).
+        requests only in traces that have no other requests (see ``work("messages")``). An
+        application's spans are not requests, so use `work` for them.
 
         Two columns identify the origin of a failure, and are null for successful requests. They
         refer to the innermost call that `analytics.causes` blames, or its last attempt if it was

@@ -63,27 +63,33 @@ class RecordedEnums:
                     stored = member.value if _is_stored_by_value(member) else str(member)
                     self._members[field][stored] = member
 
-    def restored(self, record: Record) -> Record:
-        """Return a record with members in the place of their recorded values."""
+    def restored(self, record: Record, other: Callable[[str], object] | None = None) -> Record:
+        """Return a record with members in the place of their recorded values.
+
+        `other` gets the text of each other object, and returns what to put in its place.
+        """
         event = record.event
-        if not self._members or not isinstance(event, AdHoc):
+        if not (self._members or other) or not isinstance(event, AdHoc):
             return record
         objects = self._object_fields(record.name)
         numbers, labels = (
-            {name: self._value(name, each, name in objects) for name, each in group.items()}
+            {name: self._value(name, each, name in objects, other) for name, each in group.items()}
             for group in (event.measurements, event.metadata)
         )
         return replace(record, event=AdHoc(event.event_name, numbers, labels))
 
-    def _value(self, field: str, value: Any, was_object: bool) -> Any:  # noqa: FBT001
+    def _value(self, field: str, value: Any, was_object: bool, other: Any) -> Any:  # noqa: FBT001
         if isinstance(value, list):
-            return [self._value(field, each, was_object) for each in value]
+            return [self._value(field, each, was_object, other) for each in value]
         if isinstance(value, dict):
-            return {key: self._value(field, each, was_object) for key, each in value.items()}
+            return {key: self._value(field, each, was_object, other) for key, each in value.items()}
         key = value
         if isinstance(value, str) and value.startswith('"'):  # an object in a column of texts
             key, was_object = value.strip('"'), True
         member = self._members[field].get(key, self._members[None].get(key))
+        if member is None and other and was_object and isinstance(key, str):
+            replacement = other(key)
+            return value if replacement is key else replacement
         if member is None or isinstance(value, bool):
             return value
         is_member = member == value if _is_stored_by_value(member) else was_object

@@ -68,6 +68,7 @@ def test_project_turns_vacuous_checks_into_errors_unless_it_has_settings(tmp_pat
         assert CliRunner().invoke(app, ["new", name]).exit_code == 0
     settings = (tmp_path / "shop" / "pytest.ini").read_text()
     assert "lab_strict = true" in settings
+    assert "lab_audit = true" in settings
     assert "error::foundation_lab.testing.VacuousWait" in settings
     assert "error::foundation_lab.errors.ModelFailed" in settings
     assert not (tmp_path / "old" / "pytest.ini").exists()

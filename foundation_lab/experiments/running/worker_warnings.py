@@ -13,7 +13,9 @@ from foundation_lab.errors import (
     DoubtfulResult,
     DoubtfulRuntimeWarning,
     DoubtfulUserWarning,
+    _Notice,
     doubtful,
+    is_notice,
     warn_without_failing,
 )
 
@@ -56,7 +58,8 @@ def collected() -> Iterator[list[Forwarded]]:
         classes = tuple((each.__module__, each.__name__) for each in category.__mro__)
         callers = (frame.f_code for frame, _ in walk_stack(sys._getframe()))
         may_fail = warn_without_failing.__code__ not in callers
-        warning = Forwarded(str(message), classes, file, line, may_fail)
+        text = _Notice(message) if is_notice(message) else str(message)
+        warning = Forwarded(text, classes, file, line, may_fail)
         if len(found) < MOST and warning not in found:
             found.append(warning)
 

@@ -178,8 +178,11 @@ class Poller:
     def watches_the_outside(self) -> bool:
         """Return whether the clock would wait in real time for a file, a process or a thread."""
         files = (file for watch in self._watches for file in watch.files())
-        has_holds = any(watch.hold() is not None for watch in self._watches)
-        return has_holds or not all(map(self.peers.is_in_memory, files))
+        return self.holds_the_clock() or not all(map(self.peers.is_in_memory, files))
+
+    def holds_the_clock(self) -> bool:
+        """Return whether an answer from outside is awaited; see `Hold`."""
+        return any(watch.hold() is not None for watch in self._watches)
 
     # -- files of event loops, which read all the time and not only when they expect data ---------
 

@@ -6,6 +6,7 @@ import math
 from types import CoroutineType, GeneratorType
 from typing import TYPE_CHECKING, Any, Self
 
+from foundation_lab.testing.audit_notes import note_open_end
 from foundation_lab.testing.configuration import DEFAULT_WITHIN
 from foundation_lab.testing.expecting.listener import Listener
 from foundation_lab.testing.expecting.pending import begin_to_wait, stop_waiting
@@ -381,12 +382,22 @@ class Expectation(Listener):
             period = self._period if self.within == 0 else None
             if self._warn_if_vacuous(self._idle, period.why_too_short() if period else None):
                 return
-        forbids_more = self._guards and self._decisive is None
-        if not forbids_more:
-            return
+        if self._guards and self._decisive is None:
+            self._question_later_events(ending)
+
+    def _question_later_events(self, ending: Ending) -> None:
+        """Doubt a check that forbids more events, or leave that to an audit."""
         elsewhere = self._period and self._period.doubt_about_others()
         if doubt := elsewhere or self._doubt(has_waited=self.within > 0):
             warn_of(doubt, f"{self} may have missed events")
+        elif self.passes_on_absence and self.within is DEFAULT_WITHIN and ending.kind != "quiet":
+            # If all was quiet, only a further action of the test can cause the event.
+            note_open_end(self, self._sim, self._wanted, self._is_broken_by)
+
+    def _is_broken_by(self, record: Record) -> bool:
+        """Take an event from after the end, and return whether the check would have failed."""
+        self._see(record)
+        return self._decisive is not None
 
     def _warn_of_unstarted_calls(self) -> bool:
         doubt = doubt_about_result(self._sim, self.result)

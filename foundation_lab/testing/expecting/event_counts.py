@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Iterator, Mapping, Sequence
-from typing import Any, Self
+from typing import Any, Self, overload
 
 from foundation_lab.errors import warn_without_failing
 from foundation_lab.quantities import as_whole_number, plain
@@ -11,6 +11,7 @@ from foundation_lab.simulation.engine import Simulation
 from foundation_lab.telemetry.application import EMITTING
 from foundation_lab.telemetry.pattern import EventName
 from foundation_lab.telemetry.record import Record
+from foundation_lab.testing.audit_notes import note_open_end
 from foundation_lab.testing.configuration import current
 from foundation_lab.testing.expecting.block import Expectation
 from foundation_lab.testing.expecting.expected_event import Wanted, wanted_event
@@ -261,6 +262,17 @@ class Capture(Listener):
             warn_without_failing(message, VacuousWait)
         return True
 
+    @overload
+    def __getitem__(self, index: int) -> Record: ...
+    @overload
+    def __getitem__(self, index: slice) -> list[Record]: ...
+    def __getitem__(self, index: int | slice) -> Record | list[Record]:
+        """Return captured records by position, without removing them."""
+        try:
+            return self.records[index]
+        except IndexError:
+            raise IndexError(f"{self} has no record {index}; it holds {len(self)}.") from None
+
     def __iter__(self) -> Iterator[Record]:
         """Return an iterator over the captured records; it does not remove them."""
         return iter(tuple(self.records))
@@ -330,11 +342,7 @@ class Capture(Listener):
         if self._stopwatch is not None and self._stopwatch.decides:
             self._use_real_times(self._stopwatch)
         if self._is_empty and self._broken is None and not self._missed_events:
-            # Between two runs, a test may well check that a plain function emits nothing.
-            period, has_run = self._period, self._sim._runs > 0
-            idle = period.why_idle(only_new_work=has_run) if period else None
-            if not self._warn_if_vacuous(idle) and period and (doubt := period.doubt(self._wanted)):
-                warn_of(doubt, f"{self} may have missed events")
+            self._question_the_absence()
         self._warn_of_a_stray_event()
         if self._consume and (self._missed_events or not self._receives_events):
             raise AssertionError(
@@ -349,6 +357,16 @@ class Capture(Listener):
                 describe_simulation(self._sim),
             )
             raise AssertionError(message)
+
+    def _question_the_absence(self) -> None:
+        # Between two runs, a test may well check that a plain function emits nothing.
+        period, has_run = self._period, self._sim._runs > 0
+        if self._warn_if_vacuous(period.why_idle(only_new_work=has_run) if period else None):
+            return
+        if period and (doubt := period.doubt(self._wanted)):
+            warn_of(doubt, f"{self} may have missed events")
+        else:
+            note_open_end(self, self._sim, self._wanted, self._is_wanted)
 
 
 def capture_events(
@@ -366,9 +384,9 @@ def capture_events(
         since: A mark or a sequence number; events since then are captured too.
 
     Returns:
-        A context manager with `records`, `events`, `pop` and `clear`. ``pop()`` removes and returns
-        the first record, and ``pop(name, **fields)`` the first match. ``clear()`` removes all
-        records, which also satisfies `consume`.
+        A context manager with `records`, `events`, `pop` and `clear`. Indexing it gives a record.
+        ``pop()`` removes and returns the first record, and ``pop(name, **fields)`` the first match.
+        ``clear()`` removes all records, which also satisfies `consume`.
 
     Raises:
         AssertionError: If `consume` is set and some events were not popped.

@@ -12,6 +12,7 @@ from typing import TYPE_CHECKING, Any, Self
 from foundation_lab.errors import doubtful, is_strict
 from foundation_lab.telemetry.application import receiver, receiving
 from foundation_lab.testing import thread_origins
+from foundation_lab.testing.enum_trial import EnumTrial
 from foundation_lab.testing.expecting.history import sequence_at
 from foundation_lab.testing.expecting.pending import attempt
 from foundation_lab.testing.following import crashes
@@ -19,14 +20,13 @@ from foundation_lab.testing.following.application import Application
 from foundation_lab.testing.following.missed_events import Doubt
 from foundation_lab.testing.following.real_work import stray_thread
 from foundation_lab.testing.past_events import past_records, timed_in_test
-from foundation_lab.testing.recorded_enums import RecordedEnums
 from foundation_lab.testing.vacuity.activity import Period, unstarted_calls
 from foundation_lab.testing.vacuity.guard import warn_if_vacuous
 from foundation_lab.testing.vacuity.subject import Subject
 from foundation_lab.testing.vacuity.vacuous import warn_of
 
 if TYPE_CHECKING:
-    from collections.abc import Sequence
+    from collections.abc import Iterable, Sequence
 
     from foundation_lab.simulation.engine import Simulation
     from foundation_lab.telemetry.bus import Telemetry
@@ -162,8 +162,11 @@ class Listener:
 
     def _see(self, record: Record) -> None:
         """Process a record with one of the expected names."""
-        if any(wanted.matches(record) for wanted in self._wanted):
+        if self._is_wanted(record):
             self.records.append(record)
+
+    def _is_wanted(self, record: Record) -> bool:
+        return any(wanted.matches(record) for wanted in self._wanted)
 
     def _leave(self) -> None:
         """Finish at the end of the block, before the handler is detached."""
@@ -216,10 +219,16 @@ class Listener:
         def is_heard(name: str) -> bool:
             return self.listens_to_all or any(each.matches_name(name) for each in self._wanted)
 
-        enums = RecordedEnums(self._wanted, Subject(self._sim).object_fields)
-        for record in past_records(self._sim, is_heard, since=mark, before=self.since):
-            self._take(enums.restored(record))
+        trial = EnumTrial(self._wanted, Subject(self._sim).object_fields)
+        past = past_records(self._sim, is_heard, since=mark, before=self.since)
+        for record in past:
+            self._take(trial.restored(record))
         self.since = mark
+        if self.passes_on_absence and not self.records:
+            trial.warn_if_members_fail(self, past.copy, self._would_fail_for)
+
+    def _would_fail_for(self, records: Iterable[Record]) -> bool:
+        return any(map(self._is_wanted, records))
 
     @property
     def _is_attached(self) -> bool:

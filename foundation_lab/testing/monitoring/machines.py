@@ -102,9 +102,11 @@ class Machine:
     Attributes:
         why: The reason for a violation; empty while there is none.
         time_limit: The property's `within`, if it has one.
+        only_forbids: Whether only an event can violate the property, and never the lack of one.
     """
 
     time_limit = math.inf
+    only_forbids = True
     _call = Call("step")
 
     def __init__(self, property_: Property, start: float) -> None:
@@ -118,6 +120,11 @@ class Machine:
         """Process the next event that concerns the property; ignore it after a violation."""
         if not self.why:
             self._take(record)
+
+    def is_broken_by(self, record: Record) -> bool:
+        """Take an event, and return whether the property is now violated."""
+        self.take(record)
+        return bool(self.why)
 
     def verdict(self, end: float) -> Verdict:
         """Return the verdict as if the run ended at `end`; more events can follow."""
@@ -207,6 +214,8 @@ class Never(Machine):
 class Eventually(Machine):
     """The event is emitted in time."""
 
+    only_forbids = False
+
     def __init__(self, property_: Property, start: float, within: float) -> None:
         super().__init__(property_, start)
         self._end, self.time_limit = start + within, within
@@ -295,6 +304,8 @@ class NoPair(Machine):
 class LeadsTo(Machine):
     """Each event of one kind is followed by an event of another kind."""
 
+    only_forbids = False
+
     def __init__(self, property_: Property, start: float, within: float) -> None:
         super().__init__(property_, start)
         self.time_limit = within
@@ -369,6 +380,8 @@ class LeadsTo(Machine):
 
 class Sometimes(Machine):
     """One run cannot violate the property; its hits are counted for the sweep."""
+
+    only_forbids = False
 
     def _take(self, record: Record) -> None:
         if self._property.wanted[0].matches(record):

@@ -7,6 +7,7 @@ import sys
 import warnings
 from collections.abc import Callable, Iterable
 from contextlib import ExitStack
+from functools import partial
 from typing import TYPE_CHECKING, Any, Self
 
 from foundation_lab.errors import UnknownName, doubtful
@@ -14,6 +15,8 @@ from foundation_lab.quantities import seconds as length_of_time
 from foundation_lab.recording.replay import records
 from foundation_lab.telemetry.application import EMITTING, receiver, receiving
 from foundation_lab.telemetry.pattern import StoredName, class_of_table
+from foundation_lab.testing.audit_notes import note_open_end
+from foundation_lab.testing.enum_trial import EnumTrial
 from foundation_lab.testing.expecting.expected_event import Wanted, may_be_own
 from foundation_lab.testing.expecting.failure_message import compose, describe_simulation
 from foundation_lab.testing.expecting.listener import free_id
@@ -26,7 +29,6 @@ from foundation_lab.testing.monitoring.machines import Never
 from foundation_lab.testing.monitoring.message_history import Traffic, message_history
 from foundation_lab.testing.monitoring.properties import as_property
 from foundation_lab.testing.past_events import now_in_test, timed_in_test
-from foundation_lab.testing.recorded_enums import RecordedEnums
 from foundation_lab.testing.vacuity.activity import Period, warn_of_stopped_threads, why_too_early
 from foundation_lab.testing.vacuity.subject import Subject
 from foundation_lab.testing.vacuity.vacuous import warn, warn_of
@@ -138,6 +140,11 @@ class Monitor:
         self._period: Period | None = None
         self._stopwatch: Stopwatch | None = None
         self._receiving = ExitStack()
+
+    @property
+    def _awaits_events(self) -> bool:
+        """Whether a longer run could turn a violation into a pass, or open new cases."""
+        return not all(machine.only_forbids for machine in self._machines)
 
     def attach(self) -> Self:
         """Start receiving events.
@@ -338,6 +345,8 @@ class Monitor:
                 warn_of(Doubt(LATE_IN_REAL_TIME), f"{name} may have been violated")
             elif self._period is not None and (doubt := self._period.doubt(absent)):
                 warn_of(doubt, f"{name} may have missed events")
+            elif machine.only_forbids and self._last is not None:
+                note_open_end(name, self._sim, one.wanted, machine.is_broken_by)
 
     def _verdicts(self) -> list[Verdict]:
         stopwatch = self._stopwatch
@@ -433,8 +442,9 @@ def judge(
 ) -> Judgement:
     """Check properties against a finished run, and return the same verdicts as a monitor would.
 
-    A violation raises only when you call `check` on the result. Field values other than enums are
-    seen as recorded, so objects appear as strings.
+    A violation raises only when you call `check` on the result. Field values are seen as recorded,
+    so objects appear as strings. The exception is an enum that the property names. If it fails
+    only with the members of another, you get a warning.
 
     If a predicate reads state outside its record, the verdicts can differ: it sees the final state
     in `judge`, but the state at the time of the event in a monitor.
@@ -462,28 +472,40 @@ def judge(
     custom = [name for name in recording.counts if class_of_table(name) is None]
     if not recording.facts.is_of_application:
         _settle_doubts(checked, lambda wanted: any(map(wanted.matches_name, custom)))
-    machines = [one.begin(length_of_time(start, "start")) for one in checked]
+    begin = length_of_time(start, "start")
+    machines = [one.begin(begin) for one in checked]
     tests = [wanted.matches_name for one in checked for wanted in one.wanted]
     names = [StoredName(name) for name in recording.counts if any(test(name) for test in tests)]
     subject = Subject(recording)
-    enums = [RecordedEnums(one.wanted, subject.object_fields) for one in checked]
+    trials = [
+        EnumTrial(one.wanted, subject.object_fields, getattr(given, "is_broken", None))
+        for one, given in zip(checked, properties, strict=True)
+    ]
     for record in records(recording, names):
-        for machine, mentioned in zip(machines, enums, strict=True):
-            machine.take(mentioned.restored(record))
+        for machine, trial in zip(machines, trials, strict=True):
+            machine.take(trial.restored(record))
     facts = recording.facts
     about = [f"seed {facts.seed}, {facts.name!r}, recorded until t={facts.until:.9g}"]
     verdicts = [machine.verdict(facts.until) for machine in machines]
     is_gathered = gather(verdicts)
-    holding = [one for one, verdict in zip(machines, verdicts, strict=True) if verdict.holds]
     idle = why_too_early(recording)
-    for machine in holding:
-        if not machine.guard(subject, idle):
+    for one, machine, trial, verdict in zip(checked, machines, trials, verdicts, strict=True):
+        if verdict.holds and not machine.guard(subject, idle):
             warn_of_stopped_threads(f"'{machine}'", recording, machine.absent())
+            is_violated = partial(_is_violated, one, begin, facts.until)
+            trial.warn_if_members_fail(f"'{one}'", partial(records, recording, names), is_violated)
     judgement = Judgement(
         verdicts, facts.seed, lambda: about, lambda: Traffic.of_recording(recording)
     )
     judgement._is_unread = not is_gathered
     return judgement
+
+
+def _is_violated(rule: Property, start: float, end: float, events: Iterable[Record]) -> bool:
+    machine = rule.begin(start)
+    for record in events:
+        machine.take(record)
+    return not machine.verdict(end).holds
 
 
 def explained(verdict: Verdict) -> list[str]:

@@ -37,6 +37,7 @@ MARKERS: Final = {
 
 SETTINGS: Final = {
     "lab_strict": ("default value for --lab-strict", False),
+    "lab_audit": ("default value for --lab-audit", False),
     "lab_wall_limit": ("default value for --lab-wall-limit", ""),
     "lab_search_budget": ("default value for --lab-search-budget", ""),
     "lab_leaks": (
@@ -136,3 +137,20 @@ def add_settings(parser: pytest.Parser) -> None:
         if not declaration_of(parser, name):
             kind: Any = "bool" if default is False else None
             parser.addini(name, description, kind, default=default)
+
+
+def is_switched_on(config: pytest.Config, name: str) -> bool:
+    """Return whether a flag is given as an option, or else as the setting of the same name.
+
+    Raises:
+        pytest.UsageError: The setting is neither true nor false.
+    """
+    try:
+        return bool(config.getoption(name) or setting(config, name))
+    except (TypeError, ValueError) as error:
+        raise pytest.UsageError(f"{name} must be true or false: {error}") from None
+
+
+def strictness_options(config: pytest.Config) -> list[str]:
+    """Return the options that a rerun needs to fail for the same warnings."""
+    return [option for option in ("--lab-strict", "--lab-audit") if config.getoption(option)]

@@ -14,7 +14,11 @@ from foundation_lab.testing import thread_origins
 from foundation_lab.testing.expecting.pending import Attempt, begin_attempt
 from foundation_lab.testing.plugin.internals import why_no_rounds
 from foundation_lab.testing.plugin.long_tracebacks import put_reason_first
-from foundation_lab.testing.plugin.name_conflicts import requested_fixtures, uses_our_fixture
+from foundation_lab.testing.plugin.name_conflicts import (
+    requested_fixtures,
+    strictness_options,
+    uses_our_fixture,
+)
 from foundation_lab.testing.plugin.plan import (
     asks_for_real_time,
     budget_of,
@@ -221,7 +225,7 @@ def _explain(
     for sim in bench.sims:
         has_command = "rerun: pytest " in report.longreprtext or len(plan_of(item).trials) > 1
         test = "" if has_command or bench.run is not None else item.nodeid
-        options = " --lab-strict" if item.config.getoption("--lab-strict") else ""
+        options = "".join(f" {option}" for option in strictness_options(item.config))
         section = _virtual_time(sim, test, report.longreprtext, options)
         report.sections.append(("virtual time", section))
     report.sections.extend(bench.notes)

@@ -1,22 +1,42 @@
 """``--lab-strict``, which fails a test for the warnings that put its result in doubt.
 
 The warnings are collected, not raised: an exception could be caught by the application, lost in a
-thread or a finalizer, or cut a recording short. A warning that `pytest.warns` or an ``ignore``
-filter intercepts is never shown, so it is exempt.
+thread or a finalizer, or cut a recording short.
+
+A warning passes the filters, and then goes to `warnings.showwarning`. Any code can change either,
+so strict mode has to tell a test that expects a doubt from an application that hides it:
+
+=================================  ========================  =================================
+The change                         In a fixture or project   In the test, or by its marker
+=================================  ========================  =================================
+A filter that names the doubt      exempts it                exempts it
+A recorder, such as `recwarn`      exempts it                exempts it
+A blanket ``ignore`` filter        has no effect             exempts it
+Another `showwarning`              has no effect             exempts it
+`logging.captureWarnings`          has no effect             has no effect
+=================================  ========================  =================================
+
+A fixture's changes do apply while it is being set up, so it can expect a doubt of its own.
 """
 
 from __future__ import annotations
 
+import logging
 import warnings
-from typing import TYPE_CHECKING, Any
+from contextlib import ExitStack
+from functools import partial
+from typing import TYPE_CHECKING, Any, TypeAlias
 
 import pytest
 
-from foundation_lab.errors import DoubtfulResult, _Notice
+from foundation_lab.errors import DoubtfulResult, is_notice
 from foundation_lab.testing.plugin.repetitions import BENCH
 
 if TYPE_CHECKING:
-    from collections.abc import Generator
+    from collections.abc import Callable, Generator, Iterable
+
+Filter: TypeAlias = tuple[str, Any, type[Warning], Any, int]
+"""An entry of `warnings.filters`: the action, message, category, module and line."""
 
 
 class Doubted(pytest.fail.Exception):  # type: ignore[misc, name-defined]
@@ -24,12 +44,20 @@ class Doubted(pytest.fail.Exception):  # type: ignore[misc, name-defined]
 
 
 class Strict:
-    """The hooks that watch the warnings of each test, and fail the phase that ends after them."""
+    """The hooks that watch the warnings of each test, and fail the phase that ends after them.
 
-    def __init__(self) -> None:
+    Args:
+        is_audit: Whether even the warnings that are only notices fail a test.
+    """
+
+    def __init__(self, *, is_audit: bool) -> None:
+        self._is_audit = is_audit
         self._doubts: list[str] = []
-        self._show: Any = None
         self._has_failed = False
+        self._watching = ExitStack()
+        self._test: pytest.Item | None = None  # while it is watched
+        self._blanket_filters: list[Filter] = []
+        self._diversions: list[object] = []  # replacements of `showwarning` that exempt nothing
 
     @pytest.hookimpl(wrapper=True, tryfirst=True)
     def pytest_runtest_setup(self, item: pytest.Item) -> Generator[None, None, None]:
@@ -38,25 +66,54 @@ class Strict:
         bench = item.stash.get(BENCH, None)
         # A search disturbs its runs on purpose, and has already judged the undisturbed one.
         if bench is None or bench.run is None:
-            _let_doubts_through(item)
-            self._show, warnings.showwarning = warnings.showwarning, self._collect
+            self._test, self._blanket_filters = item, []
+            self._diversions = [vars(logging)["_showwarning"]]
+            self._overrule(warnings.filters)
+            self._wrap("showwarning", self._collect)
+            # Python calls this just before `showwarning`, and applications leave it alone.
+            self._wrap("_showwarnmsg", self._collect_if_diverted)
         return (yield)
+
+    @pytest.hookimpl(wrapper=True)
+    def pytest_fixture_setup(self) -> Generator[None, object, object]:
+        """Keep what a fixture has done to the warnings from hiding later doubts."""
+        filters, show = list(warnings.filters), warnings.showwarning
+        value = yield
+        if self._test is None:
+            return value
+        if filters != warnings.filters:
+            self._overrule(new for new in warnings.filters if not _is_among(new, filters))
+        # A recorder brings the original function back.
+        if warnings.showwarning not in (show, vars(warnings)["_showwarning_orig"]):
+            self._diversions.append(warnings.showwarning)
+        return value
 
     @pytest.hookimpl(wrapper=True, tryfirst=True)
     def pytest_runtest_makereport(
         self, call: pytest.CallInfo[Any]
     ) -> Generator[None, pytest.TestReport, pytest.TestReport]:
         """Turn the doubts into the phase's exception, before other plugins look at it."""
-        if call.when == "teardown" and self._show is not None:
-            warnings.showwarning, self._show = self._show, None
+        if call.when == "teardown":
+            self.pytest_unconfigure()
         if call.when != "setup" and call.excinfo is None and self._doubts and not self._has_failed:
             call.excinfo = pytest.CallInfo.from_call(self._fail, call.when).excinfo
         report = yield
         self._has_failed |= not report.passed
         return report
 
+    def pytest_unconfigure(self) -> None:
+        """Stop watching, also if Ctrl-C has ended a test before its teardown."""
+        self._test = None
+        self._watching.close()
+
+    def _wrap(self, name: str, wrapper: Callable[..., None]) -> None:
+        original = getattr(warnings, name)
+        setattr(warnings, name, partial(wrapper, original))
+        self._watching.callback(setattr, warnings, name, original)
+
     def _collect(
         self,
+        show: Callable[..., None],
         message: object,
         category: type[Warning],
         filename: str,
@@ -64,35 +121,57 @@ class Strict:
         *more: Any,
         **named: Any,
     ) -> None:
-        is_notice = any(isinstance(text, _Notice) for text in getattr(message, "args", ()))
-        if issubclass(category, DoubtfulResult) and not is_notice:
-            self._doubts.append(f"{message}\n  ({category.__name__} at {filename}:{lineno})")
-        if self._show is not None:
-            self._show(message, category, filename, lineno, *more, **named)
+        self._note(message, category, f"{filename}:{lineno}")
+        show(message, category, filename, lineno, *more, **named)
 
-    def _fail(self) -> None:
-        remedy = (
-            "--lab-strict fails a test for such warnings. If one is expected, use pytest.warns, or "
-            'add @pytest.mark.filterwarnings("ignore:START OF THE MESSAGE").'
-        )
-        raise Doubted("\n".join([*dict.fromkeys(self._doubts), remedy]), pytrace=False)
+    def _collect_if_diverted(
+        self, show: Callable[..., None], warning: warnings.WarningMessage
+    ) -> None:
+        if warnings.showwarning in self._diversions:
+            self._note(warning.message, warning.category, f"{warning.filename}:{warning.lineno}")
+        show(warning)
 
+    def _note(self, message: object, category: type[Warning], place: str) -> None:
+        if issubclass(category, DoubtfulResult) and (self._is_audit or not is_notice(message)):
+            self._doubts.append(f"{message}\n  ({category.__name__} at {place})")
 
-def _let_doubts_through(item: pytest.Item) -> None:
-    """Show every doubt, unless the test ignores it or a filter names it.
+    def _overrule(self, added: Iterable[Any]) -> None:
+        """Let doubts through the blanket filters among some, but not through other ``ignore``s.
 
-    A project-wide ``ignore::UserWarning`` would otherwise turn strict mode off unnoticed.
-    """
-    marked = {text for marker in item.iter_markers("filterwarnings") for text in marker.args}
+        With ``ignore::UserWarning`` in front, and ``ignore:Objectives`` behind it, the filters
+        become ``ignore:Objectives``, ``always::DoubtfulResult``, ``ignore::UserWarning``, ...
+        """
+        self._blanket_filters += filter(self._is_blanket, added)
+        filters: Any = warnings.filters
+        is_blanket = [_is_among(each, self._blanket_filters) for each in filters]
+        first = [*is_blanket, True].index(True)
+        shadowed = filters[first:]
+        filters[first:] = [
+            each
+            for each in shadowed
+            if each[0] == "ignore" and not _is_among(each, self._blanket_filters)
+        ]
+        warnings.simplefilter("always", DoubtfulResult, append=True)
+        filters += shadowed
 
-    def is_blanket(action: str, message: Any, category: type[Warning], module: Any, _: int) -> bool:
+    def _is_blanket(self, entry: Filter) -> bool:
+        """Return whether a filter would ignore doubts, although neither it nor the test says so."""
+        action, message, category, module, _ = entry
+        markers = self._test.iter_markers("filterwarnings") if self._test else ()
+        marked = {text for marker in markers for text in marker.args}
         is_marked = bool(marked & {"ignore", f"ignore::{category.__name__}"})
         is_specific = message or module or issubclass(category, DoubtfulResult)
         return action == "ignore" and not (is_marked or is_specific)
 
-    filters: Any = warnings.filters
-    first = next((at for at, each in enumerate(filters) if is_blanket(*each)), len(filters))
-    shadowed = filters[first:]
-    filters[first:] = [each for each in shadowed if each[0] == "ignore" and not is_blanket(*each)]
-    warnings.simplefilter("always", DoubtfulResult, append=True)
-    filters += shadowed
+    def _fail(self) -> None:
+        remedy = (
+            f"{'--lab-audit' if self._is_audit else '--lab-strict'} fails a test for such "
+            "warnings. If one is expected, use pytest.warns, or add "
+            '@pytest.mark.filterwarnings("ignore:START OF THE MESSAGE").'
+        )
+        raise Doubted("\n".join([*dict.fromkeys(self._doubts), remedy]), pytrace=False)
+
+
+def _is_among(entry: object, filters: Iterable[object]) -> bool:
+    """Return whether this very entry is in a list: a test's own filter may equal a fixture's."""
+    return any(entry is other for other in filters)

@@ -6,6 +6,7 @@ from typing import TYPE_CHECKING
 
 from foundation_lab.errors import warn_without_failing
 from foundation_lab.telemetry.application import EMITTING
+from foundation_lab.testing.audit_notes import note_absence
 from foundation_lab.testing.vacuity.event_names import why_no_event
 from foundation_lab.testing.vacuity.field_values import why_no_match
 from foundation_lab.testing.vacuity.repairs.search import repair_of, why_mistaken
@@ -48,6 +49,7 @@ def warn_if_vacuous(
             return True
     for wanted in absent:
         with EMITTING:
+            note_absence(check, subject, wanted)
             reason = call and why_mistaken(wanted, subject, call)
         if reason:  # a guess, so only --lab-strict lets it fail a test
             warn_without_failing(f"{check} may have passed by mistake: {reason}", VacuousWait)

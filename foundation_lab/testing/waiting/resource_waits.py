@@ -22,6 +22,7 @@ from foundation_lab.testing.waiting.reported_states import (
     ResourceReports,
 )
 from foundation_lab.testing.waiting.service_waits import metrics_of, of_class, what_is_there
+from foundation_lab.testing.waiting.statistics import advice_on_statistic, refuse_statistic
 from foundation_lab.testing.waiting.waits import MatchingEvents, Wait, time_limit, until
 
 if TYPE_CHECKING:
@@ -177,6 +178,7 @@ def wait_for_metric_threshold(
     Raises:
         TypeError: If the metric is a distribution or a PromQL expression.
         ValueError: If the metric has several series. Select one, as in ``requests(outcome="ok")``.
+        UnknownName: If it is a statistic of a simulated stream, such as ``web.p99``.
         EventsNotKept: If the simulation keeps only aggregates and has discarded the events.
 
     Examples:
@@ -197,6 +199,8 @@ def wait_for_metric_threshold(
 
     if isinstance(metric, str):
         metric = observed_metrics(sim).get(metric, metric)
+    if isinstance(metric, str):
+        refuse_statistic(sim, metric)
     goal = f"{comparison} {threshold:g}"
     if isinstance(metric, Metric):
         watch = MetricWatch(sim, metric, is_reached)
@@ -245,7 +249,8 @@ def _polled_metric(
             (
                 "no metric has this name. Pass a Counter or Gauge, a name from sim.observe(), or "
                 f"<service>.<metric>. Available: {hint}"
-            )
+            ),
+            *filter(None, [advice_on_statistic(str(metric))]),
         ]
 
     def callers() -> list[str]:

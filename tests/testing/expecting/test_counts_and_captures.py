@@ -172,3 +172,15 @@ def test_a_capture_with_a_mark_includes_earlier_events(sim: Simulation) -> None:
         sim.telemetry.emit(Ping("b"))
     events: Any = kept.events
     assert events == [Ping("a"), Ping("b")]
+
+
+def test_a_capture_can_be_indexed_without_removing_records() -> None:
+    sim = Simulation()
+    with capture_events(sim, "door") as captured:
+        for name in ("opened", "shut", "locked"):
+            sim.telemetry.emit(f"door.{name}")
+    assert [captured[0].name, captured[-1].name] == ["door.opened", "door.locked"]
+    assert captured[1:] == captured.records[1:]
+    assert len(captured) == 3
+    with pytest.raises(IndexError):
+        captured[3]

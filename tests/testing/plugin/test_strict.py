@@ -266,3 +266,122 @@ def test_check_of_the_wrong_simulation_is_noticed_after_other_tests(pytester, op
     pytester.makepyfile(OTHER_SIMULATION)
     outcomes = run_pytest(pytester, "--lab-virtual", option, inside=False).parseoutcomes()
     assert (outcomes["passed"], outcomes.get("failed", 0)) == (4 - failed, failed)
+
+
+INTERFERING = """
+import logging, unittest.mock, warnings
+import pytest
+from foundation_lab import lab, telemetry
+from foundation_lab.testing import VacuousWait
+
+@pytest.fixture
+def slip(refute_event):
+    def check():
+        with refute_event("lift.stuk", within=0):
+            telemetry.emit("lift.stuck")
+    return check
+
+def log_warnings(request):
+    logging.captureWarnings(True)
+    request.addfinalizer(lambda: logging.captureWarnings(False))
+
+START_UPS = {
+    "logging": log_warnings,
+    "category": lambda _: warnings.filterwarnings("ignore", category=UserWarning),
+    "everything": lambda _: warnings.simplefilter("ignore"),
+    "reset": lambda _: warnings.resetwarnings(),
+    "display": lambda _: setattr(warnings, "showwarning", lambda *_: None),
+}
+
+@pytest.fixture(params=START_UPS)
+def application(request):
+    with warnings.catch_warnings():
+        START_UPS[request.param](request)
+        yield
+
+@pytest.fixture
+def silent():
+    warnings.simplefilter("ignore")
+
+def test_doubtful_check(application, slip):
+    slip()
+
+def test_doubtful_gate(application):
+    with lab.record() as runs, telemetry.span("ride", outcome="error"):
+        pass
+    lab.gate(runs[0].with_objectives(at_most={"error_rate": "1%"}))
+
+def test_doubtful_teardown(sim, silent):
+    sim.add_objectives(at_most={"ride.error_rate": "1%"})
+    with telemetry.span("ride", outcome="error"):
+        sim.run(until=1)
+
+def test_doubtful_late_fixture(request, slip):
+    request.getfixturevalue("silent")
+    slip()
+
+def test_doubtful_logging_in_the_test(request, slip):
+    log_warnings(request)
+    slip()
+
+def test_doubtful_beside_another_warning(application, slip):
+    with pytest.deprecated_call():
+        warnings.warn("old", DeprecationWarning)
+        slip()
+
+def test_warns(application, slip):
+    with pytest.warns(VacuousWait):
+        slip()
+
+def test_raises(application, slip):
+    with warnings.catch_warnings(action="error"), pytest.raises(VacuousWait):
+        slip()
+
+def test_recwarn(application, slip, recwarn):
+    slip()
+    assert len(recwarn) == 1
+
+def test_own_filter(application, slip):
+    warnings.simplefilter("ignore")
+    slip()
+
+def test_own_filter_before_a_late_fixture(request, slip):
+    warnings.simplefilter("ignore", UserWarning)
+    request.getfixturevalue("silent")
+    slip()
+
+def test_own_display(application, slip):
+    with unittest.mock.patch("warnings.showwarning") as show:
+        slip()
+    show.assert_called_once()
+
+@pytest.mark.filterwarnings("ignore::UserWarning")
+def test_marker(silent, slip):
+    slip()
+
+@pytest.fixture
+def expects_the_slip():
+    warnings.filterwarnings("ignore", message=".*could not have failed")
+
+def test_fixture_that_names_it(expects_the_slip, silent, slip):
+    slip()
+
+@pytest.fixture
+def slips_quietly(slip):
+    with warnings.catch_warnings(action="ignore"):
+        slip()
+
+def test_doubt_of_a_fixture(slips_quietly):
+    pass
+"""
+
+
+def test_an_application_cannot_hide_doubts_but_a_test_can_expect_them(pytester):
+    pytester.makepyfile(INTERFERING)
+    hooks = warnings.showwarning, warnings._showwarnmsg
+    result = run_pytest(pytester, "--lab-strict", "-W", "default")
+    reports = result.reprec.getreports("pytest_runtest_logreport")
+    doubtful_tests = {each.head_line for each in reports if "doubtful" in each.head_line}
+    assert {each.head_line for each in reports if each.failed} == doubtful_tests
+    assert len(doubtful_tests) == 18
+    assert (warnings.showwarning, warnings._showwarnmsg) == hooks

@@ -11,7 +11,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
 from foundation_lab.output.scratch import Scratch
-from foundation_lab.testing.plugin.name_conflicts import PLUGIN
+from foundation_lab.testing.plugin.name_conflicts import PLUGIN, is_switched_on
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -83,6 +83,8 @@ class SubprocessRun:
                 yield f"--lab-{option}={value}"
         if config.getoption("--lab-virtual"):
             yield "--lab-virtual"
+        if is_switched_on(config, "lab_audit"):  # its extra time adds events
+            yield "--lab-audit"
         for nodeid in self._nodeids:
             yield str(config.rootpath / nodeid)
 

@@ -15,6 +15,7 @@ from msgspec.structs import replace
 from foundation_lab.tables.roles.statuses import of_word
 from foundation_lab.telemetry.call_parts import OUTCOMES
 from foundation_lab.telemetry.record import AdHoc
+from foundation_lab.testing.audit_notes import is_audited
 from foundation_lab.testing.vacuity.repairs.repair import Repair, may_match, with_fields, with_name
 from foundation_lab.testing.vacuity.repairs.values import of_value
 
@@ -63,10 +64,14 @@ def _of_ending(wanted: Wanted, moved: Wanted, subject: Subject) -> Iterator[Repa
     if wanted.pattern.endswith(".start"):
         if not wanted.fields.keys() <= subject.possible_fields(wanted):
             yield Repair("a span has these fields only when it ends", moved)
-    elif wanted.where is not None or wanted.fields.keys() & _OF_A_FAILURE:
-        # To refute a plain `.stop` is to say that the span never completes, which is sound.
+        return
+    if wanted.where is not None or wanted.fields.keys() & _OF_A_FAILURE:
         for each in (moved, *(repair.wanted for repair in _of_failure_fields(moved, subject))):
             yield Repair(_HOW_SPANS_END, each, requires=partial(_matches_only_as_failure, each))
+    # To refute a plain `.stop` is to say that the span never completes, which is sound.
+    is_plain_stop = wanted.pattern.endswith(".stop") and not (wanted.fields or wanted.where)
+    if is_audited() and not is_plain_stop:
+        yield Repair(_HOW_SPANS_END, moved, requires=_has_failed)
 
 
 def _of_invented_ending(wanted: Wanted, span: str, word: str) -> Iterator[Repair]:
@@ -107,6 +112,11 @@ def _outcomes_meant_by(word: str) -> list[str]:
     """Return the outcomes for a word. A general one, such as "failed", means any failure."""
     meant = of_word(word)
     return [each for each in OUTCOMES if each == meant or (meant == "error" and each != "ok")]
+
+
+def _has_failed(end: Record) -> bool:
+    """Return whether the last event of a span tells of a failure; a cancelled one has none."""
+    return end.get("outcome") not in {"ok", "cancelled"}
 
 
 def _misses(wanted: Wanted, record: Record) -> bool:
