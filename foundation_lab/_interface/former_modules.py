@@ -35,6 +35,7 @@ MOVED: Final = {
     "analytics.replays.backlog": "analytics.metrics.backlog",
     "analytics.replays.ledger": "analytics.metrics.ledger",
     "analytics.replays.rule": "analytics.replays.degradation",
+    "analytics.result": "presentation.result",
     "analytics.samples": "analytics.frames_api.samples",
     "analytics.series": "analytics.frames_api.series",
     "analytics.series.anomalies": "analytics.frames_api.detection.anomalies",

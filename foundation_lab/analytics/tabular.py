@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING, ClassVar, Final, NoReturn
 import polars as pl
 
 from foundation_lab.analytics.display import Redirecting
-from foundation_lab.analytics.result import Result
+from foundation_lab.presentation.result import Result
 
 if TYPE_CHECKING:
     from types import FrameType

@@ -16,7 +16,6 @@ from foundation_lab._interface.suggestions import explains_keywords, refuse_unkn
 from foundation_lab.analytics.arguments import require_confidence
 from foundation_lab.analytics.objectives import frame as objective_frame
 from foundation_lab.analytics.objectives.display import for_stdout
-from foundation_lab.analytics.result import Result
 from foundation_lab.analytics.result_frame import with_units
 from foundation_lab.errors import EventsNotKept, InvalidRecording, UnknownName
 from foundation_lab.experiments import saved
@@ -60,6 +59,7 @@ from foundation_lab.experiments.settings import as_text, column, labels
 from foundation_lab.formatting import count_text
 from foundation_lab.output.reservation import expanded
 from foundation_lab.presentation.prose import code, printable_note
+from foundation_lab.presentation.result import Result
 from foundation_lab.recording.aggregates.intervals import Interval, holm, wilson
 from foundation_lab.recording.recording import Recording
 from foundation_lab.recording.schema import FunctionCall, StoredFaults

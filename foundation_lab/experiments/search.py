@@ -21,7 +21,6 @@ import polars as pl
 
 from foundation_lab._interface.suggestions import explains_options
 from foundation_lab.analytics.arguments import require_confidence
-from foundation_lab.analytics.result import Result
 from foundation_lab.experiments.cautions import cautions_of
 from foundation_lab.experiments.cautions.coverage import on_uncovered_work
 from foundation_lab.experiments.cautions.failed_runs import bad_news
@@ -49,6 +48,7 @@ from foundation_lab.experiments.settings import (
 )
 from foundation_lab.formatting import count_text
 from foundation_lab.presentation.prose import Note, code, printable_note, sentence
+from foundation_lab.presentation.result import Result
 from foundation_lab.quantities import whole
 from foundation_lab.recording.aggregates.intervals import Interval
 from foundation_lab.summary.indicators.waiters import too_few_granted

@@ -2,6 +2,7 @@
 
 Start with `card`.
 
+- `result`: the members that results have in common.
 - `values`: formats numbers according to their unit.
 - `prose`: marks up names and advice within sentences.
 - `table`: lays out formatted cells.

@@ -20,8 +20,8 @@ if TYPE_CHECKING:
     from collections.abc import Mapping, Sequence
     from pathlib import Path
 
-    from foundation_lab.analytics.result import Result
     from foundation_lab.output.reservation import Output
+    from foundation_lab.presentation.result import Result
     from foundation_lab.reporting.documents.sections import Sections
     from foundation_lab.reporting.views.evidence import Evidence
     from foundation_lab.reporting.views.view import View

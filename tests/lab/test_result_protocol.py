@@ -7,7 +7,7 @@ import polars as pl
 import pytest
 
 from foundation_lab import analytics, lab
-from foundation_lab.analytics.result import Result
+from foundation_lab.presentation.result import Result
 from tests.lab.inputs import QUIET, depot_run, depot_sweep
 
 SHORT = {"until": 3, **QUIET}

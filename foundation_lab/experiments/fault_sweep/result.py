@@ -9,12 +9,12 @@ from typing import TYPE_CHECKING, Any, Final
 
 import polars as pl
 
-from foundation_lab.analytics.result import Result
 from foundation_lab.analytics.result_frame import with_units
 from foundation_lab.errors import InvalidRecording, SimulationFailed
 from foundation_lab.experiments.fault_sweep import wording
 from foundation_lab.experiments.fault_sweep.search import TOLERATED
 from foundation_lab.presentation.prose import sentence
+from foundation_lab.presentation.result import Result
 from foundation_lab.recording.objectives import names
 from foundation_lab.recording.objectives.declaring import Objective
 

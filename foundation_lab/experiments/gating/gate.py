@@ -16,7 +16,6 @@ import polars as pl
 
 from foundation_lab._interface.suggestions import explains_options
 from foundation_lab.analytics.display import Redirecting
-from foundation_lab.analytics.result import Result
 from foundation_lab.errors import DoubtfulResult, ignoring_warnings, is_strict, warn_without_failing
 from foundation_lab.experiments.cautions import run_length
 from foundation_lab.experiments.cautions.coverage import (
@@ -59,6 +58,7 @@ from foundation_lab.faults.outside import Faults
 from foundation_lab.formatting import count_text, first_few
 from foundation_lab.presentation.card import Card, advisory_lines
 from foundation_lab.presentation.prose import plain, sentence
+from foundation_lab.presentation.result import Result
 from foundation_lab.presentation.table import TextTable
 from foundation_lab.presentation.titled_tables import Table, Tables
 from foundation_lab.recording.aggregates.intervals import wilson

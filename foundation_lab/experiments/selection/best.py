@@ -8,10 +8,10 @@ from typing import TYPE_CHECKING, Any, Final
 import polars as pl
 
 from foundation_lab._interface.suggestions import refuse_unknown_keywords
-from foundation_lab.analytics.result import Result
 from foundation_lab.analytics.result_frame import with_units
 from foundation_lab.experiments.comparison.tables import KIND_OF_UNIT
 from foundation_lab.experiments.selection.wording import card_of
+from foundation_lab.presentation.result import Result
 
 if TYPE_CHECKING:
     from collections.abc import Mapping

@@ -19,13 +19,13 @@ import polars as pl
 from foundation_lab.analytics.changes.result import Changes
 from foundation_lab.analytics.display import about_of
 from foundation_lab.analytics.explore.result import Analysis
-from foundation_lab.analytics.result import Result
 from foundation_lab.analytics.result_frame import units_of
 from foundation_lab.errors import warn, warn_without_failing
 from foundation_lab.presentation import markdown
 from foundation_lab.presentation.card import Card
 from foundation_lab.presentation.cells import with_frame
 from foundation_lab.presentation.prose import plain
+from foundation_lab.presentation.result import Result
 from foundation_lab.presentation.table import TextTable
 from foundation_lab.presentation.values import MISSING
 from foundation_lab.recording import dataframes

@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING, Any, Final
 
 from foundation_lab.analytics.changes.result import Changes
 from foundation_lab.analytics.explore.result import Analysis
-from foundation_lab.analytics.result import Result
+from foundation_lab.presentation.result import Result
 from foundation_lab.recording.recording import Recording
 from foundation_lab.reporting.documents import overviews
 from foundation_lab.reporting.documents.cards import figure_html, text_without_table, without_table

@@ -1,4 +1,4 @@
-"""The members that every result of `lab` has."""
+"""The members that the results of analyses, experiments and backtests have in common."""
 
 from __future__ import annotations
 
