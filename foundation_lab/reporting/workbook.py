@@ -9,7 +9,7 @@ from datetime import date
 from decimal import Decimal
 from typing import TYPE_CHECKING, Any, Final
 
-from foundation_lab.errors import MissingExtra, warn
+from foundation_lab.errors import MissingExtra, warn, warn_without_failing
 from foundation_lab.output.ownership import DOCUMENT_DATE, REPORT_AUTHOR
 
 if TYPE_CHECKING:
@@ -21,12 +21,13 @@ SHEET_ROWS = 1_048_575
 """The largest number of rows in a sheet, without the heading."""
 
 # Limits of Excel
+_MOST_COLUMNS: Final = 16_384
 _LONGEST_CELL: Final = 32_767
 _LONGEST_NAME: Final = 31
 _MOST_DIGITS: Final = 15
 _FIRST_YEAR: Final = 1900
 _HIGHEST_ROW: Final = 409
-_NOT_IN_NAMES: Final = re.compile(r"[\[\]:*?/\\'\x00-\x1f]")
+_NOT_IN_NAMES: Final = re.compile(r"[\[\]:*?/\\'\x00-\x1f\ud800-\udfff\ufffe\uffff]")
 _NOT_IN_XML: Final = re.compile(r"[\ud800-\udfff]")
 """Lone surrogates, as in the names of some files; they are written as escapes."""
 
@@ -86,16 +87,21 @@ def workbook(
     return content.getvalue()
 
 
+def cut_to(length: int, text: str) -> str:
+    """Return the start of a text. Excel counts UTF-16 units, so an emoji has the length 2."""
+    return text.encode("utf-16-le", "replace")[: 2 * length].decode("utf-16-le", "ignore")
+
+
 def _sheet_names(wanted: list[str]) -> list[str]:
     """Return names that Excel allows; it tells them apart regardless of case."""
     names: dict[str, str] = {}
     for text in wanted:
-        name = stem = _NOT_IN_NAMES.sub(" ", text).strip()[:_LONGEST_NAME] or "table"
+        name = stem = cut_to(_LONGEST_NAME, _NOT_IN_NAMES.sub(" ", text).strip()) or "table"
         number = 1
         while name.lower() in names or name.lower() == "history":  # Excel reserves that name
             number += 1
             suffix = f" {number}"
-            name = stem[: _LONGEST_NAME - len(suffix)] + suffix
+            name = cut_to(_LONGEST_NAME - len(suffix), stem) + suffix
         names[name.lower()] = name
     return list(names.values())
 
@@ -116,6 +122,13 @@ def _lines(text: str, width: int) -> int:
 
 
 def _write_table(sheet: Any, table: Table, styles: dict[str, Any], *, blank_nan: bool) -> None:
+    if len(table.rows) > SHEET_ROWS or len(table.columns) > _MOST_COLUMNS:
+        warn_without_failing(
+            f"The table on sheet {sheet.name!r} ({len(table.rows):,} × {len(table.columns):,}) was "
+            f"truncated to Excel's limit of {SHEET_ROWS:,} rows and {_MOST_COLUMNS:,} columns. To "
+            "keep all of it, write the table as CSV or Parquet.",
+            UserWarning,
+        )
     for place, column in enumerate(table.columns):
         unit = " (s)" if column.kind in ("seconds", "time") else ""
         _write_text(sheet, 0, place, f"{column.name}{unit}", styles["heading"])
@@ -153,14 +166,13 @@ def _is_beyond_excel(number: float | Decimal) -> bool:
 
 def _write_text(sheet: Any, row: int, place: int, text: str, style: Any) -> None:
     text = _NOT_IN_XML.sub(lambda found: ascii(found[0])[1:-1], text)
-    units = text.encode("utf-16-le")  # Excel counts these, so an emoji has the length 2
-    if len(units) > 2 * _LONGEST_CELL:
+    if (kept := cut_to(_LONGEST_CELL, text)) != text:
         problem = (
             f"A cell on sheet {sheet.name!r} was truncated to Excel's limit of {_LONGEST_CELL:,} "
             "characters"
         )
         warn(f"{problem}. To keep the full text, write the table as CSV or Parquet.", UserWarning)
-        text = units[: 2 * _LONGEST_CELL].decode("utf-16-le", errors="ignore")
+        text = kept
     if text.startswith("<r>") and text.endswith("</r>"):
         # XlsxWriter would take this for its own XML, but it escapes the pieces of a rich text.
         sheet.write_rich_string(row, place, text[0], text[1], text[2:], *filter(None, [style]))

@@ -128,7 +128,8 @@ def test_long_table_is_truncated_to_the_size_of_a_sheet(
 ) -> None:
     pytest.importorskip("xlsxwriter")
     monkeypatch.setattr("foundation_lab.reporting.workbook.SHEET_ROWS", 2)
-    folder = export(recording, tmp_path / "out", "xlsx")
+    with pytest.warns(UserWarning, match="truncated"):
+        folder = export(recording, tmp_path / "out", "xlsx")
     with zipfile.ZipFile(folder / "summary.xlsx") as book:
         sheets = [book.read(n).decode() for n in book.namelist() if "worksheets/" in n]
     assert len(summarise(recording).events) == 3

@@ -8,5 +8,6 @@
 - `cards`: adapts the card of a result to a document.
 - `result_sheets`, `units`: results as sheets of a workbook.
 - `sections`: converts the user's text, tables and figures to each format.
+- `pandas_tables`: which rows, columns and labels of a pandas table are shown.
 - `author_markdown`, `foreign_html`, `plotly_figures`: make these safe to embed.
 """

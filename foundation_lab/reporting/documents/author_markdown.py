@@ -2,7 +2,9 @@
 
 from __future__ import annotations
 
+import inspect
 import re
+import textwrap
 from itertools import groupby
 from typing import TYPE_CHECKING, Final
 
@@ -25,6 +27,24 @@ def reader() -> MarkdownIt:
     from markdown_it import MarkdownIt  # noqa: PLC0415  (only sections with text need it)
 
     return MarkdownIt("commonmark", {"html": False}).enable(["table", "strikethrough"])
+
+
+def dedented(text: str) -> str:
+    r"""Return Markdown without the indentation of the program, which would make it a code block.
+
+    A string's first line follows the quotes, so the margin is normally taken from the others. That
+    would flatten a list whose other lines are all nested in the first. Such a text keeps its shape.
+
+    >>> dedented("Steps:\n    - wait"), dedented("- db\n    - add a replica")
+    ('Steps:\n- wait', '- db\n    - add a replica')
+    """
+    usual = inspect.cleandoc(text)
+    # Closing quotes on a line of their own show how far the first line is really indented.
+    last_line = text.rpartition("\n")[2]
+    margin = last_line if last_line.isspace() and not text[0].isspace() else ""
+    as_written = textwrap.dedent(margin + text)
+    flat, nested = _depths_of_items(usual), _depths_of_items(as_written)
+    return as_written if len(nested) >= len(flat) and sum(nested) > sum(flat) else usual
 
 
 def embeddable(text: str) -> str:
@@ -50,6 +70,10 @@ def embeddable(text: str) -> str:
     if tokens[-1].type == "fence":
         parts.append(tokens[-1].markup)
     return "\n".join(parts)
+
+
+def _depths_of_items(text: str) -> list[int]:
+    return [token.level for token in reader().parse(text) if token.type == "list_item_open"]
 
 
 def _without_tag(found: re.Match[str]) -> str:

@@ -21,6 +21,7 @@ from foundation_lab.reporting.documents.units import (
     with_units,
 )
 from foundation_lab.reporting.tables import Table, table_of
+from foundation_lab.reporting.workbook import cut_to
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -55,10 +56,11 @@ def sheets_of(result: object, title: str, *, numbers: bool = False) -> list[Tabl
         return []
     (name, main), *details = _SHEETS[kind.__name__](result).items()
     title = title or name
-    sheets = {title: main} | {f"{title[:_LONGEST_TITLE]} {part}": sheet for part, sheet in details}
+    stem = cut_to(_LONGEST_TITLE, title)
+    sheets = [(title, main), *((f"{stem} {part}", sheet) for part, sheet in details)]
     return [
         sheet._replace(frame=sheet.frame.fill_nan(None)).table(name, numbers=numbers)
-        for name, sheet in sheets.items()
+        for name, sheet in sheets
         if len(sheet.frame)
     ]
 
@@ -213,6 +215,11 @@ def _of_assessment(assessment: Any) -> dict[str, Sheet]:
     return {"alert assessment": Sheet(assessment.summary, units)}
 
 
+def _of_history(history: Any) -> dict[str, Sheet]:
+    units = dict.fromkeys(("pending_at", "firing_at", "resolved_at"), TIME) | {"duration": SECONDS}
+    return {"alerts": Sheet(history.frame, units)}
+
+
 _SHEETS: Final[dict[str, Callable[[Any], dict[str, Sheet]]]] = {
     "Results": _of_sweep,
     "Verdicts": _of_gate,
@@ -221,6 +228,7 @@ _SHEETS: Final[dict[str, Callable[[Any], dict[str, Sheet]]]] = {
     "FaultSweep": _of_fault_sweep,
     "Impact": lambda impact: {"fault impact": fault_sheet(impact.table, impact.recording)},
     "Checked": _of_validation,
+    "AlertHistory": _of_history,
     "Assessment": _of_assessment,
 }
 """The sheets of each result, by the name of its class, since most belong to a higher layer."""

@@ -29,11 +29,17 @@ from foundation_lab.presentation.result import Result
 from foundation_lab.presentation.table import TextTable
 from foundation_lab.presentation.values import MISSING
 from foundation_lab.recording import dataframes
-from foundation_lab.reporting.documents.author_markdown import embeddable, reader
+from foundation_lab.reporting.documents.author_markdown import dedented, embeddable, reader
 from foundation_lab.reporting.documents.cards import text_without_table, without_table
 from foundation_lab.reporting.documents.comparison import comparison
 from foundation_lab.reporting.documents.foreign_html import inert
 from foundation_lab.reporting.documents.overviews import report_on, sheets_of as overview_sheets
+from foundation_lab.reporting.documents.pandas_tables import (
+    has_integer_labels,
+    is_styler,
+    visible_part,
+    with_labels_last,
+)
 from foundation_lab.reporting.documents.plotly_figures import obstacle, without_webgl
 from foundation_lab.reporting.documents.result_sheets import (
     analysis_sheet,
@@ -156,9 +162,7 @@ class Sections:
             content = io.BytesIO()
             figure.savefig(content, format="png", dpi=_DOTS_PER_INCH, bbox_inches="tight")
             return f"<figure>{_image('image/png', content.getvalue())}</figure>"
-        keeps_styles = _is_styler(item) and "<" not in item.data.to_csv()  # it escapes nothing
-        frame = None if keeps_styles else _frame(item)
-        return _as_in_notebook(item, scope) if frame is None else _table(frame, scope)
+        return _table(item, scope) or _as_in_notebook(item, scope)
 
     def _figure(self, figure: Any) -> str:
         """Return a figure as SVG or, if it has other traces than ours, for plotly's script."""
@@ -216,7 +220,7 @@ def _flattened(given: Any) -> Iterator[Any]:
 
 def _split_at_headings(text: str) -> Iterator[Section | _Text]:
     """Yield a section for each heading of the first two levels, and the texts between them."""
-    text = inspect.cleandoc(text)  # the indentation of a program would make a block of code
+    text = dedented(text)
     found: dict[str, Any] = {"references": {}}
     lines, tokens = re.split(r"\r\n?|\n", text), reader().parse(text, found)
     done = 0
@@ -245,26 +249,30 @@ def _from_markdown(text: str, references: Mapping[str, Any]) -> str:
 # -- Tables ----------------------------------------------------------------------------------------
 
 
-def _frame(item: Any) -> Any:
+def _frame(item: Any, *, relabels: bool = False) -> Any:
     """Return the frame of polars or pandas that an item is or holds; otherwise ``None``."""
     if isinstance(item, pl.LazyFrame):
         return item.collect()
-    if _is_styler(item):
-        return item.data
+    if is_styler(item):
+        return visible_part(item, relabels=relabels)
     if isinstance(item, pl.DataFrame | pl.Series) or dataframes.is_pandas(item):
         return item if hasattr(type(item), "columns") else item.to_frame()
     return None
 
 
-def _is_styler(item: object) -> bool:
-    module = sys.modules.get("pandas.io.formats.style")
-    return module is not None and isinstance(item, module.Styler)
-
-
-def _table(frame: Any, scope: str) -> str:
+def _table(item: Any, scope: str) -> str | None:
+    """Return a table as HTML; ``None`` for a `Styler` that can show itself, or another object."""
+    parts = {}
+    if is_styler(item):
+        if "<" not in visible_part(item).to_csv():  # it escapes nothing
+            return None
+        parts = {"index": not all(item.hide_index_), "header": not all(item.hide_columns_)}
+    if (frame := _frame(item, relabels=True)) is None:
+        return None
     if card := _card_of(frame):
         return card.html()
-    return inert(frame.to_html(max_rows=MAX_ROWS, border=0, show_dimensions="truncate"), scope)
+    page = frame.to_html(max_rows=MAX_ROWS, border=0, show_dimensions="truncate", **parts)
+    return inert(page, scope)
 
 
 def _card_of(frame: Any) -> Card | None:
@@ -284,7 +292,8 @@ def _card_of_pandas(frame: Any) -> Card:
             return str(round(value, 6)) if abs(value) >= 1 else f"{value:.6g}"
         return MISSING if value is None else str(value)
 
-    table = table_of(frame.head(MAX_ROWS), "")
+    shown = frame.head(MAX_ROWS)
+    table = table_of(shown.rename_axis("index") if has_integer_labels(frame) else shown, "")
     rows = [list(map(text, row)) for row in table.rows]
     footer = [f"first {MAX_ROWS} of {len(frame):,} rows"] if len(frame) > MAX_ROWS else []
     cells = TextTable([column.name for column in table.columns], rows)
@@ -300,7 +309,7 @@ def _as_markdown(item: Any) -> str:
         item = comparison(item)
     if isinstance(item, Result | View) and (opening := view_of(item).opening):
         return opening.markdown()
-    if (frame := _frame(item)) is not None:
+    if (frame := _frame(item, relabels=True)) is not None:
         return markdown.card(_card_of(frame) or _card_of_pandas(frame))
     if _is_figure(item):
         return FIGURE_OMITTED
@@ -324,6 +333,8 @@ def _in_cells(item: Any, title: str, *, numbers: bool) -> tuple[str, list[Table]
         return item.opening.sentence, list(item.opening.sheets(numbers=numbers))
     if (frame := _frame(item)) is not None:
         about, sheet = about_of(frame), frame_with_units if numbers else table_of
+        if has_integer_labels(item) and item.ndim == 1:  # programs rely on a dataframe's columns
+            frame = with_labels_last(frame)
         if about is None or not about.title:
             return "", [sheet(frame, title)]
         return plain(about.without_advice().caption), [sheet(frame, about.title)]
@@ -336,9 +347,14 @@ def _in_one_cell(page: str) -> str:
 
 
 def _visible_text(page: str) -> str:
-    lines = re.sub(r"(?s)<style>.*?</style>|</(p|div|li|tr|h\d)>|<br>", "\n", page)
-    text = re.sub(r"<[^>]*>", "", re.sub(r"</t[dh]>\s*", "  ", lines))
-    return html.unescape("\n".join(filter(None, map(str.strip, text.splitlines()))))
+    """Return the lines that a page shows, with those of nested lists indented."""
+    page = re.sub(r"(?s)<style>.*?</style>|</(p|div|li|tr|h\d)>|<br>", "\n", page)
+    lines, depth = [], 0
+    for part in re.split(r"(?=</?[ou]l\b)", page):  # each begins where a list opens or closes
+        depth += part.startswith(("<ol", "<ul")) - part.startswith(("</ol", "</ul"))
+        text = re.sub(r"<[^>]*>", "", re.sub(r"</t[dh]>\s*", "  ", part))
+        lines += ["    " * (depth - 1) + line.strip() for line in text.splitlines() if line.strip()]
+    return html.unescape("\n".join(lines))
 
 
 # -- Figures and other objects ---------------------------------------------------------------------

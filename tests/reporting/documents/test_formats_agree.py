@@ -1,0 +1,213 @@
+"""A page, a Markdown file and a workbook show the same rows, columns, labels and lists."""
+
+import io
+import warnings
+
+import pandas as pd
+import polars as pl
+import pytest
+from bs4 import BeautifulSoup
+from python_calamine import CalamineWorkbook
+
+from foundation_lab import analytics
+from foundation_lab.reporting.documents.author_markdown import reader
+from foundation_lab.reporting.documents.sections import Sections
+from foundation_lab.reporting.workbook import workbook
+from tests.lab.inputs import depot_sweep
+
+
+def rows_in(page):
+    rows = BeautifulSoup(page, "html.parser").select("tr")
+    return [[cell.text.strip() for cell in row.select("th, td")] for row in rows]
+
+
+def on_page(section):
+    return rows_in(Sections(section).html())
+
+
+def in_markdown(section):
+    return rows_in(reader().render(Sections(section).markdown()))
+
+
+def sheets(sections, **options):
+    _, first, last = Sections(sections).for_workbook(**options)
+    content = workbook({}, [*first, *last], is_report=False)
+    book = CalamineWorkbook.from_filelike(io.BytesIO(content))
+    return {
+        name: book.get_sheet_by_name(name, load_merged_cells=False).to_python(skip_empty_area=False)
+        for name in book.sheet_names
+    }
+
+
+def in_sheet(section, **options):
+    (rows,) = sheets(section, **options).values()
+    return rows
+
+
+# -- What a Styler hides ---------------------------------------------------------------------------
+
+
+def accounts(note):
+    index = pd.MultiIndex.from_tuples([("eu", "acme"), ("us", "zeta")], names=["area", "owner"])
+    columns = pd.MultiIndex.from_tuples([("now", "memo"), ("then", "fee")], names=["era", "item"])
+    return pd.DataFrame([[note, 701], ["late", 902]], index, columns).style
+
+
+WORDS = {"eu", "acme", "us", "zeta", "area", "owner", "now", "memo", "then", "fee", "701", "902"}
+
+
+@pytest.mark.parametrize("note", ["paid", "<paid>"])
+@pytest.mark.parametrize(
+    ("options", "hidden"),
+    [
+        ({"subset": []}, ""),
+        ({"subset": [("us", "zeta")]}, "us zeta 902"),
+        ({"subset": [("then", "fee")], "axis": 1}, "then fee 701 902"),
+        ({}, "eu acme us zeta area owner"),
+        ({"level": "owner"}, "acme zeta owner"),
+        ({"axis": 1}, "now memo then fee"),
+        ({"axis": 1, "level": "era"}, "now then"),
+        ({"names": True}, "area owner"),
+    ],
+    ids=str,
+)
+def test_every_format_omits_exactly_what_is_hidden(note, options, hidden):
+    styler = accounts(note).hide(**options)
+    for rows in on_page(styler), in_markdown(styler), in_sheet(styler):
+        words = {
+            word.removesuffix(".0") for row in rows for cell in row for word in str(cell).split()
+        }
+        assert words & WORDS == WORDS - set(hidden.split())
+        assert note in words
+    assert styler.data.equals(accounts(note).data)
+
+
+def test_table_with_markup_gains_no_row_numbers_or_empty_heading():
+    styler = accounts("<paid>").hide().hide(axis=1)
+    assert on_page(styler) == [["<paid>", "701"], ["late", "902"]]
+    assert "era" not in Sections(accounts("<paid>").hide(axis=1, names=True)).html()
+
+
+def test_markup_in_a_hidden_column_does_not_cost_the_styles():
+    styler = pd.DataFrame({"share": [0.25], "raw": ["<b>"]}).style.format({"share": "{:.0%}"})
+    assert on_page(styler.hide(["raw"], axis=1))[-1] == ["0", "25%"]
+
+
+def test_integer_level_stays_when_the_other_is_hidden():
+    index = pd.MultiIndex.from_tuples([("acme", 404), ("zeta", 503)])
+    styler = pd.DataFrame({"n": [7, 9]}, index).style.hide(level=0)
+    assert in_sheet(styler)[1:] == [[404, 7], [503, 9]]
+
+
+def test_styled_result_keeps_its_sheet_unless_something_is_hidden():
+    result = analytics.percentiles(pd.DataFrame({"duration": [1.0], "k": ["a"]}), by="k")
+    assert sheets(result.style, numbers=True) == sheets(result, numbers=True)
+    assert in_markdown(result.style) == in_markdown(result)
+    assert "k" not in in_sheet(result.style.hide(["k"], axis=1))[0]
+
+
+# -- Labels ----------------------------------------------------------------------------------------
+
+
+@pytest.mark.parametrize("numbers", [False, True])
+@pytest.mark.parametrize("labels", [[200, 503], [1, 0], pd.RangeIndex(1, 3)], ids=str)
+def test_integer_labels_of_a_series_are_in_every_format(labels, numbers):
+    counts = pd.Series([950, 50], labels, name="requests")
+    first, second = labels
+    assert (
+        in_markdown(counts)[1:] == on_page(counts)[1:] == [[f"{first}", "950"], [f"{second}", "50"]]
+    )
+    assert in_sheet(counts, numbers=numbers) == [["requests", "index"], [950, first], [50, second]]
+
+
+def test_filtered_frame_shows_its_labels_but_its_sheet_keeps_its_columns():
+    slow = pd.DataFrame({"p99": [1, 8, 9]}).query("p99 > 5")
+    assert in_markdown(slow)[1:] == on_page(slow)[1:] == [["1", "8"], ["2", "9"]]
+    assert in_sheet(slow) == [["p99"], [8], [9]]
+
+
+@pytest.mark.parametrize(
+    "table", [pd.Series([8, 9], name="n"), pl.Series("n", [8, 9])], ids=["pandas", "polars"]
+)
+def test_row_numbers_get_no_column(table):
+    assert in_markdown(table) == [["n"], ["8"], ["9"]]
+    assert in_sheet(table) == [["n"], [8], [9]]
+
+
+def test_named_labels_stay_in_the_first_column():
+    counts = pd.Series({503: 50}, name="n").rename_axis("code")
+    assert in_sheet(counts) == [["code", "n"], [503, 50]]
+
+
+@pytest.mark.parametrize("note", ["ok", "<ok>"])
+def test_markdown_shows_the_labels_that_a_styler_sets(note):
+    frame = pd.DataFrame({"a": [note, "x", "y"], "b": [1, 2, 3]}, index=["p", "q", "r"])
+    styler = (
+        frame.style.hide(["q"]).relabel_index(["R&amp;D", "Ops"]).format_index(str.upper, axis=1)
+    )
+    for rows in on_page(styler), in_markdown(styler):
+        assert [rows[0][1:], *rows[1:]] == [["A", "B"], ["R&D", note, "1"], ["Ops", "y", "3"]]
+    assert in_sheet(styler) == [["index", "a", "b"], ["p", note, 1], ["r", "y", 3]]
+
+
+# -- Lists -----------------------------------------------------------------------------------------
+
+
+def depths_in(page):
+    items = BeautifulSoup(page, "html.parser").select("li")
+    return [len(item.find_parents("li")) for item in items]
+
+
+@pytest.mark.parametrize(
+    ("text", "depths"),
+    [
+        ("- db\n  - replica\n  - pool", [0, 1, 1]),
+        ("* db\n    * replica\n        * eu\n", [0, 1, 2]),
+        ("1. db\n   1. replica\n   2. pool", [0, 1, 1]),
+        ("1) db\r\n\r\n   - replica", [0, 1]),
+        ("- db\n\t- replica\n- cache", [0, 1, 0]),
+        ("    - db\n      - replica", [0, 1]),
+        ("\n    - db\n      - replica\n    - cache\n    ", [0, 1, 0]),
+        ("- db\n      - replica\n    ", [0, 1]),
+        # Only the program indents these.
+        ("- db\n    - cache\n    ", [0, 0]),
+        ("- db\n        - cache", [0, 0]),
+        ("Steps:\n    - db\n    - cache", [0, 0]),
+    ],
+)
+def test_list_has_the_same_shape_in_every_format(text, depths):
+    sections = Sections(text)
+    assert depths_in(sections.html()) == depths_in(reader().render(sections.markdown())) == depths
+    ((_, cell),), *_ = sections.for_workbook()
+    items = [line for line in cell.split("\n") if not line.endswith(":")]
+    assert [line.count("    ") for line in items] == depths
+
+
+# -- Excel's limits --------------------------------------------------------------------------------
+
+
+@pytest.mark.parametrize(
+    "heading",
+    ["🔥" * 40, "a" + "🔥" * 15, "a" * 40, "'a/b: [c]?*\\'", "History", "\udc80\uffff", ""],
+    ids=range(7),
+)
+def test_any_heading_gives_a_sheet_for_each_table(heading):
+    found = sheets({heading: [pl.DataFrame({"n": [number]}) for number in range(11)]})
+    assert [rows[1] for rows in found.values()] == [[number] for number in range(11)]
+    assert max(len(name.encode("utf-16-le")) for name in found) <= 2 * 31
+
+
+def test_sheets_of_a_sweep_keep_their_endings_under_any_heading():
+    _, intervals, runs = sheets({"🔥" * 30: depot_sweep()})
+    assert (intervals, runs) == ("🔥" * 10 + " intervals", "🔥" * 10 + " runs")
+    assert len(sheets({"a" * 21 + " runs": depot_sweep()})) == 3
+
+
+def test_only_a_table_that_does_not_fit_gives_a_warning(monkeypatch):
+    monkeypatch.setattr("foundation_lab.reporting.workbook.SHEET_ROWS", 2)
+    with warnings.catch_warnings(action="error"):
+        assert len(in_sheet(pd.DataFrame([range(16_384)] * 2))) == 3
+    with pytest.warns(UserWarning, match="'Wide' .* 16,385"):
+        assert len(in_sheet({"Wide": pd.DataFrame([range(16_385)])})[0]) == 16_384
+    with pytest.warns(UserWarning, match="'Long'"):
+        assert in_sheet({"Long": pl.Series("n", [1, 2, 3])}) == [["n"], [1], [2]]
