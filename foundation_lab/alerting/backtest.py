@@ -32,6 +32,7 @@ from foundation_lab.instants import passed
 from foundation_lab.output.reservation import expanded
 from foundation_lab.quantities import seconds
 from foundation_lab.recording.inputs import opened
+from foundation_lab.recording.missing_data import gaps_in
 from foundation_lab.recording.overview import sample_text
 from foundation_lab.recording.recording import Recording
 from foundation_lab.recording.time_arguments import reads_times, seconds_for
@@ -185,7 +186,9 @@ def backtest(
     if sample := sample_text(recording.facts):
         effect = "rules on their counts and rates see too few, and other rules see more noise"
         failures += (f"the calls are {sample}, and were not scaled up: {effect}",)
-    return _history(steps, rules, (start, until), failures, to=to, prometheus=prometheus)
+    history = _history(steps, rules, (start, until), failures, to=to, prometheus=prometheus)
+    history._gaps = tuple(gaps_in(recording.facts).values())
+    return history
 
 
 def backtest_series(

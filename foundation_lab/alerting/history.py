@@ -14,7 +14,7 @@ from foundation_lab.clock import Clock
 from foundation_lab.formatting import count_text
 from foundation_lab.instants import reached
 from foundation_lab.presentation.card import Card
-from foundation_lab.presentation.markup import small_print
+from foundation_lab.presentation.result import Result
 from foundation_lab.recording.inputs import opened
 from foundation_lab.telemetry.events.alert import Firing, Pending
 from foundation_lab.telemetry.events.fault import Cleared, Injected, Struck
@@ -33,11 +33,12 @@ if TYPE_CHECKING:
     from foundation_lab.recording.recording import Recording
 
 
-class AlertHistory:
+class AlertHistory(Result):
     """The alerts and notifications from a run or a backtest, as dataframes.
 
     Use `episodes` for one row per alert, `transitions` for its state changes, `deliveries` for the
-    notifications, and `counts` for totals by rule.
+    notifications, and `counts` for totals by rule. `plot` shows when each alert was pending and
+    firing, and `report` writes that to a file.
 
     Args:
         steps: Transitions and deliveries, in order.
@@ -56,6 +57,9 @@ class AlertHistory:
         uncertain: Names of rules whose alerts may be missing or too long, because the server
             rejected queries for part of the period.
     """
+
+    _gaps: tuple[str, ...] = ()
+    """The cautions on data that the recording of a backtest lacks."""
 
     def __init__(
         self,
@@ -85,6 +89,23 @@ class AlertHistory:
         self.until = until
         self.failures = failures
         self.notifies = notifies or any(rule.notifiers for rule in rules)
+
+    @property
+    def headline(self) -> str:
+        """A sentence that says how many alerts fired, and in which period."""
+        fired = count_text(self.episodes["firing_at"].count(), "alert")
+        period = self.clock.period(self.start, self.until)
+        return f"{fired} of {count_text(len(self.rules), 'rule')} fired ({period})."
+
+    @property
+    def cautions(self) -> tuple[str, ...]:
+        """The reasons why alerts may be missing or false: gaps in the recording, and `failures`."""
+        return (*self._gaps, *self.failures)
+
+    @property
+    def frame(self) -> pl.DataFrame:
+        """The same as `episodes`, which includes the alerts that never fired."""
+        return self.episodes
 
     @cached_property
     def transitions(self) -> pl.DataFrame:
@@ -156,24 +177,26 @@ class AlertHistory:
         basis = self.server or f"Prometheus {self.prometheus}"
         return f"<AlertHistory of {text}{f', {basis}' if over_series else ''}>"
 
+    def __str__(self) -> str:
+        return self._card.text()
+
     def _repr_html_(self) -> str:
-        import polars as pl  # noqa: PLC0415  (only notebooks need it)
+        return self._card.html()
 
-        from foundation_lab.presentation.cells import sentence_cell, with_frame  # noqa: PLC0415
+    @property
+    def _card(self) -> Card:
+        import polars as pl  # noqa: PLC0415  (only displays need it)
 
+        from foundation_lab.presentation.cells import with_frame  # noqa: PLC0415
+
+        card = Card(self.headline, cautions=self.cautions)
         fired = self.episodes.drop_nulls("firing_at")
-        period = self.clock.period(self.start, self.until)
-        caption = (
-            f"{count_text(len(fired), 'alert')} of {count_text(len(self.rules), 'rule')} fired "
-            f"({period})."
-        )
-        notes = "".join(map(small_print, self.failures))
         if fired.is_empty():
-            return sentence_cell(caption) + notes
+            return card
         alerts = fired.select("rule", "key", "severity", "state").with_columns(
             began=pl.Series(map(self.clock.text, fired["firing_at"])), duration=fired["duration"]
         )
-        return with_frame(Card(caption), alerts, {"duration": "seconds"}).html() + notes
+        return with_frame(card, alerts, {"duration": "seconds"})
 
     @property
     def _transitions(self) -> list[Transition]:

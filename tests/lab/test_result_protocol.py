@@ -7,12 +7,14 @@ import polars as pl
 import pytest
 
 from foundation_lab import analytics, lab
+from foundation_lab.alerting import AlertRule
 from foundation_lab.presentation.result import Result
 from tests.lab.inputs import QUIET, depot_run, depot_sweep
 
 SHORT = {"until": 3, **QUIET}
 RESULTS = {
     "Analysis": lambda: lab.percentiles(depot_run()),
+    "AlertHistory": lambda: lab.backtest(depot_run(), [AlertRule("Always", "vector(1)")]),
     "Changes": lambda: lab.compare(depot_run(), depot_run(1)),
     "Impact": lambda: lab.impact(depot_run()),
     "Overview": lambda: lab.overview(depot_run()),
@@ -28,7 +30,7 @@ RESULTS = {
 # Do not add a new result here. Derive it from `Result`, and add it to `RESULTS`.
 DATA = {"Aggregates", "Any", "DataFrame", "Figure", "Path", "Recording", "Simulation"}
 DATA |= {"Iterator", "Recipients", "Runs"}
-OF_ALERTS_AND_REPLAYS = {"AlertHistory", "Replayed", "Reproduction"}
+OF_REPLAYS = {"Replayed", "Reproduction"}
 OF_ADD_ONS = {"Checked", "Collected", "Investigation", "Model"}
 
 
@@ -38,7 +40,7 @@ def test_every_type_that_lab_exports_or_returns_is_tested_here():
         value = getattr(lab, name)
         returned = name if inspect.isclass(value) else inspect.signature(value).return_annotation
         types.update(re.findall(r"\b[A-Z]\w+", str(returned)))
-    assert types - DATA - OF_ALERTS_AND_REPLAYS - OF_ADD_ONS == set(RESULTS)
+    assert types - DATA - OF_REPLAYS - OF_ADD_ONS == set(RESULTS)
 
 
 @pytest.mark.parametrize("name", RESULTS)

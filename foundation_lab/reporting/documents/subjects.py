@@ -22,6 +22,7 @@ if TYPE_CHECKING:
     from foundation_lab.reporting.drawing.chart import Chart
 
 _TITLES: Final = {
+    "AlertHistory": "Alerts",
     "Impact": "Fault impact",
     "Best": "Best setting",
     "Verdicts": "Gate",

@@ -143,9 +143,22 @@ class TimeColumn:
         if self.backdrop is not None:
             self.axis = replace(self.axis, range=self._range(times, self.backdrop.horizon))
 
+    @classmethod
+    def of_period(cls, clock: Clock, start: float, end: float) -> TimeColumn:
+        """Return an axis from one second to another, with dates if the clock has them."""
+        edges = pl.Series([start, max(end, start + 1)], dtype=pl.Float64)
+        origin = None if clock.start is None else clock.start.isoformat()
+        column = cls(edges if origin is None else dates(edges, clock), start=origin)
+        column.axis = replace(column.axis, range=tuple(column.of_seconds(edges)))
+        return column
+
     def of_seconds(self, seconds: pl.Series) -> Any:
         """Return the positions of seconds since the start of the run."""
         return self.at(seconds if self._clock.start is None else dates(seconds, self._clock))
+
+    def length(self, seconds: pl.Series) -> Any:
+        """Return the lengths of durations on the axis; one of dates counts milliseconds."""
+        return seconds.to_numpy() * (1 if self._clock.start is None else 1e3)
 
     def at(self, times: pl.Series) -> Any:
         """Return the positions of times on the axis."""

@@ -10,23 +10,26 @@ import polars as pl
 from foundation_lab._interface.keywords import either
 from foundation_lab.analytics.frames import require_recording
 from foundation_lab.formatting import count_text, duration_text
+from foundation_lab.presentation.prose import sentences, statements_of
 from foundation_lab.recording.time_arguments import seconds_for
 from foundation_lab.reporting.drawing.canvas import Canvas, empty_chart
 from foundation_lab.reporting.drawing.chart import Axis
 from foundation_lab.reporting.drawing.labels import labels_of, row_labels
 from foundation_lab.reporting.drawing.marks import Bars, Line
 from foundation_lab.reporting.drawing.texts import LONGEST_ROW_NAME, shortened, span_text
-from foundation_lab.reporting.drawing.timeline import Timeline
+from foundation_lab.reporting.drawing.timeline import TimeColumn, Timeline
 from foundation_lab.reporting.palette import (
     ALERT_COLOUR,
     FAULT_COLOUR,
     SERIES_COLOURS,
+    SOFT,
     STATE_COLOURS,
 )
 from foundation_lab.summary.fault_names import fault_labels
 from foundation_lab.summary.spans import alert_spans, breaker_spans, fault_spans
 
 if TYPE_CHECKING:
+    from foundation_lab.alerting.history import AlertHistory
     from foundation_lab.recording.recording import Recording
     from foundation_lab.reporting.drawing.chart import Chart
     from foundation_lab.telemetry.metrics import Metric
@@ -36,6 +39,9 @@ MAX_ROWS = 30
 """The largest number of rows in a chart."""
 
 _ROW_HEIGHT = 30
+_ALERT_NAME = (
+    pl.when(pl.col("key") == "").then("rule").otherwise(pl.format("{} [{}]", "rule", "key"))
+).alias("name")
 
 
 def breakers(recording: Recording, *, wall_clock: bool | None = None) -> Chart:
@@ -58,7 +64,7 @@ def breakers(recording: Recording, *, wall_clock: bool | None = None) -> Chart:
     state = pl.col("state").str.replace_all("_", "-")
     bars = spans.with_columns(name="service", kind=state, what=pl.format("{} {}", "service", state))
     colours = {state.replace("_", "-"): colour for state, colour in STATE_COLOURS.items()}
-    canvas = _bar_canvas(recording, title, bars, colours, wall_clock=wall_clock)
+    canvas = _bar_canvas(Timeline(recording, wall_clock=wall_clock), title, bars, colours)
     opened = spans.filter(state="open").group_by("service", maintain_order=True)
     totals = opened.agg(pl.sum("duration"), pl.len()).sort("duration", maintain_order=True)
     if len(totals):
@@ -86,37 +92,43 @@ def incidents(recording: Recording, *, wall_clock: bool | None = None) -> Chart:
         "duration",
         kind=pl.lit("fault"),
     )
-    alerts = alert_spans(recording).select(
-        pl.when(pl.col("key") == "")
-        .then("rule")
-        .otherwise(pl.format("{} [{}]", "rule", "key"))
-        .alias("name"),
-        "start",
-        "duration",
-        kind=pl.lit("alert"),
-    )
+    alerts = alert_spans(recording).select(_ALERT_NAME, "start", "duration", kind=pl.lit("alert"))
     spans = pl.concat([faults, alerts])
     if spans.is_empty():
         return empty_chart(title, "No fault was injected and no alert fired in this recording.")
     bars = spans.with_columns(what=pl.format("{} {}", "kind", "name"))
     colours = {"fault": FAULT_COLOUR, "alert": ALERT_COLOUR}
-    canvas = _bar_canvas(recording, title, bars, colours, wall_clock=wall_clock)
+    canvas = _bar_canvas(Timeline(recording, wall_clock=wall_clock), title, bars, colours)
     return canvas.finish(incidents=False)
 
 
+def alert_history(history: AlertHistory) -> Chart:
+    """Return when the alerts of a backtest were pending and firing, with a row per rule and key."""
+    title, cautions = "Alerts", statements_of(history.cautions)
+    # A state lasts until the alert's next transition, or else to the end of the history.
+    end = pl.col("time").shift(-1).over("alert_id").fill_null(history.until)
+    spans = history.transitions.select(
+        _ALERT_NAME, kind="state", start="time", duration=end - pl.col("time")
+    )
+    has_waited = (pl.col("kind") == "pending") & (pl.col("duration") > 0)
+    bars = spans.filter(has_waited | (pl.col("kind") == "firing"))
+    if bars.is_empty():
+        return empty_chart(title, sentences([history.headline, *cautions]))
+    bars = bars.with_columns(what=pl.format("{} {}", "name", "kind"))
+    time = TimeColumn.of_period(history.clock, history.start, history.until)
+    canvas = _bar_canvas(time, title, bars, {"pending": SOFT, "firing": ALERT_COLOUR})
+    canvas.finding = history.headline.removesuffix(".")
+    canvas.notes += cautions
+    return canvas.finish()
+
+
 def _bar_canvas(
-    recording: Recording,
-    title: str,
-    bars: pl.DataFrame,
-    colours: dict[str, str],
-    *,
-    wall_clock: bool | None,
+    timeline: Timeline | TimeColumn, title: str, bars: pl.DataFrame, colours: dict[str, str]
 ) -> Canvas:
     """Draw a row for each `name` and a trace for each `kind`; `what` begins a bar's tooltip."""
     sizes = bars.group_by("name", maintain_order=True).len()
     busiest = set(sizes.sort("len", descending=True, maintain_order=True)["name"].head(MAX_ROWS))
     shown = [name for name in reversed(sizes["name"]) if name in busiest]  # from bottom to top
-    timeline = Timeline(recording, wall_clock=wall_clock)
     rows = Axis(
         range=(-0.6, len(shown) - 0.4),
         ticks=range(len(shown)),
@@ -138,7 +150,7 @@ def _bar_canvas(
             timeline.length(own["duration"]),
             colour,
             is_horizontal=True,
-            starts=timeline.at(own["start"]),
+            starts=timeline.of_seconds(own["start"]),
             width=0.6,
             rim=1,
             texts=[span_text(*row) for row in own.select("what", "start", "duration").rows()],

@@ -14,6 +14,7 @@ from typing import Any, Final, TypeVar
 import polars as pl
 
 from foundation_lab import analytics
+from foundation_lab.alerting.history import AlertHistory
 from foundation_lab.analytics import Changes, QuantileDifference, Trend, tumbling
 from foundation_lab.analytics.arguments import group_columns
 from foundation_lab.analytics.display import About, about_of
@@ -46,6 +47,7 @@ from foundation_lab.reporting.impact.result import Impact
 from foundation_lab.reporting.recording_charts.comparison import comparison
 from foundation_lab.reporting.recording_charts.impact_chart import impact_chart
 from foundation_lab.reporting.recording_charts.investigation_chart import investigation
+from foundation_lab.reporting.recording_charts.timelines import alert_history
 from foundation_lab.reporting.recording_charts.waterfall import waterfall
 from foundation_lab.reporting.result_plots import (
     change_plots,
@@ -69,6 +71,13 @@ from foundation_lab.summary.tables.frames import TABLE_OF_A_RUN
 from foundation_lab.telemetry import events
 
 Rows = TypeVar("Rows", pl.DataFrame, pl.DataFrame | None)
+
+_OF_RESULTS: Final[dict[type, Callable[[Any], Chart]]] = {
+    AlertHistory: alert_history,
+    Changes: change_plots.changes,
+    Impact: impact_chart,
+}
+"""The figures of results that need no further arguments."""
 
 _OF_TABLES: Final[dict[str, Callable[[pl.DataFrame, About], Chart]]] = {
     "agent_activity": usage_plots.agent_activity,
@@ -204,10 +213,9 @@ def _of_anything(
         result, analytics.Investigation
     ):
         return investigation(result)
-    if isinstance(result, Impact):
-        return impact_chart(result)
-    if isinstance(result, Changes):
-        return change_plots.changes(result)
+    for kind, draw in _OF_RESULTS.items():
+        if isinstance(result, kind):
+            return draw(result)
     sample = text_of_sample_rate(dataframes.sample_rate_of(result))
     about = about_of(result) or About()
     if isinstance(result, Recording):
