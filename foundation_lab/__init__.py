@@ -93,8 +93,8 @@ __getattr__, __dir__, __all__ = lazy_names(
         ErrorRate Event EventLoop Fallback Fifo Gauge HealthMonitor Hedge Histogram Io Latency
         LoadBalancer LoadShedder NetworkLink Outage OutlierDetector Pause ProcessorSharing Queue
         Ranked RateLimiter Recording ReplicaSet ResourceManager Retry RetryBudget RetryQuota Server
-        Service ServiceError Sessions Simulation Slots SlowDown Supervisor TimedOut Timeout
-        TokenBucket TraceReplay VegasLimit WarmUp Window Workload
+        Service ServiceError Sessions Simulation Slots SlowDown Summary Supervisor TimedOut
+        Timeout TokenBucket TraceReplay VegasLimit WarmUp Window Workload
         constant_rate exponential exponential_backoff fixed_backoff inject invoke pipeline poisson
         quantiles request timestamps virtual_threads
     """,  # those that the manual imports; rarer ones are completed in their sub-package

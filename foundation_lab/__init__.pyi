@@ -226,6 +226,7 @@ from foundation_lab.telemetry.metrics.metric import (
     Counter as Counter,
     Gauge as Gauge,
     Histogram as Histogram,
+    Summary as Summary,
 )
 from foundation_lab.testing.exploring.exploration import (
     Exploration as Exploration,

@@ -229,7 +229,7 @@ def shop(seed=1, *, fault=False, label="false"):
         (lambda run: lab.trends(run, series="web.p99"), UnknownName, "stream="),
         (lambda run: lab.plot(run, kind="hist"), TypeError, "histogram"),
         (lambda run: lab.gate(run, at_most={"vus": 5}, workers=0), UnknownName, "'p99'"),
-        (lambda run: lab.run(run, warm_up=1), ValueError, "start="),
+        (lambda _: lab.run("first_run", warm_up=1), ValueError, "start="),
         (lambda run: lab.run(run, arguments=["-v"]), ValueError, "script"),
         (lambda run: fl.MessageQueue, AttributeError, "Consumer"),
     ],

@@ -158,7 +158,7 @@ def run(
 
     given = runnable(scenario, model, overrides)
     if is_function(given):
-        of_scenarios = {"--variant": variant, "--row-limit": row_limit, "--notify": notify or None}
+        of_scenarios = {"--variant": variant, "--notify": notify or None}
         _refuse_options(of_scenarios, "Configure this in the model function instead.")
         if keep == "aggregates":
             _refuse_what_needs_events((), (), row_limit=row_limit, report=report)
@@ -168,7 +168,7 @@ def run(
             "seed": seed,
             "time_unit": time_unit,
         }
-        _run_function(given, changes, keep or "events", saving)
+        _run_function(given, changes, keep or "events", row_limit, saving)
         return
 
     if time_unit not in {None, "seconds"}:
@@ -281,7 +281,9 @@ def _with_faults_of(given: Runnable, chosen: Scenario) -> Runnable:
     return Prepared(with_faults(source_of(chosen), faults.added, faults.keeps_own))
 
 
-def _run_function(given: Runnable, changes: dict[str, Any], keep: Keep, saving: _Saving) -> None:
+def _run_function(
+    given: Runnable, changes: dict[str, Any], keep: Keep, row_limit: int | None, saving: _Saving
+) -> None:
     from foundation_lab.errors import SimulationFailed
     from foundation_lab.experiments.failures import own_line_of
     from foundation_lab.experiments.models.source import source_of
@@ -292,7 +294,7 @@ def _run_function(given: Runnable, changes: dict[str, Any], keep: Keep, saving: 
 
     def make_run(*, progress: bool) -> Any:
         with warnings_said(), users_code(source.redacted):
-            result = source.run(keep, None, progress=progress)
+            result = source.run(keep, None, progress=progress, row_limit=row_limit)
             warn_of_defects(result.facts.defects)
             warn_of_estimates(result.facts.estimates)
             return result

@@ -9,6 +9,7 @@ Start with `sweep`, then read `experiment` and `results`.
   load (`load`, `layout`) and the resources of SimPy models (`resources`). `downstream`, `freezes`
   and `hidden_faults` add what its metrics leave out.
 - `results`, `metrics`: turn outcomes into tables with intervals, which `comparison` displays.
+- `warm_up`: makes the figures of a run count from a time on.
 - `journeys`: decides whether an experiment measures journeys.
 - `selection`: finds the settings that could be the best.
 - `cautions`: caveats, for example when unfinished work makes the metrics misleading.

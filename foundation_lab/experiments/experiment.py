@@ -70,13 +70,13 @@ from foundation_lab.experiments.settings import (
     labels,
     printable,
 )
+from foundation_lab.experiments.warm_up import checked_warm_up
 from foundation_lab.faults.outside import Faults
 from foundation_lab.formatting import count_text, first_few
 from foundation_lab.output.ownership import RUNS
 from foundation_lab.output.progress import Progress
 from foundation_lab.output.reservation import expanded, uninterrupted
 from foundation_lab.output.scratch import DiskFull
-from foundation_lab.quantities import seconds
 from foundation_lab.recording.retention import Keep
 from foundation_lab.recording.storage.parquet_folder import versions
 from foundation_lab.simulation.arguments import whole_or_none
@@ -169,13 +169,9 @@ class Experiment:
         self.results = Results(self.name, [])
 
         self._function = self.source.function
-        self._warm_up = None if self.warm_up is None else seconds(self.warm_up, "warm_up")
-        if self._warm_up is not None and not 0 <= self._warm_up < math.inf:
-            raise ValueError(
-                f"warm_up={self.warm_up!r} is invalid. Expected a non-negative duration, such as "
-                "'30s'."
-            )
-        self._warm_up = self._warm_up or None
+        if self.warm_up is None:  # a recording also stands for the warm-up of its run
+            self.warm_up = self.source.warm_up
+        self._warm_up = checked_warm_up(self.warm_up)
         self._warm_up_key = self._warm_up and (self._warm_up, has_unit(self.warm_up))
         self._runs_users_code = self._function is not None or self.measure is not None
         self._package = package_of(self._function or self.measure)

@@ -242,6 +242,11 @@ class Metric(NamedTuple):
         return self.value(outcome)
 
 
+def names_in(metrics: Iterable[str | Iterable[str]]) -> list[str]:
+    """Return the names among some arguments, each of which is a name or a list of names."""
+    return [name for each in metrics for name in ([each] if isinstance(each, str) else each)]
+
+
 def metric_named(name: str, outcomes: Sequence[Outcome]) -> Metric:
     """Return a metric of some runs.
 

@@ -7,7 +7,6 @@ from __future__ import annotations
 
 import math
 from collections.abc import Iterable, Mapping
-from copy import copy
 from dataclasses import asdict
 from datetime import timedelta
 from itertools import product
@@ -41,6 +40,7 @@ from foundation_lab.experiments.load import (
 )
 from foundation_lab.experiments.requested import add_requested
 from foundation_lab.experiments.resources import resource_figures, service_figures, usage_of
+from foundation_lab.experiments.warm_up import with_warm_up
 from foundation_lab.faults.outside import FaultChanges, FaultRefused
 from foundation_lab.output.reservation import whole_or_interrupted
 from foundation_lab.recording.advisories import advisories_on
@@ -78,7 +78,7 @@ from foundation_lab.summary.judge import Reading
 from foundation_lab.summary.measures import Latency
 from foundation_lab.telemetry.events import fault, queue
 from foundation_lab.telemetry.events.simpy import is_simpy_model, known_unit
-from foundation_lab.time_units import TimeUnit, from_seconds, in_seconds
+from foundation_lab.time_units import TimeUnit, in_seconds
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator, Sequence
@@ -422,28 +422,6 @@ def lists_in(result: object) -> dict[str, Floats]:
         for name, value in _by_name(result).items()
         if isinstance(value, Iterable) and np.ndim(value) == 1  # type: ignore[arg-type]
     }
-
-
-def with_warm_up(result: Any, warm_up: float) -> Recording:
-    """Return a copy of a recording whose figures count from a time on."""
-    if isinstance(result, Aggregates):
-        raise UnusableModel("warm_up needs individual events. Use keep='events' in the model.")
-    if not isinstance(result, Recording):
-        raise UnusableModel(
-            "Cannot apply warm_up to numbers returned by a function. Return the simulation, or "
-            "drop the early values inside the function."
-        )
-    if warm_up >= result.facts.until:
-        given, end = (
-            from_seconds(t, result.facts.time_unit) for t in (warm_up, result.facts.until)
-        )
-        raise UnusableModel(
-            f"warm_up={given:g} covers the entire run, which ends at {end:g}. Use a shorter "
-            "warm-up or a longer run."
-        )
-    warmed = copy(result)
-    warmed.facts = msgspec.structs.replace(result.facts, warm_up=max(warm_up, result.facts.since))
-    return warmed
 
 
 def _outcome_of(result: Any, model: Model, measure: Callable[[Any], Any] | None) -> Outcome:

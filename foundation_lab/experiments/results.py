@@ -38,6 +38,7 @@ from foundation_lab.experiments.metrics import (
     metric_named,
     metrics_of_journeys,
     metrics_of_other_kinds,
+    names_in,
     names_of_journeys,
     names_of_kinds,
     note_on_work,
@@ -335,15 +336,15 @@ class Results(Result):
         return [self._metric(name) for name in dict.fromkeys(wanted)]
 
     def summary(
-        self, *metrics: str, baseline: int | Setting = 0, confidence: float = 0.95
+        self, *metrics: str | Iterable[str], baseline: int | Setting = 0, confidence: float = 0.95
     ) -> pl.DataFrame:
         """Return estimates, confidence intervals and baseline comparisons for each setting.
 
         Args:
-            *metrics: Metrics to include. Defaults to success, mean and p99 for requests and any
-                measured journeys, p99 for consumers, success and p99 for other kinds of work, and
-                everything that a function returned. The waits of a store's idle workers come last,
-                and are omitted from tables and plots.
+            *metrics: Metrics to include, singly or as a list. Defaults to success, mean and p99 for
+                requests and any measured journeys, p99 for consumers, success and p99 for other
+                kinds of work, and everything that a function returned. The waits of a store's idle
+                workers come last, and are omitted from tables and plots.
             baseline: The setting to compare the others with, by position or by its values. Defaults
                 to the first.
             confidence: Confidence level for each interval, and for the `significant` flags as a
@@ -383,7 +384,7 @@ class Results(Result):
             test for Boolean metrics, and a t-test otherwise. `significant` applies Holm's
             correction across all rows, but the intervals do not.
         """
-        return self._summary(self._metrics_of_frames(*metrics), baseline, confidence)
+        return self._summary(self._metrics_of_frames(*names_in(metrics)), baseline, confidence)
 
     def objective_table(self) -> pl.DataFrame:
         """Return which settings meet which objectives and limits. Nothing is rerun.
@@ -554,7 +555,7 @@ class Results(Result):
 
     def plot(
         self,
-        *metrics: str,
+        *metrics: str | Iterable[str],
         x: str | None = None,
         confidence: float = 0.95,
         title: str | None = None,
@@ -595,7 +596,10 @@ class Results(Result):
         return figure_of(self._chart(*metrics, confidence=confidence, limits=limits, **options))
 
     def view(
-        self, *metrics: str, client: str | None = None, baseline: int | Setting | None = None
+        self,
+        *metrics: str | Iterable[str],
+        client: str | None = None,
+        baseline: int | Setting | None = None,
     ) -> View:
         """Return an interactive comparison of the settings that works without a running kernel.
 
@@ -627,7 +631,7 @@ class Results(Result):
             UnknownName: If a metric or client does not exist.
             ValueError: If `baseline` does not match exactly one setting.
         """
-        return self._view(metrics, client, baseline)
+        return self._view(names_in(metrics), client, baseline)
 
     def recording(self, row: int | Mapping[str, Any] | pl.DataFrame) -> Recording:
         """Rerun a single run in the current process, verify its digest, and return its recording.
@@ -834,12 +838,12 @@ class Results(Result):
         }
         return {**wanted, **masks}
 
-    def _chart(self, *metrics: str, **options: Any) -> Chart:
+    def _chart(self, *metrics: str | Iterable[str], **options: Any) -> Chart:
         """Return the chart of `plot`, which `lab.plot` draws, too."""
         from foundation_lab.experiments.comparison import chart_selection, plot  # noqa: PLC0415  (slow)
 
         refuse_unknown_keywords(self.plot, options)
-        return chart_selection.chart_of(self, metrics, plot.Options(**options))
+        return chart_selection.chart_of(self, names_in(metrics), plot.Options(**options))
 
     @cached_property
     def _rows(self) -> list[_Run]:

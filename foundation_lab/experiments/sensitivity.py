@@ -12,6 +12,7 @@ from foundation_lab._interface.suggestions import explains_options
 from foundation_lab.errors import DoubtfulResult, MissingExtra, SimulationFailed, warn
 from foundation_lab.experiments.arguments import scalar
 from foundation_lab.experiments.experiment import Experiment, next_seeds
+from foundation_lab.experiments.metrics import names_in
 from foundation_lab.experiments.settings import printable, require_few_enough
 from foundation_lab.quantities import as_seconds, whole
 from foundation_lab.recording.aggregates import intervals
@@ -48,7 +49,7 @@ class RunsFailed(DoubtfulResult, UserWarning):
 def sensitivity(
     model: Runnable,
     ranges: Mapping[str, Sequence[Any]],
-    *metrics: str,
+    *metrics: str | Sequence[str],
     trajectories: int = 10,
     **options: Any,
 ) -> pl.DataFrame:
@@ -93,7 +94,7 @@ def sensitivity(
     count = whole("trajectories", trajectories, intervals.LEAST_RUNS)
     require_few_enough(count * (len(bounds) + 1))
     experiment = Experiment(model, **options)
-    experiment.metrics = metrics
+    experiment.metrics = names_in(metrics)
     experiment.with_ranges = False
 
     plan: dict[Runs, list[int]] = {}

@@ -2,31 +2,28 @@
 
 from __future__ import annotations
 
-import json
 import math
-import re
 import unicodedata
-from collections.abc import Callable, Iterable, Mapping, Sequence, Set as AbstractSet
-from datetime import timedelta
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from itertools import islice, product
-from os import PathLike, fspath
 from typing import Any, Final, TypeAlias
 
-import numpy as np
 import polars as pl
 
-from foundation_lab.distributions.from_scipy import is_scipy, scipy_text
 from foundation_lab.errors import warn_without_failing
 from foundation_lab.experiments.arguments import noted, scalar, secrets_in
+from foundation_lab.scenario.override_values import (
+    Overrides as Overrides,  # noqa: PLC0414
+    as_text as as_text,  # noqa: PLC0414
+    as_yaml as as_yaml,  # noqa: PLC0414
+    override_texts as override_texts,  # noqa: PLC0414
+)
 
 Setting: TypeAlias = Mapping[str, Any]
 """Values by path in a scenario, or by argument of a function."""
 
 Vary: TypeAlias = Mapping[str, Iterable[Any]] | Sequence[Setting]
 """The values of each name, which are combined in every way; or the settings themselves."""
-
-Overrides: TypeAlias = Mapping[str, Any] | Sequence[str] | str
-"""Changes to a scenario: values by path, or texts such as ``services.db.concurrency=8``."""
 
 VARIANT: Final = "variant"
 """The name under which a setting selects a variant of a scenario; ``None`` is the baseline."""
@@ -110,29 +107,6 @@ def listed(name: str, values: Iterable[Any]) -> list[Any]:
                 raise ValueError(f"{name} contains the value {shown} twice. Remove the duplicate.")
             seen.add(value)
     return found
-
-
-def override_texts(overrides: Overrides) -> list[str]:
-    """Return changes to a scenario as they are written after ``--set``.
-
-    >>> override_texts({"services.db.concurrency": 8, "name": "true"})
-    ['services.db.concurrency=8', 'name="true"']
-    """
-    if isinstance(overrides, Mapping):
-        return [f"{path}={as_yaml(value)}" for path, value in overrides.items()]
-    return [overrides] if isinstance(overrides, str) else list(overrides)
-
-
-def as_yaml(value: Any) -> str:
-    """Return a value as it is written in a scenario file."""
-    return json.dumps(value, ensure_ascii=False, default=_as_data)
-
-
-def as_text(value: Any) -> str:
-    """Return a value as it is shown in tables, the same in every process."""
-    if not isinstance(value, int | float | dict | list | tuple | None):
-        value = _as_data(value)
-    return value if isinstance(value, str) else as_yaml(value)
 
 
 class Masks:
@@ -245,18 +219,3 @@ def _shortened(path: str) -> str:
     """Return the last key of a path; of a what-if also its kind, since that key is a service."""
     section, _, rest = path.partition(".")
     return rest if section == "what_if" and rest else path.rpartition(".")[2]
-
-
-def _as_data(value: Any) -> Any:
-    if isinstance(value, timedelta):
-        return value.total_seconds()
-    if isinstance(value, np.generic | np.ndarray):
-        return value.tolist()
-    if isinstance(value, str | PathLike):
-        return fspath(value)
-    if isinstance(value, AbstractSet):
-        return sorted(map(as_text, value))
-    if name := getattr(value, "__name__", None):
-        return name
-    text = scipy_text(value) if is_scipy(value) else repr(value)
-    return re.sub(r" at 0x[0-9a-fA-F]+", "", text)  # addresses differ between processes

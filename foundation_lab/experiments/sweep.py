@@ -13,7 +13,7 @@ from weakref import WeakKeyDictionary
 from foundation_lab._interface.suggestions import explains_keywords
 from foundation_lab.errors import InvalidRecording
 from foundation_lab.experiments.experiment import Experiment, next_seeds
-from foundation_lab.experiments.metrics import Limits
+from foundation_lab.experiments.metrics import Limits, names_in
 from foundation_lab.experiments.models.source import (
     Prepared,
     Runnable,
@@ -242,7 +242,7 @@ def sweep(
         warn_of_ignored_overrides(overrides, seed=seeds)
     max_seeds = whole("max_seeds", max_seeds)
     experiment.set_limits(at_most, at_least)
-    experiment.metrics = [metrics] if isinstance(metrics, str) else list(metrics)
+    experiment.metrics = names_in([metrics])
 
     settings = _settings(experiment, vary, variants=variants)
     require_few_enough(len(settings), seeds if isinstance(seeds, int) else len(seeds))

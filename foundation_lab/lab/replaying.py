@@ -231,7 +231,7 @@ def replay(
 def replay(
     recording: Recording | Results | str | Path,
     *,
-    overrides: Overrides | None = _OMITTED,
+    overrides: Overrides = _OMITTED,
     seed: int | None = _OMITTED,
     until: float | str | timedelta | None = _OMITTED,
     variant: str | None = _OMITTED,

@@ -34,6 +34,11 @@ if TYPE_CHECKING:
     from foundation_lab.recording.schema import Facts
     from foundation_lab.reporting.views.live import LiveFigure
 
+_HAVE_WARM_UPS = (
+    "a .py script, a model function or an experiment. To skip the warm-up of this run, pass start= "
+    "to the analysis, as in lab.percentiles(run, start='1m')."
+)
+
 
 @explains_keywords
 def run(
@@ -88,7 +93,9 @@ def run(
         recipients: Routes, inhibitions and silences to use instead of the scenario's. Any notifiers
             that it contains also replace the scenario's.
         arguments: Command-line arguments, for scripts only.
-        warm_up: End of the warm-up period, for scripts only. Resource statistics start there.
+        warm_up: End of the warm-up period of a function or script. Analyses and objectives start
+            there, but `impact`, `compare` and the run's own tables cover all events. Reruns of a
+            function and experiments on its recording inherit it.
         time_unit: What the clock of a plain SimPy model counts, such as ``"minutes"``; see
             `record`. A plain `until` is in this unit. Reruns inherit it.
         inject: Faults to add, such as ``[Pause(service="db", start=10, duration=2)]``. `service`
@@ -177,12 +184,8 @@ def run(
         warn_of_lost_waits(of_script.facts.cautions)
         return of_script
     _refuse_options("a .py script. Remove this argument.", arguments=arguments or None)
-    _refuse_options(
-        "a .py script or an experiment. To skip the warm-up of a single run, pass start= to the "
-        "analysis, as in lab.percentiles(run, start='1m').",
-        warm_up=warm_up,
-    )
     if isinstance(scenario, Simulation):
+        _refuse_options(_HAVE_WARM_UPS, warm_up=warm_up)
         _refuse_options(
             "a scenario or a model function. Pass the function that builds the simulation, "
             "without calling it.",
@@ -205,10 +208,12 @@ def run(
             )
         with notifying(is_allowed=notify is not False):
             return finish(scenario, until, progress=progress, live=live)
-    from foundation_lab.experiments.models.source import source_of, with_faults
+    from foundation_lab.experiments.models.source import source_of, warming_up, with_faults
 
     source = source_of(scenario, overrides, until, seed=seed, time_unit=time_unit)
-    recording = with_faults(source, inject, faults).run(
+    if source.function is None:
+        _refuse_options(_HAVE_WARM_UPS, warm_up=warm_up)
+    recording = with_faults(warming_up(source, warm_up), inject, faults).run(
         "events",
         variant,
         notifiers=notifiers,

@@ -4,6 +4,7 @@ Start with `model`, which defines the top-level keys, and `build`, which turns t
 simulation.
 
 - `load`: reads a file, dict or text (`documents`), validates it, and runs the `checks`.
+- `override_values`: turns every form of `overrides` into texts.
 - `inline`: tells a scenario's content from its file name.
 - `run`: runs a validated scenario.
 - `sections`, `services`, `alerts`, `replay`, `what_if`: define the keys of each section.

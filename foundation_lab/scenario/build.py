@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-from datetime import datetime
 from typing import TYPE_CHECKING, Any
 
 from foundation_lab.faults import Crash, Node
@@ -53,7 +52,7 @@ def build(
     sim = Simulation(
         scenario.seed,
         name=scenario.name,
-        start=None if scenario.start is None else datetime.fromisoformat(scenario.start),
+        start=scenario.start,
         keep=scenario.keep if keep is None else keep,
         row_limit=row_limit,
         spill_folder=spill_folder,

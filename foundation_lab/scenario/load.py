@@ -24,6 +24,7 @@ from foundation_lab.scenario.documents.in_memory import (
 )
 from foundation_lab.scenario.inline import is_inline
 from foundation_lab.scenario.model import Scenario
+from foundation_lab.scenario.override_values import Overrides, override_texts
 from foundation_lab.scenario.partial_checks import further_problems
 from foundation_lab.scenario.replicas import with_replica_sets
 from foundation_lab.scenario.schema.table_section import (
@@ -52,7 +53,7 @@ def load_scenario(
     path: str | Path | Mapping[str, Any],
     *,
     variant: str | None = None,
-    overrides: Sequence[str] = (),
+    overrides: Overrides = (),
     seed: int | None = None,
     until: float | None = None,
     keep: Keep | None = None,
@@ -67,8 +68,8 @@ def load_scenario(
     Args:
         path: The YAML file, a name that `scenario_file` finds, a dict, or multi-line YAML text.
         variant: The variant to apply; by default none.
-        overrides: Further changes, such as ``services.db.concurrency=8``. The text after the first
-            ``=`` is read as YAML. A change to ``faults[0]`` creates the list if the file has none.
+        overrides: Further changes, as a dict or as texts such as ``services.db.concurrency=8``,
+            whose value is YAML. A change to ``faults[0]`` creates the list if the file has none.
         seed: Seed that replaces that of the file.
         until: Horizon in virtual seconds that replaces that of the file.
         keep: Data to keep of the run, in place of the file's `keep`.
@@ -78,7 +79,7 @@ def load_scenario(
     Raises:
         InvalidFile: The file, an override or a table is invalid; the message lists all problems.
     """
-    changes = [overrides] if isinstance(overrides, str) else list(overrides)
+    changes = override_texts(overrides)
     warn_of_ignored_overrides(changes, seed=seed, horizon=until, keep=keep)
     if seed is not None:
         changes.append(f"seed={seed}")

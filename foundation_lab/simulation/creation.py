@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import threading
-from contextlib import contextmanager
+from contextlib import AbstractContextManager, contextmanager
 from typing import TYPE_CHECKING, Final
 
 if TYPE_CHECKING:
@@ -21,6 +21,16 @@ def preparing_simulations(steps: Iterable[Callable[[Simulation], None]]) -> Iter
         yield
     finally:
         _THREAD.steps = outer
+
+
+def limiting_rows(row_limit: int | None) -> AbstractContextManager[None]:
+    """Give a `row_limit` to each simulation in the block that keeps events, in place of its own."""
+
+    def limit(sim: Simulation) -> None:
+        if sim.keep == "events":
+            sim.recorder.limit_rows(row_limit)
+
+    return preparing_simulations([] if row_limit is None else [limit])
 
 
 def prepare(sim: Simulation) -> None:

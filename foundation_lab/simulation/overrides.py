@@ -13,7 +13,7 @@ _OPTIONS: Final = {"horizon": "until"}
 
 
 def warn_of_ignored_overrides(
-    overrides: Mapping[str, object] | Iterable[str], **options: object
+    overrides: Mapping[str, object] | Iterable[str] | None, **options: object
 ) -> None:
     """Warn about each override that an option replaces with a different value.
 
@@ -42,7 +42,7 @@ def warn_of_ignored_overrides(
             )
 
 
-def _by_name(overrides: Mapping[str, object] | Iterable[str]) -> Mapping[str, object]:
+def _by_name(overrides: Mapping[str, object] | Iterable[str] | None) -> Mapping[str, object]:
     if isinstance(overrides, Mapping):
         return overrides
     if not isinstance(overrides, Collection):  # reading a generator would leave the run nothing

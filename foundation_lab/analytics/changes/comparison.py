@@ -37,6 +37,7 @@ from foundation_lab.recording.inputs import opened_result
 from foundation_lab.recording.missing_data import ends_early, gaps_in
 from foundation_lab.recording.recording import Recording
 from foundation_lab.recording.time_arguments import require_comparable
+from foundation_lab.time_units import from_seconds
 
 MEASURES: Final[tuple[Measure, ...]] = get_args(Measure)
 
@@ -170,8 +171,18 @@ def what_changed(
     return replace(
         found,
         _objectives=Objectives.of_runs(before, after, edits),
-        _advisories=tuple(text for run in runs for text in advisories_on(run)),
+        _advisories=tuple(text for run in runs for text in _advisories_on(run)),
     )
+
+
+def _advisories_on(run: Recording) -> tuple[str, ...]:
+    """Add to a run's advisories that this comparison, unlike the analyses, covers its warm-up."""
+    end = run.facts.warm_up
+    if end is None or end <= run.facts.since:
+        return advisories_on(run)
+    start = from_seconds(end, run.facts.time_unit)
+    advice = f"this comparison does not skip the warm-up; to do so, pass run.between({start:g})"
+    return (*advisories_on(run), advice)
 
 
 def _of_requests(

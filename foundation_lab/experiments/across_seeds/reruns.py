@@ -26,12 +26,12 @@ from foundation_lab.experiments.outcome import (
     failure,
     has_digest,
     lists_in,
-    with_warm_up,
 )
 from foundation_lab.experiments.reuse.fingerprint import Fingerprint, fingerprint, package_of
 from foundation_lab.experiments.running.pool import Job, Pool, Task
 from foundation_lab.experiments.saved import SavedModel
 from foundation_lab.experiments.settings import printable
+from foundation_lab.experiments.warm_up import with_warm_up
 from foundation_lab.formatting import count_text
 from foundation_lab.output.progress import Progress
 from foundation_lab.output.reservation import whole_or_interrupted

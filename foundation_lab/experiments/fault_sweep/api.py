@@ -129,7 +129,7 @@ def fault_sweep(
     experiment.set_limits(at_most, at_least)
 
     source = _without_own_faults(experiment.source)
-    sim, timing = _built(source, variant, options.get("warm_up"))
+    sim, timing = _built(source, variant, experiment.warm_up)
     ladder = timing.durations(None if durations is None else listed("durations", durations))
     cells = cells_of(sim, tried, timing, ladder)
     setting = {} if variant is None else {VARIANT: variant}
@@ -144,7 +144,7 @@ def fault_sweep(
         "seeds": repr(seeds if isinstance(seeds, int) else chosen),
         "variant": variant and repr(variant),
         "overrides": overrides and code_for_overrides(overrides),
-        "warm_up": options.get("warm_up") and as_code(timing.since),
+        "warm_up": experiment.warm_up and as_code(timing.since),
         "measure": options.get("measure") and "measure",
     }
     written = {name: str(text) for name, text in shared.items() if text}

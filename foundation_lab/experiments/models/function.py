@@ -28,6 +28,7 @@ from foundation_lab.experiments.reuse.fingerprint import package_of
 from foundation_lab.experiments.running.copies import copied
 from foundation_lab.experiments.running.seeding import seeded
 from foundation_lab.experiments.settings import printable
+from foundation_lab.experiments.warm_up import warmed_up
 from foundation_lab.faults.outside import UNCHANGED, FaultChanges
 from foundation_lab.instants import after, passed, reached
 from foundation_lab.output.reservation import whole_or_interrupted
@@ -46,6 +47,7 @@ from foundation_lab.recording.time_units import (
 )
 from foundation_lab.simulation.completion import complete
 from foundation_lab.simulation.concurrency.turns import turn, turn_of_a_model
+from foundation_lab.simulation.creation import limiting_rows
 from foundation_lab.simulation.ending.drain import drained
 from foundation_lab.simulation.ending.ending import as_defects
 from foundation_lab.simulation.ending.model_call import ModelCall, Purpose, calling, notifying
@@ -63,6 +65,7 @@ from foundation_lab.time_units import (
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator
+    from datetime import timedelta
 
     import polars as pl
 
@@ -101,6 +104,7 @@ class FunctionSource:
         until_in_seconds: The end as the user wrote it, if it was converted for a clock in seconds
             because no unit was passed. Only a run shows whether that was right.
         faults: The changes to its faults.
+        warm_up: The end of the warm-up of its single runs, as the user wrote it.
     """
 
     function: Callable[..., Any]
@@ -119,6 +123,7 @@ class FunctionSource:
     time_unit: TimeUnit | None = None
     until_in_seconds: object = None
     faults: FaultChanges = UNCHANGED
+    warm_up: float | str | timedelta | None = None
 
     sweep = None
 
@@ -213,6 +218,7 @@ class FunctionSource:
             warn_of_ignored_overrides(setting, until=self.until)
         is_bare = self.until is None and self.seed is None and not self.arguments
         checked = replace(self, arguments={**self.arguments, **setting}).checked(guesses=is_bare)
+        checked = replace(checked, warm_up=None)  # an experiment applies that itself
         return FunctionModel(checked, first_seed=0 if self.seed is None else self.seed)
 
     def is_unchanged(self, model: object) -> bool:  # noqa: ARG002  (part of `Source`)
@@ -227,6 +233,7 @@ class FunctionSource:
         progress: bool | Callable[[float], object] | None = False,
         live: Live | None = None,
         notify: bool | None = None,
+        row_limit: int | None = None,
         **options: Any,
     ) -> Recording | Aggregates:
         """Make one run in this process; `lab.run` describes the options."""
@@ -237,14 +244,17 @@ class FunctionSource:
                     f"{self.name} instead."
                 )
                 raise ValueError(message)
+        if keep == "aggregates" and self.warm_up is not None:
+            raise ValueError("A warm-up needs individual events. Keep them, or omit the warm-up.")
         source = self if notify is None else replace(self, notify=notify)
-        with turn():  # another run may change the variables that the definition covers
+        with turn(), limiting_rows(row_limit):  # other runs may change the definition's variables
             source = source.checked()._as_defined_now()
             result, obstacle = source._result(
                 "run", source._require_seed, progress=progress, live=live
             )
         self._require_run(result, keep)
         warn_if_unit_is_unknown("until", self.until_in_seconds, unit_of_clock(result))
+        warn_if_unit_is_unknown("warm_up", self.warm_up, unit_of_clock(result))
         if keep == "aggregates":
             counted = (
                 copy(result)
@@ -294,6 +304,7 @@ class FunctionSource:
         given = [f"{name!r}: {text}" for name, text in texts.items() if name not in call.defaults]
         overrides = f"{{{', '.join(given)}}}" if given else None
         options = {"overrides": overrides, "seed": self.seed, "until": self.until}
+        options["warm_up"] = None if self.warm_up is None else repr(self.warm_up)
         keywords = [f"{name}={value}" for name, value in options.items() if value is not None]
         keywords += [str(self.faults.stored())] if self.faults else []
         return f"lab.run({', '.join([redefinitions.expression_for(self.function), *keywords])})"
@@ -396,7 +407,7 @@ class FunctionSource:
             with self._calling(purpose) as call:
                 result, obstacle = self._run(prepare, until, **watching)
                 result = _drained(_concluded(result, call), call.last_run, rerun)
-                result = self._in_seconds(result)
+                result = warmed_up(self._in_seconds(result), self.warm_up)
         finally:
             if self.definition is not None:
                 self.definition.settle()

@@ -10,7 +10,7 @@ from typing import Any, Final, Literal, TypeAlias
 
 from foundation_lab.errors import UnknownName, warn, warn_without_failing
 from foundation_lab.experiments.arguments import noted, scalar
-from foundation_lab.experiments.settings import Overrides, Setting
+from foundation_lab.experiments.settings import Overrides, Setting, override_texts
 
 Passing: TypeAlias = Literal["keyword", "position"] | None
 """How a function gets its seed; ``None`` if it takes none."""
@@ -46,7 +46,7 @@ def arguments_in(overrides: Overrides) -> dict[str, Any]:
     if isinstance(overrides, Mapping):
         return {name: scalar(value) for name, value in overrides.items()}
     arguments = {}
-    for text in [overrides] if isinstance(overrides, str) else overrides:
+    for text in override_texts(overrides):
         from foundation_lab.scenario.documents.yaml_text import parsed  # noqa: PLC0415  (slow)
 
         name, equals, value = str(text).partition("=")

@@ -111,7 +111,7 @@ class ScenarioSource:
     objectives: tuple[Objective, ...] = ()
     faults: FaultChanges = UNCHANGED
 
-    function = None
+    function = warm_up = None
 
     @property
     def name(self) -> str:

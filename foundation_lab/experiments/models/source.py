@@ -22,6 +22,7 @@ from foundation_lab.experiments.models.dates import may_depend_on_the_date
 from foundation_lab.experiments.models.files import function_at, reference_in
 from foundation_lab.experiments.models.function import FunctionSource
 from foundation_lab.experiments.models.parameters import arguments_in
+from foundation_lab.experiments.warm_up import checked_warm_up
 from foundation_lab.output.ownership import is_saved
 from foundation_lab.output.reservation import expanded
 from foundation_lab.quantities import seconds
@@ -83,6 +84,10 @@ class Source(Protocol):
     @property
     def faults(self) -> FaultChanges:
         """The changes to its faults."""
+
+    @property
+    def warm_up(self) -> float | str | timedelta | None:
+        """The end of the warm-up, if `lab.run` was given one."""
 
     def variants(self) -> Sequence[str]:
         """Return the names of the variants, or raise `ValueError` if it cannot have any."""
@@ -176,6 +181,13 @@ def with_faults(source: Source, inject: Faults, faults: bool | None) -> Source: 
         )
     changes = source.faults.updated(inject, faults)
     return replace(source, faults=changes) if changes or source.faults else source  # type: ignore[type-var]
+
+
+def warming_up(source: Source, warm_up: float | str | timedelta | None) -> Source:
+    """Return a model function whose runs have a warm-up; 0 removes that of its recording."""
+    if warm_up is None:
+        return source
+    return replace(cast("FunctionSource", source), warm_up=checked_warm_up(warm_up) and warm_up)
 
 
 def has_parameter_for_faults(source: Source) -> bool:

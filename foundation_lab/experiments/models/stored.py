@@ -35,6 +35,9 @@ def joined(recording: Recording, function: Callable[..., Any], supplied: Setting
     source = source_of_run(recording.facts, function, supplied)
     again = source.repeat(is_muted=True)
     model = cast("FunctionSource", model_of(again))
+    facts = recording.facts
+    if facts.warm_up is not None and facts.warm_up != again.facts.warm_up:  # `lab.run` has set it
+        model = replace(model, warm_up=from_seconds(facts.warm_up, facts.time_unit))
     if not is_repeat(recording, again):
         stored = _call_of(recording.facts).values
         suspects = [source.name, *(name for name in source.arguments if name not in stored)]

@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING, cast
 from foundation_lab.errors import InvalidRecording, ignoring_warnings
 from foundation_lab.experiments.models.function import FunctionSource
 from foundation_lab.experiments.models.source import source_of
-from foundation_lab.experiments.outcome import with_warm_up
+from foundation_lab.experiments.warm_up import with_warm_up
 from foundation_lab.output.progress import Progress
 from foundation_lab.recording.origin import model_of
 

@@ -5,7 +5,7 @@ import pytest
 import simpy
 
 from foundation_lab import Backend, Simulation, lab
-from foundation_lab.experiments.outcome import with_warm_up
+from foundation_lab.experiments.warm_up import with_warm_up
 from foundation_lab.recording.entities.items import store_items
 from foundation_lab.recording.entities.journeys import has_journeys, journeys
 from foundation_lab.recording.entities.processes import entity_kinds, processes
