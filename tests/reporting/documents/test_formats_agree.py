@@ -99,10 +99,18 @@ def test_integer_level_stays_when_the_other_is_hidden():
     assert in_sheet(styler)[1:] == [[404, 7], [503, 9]]
 
 
+def test_hidden_index_is_no_column_whether_or_not_rows_are_hidden():
+    frame = pd.DataFrame({"n": [7, 8, 9]})
+    for styler in frame.style.hide([0]).hide(), frame[1:].rename_axis("id").style.hide():
+        assert in_markdown(styler) == [["n"], ["8"], ["9"]]
+        assert in_sheet(styler) == [["n"], [8], [9]]
+
+
 def test_styled_result_keeps_its_sheet_unless_something_is_hidden():
     result = analytics.percentiles(pd.DataFrame({"duration": [1.0], "k": ["a"]}), by="k")
     assert sheets(result.style, numbers=True) == sheets(result, numbers=True)
     assert in_markdown(result.style) == in_markdown(result)
+    assert sheets(result.style.hide()) == sheets(result)
     assert "k" not in in_sheet(result.style.hide(["k"], axis=1))[0]
 
 
@@ -150,6 +158,14 @@ def test_markdown_shows_the_labels_that_a_styler_sets(note):
     assert in_sheet(styler) == [["index", "a", "b"], ["p", note, 1], ["r", "y", 3]]
 
 
+def test_one_level_of_labels_can_be_formatted():
+    styler = (
+        accounts("paid").format_index(str.upper, level=1).format_index(str.title, axis=1, level=0)
+    )
+    headings, first, _ = in_markdown(styler)
+    assert (headings[2:], first[:2]) == (["Now memo", "Then fee"], ["eu", "ACME"])
+
+
 # -- Lists -----------------------------------------------------------------------------------------
 
 
@@ -181,6 +197,10 @@ def test_list_has_the_same_shape_in_every_format(text, depths):
     ((_, cell),), *_ = sections.for_workbook()
     items = [line for line in cell.split("\n") if not line.endswith(":")]
     assert [line.count("    ") for line in items] == depths
+
+
+def test_indented_paragraph_does_not_join_the_list_above_it():
+    assert Sections("- db\n\n    Then wait.").markdown() == "- db\n\nThen wait."
 
 
 # -- Excel's limits --------------------------------------------------------------------------------
