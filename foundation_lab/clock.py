@@ -190,14 +190,14 @@ def clock_time(value: object) -> datetime | time | None:
     return None
 
 
-def start_instant(value: object) -> datetime:
+def start_instant(value: str) -> datetime:
     """Return the date and time at which a run starts, from a text such as ``2026-03-02``.
 
     Raises:
         ValueError: The value has no date.
     """
-    with suppress(TypeError, ValueError):  # first, because 20260302 also reads as seconds
-        return datetime.fromisoformat(value)  # type: ignore[arg-type]
+    with suppress(ValueError):  # first, because 20260302 also reads as seconds
+        return datetime.fromisoformat(value)
     if isinstance(instant := clock_time(value), datetime):
         return instant
     raise ValueError(f"{value!r} is not a valid timestamp. Use the format 2026-01-31T12:00:00Z.")

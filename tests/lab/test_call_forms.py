@@ -60,7 +60,7 @@ def test_start_means_the_same_as_in_a_scenario(text):
     assert Simulation(start=text).start.date() == datetime(2026, 3, 2, tzinfo=UTC).date()
 
 
-@pytest.mark.parametrize("start", ["soon", "09:00", "now", "", 480])
+@pytest.mark.parametrize("start", ["soon", "09:00", "now", ""])
 def test_start_without_a_date_is_refused_at_once(start):
     with pytest.raises(ValueError, match=repr(start)):
         Simulation(start=start)

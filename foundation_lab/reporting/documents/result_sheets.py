@@ -6,7 +6,6 @@ from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
 import polars as pl
 
-from foundation_lab.analytics.display import about_of
 from foundation_lab.analytics.explore.study import ROW_SLOPE, ROW_UNIT
 from foundation_lab.analytics.result_frame import units_of
 from foundation_lab.presentation.values import NUMBER, SECONDS, SHARE, TIME
@@ -26,6 +25,7 @@ from foundation_lab.reporting.workbook import cut_to
 if TYPE_CHECKING:
     from collections.abc import Callable
 
+    from foundation_lab.analytics.display import About
     from foundation_lab.analytics.explore.result import Analysis
     from foundation_lab.recording.recording import Recording
 
@@ -77,10 +77,10 @@ def analysis_sheet(result: Analysis) -> Sheet:
     return Sheet(result.frame, units, data.scope.write.in_model_time)
 
 
-def frame_with_units(frame: Any, name: str) -> Table:
+def frame_with_units(frame: Any, name: str, about: About | None) -> Table:
     """Return any dataframe as a sheet, with the units that a notebook would show it with."""
     table = table_of(frame, name)
-    if (about := about_of(frame)) is not None:
+    if about is not None:
         units = {column: unit_of_kind(kind) for column, kind in about.kinds.items()}
         return with_units(table, units, in_model_time=about.in_model_time)
     if (kept := units_of(frame)) is None:

@@ -11,6 +11,7 @@ import sys
 from base64 import b64encode
 from collections.abc import Iterator, Mapping, ValuesView
 from dataclasses import dataclass, field
+from functools import partial
 from itertools import pairwise
 from typing import Any, Final
 
@@ -332,12 +333,15 @@ def _in_cells(item: Any, title: str, *, numbers: bool) -> tuple[str, list[Table]
     if isinstance(item, View) and item.opening is not None:
         return item.opening.sentence, list(item.opening.sheets(numbers=numbers))
     if (frame := _frame(item)) is not None:
-        about, sheet = about_of(frame), frame_with_units if numbers else table_of
+        about = about_of(item.data if is_styler(item) else frame)
+        sheet = partial(frame_with_units, about=about) if numbers else table_of
         if has_integer_labels(item) and item.ndim == 1:  # programs rely on a dataframe's columns
             frame = with_labels_last(frame)
         if about is None or not about.title:
             return "", [sheet(frame, title)]
-        return plain(about.without_advice().caption), [sheet(frame, about.title)]
+        is_whole = about_of(frame) is not None  # else the caption may quote what is hidden
+        caption = plain(about.without_advice().caption) if is_whole else ""
+        return caption, [sheet(frame, about.title)]
     return _in_one_cell("<img>" if _is_figure(item) else Sections(item).html()), []
 
 

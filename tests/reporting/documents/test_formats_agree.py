@@ -231,3 +231,11 @@ def test_only_a_table_that_does_not_fit_gives_a_warning(monkeypatch):
         assert len(in_sheet({"Wide": pd.DataFrame([range(16_385)])})[0]) == 16_384
     with pytest.warns(UserWarning, match="'Long'"):
         assert in_sheet({"Long": pl.Series("n", [1, 2, 3])}) == [["n"], [1], [2]]
+
+
+@pytest.mark.parametrize("numbers", [False, True])
+def test_a_styled_analysis_keeps_its_sheet_but_not_what_is_hidden(numbers):
+    result = analytics.percentiles(pd.DataFrame({"duration": [0.25, 0.5, 0.75]}))
+    ((name, whole),) = sheets(result, numbers=numbers).items()
+    hidden = sheets(result.style.hide([result.columns[-1]], axis=1), numbers=numbers)
+    assert hidden == {name: [row[:-1] for row in whole]}
