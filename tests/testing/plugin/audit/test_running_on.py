@@ -197,6 +197,11 @@ def test_process_that_crashes_later(sim, refute_event):
     with refute_event("ledger.flushed"):
         sim.call_in(9, lambda: 1 / 0)
 
+@pytest.mark.filterwarnings("default")
+def test_doubt_in_the_extra_time(sim, refute_event):
+    with refute_event("ledger.flushed"):
+        sim.call_in(9, lambda: bool(never("ledger.lost")))
+
 @pytest.fixture(scope="module")
 def shared():
     return shop(Simulation(), 30)
