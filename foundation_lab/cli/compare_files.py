@@ -37,8 +37,6 @@ By = Annotated[
 _FOR_FILES: Final = {"scenario", "after", "overrides", "by", "out", "as_json", "force"}
 """The parameters of ``compare`` that apply to files; the others concern runs of a scenario."""
 
-_OF_TELEMETRY: Final = {".log", ".csv", ".jsonl", ".ndjson", ".jtl", ".parquet", ".gz"}
-
 
 def compare_files(context: typer.Context, before: Path, after: Path, output: Output | None) -> None:
     """Print what changed, and end with `MISSED` if requests became slower or fail more often.
@@ -84,7 +82,9 @@ def compare_files(context: typer.Context, before: Path, after: Path, output: Out
 
 def require_scenario(path: Path, by: list[str] | None) -> None:
     """End the command if its arguments are those for two files, but only one is given."""
-    if by or path.suffix in _OF_TELEMETRY:
+    from foundation_lab.scenario.shipped import is_log
+
+    if by or is_log(path):
         refuse("Expected a scenario, or two files or recordings, as in 'compare BEFORE AFTER'.")
 
 

@@ -47,13 +47,26 @@ def opened(given: _Other | DataPath) -> _Other | Recording:
         return given
     if isinstance(given, str) and _is_content(given):  # not quoted, as it may contain secrets
         raise InvalidRecording(f"Expected a run or its path, got the text of a file. {_RUN_IT}")
-    if not _holds_logs(path := expanded(given)):
+    if not holds_logs(path := expanded(given)):
         return load_first(fspath(given))
     try:
         return verbs.read(path)
     except InvalidFile as error:
         remedy = "To pass options for reading a log, call lab.read(path, ...) first."
         raise InvalidRecording(f"{error}\n{remedy}") from error
+
+
+def holds_logs(path: Path) -> bool:
+    """Return whether a path or pattern refers only to files that are neither models nor runs.
+
+    A folder with subfolders may be a damaged recording, or the parent of several. Importing its
+    tables as logs would give wrong results, so that takes an explicit `lab.read`.
+    """
+    if path.is_dir():
+        entries = [entry for entry in path.iterdir() if not entry.name.startswith(".")]
+        return bool(entries) and not is_experiment(path) and all(map(_may_be_a_log, entries))
+    matches = map(Path, iglob(str(path), recursive=True))  # noqa: PTH207  (it may be absolute)
+    return _may_be_a_log(path) or any(map(_may_be_a_log, matches))
 
 
 def load_first(folder: str | Path) -> Recording:
@@ -113,19 +126,6 @@ def _has_unopened_runs(entries: Mapping[Any, Any]) -> bool:
     ]
     are_data = all(isinstance(value, Recording) or is_frame(value) for value in others)
     return are_data and len(others) < len(entries)
-
-
-def _holds_logs(path: Path) -> bool:
-    """Return whether a path or pattern refers only to files that are neither models nor runs.
-
-    A folder with subfolders may be a damaged recording, or the parent of several. Importing its
-    tables as logs would give wrong results, so that takes an explicit `lab.read`.
-    """
-    if path.is_dir():
-        entries = [entry for entry in path.iterdir() if not entry.name.startswith(".")]
-        return bool(entries) and not is_experiment(path) and all(map(_may_be_a_log, entries))
-    matches = map(Path, iglob(str(path), recursive=True))  # noqa: PTH207  (it may be absolute)
-    return _may_be_a_log(path) or any(map(_may_be_a_log, matches))
 
 
 def _may_be_a_log(path: Path) -> bool:

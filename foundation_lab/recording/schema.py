@@ -238,6 +238,9 @@ class Estimate(msgspec.Struct, frozen=True):
 NO_STATUSES: Final = "no column with statuses"
 """Words of the note on a file that does not say which calls failed; stored recordings have them."""
 
+SUMMARY_ROWS: Final = "each row summarises many requests"
+"""The note on a table of a load test's percentiles; stored recordings have it."""
+
 CLIENT_ERRORS: Final = "client errors such as 404"
 """Words of the note on a file in which a call may have an error without having failed."""
 

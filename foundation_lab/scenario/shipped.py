@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from contextlib import suppress
 from pathlib import Path
 from typing import Literal
@@ -9,9 +10,11 @@ from typing import Literal
 from foundation_lab.errors import InvalidFile, nearest
 from foundation_lab.output.reservation import expanded
 from foundation_lab.scenario.documents.diagnostics import Place, Problem
+from foundation_lab.tables.encodings import unicode_encoding
 
 _PACKAGE = Path(__file__).parents[1]
 _SUFFIXES = (".yaml", ".yml")
+_SECTIONS = ("horizon", "services", "workloads", "agents")
 
 
 def shipped(kind: Literal["notebooks", "scenarios"]) -> Path:
@@ -82,10 +85,35 @@ def listed_files() -> dict[str, Path]:
 
 
 def is_scenario_file(given: str | Path) -> bool:
-    """Return whether a path or a name refers to a YAML file, and not to a folder."""
+    """Return whether a path or a name refers to YAML, or a mapping with a scenario's keys."""
+    from foundation_lab.scenario.documents.document import read_yaml  # noqa: PLC0415  (slow)
+
     with suppress(InvalidFile):
-        return not expanded(given).is_dir() and scenario_file(given).suffix in _SUFFIXES
+        file = scenario_file(given)
+        if file.suffix in _SUFFIXES:
+            return True
+        # Look before parsing, which can take seconds for a log.
+        return mentions_sections(file) and any(key in read_yaml(file).data for key in _SECTIONS)
     return False
+
+
+def is_log(given: str | Path) -> bool:
+    """Return whether a path that could also name a model refers to files for `lab.read`."""
+    from foundation_lab.recording.inputs import holds_logs  # noqa: PLC0415  (slow to load)
+
+    return holds_logs(expanded(given)) and not is_scenario_file(given)
+
+
+def mentions_sections(file: Path) -> bool:
+    """Return whether a file has a key of a scenario anywhere, even if its syntax is broken."""
+    from foundation_lab.scenario.documents.document import MAX_BYTES  # noqa: PLC0415  (slow)
+
+    if not file.is_file():
+        return False
+    with file.open("rb") as stream:
+        head = stream.read(MAX_BYTES)
+    text = head.decode(unicode_encoding(head), errors="replace")
+    return re.search(rf"""\b({"|".join(_SECTIONS)})["']?\s*:""", text) is not None
 
 
 def _candidates(name: str) -> list[Path]:

@@ -45,6 +45,10 @@ class Record(NamedTuple):
     line: int
     values: list[str]
 
+    def count_of(self, names: set[str]) -> int:
+        """Return how many of some `plain` headings are among the values."""
+        return len(names.intersection(map(plain, self.values)))
+
 
 @lru_cache(maxsize=2048)  # each file is searched for the same hundreds of known headings
 def plain(heading: str) -> str:
@@ -59,8 +63,8 @@ def plain(heading: str) -> str:
 def find_layout(text: str, wanted: Sequence[str]) -> Layout:
     """Return the layout of a text.
 
-    The headings are the first line with all wanted names, else the first line with the most of
-    them, else the first line with the most common number of values.
+    The headings are those of `find_header`, or else the first line with the most common number of
+    values.
     """
     declared = _declared(text)
     lines = list(io.StringIO(text[:HEAD], newline=""))
@@ -69,17 +73,25 @@ def find_layout(text: str, wanted: Sequence[str]) -> Layout:
     found: tuple[str, Record] | None = None
     for separator in declared or SEPARATORS:
         first = list(islice(_records(lines, separator), MAX_LINES_ABOVE))
-        for number, record in enumerate(first):
-            matches = len(names & set(map(plain, record.values)))
-            rank = (-matches, record.line, -len(record.values))
-            is_better = matches and (best is None or rank < best)
-            if is_better and (matches == len(names) or not _is_data(first, number, names)):
-                best, found = rank, (separator, record)
+        if header := find_header(first, names):
+            rank = (-header.count_of(names), header.line, -len(header.values))
+            if best is None or rank < best:
+                best, found = rank, (separator, header)
     separator, record = found or _most_regular(lines, declared or SEPARATORS)
     if len(record.values) == 1 and not declared:
         separator = _unused(lines[record.line :])
     offset = sum(map(len, lines[: record.line - 1]))
     return Layout(separator, record.line, offset, record.values)
+
+
+def find_header(first: list[Record], names: set[str]) -> Record | None:
+    """Return the first record with the most of some `plain` headings, in a text or on a sheet."""
+    header, most = None, 0
+    for number, record in enumerate(first):
+        matches = record.count_of(names)
+        if matches > most and (matches == len(names) or not _is_data(first, number, names)):
+            header, most = record, matches
+    return header
 
 
 def records(text: str, separator: str) -> Iterator[Record]:

@@ -5,12 +5,13 @@ from __future__ import annotations
 import re
 from datetime import date, datetime, timedelta
 from functools import partial
-from typing import TYPE_CHECKING, Any
+from itertools import islice
+from typing import TYPE_CHECKING, Any, TypeAlias
 
 import polars as pl
 
 from foundation_lab.errors import InvalidFile, MissingExtra
-from foundation_lab.tables.layout import plain
+from foundation_lab.tables.layout import MAX_LINES_ABOVE, Record, find_header, plain
 from foundation_lab.tables.limits import AS_CSV, CELLS
 from foundation_lab.tables.table import Table
 from foundation_lab.tables.workbook_sizes import check_size, unreadable
@@ -21,11 +22,16 @@ if TYPE_CHECKING:
 
     from foundation_lab.tables.parse_options import ParseOptions
 
+_Rows: TypeAlias = list[list[Any]]
+
 _MAY_BE_NUMBER = re.compile(r"\W*\d")
+_TIME = re.compile(r"\d:\d\d|\d[-/.]\d\d?[-/.]\d|^\d{10}")
+"""A time of day, a date or a Unix timestamp."""
+_NUMBER_OR_TIME = re.compile(rf"^\W*\d|{_TIME.pattern}")
 
 
 def read_workbook(path: Path, wanted: Sequence[str], parse_options: ParseOptions) -> Table:
-    """Return the table on the only sheet that has the wanted headings.
+    """Return the table on the sheet that has the wanted headings, or the most of them.
 
     Cells become text: date-times in ISO 8601, durations as 25:10:00, integers without decimals.
 
@@ -49,24 +55,63 @@ def read_workbook(path: Path, wanted: Sequence[str], parse_options: ParseOptions
             sheets[name] = sheet.to_python(skip_empty_area=False)
     except CalamineError as error:
         raise unreadable(path, error) from error
-    found = {name: row for name, rows in sheets.items() if (row := _headings(rows, wanted)) >= 0}
-    if len(found) > 1:
-        raise InvalidFile(
-            f"{path}: the sheets {' and '.join(map(repr, found))} each contain the required "
-            "columns. Save the one you need as a separate file."
-        )
-    name, row = next(iter(found.items()), (next(iter(sheets), ""), 0))
-    return _table(path, sheets.get(name, []), row, parse_options)
-
-
-def _headings(rows: list[list[Any]], wanted: Sequence[str]) -> int:
-    """Return the index of the first row with all wanted headings, or -1."""
     names = {plain(name) for name in wanted}
-    found = (n for n, row in enumerate(rows) if names <= {plain(str(cell)) for cell in row})
-    return next(found, -1)
+    headers = {name: _header(rows, names) for name, rows in sheets.items()}
+    chosen, *others = _best_sheets(sheets, headers, names)
+    if others:
+        raise InvalidFile(
+            f"{path}: the sheets {' and '.join(map(repr, [chosen, *others]))} each contain the "
+            "required columns. Save the one you need as a separate file."
+        )
+    table = _table(path, sheets[chosen], headers[chosen].line - 1, parse_options)
+    if sum(map(bool, sheets.values())) > 1:
+        table.note(f"only the sheet {chosen!r} was read")
+    return table
 
 
-def _table(path: Path, rows: list[list[Any]], above: int, parse_options: ParseOptions) -> Table:
+def _header(rows: _Rows, names: set[str]) -> Record:
+    """Return the header of a sheet. A row with all the names may stand at any depth."""
+    filled = (Record(line, list(map(str, row))) for line, row in enumerate(rows, 1) if any(row))
+    first = list(islice(filled, MAX_LINES_ABOVE))
+    complete = (record for record in filled if record.count_of(names) == len(names))
+    if header := find_header([*first, *islice(complete, 1)], names):
+        return header
+    # Without known headings, skip only the titles, which have nothing beyond their first cell.
+    return next((record for record in first if any(record.values[1:])), Record(1, []))
+
+
+def _best_sheets(
+    sheets: dict[str, _Rows], headers: dict[str, Record], names: set[str]
+) -> list[str]:
+    """Return the sheets that are most likely to be meant; several if that is ambiguous.
+
+    A scenario names its columns, so a sheet has them all. An import passes every heading that it
+    knows, some of which may also occur in notes. Its data begins at the top of the first sheet,
+    or else stands under the most known headings.
+    """
+    matches = {name: header.count_of(names) for name, header in headers.items()}
+    if complete := [name for name in sheets if matches[name] == len(names)]:
+        return complete
+    first = next(iter(sheets))
+    with_data = [name for name, rows in sheets.items() if _has_data(rows, headers[name], names)]
+    if not with_data or (first in with_data and headers[first].line == 1):
+        return [first]
+    most = max(matches[name] for name in with_data)
+    return [name for name in with_data if matches[name] == most]
+
+
+def _has_data(rows: _Rows, header: Record, names: set[str]) -> bool:
+    """Return whether a column below a header may hold times, unlike those of notes or totals."""
+    below = list(islice(filter(any, rows[header.line :]), MAX_LINES_ABOVE))
+    for number, heading in enumerate(header.values):
+        cells = [str(row[number]) for row in below]
+        holds_times = _NUMBER_OR_TIME if number == 0 or plain(heading) in names else _TIME
+        if 2 * sum(bool(holds_times.search(cell)) for cell in cells) > len(cells):
+            return True
+    return False
+
+
+def _table(path: Path, rows: _Rows, above: int, parse_options: ParseOptions) -> Table:
     headings = [_text(cell) or "" for cell in rows[above]] if rows else []
     texts = [
         (column, cell)

@@ -65,13 +65,18 @@ SINGLE_LISTS = (
 )
 """The frozen lists of modules whose other constants have nothing to do with meanings."""
 
-MESSAGES = {"formats.logs.plain_logs.NO_TIMES", "testing.vacuity.repairs.spans._HOW_SPANS_END"}
+MESSAGES = {"analytics.explore.frame_source.layout._NO_DISTRIBUTION", "formats.logs.plain_logs.NO_TIMES", "testing.vacuity.repairs.spans._HOW_SPANS_END"}
 """The constants of `MODULES` that are text for people."""
 
 FOR_REFUSED_INPUT = set()
 """New lists that are consulted only where the last release raised an error."""
 
-MOVED = {}
+MOVED = {
+    "analytics.explore.frame_source.time_choice._INSTANT": "tables.roles.time_columns._INSTANT",
+    "analytics.explore.frame_source.time_choice._SIZE": "tables.roles.time_columns._SIZE",
+    "analytics.explore.frame_source.time_choice._UNNAMED": "tables.roles.time_columns._UNNAMED",
+    "analytics.explore.frame_source.layout._PERCENTILE": "tables.roles.columns._PERCENTILE",
+}
 """The present name of a list that was moved or renamed, by its released name."""
 
 

@@ -4,12 +4,15 @@ from __future__ import annotations
 
 from copy import copy
 from os import PathLike
-from typing import TYPE_CHECKING, Final, TypeGuard
+from typing import TYPE_CHECKING, TypeGuard, cast
 
+from foundation_lab._upward import verbs
 from foundation_lab.errors import InvalidRecording
 from foundation_lab.experiments.models.function import FunctionSource
 from foundation_lab.experiments.models.source import Runnable, resolved
 from foundation_lab.experiments.settings import SEEDS
+from foundation_lab.output.reservation import expanded
+from foundation_lab.recording.dataframes import is_frame
 from foundation_lab.recording.inputs import opened
 from foundation_lab.recording.objectives.judged import note_judged
 from foundation_lab.recording.origin import model_of
@@ -18,15 +21,17 @@ from foundation_lab.scenario.inline import is_inline
 from foundation_lab.simulation.engine import Simulation
 
 if TYPE_CHECKING:
-    from foundation_lab.experiments.models.source import Source
+    from pathlib import Path
 
-_OF_LOGS: Final = (".csv", ".tsv", ".jsonl", ".ndjson", ".log", ".parquet", ".xlsx")
-"""The suffixes of files that are read as logs. Any other file may be a scenario."""
+    from foundation_lab.experiments.models.source import Source
 
 
 def model_or_recording(given: Runnable) -> Runnable:
     """Like `resolved`, but also read a log, and take the recording of a simulation that has run."""
-    given = resolved(given)
+    if is_frame(given):
+        return verbs.read(given)
+    is_path = isinstance(given, str | PathLike) and not is_inline(given)
+    given = _at_path(cast("str | Path", given)) if is_path else resolved(given)
     if isinstance(given, Recording) and given.facts.whole_run and given.facts.is_simulated:
         raise InvalidRecording(
             "A gate needs the whole run. To judge a period, use "
@@ -34,8 +39,23 @@ def model_or_recording(given: Runnable) -> Runnable:
         )
     if isinstance(given, Simulation) and (given._runs or given.now) and given.keep == "events":
         return given.recording
-    is_path = isinstance(given, str | PathLike) and not is_inline(given)
-    return opened(given) if is_path and str(given).removesuffix(".gz").endswith(_OF_LOGS) else given
+    return given
+
+
+def _at_path(path: str | Path) -> Runnable:
+    """Return the model that a path refers to, and open anything else as the analyses do."""
+    from foundation_lab.scenario import shipped  # noqa: PLC0415  (slow to load)
+
+    if not shipped.is_log(path):
+        found = resolved(path)
+        if found is not path or expanded(path).exists() or shipped.is_scenario_file(path):
+            return found
+    try:
+        return opened(path)
+    except InvalidRecording:
+        if shipped.mentions_sections(expanded(path)):
+            return path  # the scenario's reader shows where its syntax is broken
+        raise
 
 
 def is_single_run(given: Runnable, seeds: object) -> TypeGuard[Recording]:

@@ -21,7 +21,7 @@ from foundation_lab.experiments.replays.counterfactuals import (
     model_for_counterfactuals,
     unless_impossible,
 )
-from foundation_lab.output.reservation import whole_or_interrupted
+from foundation_lab.output.reservation import expanded, whole_or_interrupted
 from foundation_lab.recording.inputs import opened
 from foundation_lab.recording.recording import Recording
 from foundation_lab.recording.work.kinds import DERIVED, work_named
@@ -149,7 +149,10 @@ def _measured(run: Recording, work: str | None = None) -> Impact:
 
 def _recording_of(given: Any) -> Recording:
     """Open a recording, or run a scenario."""
-    if is_inline(given) or (isinstance(given, str | Path) and is_scenario_file(given)):
+    is_file = (
+        not is_inline(given) and isinstance(given, str | Path) and not expanded(given).is_dir()
+    )
+    if is_inline(given) or (is_file and is_scenario_file(given)):
         with whole_or_interrupted():
             return cast("Recording", source_of(given).run("events", None))
     run = opened(given)

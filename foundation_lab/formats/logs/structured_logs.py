@@ -8,7 +8,7 @@ CloudWatch Logs.
 from __future__ import annotations
 
 import re
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Iterable, Mapping
 from dataclasses import replace
 from functools import partial, reduce
 from operator import and_, or_
@@ -55,6 +55,7 @@ from foundation_lab.tables.roles.columns import (
     letters,
 )
 from foundation_lab.tables.roles.dialects import TABLE, Dialect, dialect_of
+from foundation_lab.tables.roles.time_columns import unlisted_time
 from foundation_lab.tables.table import Table
 
 _JSON: Final = Dialect("log in JSON", side=None)
@@ -77,15 +78,21 @@ def read_json_log(path: Path, head: bytes, options: Options, contents: Contents)
     Raises:
         InvalidFile: The objects have no keys that are known, or a value is ambiguous.
     """
-    reader = JsonColumns(_wanted(options), contents.attributes)
-    rows = reader.read(path, head, options.parsing.encoding, contents)
-    _read_objects(path, (rows, reader.first_keys), _JSON, options, contents)
+
+    def read(wanted: Iterable[str], into: Contents) -> tuple[pl.DataFrame, str]:
+        reader = JsonColumns(wanted, into.attributes)
+        return reader.read(path, head, options.parsing.encoding, into), reader.first_keys
+
+    _read_objects(path, read, _JSON, options, contents)
 
 
 def read_logfmt(path: Path, options: Options, contents: Contents) -> None:
     """Read the calls and log records in lines of logfmt; errors are as for `read_json_log`."""
-    objects = logfmt_columns(path, _wanted(options), options.parsing.encoding, contents)
-    _read_objects(path, objects, _LOGFMT, options, contents)
+
+    def read(wanted: Iterable[str], into: Contents) -> tuple[pl.DataFrame, str]:
+        return logfmt_columns(path, wanted, options.parsing.encoding, into)
+
+    _read_objects(path, read, _LOGFMT, options, contents)
 
 
 def holds_messages(table: Table, message: str, options: Options) -> bool:
@@ -216,13 +223,16 @@ def _wanted(options: Options) -> tuple[str, ...]:
 
 def _read_objects(
     path: Path,
-    objects: tuple[pl.DataFrame, str],
+    read: Callable[[Iterable[str], Contents], tuple[pl.DataFrame, str]],
     any_log: Dialect,
     options: Options,
     contents: Contents,
 ) -> None:
-    """Read rows, given with the keys of the first; `any_log` applies if no tool is recognised."""
-    rows, keys = objects
+    """Read a log; `any_log` applies if no tool is recognised.
+
+    `read` returns the values of some keys as rows, and all keys of the first object.
+    """
+    rows, keys = read(_wanted(options), contents)
     if rows.is_empty():
         return
     rows = with_all_columns(rows)
@@ -233,6 +243,13 @@ def _read_objects(
         rows = rows.with_columns(time="date")  # as Fluent Bit writes it
     dialect = dialect_of(rows.columns, any_log)
     found = choose(rows.columns, dialect, options.headings)
+    if found.keys().isdisjoint(("start", "time")):
+        # Unknown keys such as `created_at` were skipped. Damaged lines must not count twice.
+        others = read(keys.split(", "), Contents())[0].drop(LINE)
+        candidates = Table(path, others, others.columns, options.parsing)
+        if others.width and (unlisted := unlisted_time(candidates, found.values())):
+            rest = rows.drop(unlisted, further_heading(unlisted), strict=False)
+            rows, found = others.select(unlisted).hstack(rest), found | {"time": unlisted}
     message = find(rows.columns, MESSAGES)
     has_content = message or _signs_of_calls(found, dialect, options)
     if found.keys().isdisjoint(("start", "time")) or not has_content:
@@ -241,7 +258,7 @@ def _read_objects(
         )
         raise InvalidFile(f"{path}: {problem}. Keys in the first object: {keys or 'none'}")
     table = table_of(path, rows, options)
-    is_call = _read_calls(table, dialect, options, contents)
+    is_call = _read_calls(table, found, dialect, options, contents)
     if dialect.rows or is_call.all():
         return
     time = find(rows.columns, [found.get("time", ""), *HEADINGS["time"]])
@@ -270,10 +287,11 @@ def _missing_key(rows: pl.DataFrame, options: Options) -> str | None:
 # -- Objects that are calls ------------------------------------------------------------------------
 
 
-def _read_calls(table: Table, dialect: Dialect, options: Options, contents: Contents) -> pl.Series:
+def _read_calls(
+    table: Table, found: Mapping[str, str], dialect: Dialect, options: Options, contents: Contents
+) -> pl.Series:
     """Read the objects that are calls, and return which they are."""
     rows = table.frame
-    found = choose(rows.columns, dialect, options.headings)
     signs = _signs_of_calls(found, dialect, options)
     present = [table.column(heading, "duration").is_not_null() for heading in signs]
     if not present:
@@ -424,7 +442,8 @@ def _without_wrapped(
         contents.note(path, f"the messages that are a {any_log.name} have no key {heading!r}")
     else:
         dialect = dialect_of(opened.columns, any_log)
-        is_call = _read_calls(table_of(path, opened, options), dialect, options, contents)
+        found = choose(opened.columns, dialect, options.headings)
+        is_call = _read_calls(table_of(path, opened, options), found, dialect, options, contents)
         opened, outer = opened.filter(~is_call), outer.filter(~is_call)
     # A record keeps its whole text, unless a collector has wrapped the text in JSON.
     own = find(keys.columns, MESSAGES) if any_log is _JSON else None

@@ -22,11 +22,17 @@ from foundation_lab.formats.tabular.call_tables import (
     without_gaps,
 )
 from foundation_lab.recording.metrics.prometheus_names import label_name
+from foundation_lab.recording.schema import SUMMARY_ROWS
 from foundation_lab.recording.texts.secrets import without_secrets
 from foundation_lab.tables.headings import DATES, words
-from foundation_lab.tables.roles.columns import TIMES, choose, find, letters
+from foundation_lab.tables.roles.columns import TIMES, choose, find, letters, percentile_columns
 from foundation_lab.tables.roles.dialects import TABLE
-from foundation_lab.tables.roles.time_columns import TIME_HEADINGS, dated_heading, time_heading
+from foundation_lab.tables.roles.time_columns import (
+    TIME_HEADINGS,
+    dated_heading,
+    time_heading,
+    unlisted_time,
+)
 
 if TYPE_CHECKING:
     from foundation_lab.formats.contents import Contents
@@ -59,8 +65,10 @@ def holds_series(table: Table) -> bool:
     if sum(role in found for role in TIMES) == 2:
         return False
     if not find(table.headings, TIME_HEADINGS):
-        has_values = "duration" not in found and find(table.headings, _VALUES) is not None
-        return has_values and dated_heading(table) is not None
+        if "duration" not in found and _has_dated_values(table):
+            return True
+        if found.keys() & {*TIMES} or unlisted_time(table) is None:
+            return False
     of_calls = found.keys() & {"outcome", "operation", "correlation_id"}
     lengths = any(_DURATION.fullmatch(letters(each)) for each in table.headings)
     return not (of_calls or lengths) or find(table.headings, _VALUES) is not None
@@ -82,7 +90,7 @@ def read_metric_table(table: Table, options: Options, contents: Contents) -> Non
         for number, each in enumerate(table.headings, 1)
     ]
     table = _with_pairs_apart(replace(table, headings=headings))
-    time = options.headings.get("time") or time_heading(table)
+    time = options.headings.get("time") or _time_of(table, options)
     table = without_gaps(table, {"time": time}, contents)
     if table.frame.is_empty():
         return
@@ -109,6 +117,8 @@ def read_metric_table(table: Table, options: Options, contents: Contents) -> Non
     labels = [each for each in others if each not in numeric and texts[each].count()]
     how = f"time={time}, values: {', '.join(numeric)}; labels: {', '.join(labels) or 'none'}"
     contents.note(table.path, f"table of metrics; columns: {how}")
+    if percentile_columns(table.headings):
+        contents.note(table.path, SUMMARY_ROWS)
     keys = {f"label {n}": texts[heading] for n, heading in enumerate(labels)}
     default = options.name or name_of(table.path)
     for heading in numeric:
@@ -132,6 +142,16 @@ def read_metric_table(table: Table, options: Options, contents: Contents) -> Non
                 alias="value" if heading == value and title == default else None,
             )
     contents.note(table.path, *table.notes)
+
+
+def _has_dated_values(table: Table) -> bool:
+    return find(table.headings, _VALUES) is not None and dated_heading(table) is not None
+
+
+def _time_of(table: Table, options: Options) -> str:
+    """Return the heading of the times, which is the one that `holds_series` has relied on."""
+    is_evident = options.holds or find(table.headings, TIME_HEADINGS) or _has_dated_values(table)
+    return (None if is_evident else unlisted_time(table)) or time_heading(table)
 
 
 def _with_pairs_apart(table: Table) -> Table:

@@ -35,7 +35,9 @@ from foundation_lab.tables.roles import jmeter_samples
 from foundation_lab.tables.roles.columns import HEADINGS, NO_COLUMN, TIMES, choose, find, letters
 from foundation_lab.tables.roles.dialects import JMETER, TABLE
 from foundation_lab.tables.roles.failure_marks import marks_in
+from foundation_lab.tables.roles.k6_iterations import count_iterations
 from foundation_lab.tables.roles.statuses import STATUS_HEADING, suggests_failure
+from foundation_lab.tables.roles.time_columns import unlisted_time
 from foundation_lab.tables.times.seconds import Times
 
 if TYPE_CHECKING:
@@ -85,6 +87,9 @@ def read_call_table(table: Table, dialect: Dialect, options: Options, contents: 
     if "outcome" not in options.headings:
         found |= _outcome_by_value(table, found)
     found = _without_counts(_without_private_clients(found, table, options, contents), table)
+    if found.keys().isdisjoint(("start", "time")):
+        unlisted = unlisted_time(table, found.values())
+        found |= {"start": unlisted} if unlisted else {}
     # Servers log some requests, or all, without a duration; those still count.
     timed = dialect is TABLE and options.headings.get("duration") != NO_COLUMN
     _require_times(table, found, timed=timed)
@@ -93,7 +98,11 @@ def read_call_table(table: Table, dialect: Dialect, options: Options, contents: 
     calls = _calls_only(table, dialect)
     other_rows = len(table.frame) - len(calls.frame)
     if dialect.name == "results of k6":
-        _count_iterations(table, dialect, found["duration"], contents)
+        metrics = texts_of(table, dialect.rows.partition("=")[0], "metric")
+        values = texts_of(table, found["duration"], "duration")
+        dropped, sent = count_iterations(dialect, metrics, values)
+        contents.dropped += dropped
+        contents.sent += sent
     untimed = _untimed_calls(calls, found, needed, dialect, options)
     table = without_gaps(calls, {role: found[role] for role in needed}, contents, untimed)
     if table.frame.is_empty():
@@ -353,17 +362,6 @@ def _require_times(table: Table, found: Mapping[str, str], *, timed: bool) -> No
         remedy += ". If this is a log, set format."
         raise InvalidFile(f"{table.path}: no timestamp column found. {remedy}")
     raise InvalidFile(f"{table.path}: no {missing}. Available columns: {headings}. {_IF_METRICS}")
-
-
-def _count_iterations(table: Table, dialect: Dialect, values: str, contents: Contents) -> None:
-    """Add up the iterations that k6 dropped, and those that it ran."""
-    heading, calls = dialect.rows.split("=")
-    metrics = texts_of(table, heading, heading)
-    amounts = texts_of(table, values, "duration").cast(pl.Float64, strict=False)
-    finished = amounts.filter(metrics == "iterations").sum()
-    contents.dropped += round(amounts.filter(metrics == "dropped_iterations").sum())
-    # A file that was reduced to its calls lacks the finished iterations.
-    contents.sent += round(finished) or int(metrics.is_in(calls.split("|")).sum())
 
 
 def _calls_only(table: Table, dialect: Dialect) -> Table:

@@ -75,6 +75,9 @@ KNOWN: Final = (
 TIMES: Final = ("start", "time", "duration")
 """The roles of which two are read."""
 
+_PERCENTILE: Final = re.compile(r"(?i)\d[\d.]*(% line|%(ile)?( \(ms\))?|th pct)|.*\.p\d\d+")
+"""How Locust, JMeter, Gatling and Artillery name the percentiles in their summaries."""
+
 
 @lru_cache(maxsize=2048)  # each file is searched for the same hundreds of known headings
 def letters(heading: str) -> str:
@@ -105,6 +108,13 @@ def identifies_requests(heading: str) -> bool:
     names = {letters(name) for name in (*HEADINGS["correlation_id"], "span_id", "req_id")}
     parts = words(heading)
     return any("".join(parts[first:]) in names for first in range(len(parts)))
+
+
+def percentile_columns(headings: Sequence[str]) -> list[str]:
+    """Return the percentiles in a load test's summary table; none for other tables."""
+    names = [name for name in headings if _PERCENTILE.fullmatch(name.strip())]
+    is_summary = len(names) > 1 or find(headings, ["# Samples"]) == "# Samples"
+    return (names or [name for name in ["Average"] if name in headings]) if is_summary else []
 
 
 def choose(headings: Sequence[str], dialect: Dialect, given: Mapping[str, str]) -> dict[str, str]:

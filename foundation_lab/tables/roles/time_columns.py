@@ -1,4 +1,4 @@
-"""Which column of a table of metrics holds the times, by its heading and by its content."""
+"""Which column of a table holds the times, by its heading and by its content."""
 
 from __future__ import annotations
 
@@ -9,10 +9,16 @@ import numpy as np
 import polars as pl
 
 from foundation_lab.errors import InvalidFile
+from foundation_lab.tables.agreement import agreed
+from foundation_lab.tables.headings import named_unit, words
 from foundation_lab.tables.roles.columns import HEADINGS, find
+from foundation_lab.tables.table import FEW_VALUES
+from foundation_lab.tables.times.number_times import SINCE_2001
 from foundation_lab.tables.timestamps import ticks_per_second
 
 if TYPE_CHECKING:
+    from collections.abc import Collection, Iterator
+
     from foundation_lab.tables.table import Table
 
 TIME_HEADINGS: Final = (*HEADINGS["time"], "date", "time (utc)", "timebucket")
@@ -27,6 +33,18 @@ ELAPSED: Final = re.compile(
 _MOSTLY: Final = 0.8
 """The share of a column that must look like times. The times of a long table start again for each
 series, and half of the steps between measured values go down."""
+
+_INSTANT: Final = re.compile(
+    r"stamp|epoch|unix|\b(t|ts|at|when|date|datetime|time|zeit|created|sent|received|"
+    r"(start|end|finish)(ed|time)?)\b"
+)
+_SIZE: Final = re.compile(r"(?i)byte|size|mem|rss|heap|disk|used|free|total|count")
+"""Names of quantities that often lie between 1 and 2 billion and grow, as Unix times do."""
+
+_NARROW: Final = 1e-3
+"""Timestamps within three weeks differ by less than this fraction, and measurements by more."""
+
+_UNNAMED: Final = re.compile(r"|[\d.]+|column_\d+|Unnamed: \d+|.*_duplicated_\d+")
 
 
 def time_heading(table: Table) -> str:
@@ -64,6 +82,65 @@ def time_heading(table: Table) -> str:
         f"{table.path}: no time column found (the first column, {candidate!r}, is not monotonic). "
         f"Pass time= to read_series. Available columns: {', '.join(table.headings)}"
     )
+
+
+def unlisted_times(table: Table) -> Iterator[str]:
+    """Yield the columns that hold times under an unusual heading, the best evidence first.
+
+    Files and dataframes both fall back on these: dates, Unix timestamps, or a leading counter.
+    """
+    yield from filter(None, [dated_heading(table)])
+    columns = list(map(pl.Series.alias, table.frame, table.headings))
+    yield from (column.name for column in columns if holds_instants(column))
+    first = columns[0]
+    stem = " ".join(word for word in words(first.name) if named_unit(word) is None)
+    is_named = ELAPSED.fullmatch(stem or first.name.strip()) or stem in {"time", "timestamp"}
+    is_plausible = is_named or (are_unix_times(first) and not _SIZE.search(first.name))
+    if is_plausible and first.n_unique() > FEW_VALUES and is_ordered(first):
+        yield first.name
+
+
+def unlisted_time(table: Table, taken: Collection[str] = ()) -> str | None:
+    """Return the first of a file's `unlisted_times` that is not `taken` for another role."""
+    # A heading that begins with a digit is the first value in a file without a header.
+    free = (each for each in unlisted_times(table) if each not in taken and not each[:1].isdigit())
+    return agreed("unlisted time", next(free, None), _first_found)
+
+
+def _first_found(headings: list[str | None]) -> str | None:
+    return next((each for each in headings if each is not None), None)
+
+
+def holds_instants(column: pl.Series) -> bool:
+    """Return whether both the name and the values of a column suggest Unix timestamps."""
+    is_named = _INSTANT.search(" ".join(words(column.name))) and not _SIZE.search(column.name)
+    if not ((is_named or is_unnamed(column.name)) and are_unix_times(column)):
+        return False
+    numbers = column.cast(pl.Float64, strict=False).drop_nans().drop_nulls().to_numpy()
+    low, high = np.quantile(numbers, [0.25, 0.75])
+    if not is_named:
+        return bool(high - low < _NARROW * high)
+    # `gc_time_ns` may be 1.5e9 too, but in its own unit that is no date.
+    return bool((named_unit(column.name) or 1) * high > SINCE_2001)
+
+
+def is_unnamed(name: str) -> bool:
+    """Return whether `read_csv` made a name up, or took it from a row of numbers."""
+    return _UNNAMED.fullmatch(name) is not None
+
+
+def are_unix_times(column: pl.Series) -> bool:
+    """Return whether a column's typical value has the size of a Unix timestamp."""
+    if not (column.dtype.is_numeric() or column.dtype == pl.String):
+        return False
+    middle = column.cast(pl.Float64, strict=False).drop_nans().median()
+    return middle is not None and ticks_per_second(pl.Series([middle]).to_numpy()) is not None
+
+
+def is_ordered(column: pl.Series) -> bool:
+    """Return whether a column holds numbers that mostly rise or mostly fall, as a clock does."""
+    numbers = numbers_in(column)
+    return numbers is not None and mostly_ordered(numbers)
 
 
 def dated_heading(table: Table) -> str | None:

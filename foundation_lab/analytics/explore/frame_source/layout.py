@@ -9,16 +9,16 @@ from typing import Final
 
 import polars as pl
 
-from foundation_lab.analytics.explore.frame_source.time_choice import holds_instants, is_unnamed
 from foundation_lab.analytics.explore.query import Query
 from foundation_lab.analytics.explore.user_call import literal
 from foundation_lab.formatting import first_few
 from foundation_lab.presentation.prose import Note, code
-from foundation_lab.tables.roles.columns import find
+from foundation_lab.recording.schema import SUMMARY_ROWS, Facts
+from foundation_lab.tables.roles.columns import find, percentile_columns
+from foundation_lab.tables.roles.time_columns import holds_instants, is_unnamed
 from foundation_lab.tables.table import FEW_VALUES, sum_by_chance, summary_words
 
-_PERCENTILE: Final = re.compile(r"(?i)\d[\d.]*(% line|%(ile)?( \(ms\))?|th pct)|.*\.p\d\d+")
-"""How Locust, JMeter, Gatling and Artillery name the percentiles in their summaries."""
+_NO_DISTRIBUTION: Final = f"{SUMMARY_ROWS}, so this is not the distribution of request latency"
 
 
 def require_split_columns(rows: pl.DataFrame) -> None:
@@ -45,19 +45,11 @@ def cautions_on_header(rows: pl.DataFrame) -> list[str]:
     return [Note(statement, "name the columns, or pass `lab.read(path)` instead of the dataframe")]
 
 
-def percentile_columns(rows: pl.DataFrame) -> list[str]:
-    """Return the percentiles in a load test's summary table; none for other dataframes."""
-    names = [name for name in rows.columns if _PERCENTILE.fullmatch(name.strip())]
-    is_summary = len(names) > 1 or find(rows.columns, ["# Samples"]) == "# Samples"
-    return (names or [name for name in ["Average"] if name in rows]) if is_summary else []
-
-
 def cautions_on_summary(rows: pl.DataFrame, query: Query, *, has_times: bool) -> list[str]:
     """Return a caution if each row summarises many requests."""
-    names, call = percentile_columns(rows), query.call
+    names, call = percentile_columns(rows.columns), query.call
     if not names or (query.column and query.column not in names):
         return []
-    statement = "each row summarises many requests"
     labels = list(filter(None, [find(rows.columns, ["name", "label", "request"])]))
     usual = [name for name in names if re.search(r"(?<![\d.])(50|95|99)(?![\d.])", name)] or names
     arguments = {"column": literal(query.column or usual[-1])}
@@ -65,12 +57,23 @@ def cautions_on_summary(rows: pl.DataFrame, query: Query, *, has_times: bool) ->
         arguments["by"] = literal(labels[0])
     if not call.describes_distribution:
         advice = f"for latency alone, use {code(call.with_arguments(arguments))}"
-        return [] if query.column or not has_times else [Note(statement, advice)]
+        return [] if query.column or not has_times else [Note(SUMMARY_ROWS, advice)]
     advice = f"read those from {code(f'{call.frame_variable}[{literal([*labels, *usual])}]')}"
     if has_times:
         trends = call._replace(analysis="trends").with_arguments(arguments)
         advice = f"to follow one over time, use {code(trends)}"
-    return [Note(f"{statement}, so this is not the distribution of request latency", advice)]
+    return [Note(_NO_DISTRIBUTION, advice)]
+
+
+def cautions_on_imported_summary(facts: Facts, query: Query) -> list[str]:
+    """Like `cautions_on_summary`, for the metrics that were imported from such a table."""
+    if not any(note.endswith(SUMMARY_ROWS) for note in facts.notes):
+        return []
+    advice = "to follow one percentile over time, pass its series to `lab.trends` as `stream=`"
+    if query.call.describes_distribution:
+        is_latency = any(re.search(r"(?:^|_)p?\d", name) for name in query.streams)
+        return [Note(_NO_DISTRIBUTION, advice)] if is_latency or not query.streams else []
+    return [] if query.streams else [Note(SUMMARY_ROWS, advice)]
 
 
 def find_totals(rows: pl.DataFrame, groups: Sequence[str]) -> tuple[list[int], list[str]]:

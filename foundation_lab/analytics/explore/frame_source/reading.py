@@ -16,7 +16,6 @@ from foundation_lab.analytics.explore.frame_source.text_numbers import with_numb
 from foundation_lab.analytics.explore.frame_source.time_choice import (
     TimeChoice,
     choose_time,
-    holds_instants,
     may_be_data,
 )
 from foundation_lab.analytics.explore.frame_source.time_values import parse_times
@@ -42,7 +41,9 @@ from foundation_lab.recording import dataframes
 from foundation_lab.recording.recording import Recording
 from foundation_lab.recording.schema import SAMPLE
 from foundation_lab.recording.work.kinds import REQUESTS, kind_of_rows
+from foundation_lab.tables.roles.columns import percentile_columns
 from foundation_lab.tables.roles.failure_marks import needed_for
+from foundation_lab.tables.roles.time_columns import holds_instants
 
 _FAILED: Final = "__failed"
 _SAVED_INDEX: Final = ("Unnamed: 0", "")
@@ -61,6 +62,8 @@ def read_frame(data: Any, query: Query) -> tuple[Query, Scope, list[Subject]]:
         raise ValueError("The dataframe has no rows to analyse.")
     layout.require_split_columns(rows)
     reader = _Reader(frame, query, given=rows, rows=rows)
+    if isinstance(data, Recording):
+        reader.cautions += layout.cautions_on_imported_summary(data.facts, query)
     try:
         return query, *reader.read()
     except ValueError as error:
@@ -195,7 +198,7 @@ class _Reader:
             self.cautions.append(Note(f"{code(time.name)} was analysed as data", remedy))
 
     def _select_requests(self) -> None:
-        if names := layout.percentile_columns(self.rows):
+        if names := percentile_columns(self.rows.columns):
             raise ValueError(
                 f'kind="requests" requires one row per request, but the column {names[0]!r} '
                 "indicates that these rows are summaries. Omit kind= and failed=."
@@ -205,6 +208,7 @@ class _Reader:
             with_nested = rows.with_columns(self.given)
             failed = request_logs.failures_in(with_nested, self.frame, self.query.failed)
             rows = rows.with_columns(failed.alias(_FAILED))
+        self.cautions += request_logs.cautions_on_dropped_load(rows)
         self.rows, self.notes = request_logs.only_requests(rows)
         if self.rows.is_empty():
             raise ValueError(

@@ -9,23 +9,22 @@ import polars as pl
 
 from foundation_lab.analytics.arguments import require_columns, require_numbers
 from foundation_lab.analytics.explore.frame_source.text_numbers import on_bad_cells
-from foundation_lab.analytics.explore.frame_source.time_values import (
-    are_unix_times,
-    is_ordered,
-    parse_times,
-)
+from foundation_lab.analytics.explore.frame_source.time_values import parse_times
 from foundation_lab.analytics.explore.query import Query
 from foundation_lab.analytics.frames import holds_seconds
 from foundation_lab.formatting import count_text, first_few, joined
 from foundation_lab.presentation.prose import Note, code
 from foundation_lab.recording import dataframes
+from foundation_lab.recording.missing_data import on_dropped_iterations
 from foundation_lab.tables.frame_table import FrameTable, UnreadableCell, with_gaps_of
 from foundation_lab.tables.headings import named_unit, words
 from foundation_lab.tables.numbers import in_unit
 from foundation_lab.tables.roles import jmeter_samples
 from foundation_lab.tables.roles.columns import HEADINGS, choose, find
 from foundation_lab.tables.roles.dialects import JMETER, Dialect, dialect_of
+from foundation_lab.tables.roles.k6_iterations import count_iterations
 from foundation_lab.tables.roles.statuses import of_word
+from foundation_lab.tables.roles.time_columns import are_unix_times, is_ordered
 from foundation_lab.tables.table import FEW_VALUES
 from foundation_lab.tables.times.durations import read_durations
 
@@ -107,6 +106,16 @@ def only_requests(rows: pl.DataFrame) -> tuple[pl.DataFrame, list[str]]:
     kept = kept.drop_nulls(roles.get("duration", name))  # k6 declares each metric in a row
     found = first_few(map(code, kept[name].unique(maintain_order=True)), 2)
     return kept, [f"requests are the rows whose {code(name)} is {found}"]
+
+
+def cautions_on_dropped_load(rows: pl.DataFrame) -> list[str]:
+    """Return the caution that an import gives if k6 dropped iterations."""
+    dialect, roles = roles_in(rows)
+    name = find(rows.columns, [dialect.rows.partition("=")[0]])
+    if name is None or "duration" not in roles:
+        return []
+    dropped, sent = count_iterations(dialect, rows[name].cast(pl.String), rows[roles["duration"]])
+    return [on_dropped_iterations(dropped, dropped / (dropped + sent)).note] if dropped else []
 
 
 def repeated_samples(rows: pl.DataFrame) -> pl.Series:

@@ -11,20 +11,18 @@ from typing import Any, Final
 
 import polars as pl
 
-from foundation_lab.analytics.explore.frame_source.layout import percentile_columns
 from foundation_lab.analytics.explore.frame_source.request_logs import (
     flattened,
     latency_columns,
     only_requests,
     roles_in,
 )
-from foundation_lab.analytics.explore.frame_source.time_values import are_unix_times, is_ordered
 from foundation_lab.analytics.explore.query import Query
 from foundation_lab.analytics.explore.user_call import UserCall, literal
 from foundation_lab.analytics.subjects import measures_of
 from foundation_lab.recording import dataframes
 from foundation_lab.tables.headings import names_time, words
-from foundation_lab.tables.roles.columns import find
+from foundation_lab.tables.roles.columns import find, percentile_columns
 from foundation_lab.tables.roles.failure_marks import (
     CLIENT_ERROR,
     SERVER_ERROR,
@@ -37,6 +35,7 @@ from foundation_lab.tables.roles.failure_marks import (
 from foundation_lab.tables.roles.statuses import (
     FIELDS,
 )
+from foundation_lab.tables.roles.time_columns import are_unix_times, is_ordered
 
 _MOST_GROUPS: Final = 20
 """Grouping is suggested only if the table can display all groups."""
@@ -62,7 +61,7 @@ def suggested_call(rows: pl.DataFrame, query: Query, time: str | None) -> str | 
         is_comparable = {*measures_of(rows)} - {*latencies[:1], *roles.values()}
         if query.call.analysis != "correlations" or not is_comparable:
             return None  # the call would fail
-    if not (latencies or has_ends) or rows.is_empty() or percentile_columns(rows):
+    if not (latencies or has_ends) or rows.is_empty() or percentile_columns(rows.columns):
         return None
     failed = _failure_condition(rows, query.call)
     operation = roles.get("operation") or find(rows.columns, ["label", "name", "request_name"])

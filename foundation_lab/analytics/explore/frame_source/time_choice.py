@@ -6,43 +6,29 @@ hold measurements alone, so here both a column's name and its values must fit.
 
 from __future__ import annotations
 
-import re
 from collections.abc import Iterator
-from typing import Final, NamedTuple
+from typing import NamedTuple
 
-import numpy as np
 import polars as pl
 
 from foundation_lab.analytics.explore.frame_source.request_logs import roles_in
-from foundation_lab.analytics.explore.frame_source.time_values import are_unix_times, is_ordered
 from foundation_lab.analytics.explore.query import Query
 from foundation_lab.analytics.frames import default_time
 from foundation_lab.recording import dataframes
 from foundation_lab.tables.frame_table import FrameTable
-from foundation_lab.tables.headings import DATES, named_unit, words
+from foundation_lab.tables.headings import DATES
 from foundation_lab.tables.roles.columns import find, letters
 from foundation_lab.tables.roles.time_columns import (
     ELAPSED,
     TIME_HEADINGS,
+    are_unix_times,
     count_time,
-    dated_heading,
+    is_ordered,
     numbers_in,
+    unlisted_times,
 )
 from foundation_lab.tables.table import FEW_VALUES
 from foundation_lab.tables.times.clocks import CLOCK
-from foundation_lab.tables.times.number_times import SINCE_2001
-
-_INSTANT: Final = re.compile(
-    r"stamp|epoch|unix|\b(t|ts|at|when|date|datetime|time|zeit|created|sent|received|"
-    r"(start|end|finish)(ed|time)?)\b"
-)
-_SIZE: Final = re.compile(r"(?i)byte|size|mem|rss|heap|disk|used|free|total|count")
-"""Names of quantities that often lie between 1 and 2 billion and grow, as Unix times do."""
-
-_NARROW: Final = 1e-3
-"""Timestamps within three weeks differ by less than this fraction, and measurements by more."""
-
-_UNNAMED: Final = re.compile(r"|[\d.]+|column_\d+|Unnamed: \d+|.*_duplicated_\d+")
 
 
 class TimeChoice(NamedTuple):
@@ -82,24 +68,6 @@ def may_be_data(rows: pl.DataFrame, time: TimeChoice) -> bool:
     return not is_named_as_time and ELAPSED.fullmatch(time.name.strip()) is not None
 
 
-def holds_instants(column: pl.Series) -> bool:
-    """Return whether both the name and the values of a column suggest Unix timestamps."""
-    is_named = _INSTANT.search(" ".join(words(column.name))) and not _SIZE.search(column.name)
-    if not ((is_named or is_unnamed(column.name)) and are_unix_times(column)):
-        return False
-    numbers = column.cast(pl.Float64, strict=False).drop_nans().drop_nulls().to_numpy()
-    low, high = np.quantile(numbers, [0.25, 0.75])
-    if not is_named:
-        return bool(high - low < _NARROW * high)
-    # `gc_time_ns` may be 1.5e9 too, but in its own unit that is no date.
-    return bool((named_unit(column.name) or 1) * high > SINCE_2001)
-
-
-def is_unnamed(name: str) -> bool:
-    """Return whether `read_csv` made a name up, or took it from a row of numbers."""
-    return _UNNAMED.fullmatch(name) is not None
-
-
 def _instead_of(rows: pl.DataFrame, stated: str, query: Query) -> str | None:
     """Return the true time column if the conventional one holds only days, or a measurement."""
     if rows.schema[stated].is_temporal() and find([stated], DATES):
@@ -132,11 +100,4 @@ def _candidates(rows: pl.DataFrame) -> Iterator[str | None]:
         )
         if is_clear or has_clocks or are_unix_times(rows[name]) or is_ordered(rows[name]):
             yield name
-    yield dated_heading(FrameTable.of(rows))
-    yield from (column.name for column in rows if holds_instants(column))
-    first = rows.to_series(0)
-    stem = " ".join(word for word in words(first.name) if named_unit(word) is None)
-    is_named = ELAPSED.fullmatch(stem or first.name.strip()) or stem in {"time", "timestamp"}
-    is_plausible = is_named or (are_unix_times(first) and not _SIZE.search(first.name))
-    if is_plausible and first.n_unique() > FEW_VALUES and is_ordered(first):
-        yield first.name
+    yield from unlisted_times(FrameTable.of(rows))

@@ -13,7 +13,10 @@ from foundation_lab.presentation.prose import Note, code
 from foundation_lab.tables.frame_table import FrameTable, UnreadableCell, parse_dates, with_gaps_of
 from foundation_lab.tables.headings import DATES, DAY
 from foundation_lab.tables.roles.columns import find
-from foundation_lab.tables.roles.time_columns import ELAPSED, mostly_ordered, numbers_in
+from foundation_lab.tables.roles.time_columns import (
+    ELAPSED,
+    are_unix_times,
+)
 from foundation_lab.tables.times.clocks import clock_times, dates_beside
 from foundation_lab.tables.times.durations import read_durations
 from foundation_lab.tables.times.number_times import (
@@ -65,20 +68,6 @@ def parse_times(rows: pl.DataFrame, name: str, call: UserCall, *, keeps_scale: b
             f"{str(error).removesuffix('.')}. Convert the column to datetimes or seconds first."
         ) from None
     return ParsedTimes(column)
-
-
-def are_unix_times(column: pl.Series) -> bool:
-    """Return whether a column's typical value has the size of a Unix timestamp."""
-    if not (column.dtype.is_numeric() or column.dtype == pl.String):
-        return False
-    middle = column.cast(pl.Float64, strict=False).drop_nans().median()
-    return middle is not None and ticks_per_second(pl.Series([middle]).to_numpy()) is not None
-
-
-def is_ordered(column: pl.Series) -> bool:
-    """Return whether a column holds numbers that mostly rise or mostly fall, as a clock does."""
-    numbers = numbers_in(column)
-    return numbers is not None and mostly_ordered(numbers)
 
 
 def _from_text(rows: pl.DataFrame, given: pl.Series, call: UserCall) -> ParsedTimes:
