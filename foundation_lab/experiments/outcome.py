@@ -7,6 +7,7 @@ from __future__ import annotations
 
 import math
 from collections.abc import Iterable, Mapping
+from contextlib import suppress
 from dataclasses import asdict
 from datetime import timedelta
 from itertools import product
@@ -21,7 +22,7 @@ from foundation_lab.analytics import Trend
 from foundation_lab.analytics.display import about_of
 from foundation_lab.analytics.metrics import backlog as backlogs
 from foundation_lab.analytics.metrics.ledger import pieces_of
-from foundation_lab.errors import SimulationFailed
+from foundation_lab.errors import SimulationFailed, UnknownName
 from foundation_lab.experiments.arguments import scalar
 from foundation_lab.experiments.consumers import consumer_name, consumers_of, has_consumers
 from foundation_lab.experiments.downstream import OF_AGENTS, Traced, callers_of, trace
@@ -43,10 +44,14 @@ from foundation_lab.experiments.resources import resource_figures, service_figur
 from foundation_lab.experiments.warm_up import with_warm_up
 from foundation_lab.faults.outside import FaultChanges, FaultRefused
 from foundation_lab.output.reservation import whole_or_interrupted
-from foundation_lab.recording.advisories import advisories_on
+from foundation_lab.presentation.advisory import Advisory
+from foundation_lab.recording.advisories import Shown, advisories_on
 from foundation_lab.recording.aggregates.aggregates import Aggregates, merged
 from foundation_lab.recording.aggregates.sketch import Sample
 from foundation_lab.recording.failures.cautions import caution_on_totals, cautions_on_failures
+from foundation_lab.recording.objectives import names
+from foundation_lab.recording.objectives.declaring import Objective
+from foundation_lab.recording.objectives.stored import objectives_in
 from foundation_lab.recording.recording import Recording
 from foundation_lab.recording.schema import Caution, Defect, Estimate
 from foundation_lab.recording.work import from_aggregates
@@ -73,9 +78,14 @@ from foundation_lab.recording.work.kinds import (
 from foundation_lab.recording.work.rows import unread_queues
 from foundation_lab.simulation.engine import Simulation
 from foundation_lab.summary import aggregate_summary, objectives, requests, spans
-from foundation_lab.summary.indicators.subjects import main_work_without_clients
+from foundation_lab.summary.indicators.subjects import (
+    Unmeasurable,
+    main_work_without_clients,
+    stream_of,
+)
 from foundation_lab.summary.judge import Reading
 from foundation_lab.summary.measures import Latency
+from foundation_lab.telemetry.entity_facts import TimerWins
 from foundation_lab.telemetry.events import fault, queue
 from foundation_lab.telemetry.events.simpy import is_simpy_model, known_unit
 from foundation_lab.time_units import TimeUnit, in_seconds
@@ -197,6 +207,7 @@ class Outcome(msgspec.Struct, omit_defaults=True):
         advisories: The advice to display with its metrics.
         protocols: If it kept events, the protocols of its sessions.
         rules: The monitored rules, as in `Ending.rules`.
+        timer_wins: See `EntityFacts`.
     """
 
     error: str | None = None
@@ -251,9 +262,10 @@ class Outcome(msgspec.Struct, omit_defaults=True):
     freezes: tuple[Freeze, ...] = ()
     time_unit: TimeUnit | None = None
     since: float = 0.0
-    advisories: tuple[str, ...] = ()
+    advisories: tuple[Advisory, ...] = ()
     protocols: tuple[str, ...] = ()
     rules: dict[str, int | None] = {}
+    timer_wins: tuple[TimerWins, ...] = ()
 
     @property
     def unit_of_clock(self) -> TimeUnit | None:
@@ -350,7 +362,7 @@ def run_once(
             if isinstance(result, Recording):
                 outcome.stream_backlogs = dict(_stream_backlogs(outcome, result))
                 outcome.cautions += tuple(on_hidden_faults(result, outcome.verdicts))
-                outcome.advisories = advisories_on(result, _shown_kinds(outcome))
+                outcome.advisories = advisories_on(result, _shown_streams(outcome, result))
                 outcome.protocols = _protocols(outcome, result)
                 if metrics or outcome.verdicts or outcome.journeys:
                     _add_traces(outcome, result)
@@ -637,16 +649,22 @@ def _kinds_of_simpy_model(run: Recording) -> tuple[list[_KindOfWork], list[_Kind
     return own[:mains], own[mains:]
 
 
-def _shown_kinds(outcome: Outcome) -> list[Kind]:
-    """Return the kinds of work that have metrics or objectives in an outcome."""
-    names = [*outcome.readings, *(verdict.name for verdict in outcome.verdicts)]
-    has_journeys = outcome.journeys or uses_name(names)
-    kinds = [REQUESTS, *(kind for kind, _ in outcome.kinds)]
-    return [*kinds, JOURNEYS] if has_journeys else kinds
+def _shown_streams(outcome: Outcome, run: Recording) -> Shown:
+    """Return the streams of a SimPy model that have metrics or objectives in an outcome."""
+    if not has_entities(run):
+        return []
+    shown: list[tuple[Kind, str | None]] = [(JOURNEYS, None)] if outcome.journeys else []
+    for objective in (*objectives_in(run.facts), *map(Objective.named, outcome.readings)):
+        if not names.is_of_resources(objective.key):
+            with suppress(UnknownName, Unmeasurable):  # the verdict says so
+                work, group = stream_of(run, objective)
+                shown.append((work.kind, group))
+    return shown
 
 
 def _add_declarations(outcome: Outcome, run: Recording) -> None:
     prefixes = {kind.name: work.name for kind, work in outcome.kinds}
+    outcome.timer_wins = run.facts.entities.timer_wins if run.facts.entities else ()
     outcome.declared = tuple(prefixes[name] for name in leading_work(run) if name in prefixes)
     outcome.doubts |= {
         prefixes[name]: (doubt.statement, doubt.advice)

@@ -76,6 +76,7 @@ if TYPE_CHECKING:
     from foundation_lab.experiments.metrics import Limit, Limits
     from foundation_lab.experiments.outcome import Model, Outcome
     from foundation_lab.experiments.settings import Setting
+    from foundation_lab.presentation.advisory import Advisory
     from foundation_lab.presentation.card import Card
     from foundation_lab.reporting.drawing.chart import Chart
     from foundation_lab.reporting.views import View
@@ -772,7 +773,7 @@ class Results(Result):
         return [*map(printable_note, cautions_of(self._by_label)), *on_terms]
 
     @property
-    def _advisories(self) -> list[str]:
+    def _advisories(self) -> list[Advisory]:
         return [text for outcome in self._outcomes for text in outcome.advisories]
 
     @property

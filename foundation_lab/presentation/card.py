@@ -8,6 +8,7 @@ from dataclasses import dataclass, field, replace
 from functools import partial
 
 from foundation_lab.presentation import markup
+from foundation_lab.presentation.advisory import Advisory, merged
 from foundation_lab.presentation.prose import sentence, sentences, statements_of, wrapped
 from foundation_lab.presentation.table import TextTable
 
@@ -33,7 +34,7 @@ class Card:
     cautions: Sequence[str] = ()
     details: Sequence[str] = ()
     findings: Sequence[str] = ()
-    advisories: Sequence[str] = ()
+    advisories: Sequence[Advisory] = ()
 
     @property
     def footer_line(self) -> str:
@@ -88,9 +89,9 @@ def html_of(cards: Sequence[Card]) -> str:
     return '<div style="height:1em"></div>'.join(card.html() for card in cards)
 
 
-def advisory_lines(advisories: Iterable[str]) -> list[str]:
+def advisory_lines(advisories: Iterable[Advisory]) -> list[str]:
     """Return advisories as labelled sentences, each once."""
-    return [f"Note: {sentence(text)}" for text in dict.fromkeys(advisories)]
+    return [f"Note: {sentence(text)}" for text in merged(advisories)]
 
 
 def _labelled(caution: str) -> str:

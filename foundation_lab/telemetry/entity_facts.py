@@ -7,7 +7,21 @@ items.
 
 from __future__ import annotations
 
+from typing import Literal, NamedTuple, TypeAlias
+
 import msgspec
+
+RaceForm: TypeAlias = Literal["timer", "timers", "interrupt"]
+"""A timer races other events, or only other timers, or its process interrupts the loser."""
+
+
+class TimerWins(NamedTuple):
+    """How many races of one form a kind of process took part in, and how many the timer won."""
+
+    process: str
+    form: RaceForm
+    wins: int
+    races: int
 
 
 class EntityFacts(msgspec.Struct, frozen=True):
@@ -37,6 +51,7 @@ class EntityFacts(msgspec.Struct, frozen=True):
             taken, and the third, if it waited for a reply, the last request before that. Else 0.
         lost_spans: Triples of such a process, the sequence number of the first event after the
             timer, and that of the end event of a span that the process then left.
+        timer_wins: All races against timers, whatever their names and consequences.
     """
 
     starters: bytes = b""
@@ -54,3 +69,4 @@ class EntityFacts(msgspec.Struct, frozen=True):
     is_plain: bool = False
     lost_races: bytes = b""
     lost_spans: bytes = b""
+    timer_wins: tuple[TimerWins, ...] = ()

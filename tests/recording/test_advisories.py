@@ -86,7 +86,7 @@ def folder(tmp_path, monkeypatch):
 
 
 def advise(monkeypatch, *texts):
-    monkeypatch.setattr(advisories, "_on_balking", lambda *_: texts)
+    monkeypatch.setattr(advisories, "_on_inferences", lambda *_: texts)
 
 
 def reports_of(subject):
@@ -145,10 +145,10 @@ def test_inferred_balking_gets_an_advisory_only_where_it_is_shown():
     balking, declared = run(), run(is_declared=True)
     assert (balking.work("journeys")["error"] == "balked").any()
     assert count(lab.percentiles(balking)) == 1
+    assert count(lab.percentiles(declared)) == 1  # the row `customer` is still inferred
     assert count(lab.percentiles(balking, stream="till")) == 0
     assert count(lab.percentiles(run(longest_queue=99))) == 0
-    assert count(lab.percentiles(declared)) == 0
-    assert count(lab.compare(declared, declared)) == 0
+    assert count(lab.percentiles(declared, stream="visit")) == 0
     assert count(lab.compare(balking, balking)) == 1
     assert count(lab.sweep(kiosk, **HERE)) == 0
     assert count(lab.sweep(kiosk, journeys=True, **HERE)) == 1

@@ -236,7 +236,7 @@ def test_only_lines_that_begin_like_a_record_are_missing_data(name, lines, recor
     assert [each.category for each in caught] == [formats.NotAllRead]
     counts = [int(next(filter(str.isdigit, each.split()))) for each in gaps_in(run.facts).values()]
     assert counts == [records] * bool(records)
-    assert len(advisories_on(run)) == (not records)
+    assert sum("facts.unread" in text for text in advisories_on(run)) == (not records)
 
 
 @pytest.mark.parametrize(

@@ -35,6 +35,7 @@ from foundation_lab.experiments.gating.recorded import (
     model_or_recording,
 )
 from foundation_lab.experiments.gating.setting import changes_in, setting_of
+from foundation_lab.experiments.gating.timer_wins import on_timer_wins
 from foundation_lab.experiments.gating.weak_limits import on_weak_limits
 from foundation_lab.experiments.journeys import wanted_for
 from foundation_lab.experiments.layout import Layout
@@ -56,6 +57,7 @@ from foundation_lab.experiments.settings import SEEDS, VARIANT, Overrides, liste
 from foundation_lab.experiments.sweep import sweep
 from foundation_lab.faults.outside import Faults
 from foundation_lab.formatting import count_text, first_few
+from foundation_lab.presentation.advisory import Advisory
 from foundation_lab.presentation.card import Card, advisory_lines
 from foundation_lab.presentation.prose import plain, sentence
 from foundation_lab.presentation.result import Result
@@ -121,7 +123,7 @@ def gate(
 
     Args:
         model: A scenario or model function, as for `sweep`. A recording without a model, such as an
-            application's or an imported log, is judged as a single run.
+            application's, is judged as a single run. So is a log, given as a path or a dataframe.
         seeds: Number of seeds, or the seeds themselves. Defaults to 20, counting up from the
             scenario's seed.
         at_most: Upper limits that each run must meet in addition to the objectives, such as
@@ -489,7 +491,11 @@ class Verdicts(Result, Redirecting):
         return [*self.cautions, *self._setting(), *self._footer()]
 
     def _displayed_notes(self) -> list[str]:
-        return [*self.notes, *advisory_lines(self.results._advisories)]
+        return [*self.notes, *advisory_lines(self._advisories)]
+
+    @property
+    def _advisories(self) -> list[Advisory]:
+        return [*self.results._advisories, *on_timer_wins(self._complete.values())]
 
     def _setting(self) -> list[str]:
         if self._is_recorded or self._overrides is None:
@@ -569,7 +575,7 @@ class Verdicts(Result, Redirecting):
             self.cautions,
             self._setting(),
             self.errors,
-            self.results._advisories,
+            self._advisories,
         )
 
     # -- Private -------------------------------------------------------------------------------

@@ -96,6 +96,12 @@ def roles_in(
     return [role or rest for role in roles]
 
 
+def timers_by_type(events: Sequence[Any]) -> list[Any]:
+    """Return the timeouts among some events, or else the processes that only wait."""
+    timeouts = [each for each in events if isinstance(each, simpy.Timeout)]
+    return timeouts or [e for e in events if isinstance(e, simpy.Process) and _is_delay(e)]
+
+
 def is_watchdog(interrupter: Any, victim: Any) -> bool:
     """Return whether a process that has slept, and now interrupts another, limits its work.
 

@@ -13,6 +13,9 @@ next waits where it also waits after a win, and either rests there or never race
 else may make up for the timeout. A process that ends passes its result to its caller, which is then
 judged in the same way.
 
+Those rules consult the model's names, so every race is also counted by the types of its events
+alone. That count says only that a timer fired first, which is as true of a healthy model.
+
 Nothing here changes an event or an outcome; see `recording.work.declared.lost_races`.
 """
 
@@ -20,6 +23,7 @@ from __future__ import annotations
 
 import sys
 from array import array
+from collections import Counter, defaultdict
 from dataclasses import dataclass, field
 from functools import partial
 from typing import TYPE_CHECKING, Any, Final
@@ -33,6 +37,7 @@ from simpy.resources.store import StoreGet
 from foundation_lab.instants import reached
 from foundation_lab.simulation.simpy_models import contestants
 from foundation_lab.simulation.simpy_models.contestants import Role
+from foundation_lab.telemetry.entity_facts import RaceForm, TimerWins
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterable, Iterator
@@ -155,12 +160,16 @@ class Races:
         self._owners: WeakKeyDictionary[Any, int] = WeakKeyDictionary()
         self._lost_inside: WeakKeyDictionary[Any, _Race] = WeakKeyDictionary()
         self._losses: list[_Race] = []
+        self._timers: dict[tuple[object, ...], list[int]] = {}
+        self._in_loops: dict[str, bool] = {}
+        self._results: defaultdict[tuple[str, RaceForm], Counter[bool]] = defaultdict(Counter)
 
     def condition_created(self, condition: Any) -> None:
         """Follow a new condition, if it races work against a timer."""
         run, process = self._run, self._env._active_proc
         if process not in run.living or not _may_be_a_race(condition):
             return
+        condition.callbacks.append(partial(self._count, process))
         frames, place = _callers(process)
         # Most conditions are no races, such as a periodic wake-up, and should cost little.
         shape = (*place, *map(type, condition._events))
@@ -173,7 +182,7 @@ class Races:
         place = (*place, frozenset(keys))
         if (site := self._sites.get(place)) is None:
             site = self._sites[place] = _Site()
-            if all(isinstance(each, simpy.Event) and type(each).__hash__ for each in events):
+            if _are_hashable(events):
                 roles = contestants.roles_in(events, frames, self._messages_of(process))
                 if Role.TIMER in roles and any(role in _WORK for role in roles):
                     site.roles = dict(zip(keys, roles, strict=True))
@@ -203,6 +212,9 @@ class Races:
             return
         if (name, kind) not in self._watchdogs:
             self._watchdogs[name, kind] = contestants.is_watchdog(interrupter, victim)
+            self._in_loops[kind] = contestants.is_in_a_loop(victim)
+        if not self._in_loops[kind]:  # otherwise it is never meant to finish, like a machine
+            self._results[kind, "interrupt"][True] += 1
         if self._watchdogs[name, kind]:
             self._add(_Site(), own if is_starter else other, is_lost=True)
 
@@ -232,8 +244,8 @@ class Races:
                 waiters.append(partial(self._resumed, outer, waiter))
                 return
 
-    def facts(self) -> dict[str, bytes]:
-        """Return the fields of `EntityFacts` that describe the lost races."""
+    def facts(self) -> dict[str, Any]:
+        """Return the fields of `EntityFacts` that describe the races."""
         races, spans = array("i"), array("i")
         joined = set(self._run.relations.joined) if self._losses else set()
         for race in self._losses:
@@ -246,7 +258,28 @@ class Races:
                     spans.extend((race.process, race.sequence, sequence))
             if not race.has_caller and (race.has_moved_on or race.has_ended_lost):
                 races.extend(self._concerned(race))
-        return {"lost_races": races.tobytes(), "lost_spans": spans.tobytes()}
+        wins = tuple(TimerWins(*key, won[True], won.total()) for key, won in self._results.items())
+        return {"lost_races": races.tobytes(), "lost_spans": spans.tobytes(), "timer_wins": wins}
+
+    def _count(self, process: Any, condition: Any) -> None:
+        """Count the result of a condition that has a timer, just before its process resumes."""
+        living = self._run.living.get(process)
+        if not (living and process._target is condition and condition._ok):
+            return
+        if not _is_standard(condition):
+            return
+        events = _leaves(condition)
+        keys = tuple(_keys_of(events))
+        if keys not in self._timers:  # examining a process's code is slow
+            found = contestants.timers_by_type(events) if _are_hashable(events) else []
+            self._timers[keys] = list(map(events.index, found))
+        timers = [events[position] for position in self._timers[keys]]
+        form: RaceForm = "timer"
+        if len(timers) == len(events):  # one of them is the work, and we cannot know which
+            form, timers = "timers", timers[-1:]
+        if timers and len(events) > 1:
+            has_won = not _holds_without_timers(condition, dict.fromkeys(timers, Role.TIMER))
+            self._results[living[0], form][has_won] += 1
 
     def _concerned(self, race: _Race) -> Iterator[int]:
         """Yield the triples of `EntityFacts.lost_races` for a race."""
@@ -360,6 +393,10 @@ def _is_standard(condition: Any) -> bool:
     nested = (each for each in condition._events if isinstance(each, Condition))
     is_known = condition._evaluate in (Condition.all_events, Condition.any_events)
     return is_known and all(map(_is_standard, nested))
+
+
+def _are_hashable(events: list[Any]) -> bool:
+    return all(isinstance(each, simpy.Event) and type(each).__hash__ for each in events)
 
 
 def _leaves(condition: Any) -> list[Any]:

@@ -184,7 +184,7 @@ class Relations:
                     yield memory() if type(memory) is _Reference else memory
 
     def facts(
-        self, awaited_now: Iterable[int], races: dict[str, bytes], *, is_plain: bool
+        self, awaited_now: Iterable[int], races: dict[str, Any], *, is_plain: bool
     ) -> EntityFacts:
         """Return the relations so far, given the living processes that their starter waits for."""
         return EntityFacts(
