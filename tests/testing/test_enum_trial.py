@@ -3,7 +3,7 @@
 import enum
 import uuid
 import warnings
-from types import SimpleNamespace
+from types import ModuleType, SimpleNamespace
 
 import pytest
 
@@ -30,8 +30,21 @@ class Harbour:
         return tide in self.unsafe
 
 
+class Chart:
+    @property
+    def unsafe(self):
+        return harbour.unsafe
+
+
+class Pilot(Chart):
+    def __call__(self, tide):
+        return any(tide is each for each in self.unsafe)
+
+
 harbour = Harbour()
-calm = SimpleNamespace(unsafe=set())
+port = ModuleType("port")
+port.settings = {"harbour": harbour}
+calm = SimpleNamespace(unsafe=set(), usual=Tide.LOW)
 
 
 def tides(**more):
@@ -56,13 +69,14 @@ def judged(sim, rule):
     [
         never("sea.read", tide=lambda tide: tide in harbour.unsafe),
         never("sea.read", tide=harbour.is_unsafe),
+        pytest.param(never("sea.read", tide=Pilot()), id="callable object"),
+        never("sea.read", tide=lambda tide: tide in port.settings["harbour"].unsafe),
         never("sea.read", all=lambda tides: not harbour.unsafe.isdisjoint(tides)),
         never("sea.read", where=lambda record: harbour.is_unsafe(record["tide"])),
         never("sea.read", signal=lambda signal: signal == harbour.alarm),
         always("sea.read", tide=lambda tide: tide not in harbour.unsafe),
         Invariant("stays low", "sea.read", lambda _, later: later["tide"] in harbour.unsafe),
     ],
-    ids=str,
 )
 def test_a_violation_that_a_monitor_would_report_gets_a_warning(rule):
     assert judged(tides(signal=harbour.alarm), rule) == [testing.VacuousWait]
@@ -72,17 +86,16 @@ def test_a_violation_that_a_monitor_would_report_gets_a_warning(rule):
     "rule",
     [
         never("sea.read", tide=lambda tide: tide in calm.unsafe),
-        always("sea.read", tide=lambda tide: tide in {"Tide.LOW", "Tide.HIGH"}),
-        always("sea.read", tide=lambda tide: len(tide) < 10),
+        always("sea.read", tide=lambda tide: calm and tide in {"Tide.LOW", "Tide.HIGH"}),
+        always("sea.read", tide=lambda tide: calm and len(tide) < 10),
         never("sea.read", buoy=lambda buoy: buoy in calm.unsafe),
     ],
-    ids=str,
 )
 def test_a_rule_that_holds_or_expects_text_gets_none(rule):
     assert judged(tides(buoy=uuid.UUID(int=1)), rule) == []
 
 
-def test_each_class_with_the_recorded_text_is_tried():
+def test_the_predicates_own_class_is_tried_among_several_with_its_name():
     kinds = [enum.Enum("Wind", "CALM GALE") for _ in range(3)]
     for kind in kinds:
         sim, weather = Simulation(), SimpleNamespace(bad=kind.GALE)
@@ -96,6 +109,13 @@ def test_a_predicate_with_side_effects_sees_each_event_once():
     rule = never("sea.read", tide=lambda tide: log.seen.append(tide) or tide in harbour.unsafe)
     assert judged(tides(), rule) == [testing.VacuousWait]
     assert log.seen == ["Tide.LOW", "Tide.HIGH"]
+
+
+def test_a_predicate_that_holds_no_enum_is_not_called_again(capsys):
+    seen = set()
+    is_new = always("sea.read", where=lambda r: r.sequence not in seen and not seen.add(r.sequence))
+    assert judged(tides(), is_new) == judged(tides(), never("sea.read", tide=print)) == []
+    assert capsys.readouterr().out.split() == ["Tide.LOW", "Tide.HIGH"]
 
 
 @pytest.mark.parametrize(("settings", "expected"), [(harbour, [testing.VacuousWait]), (calm, [])])

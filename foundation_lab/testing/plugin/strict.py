@@ -13,7 +13,7 @@ A filter that names the doubt      exempts it                exempts it
 A recorder, such as `recwarn`      exempts it                exempts it
 A blanket ``ignore`` filter        has no effect             exempts it
 Another `showwarning`              has no effect             exempts it
-`logging.captureWarnings`          has no effect             has no effect
+`logging.captureWarnings`          has no effect             exempts it only with `caplog`
 =================================  ========================  =================================
 
 A fixture's changes do apply while it is being set up, so it can expect a doubt of its own.
@@ -25,6 +25,7 @@ import logging
 import warnings
 from contextlib import ExitStack
 from functools import partial
+from operator import not_
 from typing import TYPE_CHECKING, Any, TypeAlias
 
 import pytest
@@ -67,7 +68,8 @@ class Strict:
         # A search disturbs its runs on purpose, and has already judged the undisturbed one.
         if bench is None or bench.run is None:
             self._test, self._blanket_filters = item, []
-            self._diversions = [vars(logging)["_showwarning"]]
+            reads_the_log = "caplog" in getattr(item, "fixturenames", ())
+            self._diversions = [] if reads_the_log else [vars(logging)["_showwarning"]]
             self._overrule(warnings.filters)
             self._wrap("showwarning", self._collect)
             # Python calls this just before `showwarning`, and applications leave it alone.
@@ -82,7 +84,8 @@ class Strict:
         if self._test is None:
             return value
         if filters != warnings.filters:
-            self._overrule(new for new in warnings.filters if not _is_among(new, filters))
+            added = [new for new in warnings.filters if not _is_among(new, filters)]
+            self._overrule(added, matches_all=lambda pattern: not pattern or pattern.match(""))
         # A recorder brings the original function back.
         if warnings.showwarning not in (show, vars(warnings)["_showwarning_orig"]):
             self._diversions.append(warnings.showwarning)
@@ -135,13 +138,17 @@ class Strict:
         if issubclass(category, DoubtfulResult) and (self._is_audit or not is_notice(message)):
             self._doubts.append(f"{message}\n  ({category.__name__} at {place})")
 
-    def _overrule(self, added: Iterable[Any]) -> None:
+    def _overrule(self, added: Iterable[Any], matches_all: Callable[[Any], object] = not_) -> None:
         """Let doubts through the blanket filters among some, but not through other ``ignore``s.
 
         With ``ignore::UserWarning`` in front, and ``ignore:Objectives`` behind it, the filters
-        become ``ignore:Objectives``, ``always::DoubtfulResult``, ``ignore::UserWarning``, ...
+        become ``ignore:Objectives``, ``always::DoubtfulResult``, ``ignore::UserWarning``.
+
+        Args:
+            added: The new filters.
+            matches_all: Returns whether a pattern for the message or the module names nothing.
         """
-        self._blanket_filters += filter(self._is_blanket, added)
+        self._blanket_filters += (each for each in added if self._is_blanket(each, matches_all))
         filters: Any = warnings.filters
         is_blanket = [_is_among(each, self._blanket_filters) for each in filters]
         first = [*is_blanket, True].index(True)
@@ -152,16 +159,17 @@ class Strict:
             if each[0] == "ignore" and not _is_among(each, self._blanket_filters)
         ]
         warnings.simplefilter("always", DoubtfulResult, append=True)
-        filters += shadowed
+        filters += [each for each in shadowed if each not in filters]
 
-    def _is_blanket(self, entry: Filter) -> bool:
+    def _is_blanket(self, entry: Filter, matches_all: Callable[[Any], object]) -> bool:
         """Return whether a filter would ignore doubts, although neither it nor the test says so."""
         action, message, category, module, _ = entry
         markers = self._test.iter_markers("filterwarnings") if self._test else ()
         marked = {text for marker in markers for text in marker.args}
         is_marked = bool(marked & {"ignore", f"ignore::{category.__name__}"})
-        is_specific = message or module or issubclass(category, DoubtfulResult)
-        return action == "ignore" and not (is_marked or is_specific)
+        if action != "ignore" or is_marked or issubclass(category, DoubtfulResult):
+            return False
+        return bool(matches_all(message) and matches_all(module))
 
     def _fail(self) -> None:
         remedy = (

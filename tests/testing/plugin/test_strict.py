@@ -289,6 +289,7 @@ START_UPS = {
     "logging": log_warnings,
     "category": lambda _: warnings.filterwarnings("ignore", category=UserWarning),
     "everything": lambda _: warnings.simplefilter("ignore"),
+    "pattern": lambda _: warnings.filterwarnings("ignore", message=".*"),
     "reset": lambda _: warnings.resetwarnings(),
     "display": lambda _: setattr(warnings, "showwarning", lambda *_: None),
 }
@@ -341,6 +342,11 @@ def test_recwarn(application, slip, recwarn):
     slip()
     assert len(recwarn) == 1
 
+def test_own_log(request, slip, caplog):
+    log_warnings(request)
+    slip()
+    assert "lift.stuk" in caplog.text
+
 def test_own_filter(application, slip):
     warnings.simplefilter("ignore")
     slip()
@@ -383,5 +389,25 @@ def test_an_application_cannot_hide_doubts_but_a_test_can_expect_them(pytester):
     reports = result.reprec.getreports("pytest_runtest_logreport")
     doubtful_tests = {each.head_line for each in reports if "doubtful" in each.head_line}
     assert {each.head_line for each in reports if each.failed} == doubtful_tests
-    assert len(doubtful_tests) == 18
+    assert len(doubtful_tests) == 21
     assert (warnings.showwarning, warnings._showwarnmsg) == hooks
+
+
+def test_filters_do_not_pile_up_if_pytest_does_not_restore_them(pytester):
+    pytester.makepyfile(
+        """
+        import pytest, warnings
+
+        @pytest.fixture(autouse=True)
+        def quiet():
+            warnings.filterwarnings("ignore", message="old")
+            warnings.simplefilter("ignore")
+
+        @pytest.mark.parametrize("repeat", range(6))
+        def test_it(repeat, counts=set()):
+            counts.add(len(warnings.filters))
+            assert len(counts) <= 2
+        """
+    )
+    with warnings.catch_warnings():
+        run_pytest(pytester, "--lab-strict", "-p", "no:warnings").assert_outcomes(passed=6)

@@ -28,6 +28,12 @@ if TYPE_CHECKING:
 _OUTPUT: Final = "foundation_lab_audit"
 """The key under which a worker of xdist hands over its findings."""
 
+_HAS_RUN_ON: Final = (
+    "The test ended with a negative check, so the audit let the application run on before the "
+    "teardown. To prevent that, end with refute_event(..., within=...) instead."
+)
+"""A section for the report of a failure, which the extra time may have caused in a fixture."""
+
 
 class Audit:
     """Runs on after each test, and lists what the audit could not confirm after the last."""
@@ -113,6 +119,8 @@ class Audit:
         else:
             is_shared = id(sim.recorder) not in self._of_the_test
             problem = "other tests share its simulation" if is_shared else None
+        if problem is None and bench is not None:
+            bench.notes.append(("audit", _HAS_RUN_ON))
         problem = f"did not run on, because {problem}" if problem else run_on(sim, checks)
         for check in checks if problem else ():
             self._cut_short.add(f"{self._label(check.text, check.place)}: {problem}")

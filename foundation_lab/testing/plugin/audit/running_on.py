@@ -21,6 +21,7 @@ from foundation_lab.testing.expecting.listener import free_id
 from foundation_lab.testing.formatting import seconds
 from foundation_lab.testing.past_events import timed_in_test
 from foundation_lab.testing.vacuity.vacuous import VacuousWait
+from foundation_lab.testing.wall_clock import Watch
 
 if TYPE_CHECKING:
     from collections.abc import Iterator, Sequence
@@ -33,8 +34,12 @@ EXTRA_TIME: Final = 60.0
 """Virtual seconds. They outlast the usual backoffs, flush intervals and timeouts."""
 
 MOST_INSTANTS: Final = 10_000
-"""How often the clock may advance meanwhile. That is enough for a worker that polls every 10 ms,
-and takes a fraction of a real second. A limit in real time would depend on the machine."""
+"""How often the clock may advance meanwhile, and how many steps one instant may take. That is
+enough for a worker that polls every 10 ms, and usually takes a fraction of a real second."""
+
+_HANG: Final = 10.0
+"""Real seconds after which a busy loop is interrupted. A shorter limit would also end applications
+that are merely slow, and so make the verdict depend on the machine."""
 
 
 def run_on(sim: Simulation, checks: Sequence[OpenEnded]) -> str | None:
@@ -44,11 +49,14 @@ def run_on(sim: Simulation, checks: Sequence[OpenEnded]) -> str | None:
         Why the time was cut short, if it was.
     """
     extension, began = _Extension(sim, checks), sim.now
-    with extension.listening(), _quietly():
+    one_instant = replaced([(sim, "longest_instant", min(sim.longest_instant, MOST_INSTANTS))])
+    with extension.listening(), _quietly(), one_instant, Watch(_HANG) as watch:
         try:
             extension.run()
         except Exception as error:  # noqa: BLE001  (the test has passed, and its mocks may be gone)
             extension.obstacle = f"the application raised {type(error).__name__}"
+    if watch.expired:
+        extension.obstacle = f"that took {_HANG:g} s of real time"
     for check, name, delay in extension.broken:
         _warn(check, name, delay)
     if extension.obstacle is None:
@@ -105,7 +113,9 @@ class _Extension(InstantEndHook):
         self.arm(sim.now)
         # The simulation runs threads and its own loop. Other loops advance only while they are run.
         is_separate = getattr(loop, "sim", None) is sim and loop is not sim._coroutines.loop
-        if is_separate and not (loop.is_closed() or loop.is_running()):
+        if is_separate and loop.is_closed():
+            self.obstacle = "the test has closed its event loop"
+        elif is_separate and not loop.is_running():
             loop.run_forever()
         else:
             sim.run()

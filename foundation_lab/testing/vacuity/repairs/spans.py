@@ -68,10 +68,21 @@ def _of_ending(wanted: Wanted, moved: Wanted, subject: Subject) -> Iterator[Repa
     if wanted.where is not None or wanted.fields.keys() & _OF_A_FAILURE:
         for each in (moved, *(repair.wanted for repair in _of_failure_fields(moved, subject))):
             yield Repair(_HOW_SPANS_END, each, requires=partial(_matches_only_as_failure, each))
-    # To refute a plain `.stop` is to say that the span never completes, which is sound.
-    is_plain_stop = wanted.pattern.endswith(".stop") and not (wanted.fields or wanted.where)
-    if is_audited() and not is_plain_stop:
-        yield Repair(_HOW_SPANS_END, moved, requires=_has_failed)
+    if is_audited() and "outcome" not in wanted.fields and not _only_picks_spans(wanted, subject):
+        for outcome in (each for each in OUTCOMES if each not in {"ok", "cancelled"}):
+            yield Repair(_HOW_SPANS_END, with_fields(moved, "outcome", {"outcome": outcome}))
+
+
+def _only_picks_spans(wanted: Wanted, subject: Subject) -> bool:
+    """Return whether a filter is a ``.stop`` with only fields that spans have from their start.
+
+    To refute ``charge.stop`` with ``account="a"`` is to say that this charge never completes, which
+    is sound. ``status=503`` is set later, so it describes how the charge ends.
+    """
+    starts = (f"{span}.start" for span in subject.spans if wanted.matches_name(f"{span}.stop"))
+    known = (subject.possible_fields(with_name(wanted, start)) for start in starts)
+    is_plain = wanted.pattern.endswith(".stop") and wanted.where is None
+    return is_plain and wanted.fields.keys() <= set().union(*known)
 
 
 def _of_invented_ending(wanted: Wanted, span: str, word: str) -> Iterator[Repair]:
@@ -112,11 +123,6 @@ def _outcomes_meant_by(word: str) -> list[str]:
     """Return the outcomes for a word. A general one, such as "failed", means any failure."""
     meant = of_word(word)
     return [each for each in OUTCOMES if each == meant or (meant == "error" and each != "ok")]
-
-
-def _has_failed(end: Record) -> bool:
-    """Return whether the last event of a span tells of a failure; a cancelled one has none."""
-    return end.get("outcome") not in {"ok", "cancelled"}
 
 
 def _misses(wanted: Wanted, record: Record) -> bool:

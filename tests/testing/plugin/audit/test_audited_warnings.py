@@ -37,6 +37,15 @@ def test_plain_stop(refute_event):
     with refute_event("weigh.stop"):
         weigh(OSError)
 
+def test_stop_of_one_span(refute_event):
+    with refute_event("wrap.stop", parcel=7), contextlib.suppress(OSError):
+        with telemetry.span("wrap", parcel=7):
+            raise OSError
+
+def test_success(refute_event):
+    with refute_event("weigh.stop", outcome="ok", grams=0):
+        weigh(OSError, grams=0)
+
 def test_other_failure(refute_event):
     with refute_event("weigh.stop", grams=0):
         weigh(OSError, grams=1)

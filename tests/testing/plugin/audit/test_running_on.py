@@ -285,6 +285,60 @@ def test_the_extra_time_is_never_spent_in_real_time(pytester):
     assert "ran on for only 0 s" in result.stdout.str()
 
 
+OBSTACLES = """
+import asyncio, threading, time
+import pytest
+from foundation_lab.testing.plugin.audit import running_on
+
+@pytest.fixture
+def start(virtual_time, monkeypatch):
+    stop, threads = [], []
+    def start(pause):
+        def spin():
+            time.sleep(9)
+            while not stop:
+                pause()
+        threads.append(threading.Thread(target=spin))
+        threads[0].start()
+    yield start
+    stop.append(True)
+    threads[0].join()
+
+def test_busy_loop(start, refute_event, monkeypatch):
+    monkeypatch.setattr(running_on, "_HANG", 0.2)
+    with refute_event("job.lost"):
+        start(list)
+
+def test_endless_instant(sim, refute_event):
+    def spin():
+        yield 9
+        while True:
+            yield 0
+    with refute_event("job.lost"):
+        sim.process(spin(), daemon=True)
+
+def test_closed_loop(virtual_time, refute_event):
+    async def main():
+        async with refute_event("job.lost"):
+            asyncio.get_running_loop().call_later(9, list)
+    asyncio.run(main())
+"""
+
+
+def test_a_test_that_cannot_run_on_passes_and_is_listed(pytester):
+    pytester.makepyfile(OBSTACLES)
+    result = run_pytest(pytester, "--lab-audit")
+    result.assert_outcomes(passed=3)
+    assert result.stdout.str().count("ran on for only") == 3
+
+
+def test_a_teardown_that_fails_after_the_extra_time_mentions_it(pytester):
+    pytester.makepyfile(RESTLESS.replace("PAUSE", "1").replace('print("ticks",', "assert not ("))
+    result = run_pytest(pytester, "--lab-audit")
+    result.assert_outcomes(passed=1, errors=1)
+    result.stdout.re_match_lines(["-+ audit -+"])
+
+
 def test_a_failure_names_the_line_the_delay_and_the_command(pytester):
     pytester.makepyfile(test_shop=OTHERS)
     output = run_pytest(pytester, "--lab-audit", "test_shop.py::test_early_model").stdout.str()
