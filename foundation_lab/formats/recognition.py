@@ -90,7 +90,7 @@ from foundation_lab.tables.layout import MAX_LINES_ABOVE, Layout, find_layout, r
 from foundation_lab.tables.roles.columns import HEADINGS, KNOWN, NO_COLUMN, find, letters
 from foundation_lab.tables.roles.dialects import TABLE, dialect_of
 from foundation_lab.tables.roles.time_columns import TIME_HEADINGS
-from foundation_lab.tables.table import Table
+from foundation_lab.tables.table import ONE_SHEET, Table
 
 HEAD: Final = 1_000_000
 """The number of bytes by which a format is recognised."""
@@ -285,7 +285,7 @@ def _read_by_content(path: Path, options: Options, contents: Contents) -> None:
         if re.search(pattern, head[:5000], re.DOTALL):
             raise InvalidFile(f"{path}: {problem}")
     if first.startswith(BINARY_TABLES):
-        read_any_table(read_table(path, _wanted(options), options.parsing), options, contents)
+        _read_binary_table(path, options, contents)
     elif is_protobuf(first):
         contents.note(path, "protobuf of OpenTelemetry")
         read_otlp_protobuf(path, read_content(path), contents)
@@ -297,6 +297,17 @@ def _read_by_content(path: Path, options: Options, contents: Contents) -> None:
         _read_documents(path, known, contents)
     else:
         _read_text(path, head, options, contents)
+
+
+def _read_binary_table(path: Path, options: Options, contents: Contents) -> None:
+    """Read a Parquet file or a workbook, whose errors say if another sheet may have been meant."""
+    table = read_table(path, _wanted(options), options.parsing)
+    try:
+        read_any_table(table, options, contents)
+    except InvalidFile as error:
+        for note in (each for each in table.notes if each.startswith(ONE_SHEET)):
+            error.problems += (f"{path}: {note}. To read another, move it to the front.",)
+        raise
 
 
 def reader_of_stream(head: bytes) -> Callable[[Path, Iterable[bytes], Contents], None] | None:

@@ -9,6 +9,7 @@ single kind of result goes straight into that result's `Card.advisories`.
 from __future__ import annotations
 
 from collections.abc import Collection
+from itertools import product
 from typing import TYPE_CHECKING, Final, TypeAlias
 
 from foundation_lab.presentation.advisory import Advisory, Varying
@@ -20,6 +21,7 @@ from foundation_lab.recording.missing_data import UNREAD, gaps_in
 from foundation_lab.recording.work import kinds
 from foundation_lab.recording.work.declared.entities import leading_work
 from foundation_lab.tables.roles.dialects import DIALECTS
+from foundation_lab.tables.table import ONE_SHEET, UNLISTED_TIME
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -53,7 +55,7 @@ def advisories_on(run: Recording, shown: Shown | None = None) -> tuple[Advisory,
 
 
 def _on_input(run: Recording) -> Iterator[str]:
-    """Mention what imported files lack. Unread records have a caution instead."""
+    """Mention what imports lack or have chosen. Unread records have a caution instead."""
     facts = run.facts
     if facts.unread and UNREAD not in gaps_in(facts):  # banners, tracebacks and the like
         yield "parts of the input were not understood; `facts.unread` lists them"
@@ -62,6 +64,9 @@ def _on_input(run: Recording) -> Iterator[str]:
     for remark in filter(None, (dialect.remark for dialect in DIALECTS)):
         if any(note.endswith(remark) for note in facts.notes):
             yield remark
+    for note, choice in product(facts.notes, (ONE_SHEET, UNLISTED_TIME)):
+        if rest := note.partition(f": {choice}")[2]:
+            yield choice + rest
 
 
 def _on_inferences(run: Recording, shown: Shown | None) -> Iterator[Advisory]:

@@ -232,6 +232,10 @@ def summary_words(column: pl.Series) -> list[int]:
     ]
 
 
+ONE_SHEET = "only the sheet"
+UNLISTED_TIME = "no column has a usual time heading"
+"""How the notes begin on a sheet and on a column that the user did not name. Results show them."""
+
 _VERY_FEW_VALUES = 4  # among these, one may equal the sum of the others whatever their digits
 FEW_VALUES = 10  # among these, it may if the numbers are coarse
 _COARSE_DIGITS = 200  # the significant digits of a coarse number are below this

@@ -13,7 +13,7 @@ import polars as pl
 from foundation_lab.errors import InvalidFile, MissingExtra
 from foundation_lab.tables.layout import MAX_LINES_ABOVE, Record, find_header, plain
 from foundation_lab.tables.limits import AS_CSV, CELLS
-from foundation_lab.tables.table import Table
+from foundation_lab.tables.table import ONE_SHEET, Table
 from foundation_lab.tables.workbook_sizes import check_size, unreadable
 
 if TYPE_CHECKING:
@@ -31,7 +31,7 @@ _NUMBER_OR_TIME = re.compile(rf"^\W*\d|{_TIME.pattern}")
 
 
 def read_workbook(path: Path, wanted: Sequence[str], parse_options: ParseOptions) -> Table:
-    """Return the table on the sheet that has the wanted headings, or the most of them.
+    """Return the table on the only sheet that has the wanted headings, or some of them.
 
     Cells become text: date-times in ISO 8601, durations as 25:10:00, integers without decimals.
 
@@ -41,7 +41,7 @@ def read_workbook(path: Path, wanted: Sequence[str], parse_options: ParseOptions
         MissingExtra: The package that reads workbooks is not installed.
     """
     try:
-        from python_calamine import CalamineError, load_workbook  # noqa: PLC0415  (an extra)
+        from python_calamine import CalamineError, SheetVisibleEnum, load_workbook  # noqa: PLC0415  (an extra)
     except ImportError:
         raise MissingExtra.of("python-calamine", "excel") from None
     check_size(path)
@@ -53,11 +53,13 @@ def read_workbook(path: Path, wanted: Sequence[str], parse_options: ParseOptions
             cells += (sheet.total_height + 1) * (sheet.total_width + 1)
             CELLS.check(path, cells, AS_CSV)  # for .xls, which is not zipped
             sheets[name] = sheet.to_python(skip_empty_area=False)
+        visible = SheetVisibleEnum.Visible
+        hidden = {each.name for each in book.sheets_metadata if each.visible != visible}
     except CalamineError as error:
         raise unreadable(path, error) from error
     names = {plain(name) for name in wanted}
     headers = {name: _header(rows, names) for name, rows in sheets.items()}
-    chosen, *others = _best_sheets(sheets, headers, names)
+    chosen, *others = _best_sheets(sheets, headers, names, hidden)
     if others:
         raise InvalidFile(
             f"{path}: the sheets {' and '.join(map(repr, [chosen, *others]))} each contain the "
@@ -65,7 +67,7 @@ def read_workbook(path: Path, wanted: Sequence[str], parse_options: ParseOptions
         )
     table = _table(path, sheets[chosen], headers[chosen].line - 1, parse_options)
     if sum(map(bool, sheets.values())) > 1:
-        table.note(f"only the sheet {chosen!r} was read")
+        table.note(f"{ONE_SHEET} {chosen!r} was read")
     return table
 
 
@@ -81,13 +83,13 @@ def _header(rows: _Rows, names: set[str]) -> Record:
 
 
 def _best_sheets(
-    sheets: dict[str, _Rows], headers: dict[str, Record], names: set[str]
+    sheets: dict[str, _Rows], headers: dict[str, Record], names: set[str], hidden: set[str]
 ) -> list[str]:
     """Return the sheets that are most likely to be meant; several if that is ambiguous.
 
     A scenario names its columns, so a sheet has them all. An import passes every heading that it
     knows, some of which may also occur in notes. Its data begins at the top of the first sheet,
-    or else stands under the most known headings.
+    or else on a visible sheet. Two known headings make a log, whatever another sheet has besides.
     """
     matches = {name: header.count_of(names) for name, header in headers.items()}
     if complete := [name for name in sheets if matches[name] == len(names)]:
@@ -96,8 +98,9 @@ def _best_sheets(
     with_data = [name for name, rows in sheets.items() if _has_data(rows, headers[name], names)]
     if not with_data or (first in with_data and headers[first].line == 1):
         return [first]
-    most = max(matches[name] for name in with_data)
-    return [name for name in with_data if matches[name] == most]
+    visible = [name for name in with_data if name not in hidden] or with_data
+    enough = min(2, max(matches[name] for name in visible))
+    return [name for name in visible if matches[name] >= enough]
 
 
 def _has_data(rows: _Rows, header: Record, names: set[str]) -> bool:

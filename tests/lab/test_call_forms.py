@@ -113,7 +113,7 @@ def test_row_limit_spills_the_events_of_a_function_and_changes_none(model):
     assert len(spilled._parts) > len(whole._parts) == 1
     assert Simulation().recorder.row_limit is None
     with pytest.raises(ValueError, match="at least 1"):
-        lab.run(model, until=1, row_limit=0)
+        lab.run(model, until=1, row_limit=-1)
 
 
 def test_warm_up_of_a_function_is_that_of_a_sweep():

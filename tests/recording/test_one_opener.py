@@ -210,7 +210,7 @@ def test_first_sheet_with_data_at_its_top_is_read_and_named():
     assert any("'memory'" in note for note in run.facts.notes)
 
 
-def test_sheet_with_the_most_known_headings_is_read():
+def test_the_only_sheet_with_a_log_is_read():
     totals = [["route", "count"], ["/cart", 7], ["/pay", 9]]
     memory = [["timestamp", "mib"], *zip(UNIX, VALUES, strict=True)]
     assert len(lab.read(workbook(totals=totals, memory=memory, log=LOG)).calls) == ROWS
@@ -224,6 +224,38 @@ def test_first_sheet_with_a_title_has_no_precedence():
 def test_equally_likely_sheets_are_refused():
     with pytest.raises(InvalidFile, match="'monday' and 'tuesday'"):
         lab.read(workbook(notes=NOTES, monday=LOG, tuesday=LOG))
+
+
+def test_a_further_known_heading_does_not_choose_between_two_logs():
+    sample = [[*LOG[0], "route"], *([*row, "/cart"] for row in LOG[20:30])]
+    with pytest.raises(InvalidFile, match="'all' and 'sample'"):
+        lab.read(workbook(all=[["Monday"], *LOG], sample=sample))
+
+
+def test_a_hidden_sheet_is_no_rival():
+    with xlsxwriter.Workbook("log.xlsx") as book:
+        log, scratch = book.add_worksheet("log"), book.add_worksheet("scratch")
+        for number, row in enumerate(LOG):
+            log.write_row(number + 1, 0, row)
+            scratch.write_row(number, 0, row if number < 9 else [])
+        scratch.hide()
+    assert len(lab.read("log.xlsx").calls) == ROWS
+
+
+def test_results_name_the_sheet_and_an_unusual_time_column():
+    table = pl.DataFrame({"signed_up": DATES} | CALLS)
+    for path, names in [
+        (workbook(notes=NOTES, traffic=cells(table)), ["'traffic'", "'signed_up'"]),
+        (saved("log.jsonl", table.write_ndjson()), ["'signed_up'"]),
+    ]:
+        for result in lab.percentiles(path), lab.gate(path, at_most={"error_rate": "1%"}):
+            assert all(name in str(result) for name in names)
+
+
+def test_an_error_in_the_first_sheet_says_that_there_are_others():
+    changes = [["date", "author"], ["2026-03-01", "ops"], ["2026-03-02", "ops"]]
+    with pytest.raises(InvalidFile, match="sheet 'changes'"):
+        lab.read(workbook(changes=changes, log=LOG))
 
 
 def test_named_columns_are_found_far_down_a_sheet():

@@ -247,7 +247,7 @@ class FunctionSource:
         if keep == "aggregates" and self.warm_up is not None:
             raise ValueError("A warm-up needs individual events. Keep them, or omit the warm-up.")
         source = self if notify is None else replace(self, notify=notify)
-        with turn(), limiting_rows(row_limit):  # other runs may change the definition's variables
+        with turn(), limiting_rows(row_limit or None):  # other runs may change the definition
             source = source.checked()._as_defined_now()
             result, obstacle = source._result(
                 "run", source._require_seed, progress=progress, live=live

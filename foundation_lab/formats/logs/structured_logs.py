@@ -55,7 +55,7 @@ from foundation_lab.tables.roles.columns import (
     letters,
 )
 from foundation_lab.tables.roles.dialects import TABLE, Dialect, dialect_of
-from foundation_lab.tables.roles.time_columns import unlisted_time
+from foundation_lab.tables.roles.time_columns import on_unlisted_time, unlisted_time
 from foundation_lab.tables.table import Table
 
 _JSON: Final = Dialect("log in JSON", side=None)
@@ -250,6 +250,7 @@ def _read_objects(
         if others.width and (unlisted := unlisted_time(candidates, found.values())):
             rest = rows.drop(unlisted, further_heading(unlisted), strict=False)
             rows, found = others.select(unlisted).hstack(rest), found | {"time": unlisted}
+            contents.note(path, on_unlisted_time(unlisted))
     message = find(rows.columns, MESSAGES)
     has_content = message or _signs_of_calls(found, dialect, options)
     if found.keys().isdisjoint(("start", "time")) or not has_content:

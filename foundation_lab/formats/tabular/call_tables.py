@@ -37,7 +37,7 @@ from foundation_lab.tables.roles.dialects import JMETER, TABLE
 from foundation_lab.tables.roles.failure_marks import marks_in
 from foundation_lab.tables.roles.k6_iterations import count_iterations
 from foundation_lab.tables.roles.statuses import STATUS_HEADING, suggests_failure
-from foundation_lab.tables.roles.time_columns import unlisted_time
+from foundation_lab.tables.roles.time_columns import on_unlisted_time, unlisted_time
 from foundation_lab.tables.times.seconds import Times
 
 if TYPE_CHECKING:
@@ -87,9 +87,7 @@ def read_call_table(table: Table, dialect: Dialect, options: Options, contents: 
     if "outcome" not in options.headings:
         found |= _outcome_by_value(table, found)
     found = _without_counts(_without_private_clients(found, table, options, contents), table)
-    if found.keys().isdisjoint(("start", "time")):
-        unlisted = unlisted_time(table, found.values())
-        found |= {"start": unlisted} if unlisted else {}
+    found |= _unlisted_start(table, found)
     # Servers log some requests, or all, without a duration; those still count.
     timed = dialect is TABLE and options.headings.get("duration") != NO_COLUMN
     _require_times(table, found, timed=timed)
@@ -334,6 +332,15 @@ def _in_seconds(table: Table, found: Mapping[str, str]) -> bool:
 
 def _may_be_samples(rows: pl.DataFrame, found: Mapping[str, str]) -> bool:
     return found.keys() <= {*TIMES} and len(rows) > 2 and rows["end"].diff()[1:].n_unique() == 1
+
+
+def _unlisted_start(table: Table, found: Mapping[str, str]) -> dict[str, str]:
+    """Return the column that dates a table without a usual time heading, if it has one."""
+    lacks_time = found.keys().isdisjoint(("start", "time"))
+    if not (lacks_time and (unlisted := unlisted_time(table, found.values()))):
+        return {}
+    table.note(on_unlisted_time(unlisted))
+    return {"start": unlisted}
 
 
 def _require_times(table: Table, found: Mapping[str, str], *, timed: bool) -> None:

@@ -25,11 +25,12 @@ def visible_part(styler: Any, *, relabels: bool = False) -> pd.DataFrame:
     """Return the data of a `Styler` without the rows, columns, labels and names that it hides.
 
     A hidden index is replaced by row numbers, and hidden column labels by empty ones. If it
-    `relabels`, the labels are those that `relabel_index` and `format_index` have set.
+    `relabels`, the labels and cells are as `relabel_index`, `format_index` and `format` show them.
     """
     # An analysis's result loses its caption and units in a copy, so no step makes one needlessly.
     frame: pd.DataFrame = styler.data
     if relabels:
+        frame = _formatted(frame, styler._display_funcs)
         frame = _relabelled(frame, styler._display_funcs_index, axis=0)
         frame = _relabelled(frame, styler._display_funcs_columns, axis=1)
     if len(styler.hidden_rows) or len(styler.hidden_columns):
@@ -70,6 +71,18 @@ def _counts_rows(index: pd.Index[Any]) -> bool:
     import pandas as pd
 
     return index.names == [None] and pd.RangeIndex(len(index)).equals(index)
+
+
+def _formatted(frame: pd.DataFrame, formats: Any) -> pd.DataFrame:
+    """Apply a `Styler`'s formats for cells, which may mask them, to the columns that have any."""
+    usual, shown = formats.default_factory(), frame
+    for place in sorted({column for _, column in formats}):
+        values = frame.iloc[:, place].tolist()
+        texts = [str(formats.get((row, place), usual)(value)) for row, value in enumerate(values)]
+        if texts != [str(usual(value)) for value in values]:  # rendering stores the usual ones, too
+            shown = frame.copy() if shown is frame else shown
+            shown.isetitem(place, list(map(html.unescape, texts)))
+    return shown
 
 
 def _relabelled(frame: pd.DataFrame, formats: Any, *, axis: Literal[0, 1]) -> pd.DataFrame:

@@ -12,7 +12,7 @@ from foundation_lab.errors import InvalidFile
 from foundation_lab.tables.agreement import agreed
 from foundation_lab.tables.headings import named_unit, words
 from foundation_lab.tables.roles.columns import HEADINGS, find
-from foundation_lab.tables.table import FEW_VALUES
+from foundation_lab.tables.table import FEW_VALUES, UNLISTED_TIME
 from foundation_lab.tables.times.number_times import SINCE_2001
 from foundation_lab.tables.timestamps import ticks_per_second
 
@@ -105,6 +105,14 @@ def unlisted_time(table: Table, taken: Collection[str] = ()) -> str | None:
     # A heading that begins with a digit is the first value in a file without a header.
     free = (each for each in unlisted_times(table) if each not in taken and not each[:1].isdigit())
     return agreed("unlisted time", next(free, None), _first_found)
+
+
+def on_unlisted_time(heading: str) -> str:
+    """Return the note on a log that is dated by its `unlisted_time`."""
+    return (
+        f"{UNLISTED_TIME}, so times are from {heading!r}; to name the column, pass start= or time= "
+        "to formats.read_calls"
+    )
 
 
 def _first_found(headings: list[str | None]) -> str | None:

@@ -239,3 +239,12 @@ def test_a_styled_analysis_keeps_its_sheet_but_not_what_is_hidden(numbers):
     ((name, whole),) = sheets(result, numbers=numbers).items()
     hidden = sheets(result.style.hide([result.columns[-1]], axis=1), numbers=numbers)
     assert hidden == {name: [row[:-1] for row in whole]}
+
+
+@pytest.mark.parametrize("note", ["paid", "<paid>"])
+def test_markdown_shows_cells_as_a_styler_formats_them(note):
+    frame = pd.DataFrame({"card": ["4111", "5500"], "fee": [0.5, 0.25], "note": note})
+    styler = frame.style.format({"card": lambda _: "****", "fee": "{:.0%}"}).hide()
+    expected = [["card", "fee", "note"], ["****", "50%", note], ["****", "25%", note]]
+    assert on_page(styler) == in_markdown(styler) == expected
+    assert frame["card"].tolist() == ["4111", "5500"]
