@@ -12,7 +12,7 @@ from foundation_lab.analytics.changes.comparison import MEASURES, what_changed
 from foundation_lab.analytics.changes.result import Changes
 from foundation_lab.recording import dataframes
 from foundation_lab.recording.inputs import opened_result
-from foundation_lab.reporting.documents import overviews
+from foundation_lab.reporting.documents.deferred_overview import DeferredOverview
 
 
 @explains_keywords
@@ -66,10 +66,8 @@ def compare(
         names = keys if keys[0] != keys[1] else names
     before, after = (opened_result(_as_requests(side)) for side in (before, after))
     found = what_changed(before, after, by=by, measures=measures, confidence=confidence)
-    # Its report needs this. Measuring it now is cheaper than keeping both recordings alive.
-    return replace(
-        found, _of_both_runs=overviews.of_runs(dict(zip(names, (before, after), strict=True)))
-    )
+    runs = dict(zip(names, (before, after), strict=True))
+    return replace(found, _of_both_runs=DeferredOverview(runs))
 
 
 def _as_requests(side: Any) -> Any:

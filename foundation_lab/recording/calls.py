@@ -116,10 +116,19 @@ def has_calls(recording: Recording) -> bool:
 def may_have_operations(recording: Recording) -> bool:
     """Return False if no call has an `operation`, without building `Recording.calls`."""
     return bool(_imported(recording)) or any(
-        recording.frame(StoredName(name), [field])[field].count()
-        for name, part in call_parts(recording).items()
-        if (field := part.fields.get("operation", "operation")) in recording.schema(name)
+        rows["operation"].count() for rows in _stated_operations(recording)
     )
+
+
+def operations_of(recording: Recording) -> pl.DataFrame:
+    """Return `sequence` and `operation` of the calls that have one, without building all calls.
+
+    It may include calls that passed a gate at once, which `Recording.calls` leaves out.
+    """
+    if recording._calls is not None or _imported(recording):
+        return recording.calls["sequence", "operation"].drop_nulls()
+    none = empty(SCHEMA)["sequence", "operation"]
+    return pl.concat([none, *_stated_operations(recording)], rechunk=True).drop_nulls()
 
 
 def compact_calls(recording: Recording, *, keep: bool = True) -> pl.DataFrame:
@@ -317,6 +326,15 @@ def imported_calls(recording: Recording) -> int:
 
 
 # -- Private ---------------------------------------------------------------------------------------
+
+
+def _stated_operations(recording: Recording) -> Iterator[pl.DataFrame]:
+    """Yield `sequence` and `operation` for each kind of event that completes calls and has both."""
+    for name, part in call_parts(recording).items():
+        field = part.fields.get("operation", "operation")
+        if part.completes and field in recording.schema(name):
+            rows = recording.frame(StoredName(name), ["sequence", field])
+            yield rows.select("sequence", operation=pl.col(field).cast(pl.String))
 
 
 def _is_work_on_messages(calls: pl.DataFrame) -> pl.Expr:

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-import numpy as np
 import polars as pl
 
 if TYPE_CHECKING:
@@ -26,6 +25,6 @@ def columns_at(recording: Recording, sequences: pl.Series, columns: Sequence[str
     columns = ["sequence", *columns]
     if (rows := recording._in_memory) is not None:
         known = sequences.filter((sequences >= 0) & (sequences < len(recording)))
-        return rows.spine(columns, np.unique(known.to_numpy()))
+        return rows.spine(columns, known.sort().unique().to_numpy())
     is_wanted = pl.col("sequence").is_in(sequences.implode())
     return recording.lazy().filter(is_wanted).select(columns).collect()

@@ -13,10 +13,14 @@ from foundation_lab.recording.call_roles import has_role
 from foundation_lab.recording.calls import (
     IMPORTED,
     SCHEMA,
+    compact_calls,
+    first_with_same_id,
     may_have_operations,
+    operations_of,
     requests_of,
     work_on_messages,
 )
+from foundation_lab.recording.storage.lookups import columns_at
 from foundation_lab.recording.storage.row_numbers import or_null, rows_of
 from foundation_lab.recording.texts.redaction import each_shown, shown_errors, shown_operation
 from foundation_lab.recording.traces import routes
@@ -64,8 +68,8 @@ def with_attribute_columns(recording: Recording, calls: pl.DataFrame) -> pl.Data
     """Return calls with `node`, their attributes, and the operation that gives their route."""
     if not may_have_operations(recording):
         return _with_columns(recording, calls.select(pl.exclude("operation"), "operation"))
-    known = recording.calls.select("sequence", operation=_operations(recording))
-    return _with_columns(recording, add_by_sequence(calls.drop("operation"), known))
+    operations = _operations(recording, calls["sequence"])
+    return _with_columns(recording, calls.drop("operation").hstack([operations]))
 
 
 def with_routes(recording: Recording) -> pl.DataFrame:
@@ -77,13 +81,15 @@ def with_routes(recording: Recording) -> pl.DataFrame:
 
 def with_nodes(recording: Recording, calls: pl.DataFrame) -> pl.DataFrame:
     """Return some of `Recording.calls` with the column `node`."""
-    nodes = pl.concat(recording.batches(columns=["sequence", "node"]))
     rows = calls.drop("node", strict=False)
-    if rows["sequence"].dtype != pl.Int64 or rows["sequence"].has_nulls():  # a user's frame
+    is_of_user = rows["sequence"].dtype != pl.Int64 or rows["sequence"].has_nulls()
+    if is_of_user or recording._in_memory is None:
+        nodes = pl.concat(recording.batches(columns=["sequence", "node"]))
+    else:  # this decodes only their own events
+        nodes = columns_at(recording, rows["sequence"], ["node"])
+    if is_of_user:
         return add_by_sequence(rows, nodes)
-    # A join would first hash all events, of which the calls are a small part.
-    places = rows_of(rows["sequence"].to_numpy(), nodes["sequence"].to_numpy())
-    return rows.with_columns(nodes["node"].gather(or_null(places)))
+    return rows.with_columns(_rows_at(nodes, rows["sequence"])["node"])
 
 
 def add_by_sequence(rows: pl.DataFrame, more: pl.DataFrame) -> pl.DataFrame:
@@ -164,10 +170,12 @@ def _lazy_texts(recording: Recording) -> pl.LazyFrame:
         if name in recording.counts and "attributes" in recording.schema(name)
     ]
     if _DESCRIBED in recording.counts:  # all calls of a simulated request have its attributes
-        described = recording.lazy_frame(StoredName(_DESCRIBED), ["correlation_id", "attributes"])
-        calls = recording.calls.lazy().select("sequence", "correlation_id")
-        own = described.unique("correlation_id", keep="last")
-        frames.append(calls.join(own, on="correlation_id").drop("correlation_id"))
+        columns = ["sequence", "correlation_id", "attributes"]
+        latest_first = recording.frame(StoredName(_DESCRIBED), columns).reverse()
+        calls = compact_calls(recording)
+        places = first_with_same_id(recording, calls, latest_first)
+        own = calls.select("sequence", latest_first["attributes"].gather(places))
+        frames.append(own.filter(places.is_not_null()).lazy())
     if not frames:
         return pl.LazyFrame(schema={"sequence": pl.Int64, "attributes": pl.String})
     return pl.concat(frames)
@@ -202,7 +210,9 @@ def columns_of(texts: pl.Series) -> pl.DataFrame:
 def _keep_routes(recording: Recording, values: pl.DataFrame) -> None:
     """Derive the routes of all calls, given the `attribute_values` that `routes_of` reads."""
     calls = recording.calls
-    sources = calls.select("sequence", "service", operation=_operations(recording))
+    sources = calls.select(
+        "sequence", "service", operation=_operations(recording, calls["sequence"])
+    )
     if stated := [name for name in routes.ATTRIBUTES if values[name].count()]:
         sources = add_by_sequence(sources, values.select("sequence", *stated))
     _ROUTES[recording] = routes.routes_of(sources)
@@ -219,24 +229,31 @@ def _with_columns(recording: Recording, calls: pl.DataFrame) -> pl.DataFrame:
     return rows.with_columns(attributes.drop(copied).rename(names, strict=False).get_columns())
 
 
-def _operations(recording: Recording) -> pl.Series:
-    """Return each call's operation; a simulated client has none, and takes the first that it calls.
+def _operations(recording: Recording, sequences: pl.Series) -> pl.Series:
+    """Return the operations of some calls; a simulated client takes the first that it calls.
 
     Gates do not count, because only the requests that they delay or refuse have a call there.
     """
-    calls = recording.calls
-    is_unnamed = (pl.col("kind") == "client") & pl.col("operation").is_null()
-    if not calls["operation"].count() or not calls.select(is_unnamed.any()).item():
-        return calls["operation"]
-    first = (
-        calls.drop_nulls(["operation", "correlation_id"])
-        .filter(~has_role("gate", recording))
+    calls = compact_calls(recording)["sequence", "start", "kind", "correlation_id"]
+    named = operations_of(recording)
+    own = _rows_at(calls, sequences)
+    operations = _rows_at(named, sequences)["operation"]
+    is_unnamed = own["kind"].cast(pl.String).eq_missing("client") & operations.is_null()
+    if named.is_empty() or not is_unnamed.any():
+        return operations
+    in_order = (
+        _rows_at(calls, named["sequence"])
+        .with_columns(named["operation"])
+        .filter(pl.col("correlation_id").is_not_null(), ~has_role("gate", recording))
         .sort("start", "sequence", descending=[False, True])  # of equal starts, the outer call
-        .unique("correlation_id", keep="first")
-        .select("correlation_id", called="operation")
     )
-    rows = calls.join(first, on="correlation_id", how="left", maintain_order="left")
-    return rows.select(pl.when(is_unnamed).then("called").otherwise("operation")).to_series()
+    called = in_order["operation"].gather(first_with_same_id(recording, own, in_order))
+    return called.zip_with(is_unnamed, operations)
+
+
+def _rows_at(rows: pl.DataFrame, sequences: pl.Series) -> pl.DataFrame:
+    """Return the row with each `sequence`, or nulls. A join would first hash all rows."""
+    return rows[or_null(rows_of(sequences.to_numpy(), rows["sequence"].to_numpy()))]
 
 
 def _names_routes(texts: pl.Series) -> bool:

@@ -5,6 +5,7 @@
 - `findings`: decides which findings go in the body, and which in the appendix.
 - `labels`: the titles and column headings of tables on a page.
 - `subjects`: the report on anything else, with `comparison` and `several_runs`.
+- `overviews`, `deferred_overview`: the overview with which a report opens.
 - `cards`: adapts the card of a result to a document.
 - `result_sheets`, `units`: results as sheets of a workbook.
 - `sections`: converts the user's text, tables and figures to each format.

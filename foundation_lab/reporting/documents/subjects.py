@@ -43,7 +43,8 @@ def view_of(subject: Any) -> View:
     if isinstance(subject, Mapping):
         return side_by_side(subject)
     if isinstance(subject, Changes):
-        return overviews.above(comparison(subject), subject._of_both_runs)
+        of_runs = subject._of_both_runs
+        return overviews.above(comparison(subject), of_runs and of_runs.measured())
     if isinstance(subject, Overview):
         return overviews.report_on(subject)
     if hasattr(subject, "runs") and hasattr(subject, "_view"):

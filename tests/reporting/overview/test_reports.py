@@ -78,7 +78,7 @@ def test_a_sweep_opens_with_its_objective_plot(tmp_path):
 
 def test_a_comparison_needs_no_distinct_names():
     runs = {1: kiosk_run(), "1": kiosk_run(seconds=0.1)}
-    assert lab.compare(runs)._of_both_runs.frame["run"].to_list() == ["before", "after"]
+    assert lab.compare(runs)._of_both_runs.measured().frame["run"].to_list() == ["before", "after"]
 
 
 def test_the_report_on_a_very_large_run_says_that_it_omits_the_resources(monkeypatch):

@@ -50,15 +50,18 @@ def served_calls(recording: Recording) -> pl.DataFrame:
     parents = find_parents(calls)
     is_leaf = pl.lit(pl.Series(~np.isin(np.arange(len(calls)), parents)))
     rows = calls.with_columns(
-        name=pl.col("service").cast(pl.String),
         is_background=_with_descendants(_is_detached(recording, calls, parents), parents),
         is_hit=is_leaf & (pl.col("kind").cast(pl.String) == cache.CALLS.name),
     )
     does_work = has_role("server", recording) | (is_leaf & has_role("task", recording))
-    rows = rows.filter(does_work | pl.col("is_hit"), outcome="ok")
-    return parts.with_origins(
-        recording, rows["sequence", "name", "is_background", "is_hit"], "sequence"
+    served = (
+        rows.lazy()
+        .filter(does_work | pl.col("is_hit"), outcome="ok")
+        .select(
+            "sequence", pl.col("service").cast(pl.String).alias("name"), "is_background", "is_hit"
+        )
     )
+    return parts.with_origins(recording, served.collect(), "sequence")
 
 
 def calls_in(recording: Recording, origins: Numbers) -> pl.DataFrame:
@@ -80,7 +83,7 @@ def calls_in(recording: Recording, origins: Numbers) -> pl.DataFrame:
 def _is_detached(recording: Recording, calls: pl.DataFrame, parents: Numbers) -> Numbers:
     """Return which calls outlive their caller, although it did not give up on them."""
     sequence = calls["sequence"].to_numpy()
-    gave_up = calls["outcome"].cast(pl.String).is_in(["timeout", "cancelled"]).to_numpy()
+    gave_up = calls["outcome"].is_in(["timeout", "cancelled"]).to_numpy()
     outlives_caller = (parents != NO_ROW) & (sequence > sequence[parents])
     is_abandoned = _with_descendants(outlives_caller & gave_up[parents], parents)
     of_message = has_role("queue", recording) | has_role("consumer", recording)

@@ -1,0 +1,57 @@
+"""The overview in the report on a comparison, which is measured only if it is needed.
+
+Measuring it would add a third to `lab.compare`, and most comparisons never become a report. So a
+comparison shares the events of its runs, but not the much larger tables that analyses have derived
+from them. That costs no memory while the user has the runs. If one has been dropped, the next
+comparison measures the overview, which frees the events.
+"""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, Any, Final
+from weakref import WeakSet, ref
+
+from foundation_lab.recording.recording import Recording
+from foundation_lab.reporting.documents.overviews import of_runs
+
+if TYPE_CHECKING:
+    from collections.abc import Mapping
+
+    from foundation_lab.reporting.overview.result import Overview
+
+
+class DeferredOverview:
+    """The result of `of_runs`, on demand. A copy or a pickle has it, and none of the events."""
+
+    def __init__(self, runs: Mapping[str, Any]) -> None:
+        for earlier in list(_WAITING):
+            if any(original() is None for original, _ in earlier._runs.values()):
+                earlier.measured()
+        self._overview: Overview | None = None
+        self._runs: dict[str, tuple[ref[Recording], Recording]] = {}
+        if all(isinstance(run, Recording) and run._in_memory for run in runs.values()):
+            for name, run in runs.items():
+                self._runs[name] = ref(run), Recording(run._parts, run.facts)
+            _WAITING.add(self)
+        else:  # their files may be gone later
+            self._overview = of_runs(runs)
+
+    def measured(self) -> Overview | None:
+        """Return the overview, or ``None`` if the runs cannot have one."""
+        if runs := self._runs:
+            _WAITING.discard(self)
+            self._overview = of_runs({name: _fastest(*pair) for name, pair in runs.items()})
+            self._runs = {}
+        return self._overview
+
+    def __getstate__(self) -> dict[str, Any]:
+        return {"_overview": self.measured(), "_runs": {}}
+
+
+_WAITING: Final[WeakSet[DeferredOverview]] = WeakSet()
+
+
+def _fastest(original: ref[Recording], bare: Recording) -> Recording:
+    """Return the original run, with its derived tables, unless it is gone or has been changed."""
+    run = original()
+    return run if run is not None and run.facts is bare.facts else bare

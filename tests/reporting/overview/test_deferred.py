@@ -1,0 +1,73 @@
+"""The report on a comparison has the same overview, whenever that is measured."""
+
+import copy
+import gc
+import pickle
+import shutil
+import weakref
+
+import msgspec
+import pytest
+
+from foundation_lab import lab
+from foundation_lab.reporting.documents import deferred_overview
+from foundation_lab.reporting.documents.subjects import view_of
+
+
+def two_runs():
+    run = lab.run("first_run", until=5)
+    return {"before": run, "after": lab.replay(run, overrides={"services.db.concurrency": 1})}
+
+
+@pytest.fixture(scope="module")
+def expected():
+    runs = two_runs()
+    view = view_of(lab.compare(runs))
+    assert view.data == lab.overview(runs)._grid().data
+    return view.body
+
+
+def test_only_a_report_measures_it_and_only_once(monkeypatch):
+    measured, runs = [], two_runs()
+    monkeypatch.setattr(deferred_overview, "of_runs", measured.append)
+    change = lab.compare(runs)
+    change._repr_html_()
+    lab.compare(runs)
+    assert measured == []
+    view_of(change), view_of(change)
+    assert [*measured[0].values()] == [*runs.values()]
+    assert len(measured) == 1
+
+
+@pytest.mark.parametrize("copied", [copy.deepcopy, lambda it: pickle.loads(pickle.dumps(it))])
+def test_a_copy_has_the_overview_and_not_the_events(expected, copied):
+    change = copied(lab.compare(two_runs()))
+    assert change._of_both_runs._runs == {}
+    assert view_of(change).body == expected
+
+
+def test_dropped_runs_are_freed_and_their_events_by_the_next_comparison(expected):
+    runs = two_runs()
+    change, run = lab.compare(runs), weakref.ref(runs["after"])
+    events = weakref.ref(run()._in_memory)
+    del runs["after"]
+    gc.collect()
+    assert run() is None
+    lab.compare(two_runs())
+    gc.collect()
+    assert events() is None
+    assert view_of(change).body == expected
+
+
+def test_later_changes_to_a_run_do_not_reach_it(expected):
+    runs = two_runs()
+    change = lab.compare(runs)
+    runs["after"].facts = msgspec.structs.replace(runs["after"].facts, until=50.0)
+    assert view_of(change).body == expected
+
+
+def test_saved_runs_may_be_deleted_before_the_report(expected, tmp_path):
+    saved = {name: run.save(tmp_path / "runs" / name) for name, run in two_runs().items()}
+    change = lab.compare(saved)
+    shutil.rmtree(tmp_path / "runs")
+    assert view_of(change).body == expected
