@@ -398,6 +398,7 @@ def _conclude(
     recording: Recording, saved: Saved, saving: _Saving, failure: SimulationFailed | None
 ) -> None:
     """Write the report of a saved recording, print its summary, and end the command."""
+    from foundation_lab.output.progress import Progress
     from foundation_lab.reporting import summarise
     from foundation_lab.reporting.key_findings import answer, answer_below_verdicts
     from foundation_lab.reporting.views.evidence import Evidence
@@ -411,7 +412,8 @@ def _conclude(
     else:
         summary, evidence, page = summarise(recording), Evidence(recording), None
         verdicts = summary.objectives
-        with redirect_stdout(sys.stderr):  # both may repeat a model function, which may print
+        # Both may repeat a model, which may print. A bar that is never drawn hides all others.
+        with redirect_stdout(sys.stderr), Progress("", "") if quiet else nullcontext():
             if saving.has_report:
                 saved, page = _write_report(evidence, summary, saved)
             card = (answer if as_json else answer_below_verdicts)(evidence, summary).card

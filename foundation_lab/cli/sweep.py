@@ -483,6 +483,7 @@ def reported(*, prints_cautions: bool = False) -> Iterator[list[Problem]]:
     from foundation_lab.errors import ModelFailed
     from foundation_lab.experiments.experiment import TableNotWritten
     from foundation_lab.experiments.gating.gate import IncompleteGate
+    from foundation_lab.experiments.running.kept_runs import keeping_no_runs
     from foundation_lab.experiments.sensitivity import RunsFailed
     from foundation_lab.simulation.ending.plausibility import LostWait
 
@@ -501,7 +502,7 @@ def reported(*, prints_cautions: bool = False) -> Iterator[list[Problem]]:
         for repeated in (IncompleteGate, LostWait) if prints_cautions else ():
             warnings.simplefilter("ignore", repeated)
         warnings.showwarning = report
-        with users_code():
+        with users_code(), keeping_no_runs():  # no command applies an analysis to a sweep
             yield problems
 
 

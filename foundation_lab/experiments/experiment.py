@@ -10,7 +10,7 @@ from concurrent.futures import Executor
 from contextlib import ExitStack, suppress
 from dataclasses import KW_ONLY, dataclass
 from datetime import timedelta
-from functools import cached_property, partial
+from functools import cache, cached_property, partial
 from pathlib import Path
 from typing import Any, NamedTuple, Self, cast
 
@@ -59,6 +59,7 @@ from foundation_lab.experiments.reuse.fingerprint import Fingerprint, fingerprin
 from foundation_lab.experiments.reuse.inputs import Input
 from foundation_lab.experiments.reuse.installation import packages_digest, product_digest
 from foundation_lab.experiments.running import worker_warnings
+from foundation_lab.experiments.running.kept_runs import shelves_of
 from foundation_lab.experiments.running.model_transfer import Finished
 from foundation_lab.experiments.running.pool import Job, Pool, Task, Workers
 from foundation_lab.experiments.settings import (
@@ -175,12 +176,17 @@ class Experiment:
         self._warm_up_key = self._warm_up and (self._warm_up, has_unit(self.warm_up))
         self._runs_users_code = self._function is not None or self.measure is not None
         self._package = package_of(self._function or self.measure)
+        # This is taken before the first run, which may change the variables of the functions. A
+        # method would form a cycle with the pool, and keep the runs after the results are dropped.
+        self._fingerprint_of_functions = cache(
+            partial(fingerprint, [self._function, self.measure], self._package)
+        )
         needs_inputs = self.out is not None or self.executor is not None
         watches_inputs = self._runs_users_code and needs_inputs
         self._pool = Pool(
             self.workers,
             self.executor,
-            lambda: self._fingerprint_of_functions,
+            self._fingerprint_of_functions,
             self._package,
             watches_inputs=watches_inputs,
         )
@@ -238,6 +244,13 @@ class Experiment:
         runs.warm_up = self._warm_up
         self._entries[runs] = _Entry(job, labels([shown])[0], origin)
         return runs
+
+    def keep_runs(self) -> None:
+        """Keep the runs of the settings so far, for the analyses of the results."""
+        shelves = shelves_of(list(self._entries))
+        for entry, shelf in zip(self._entries.values(), shelves, strict=True):
+            if shelf is not None:
+                entry.job.run = partial(cast("Any", entry.job.run), keep=shelf.put)
 
     def run(self, plan: Mapping[Runs, Iterable[int]]) -> None:
         """Run settings with further seeds; all settings get their first seed first."""
@@ -443,12 +456,7 @@ class Experiment:
         is_only_here = self.workers == 0 and self.executor is None
         if self.out is None and (is_only_here or not self._runs_users_code):
             return Fingerprint()
-        return self._fingerprint_of_functions | fingerprint(setting, self._package)
-
-    @cached_property
-    def _fingerprint_of_functions(self) -> Fingerprint:
-        """It is taken before the first run, which may change the variables of the functions."""
-        return fingerprint([self._function, self.measure], self._package)
+        return self._fingerprint_of_functions() | fingerprint(setting, self._package)
 
     @cached_property
     def _packages(self) -> str:

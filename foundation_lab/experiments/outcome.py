@@ -341,8 +341,11 @@ def run_once(
     journeys: Wanted = None,
     *,
     metrics: Sequence[str] = (),
+    keep: Callable[[int, Any], object] = lambda _seed, _result: None,
 ) -> Outcome:
     """Run a model and return its outcome, also if it raises an exception.
+
+    `keep` is called with the seed and the model's result, before `measure` can change that.
 
     Raises:
         KeyboardInterrupt: Ctrl-C was pressed, even if the model continued with a partial run.
@@ -350,6 +353,7 @@ def run_once(
     try:
         with whole_or_interrupted():
             result = model.run(seed)
+            keep(seed, result)
             is_run = isinstance(result, Recording | Aggregates)
             time_unit = result.facts.time_unit if is_run else getattr(model, "time_unit", None)
             if warm_up is not None:

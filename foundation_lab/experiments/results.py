@@ -65,6 +65,7 @@ from foundation_lab.recording.aggregates.intervals import Interval, holm, wilson
 from foundation_lab.recording.recording import Recording
 from foundation_lab.recording.schema import FunctionCall, StoredFaults
 from foundation_lab.recording.work.kinds import JOURNEYS
+from foundation_lab.simulation.ending.finished_runs import free_finished_runs
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterable, Iterator, Sequence
@@ -206,7 +207,7 @@ class Results(Result):
         resumed: Number of runs that were loaded from the `out` directory.
         precise: Whether the requested precision was reached, or ``None`` if none was requested.
         notes: Remarks on reuse of the runs in `out`, and on the precision.
-        workers: Where the runs were executed. Analyses rerun them in the same place.
+        workers: Where the runs were executed. Analyses examine them in the same place.
     """
 
     name: str
@@ -657,6 +658,7 @@ class Results(Result):
         position = _position("row", self._as_shown(row), self.frame.to_dicts())
         place, seed, outcome = self._rows[position]
         again = self.runs[place].model.run(seed, events=True)
+        free_finished_runs()
         if not isinstance(again, Recording):
             message = f"{self.name} returns no recording. Return a simulation with keep='events'."
             raise EventsNotKept(message)

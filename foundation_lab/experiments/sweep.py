@@ -193,6 +193,10 @@ def sweep(
         reused with `out`, after a change of directory, or if the model reads files or keeps state
         in an imported module. Their warnings are issued once in the calling process.
 
+        **Kept runs.** The runs' events stay in a private temporary folder for as long as the
+        results exist, so analyses need not simulate them again. All sweeps share 2 GB, or a quarter
+        of the free space if that is less. Set ``FOUNDATION_LAB_KEEP_RUNS=off`` to keep none.
+
         **Resuming.** A run saved in `out` is reused if the model, the source of foundation-lab and
         the installed packages are unchanged. For a scenario, the check includes its tables. For a
         function, it includes your code, the variables that it uses, and the files and environment
@@ -211,7 +215,7 @@ def sweep(
     See Also:
         `find` searches for the first value that meets a limit. `lab.percentiles`, `trends`,
         `correlations` and `anomalies`, and `analytics.change_points`, `time_series` and
-        `what_changed`, accept the results and analyse them across seeds by rerunning the runs.
+        `what_changed`, accept the results and analyse them across seeds.
     """
     experiment = Experiment(
         model,
@@ -247,6 +251,7 @@ def sweep(
     settings = _settings(experiment, vary, variants=variants)
     require_few_enough(len(settings), seeds if isinstance(seeds, int) else len(seeds))
     all_runs = [experiment.add(setting) for setting in settings]
+    experiment.keep_runs()
     experiment.precise = None if precision is None else False
     with experiment:
         if isinstance(seeds, int):
@@ -282,6 +287,7 @@ def sweep_again(
     *,
     inject: Faults = (),
     faults: bool | None = None,
+    progress: bool | Callable[[int, int], object] | None = None,
 ) -> Results:
     """Rerun the settings and seeds of a sweep with changes; see `lab.replay`."""
     plan = _PLANS.get(results.runs[0]) if results.runs else None
@@ -310,7 +316,7 @@ def sweep_again(
         seeds=results.runs[0].seeds,
         workers=workers.count,
         executor=workers.executor,
-        progress=workers.has_bar,
+        progress=workers.has_bar if progress is None else progress,
         **plan.options,
     )
 

@@ -13,6 +13,7 @@ from foundation_lab.experiments.forecasts.validation import FIGURES, Checked, Pe
 from foundation_lab.experiments.models.files import reference_in
 from foundation_lab.experiments.models.scenario import ScenarioSource
 from foundation_lab.experiments.results import Results
+from foundation_lab.experiments.running.kept_runs import keeping_no_runs
 from foundation_lab.experiments.settings import Overrides
 from foundation_lab.experiments.sweep import sweep
 from foundation_lab.learning.model import Model
@@ -97,6 +98,7 @@ def check(
             f"workloads are {', '.join(scenario.workloads)}. Use traces from the same system."
         )
 
+    @keeping_no_runs()
     def run(each: Scenario) -> Results:
         return sweep(each, [{}], seeds=seeds, workers=workers, progress=progress)
 

@@ -36,6 +36,7 @@ from foundation_lab.recording.replay import Player
 from foundation_lab.recording.time_arguments import seconds_for
 from foundation_lab.scenario.alerts import notifications
 from foundation_lab.scenario.alerts.alert_rules import recorded_rules, sample_interval
+from foundation_lab.simulation.ending.finished_runs import free_finished_runs
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Mapping, Sequence
@@ -131,9 +132,10 @@ def reproduce(
         known = repeatable(recording)
         warn_of_edits(known)
         warn_if_redefined(known)
-        fresh = known.repeat()
+        fresh = known.repeat(progress=True)
     else:
-        fresh = source_of_run(recording.facts, function_of(model), {}).repeat()
+        fresh = source_of_run(recording.facts, function_of(model), {}).repeat(progress=True)
+    free_finished_runs()
     difference = first_difference(recording, fresh)
     if recording.facts.status != "complete" and difference is not None and difference.left is None:
         difference = None  # the new run went further
@@ -216,6 +218,7 @@ def replay(
     model: ModelFunction | None = None,
     inject: Faults = (),
     faults: bool | None = None,
+    progress: bool | Callable[[float], object] | None = None,
 ) -> Recording: ...
 @overload
 def replay(
@@ -226,6 +229,7 @@ def replay(
     variant: str | None = None,
     inject: Faults = (),
     faults: bool | None = None,
+    progress: bool | Callable[[int, int], object] | None = None,
 ) -> Results: ...
 @explains_keywords
 def replay(
@@ -238,6 +242,7 @@ def replay(
     model: ModelFunction | None = _OMITTED,
     inject: Faults = _OMITTED,
     faults: bool | None = _OMITTED,
+    progress: bool | Callable[..., object] | None = None,
     handlers: _Handlers | None = None,
     rules: _Rules = (),
     recipients: Recipients | None = None,
@@ -260,6 +265,8 @@ def replay(
         model: The model function that produced a saved recording. See `load`.
         inject: Faults to add to those of the run. See `run`.
         faults: Pass ``False`` to leave out the model's own faults, or ``True`` to restore them.
+        progress: Whether a rerun shows a progress bar, or a callback. See `run`, or `sweep` for a
+            sweep, whose own choice of a bar is the default.
         handlers: See `feed_events`.
         rules: See `feed_events`.
         recipients: See `feed_events`.
@@ -307,7 +314,7 @@ def replay(
             recipients=recipients,
             prometheus=prometheus,
         )
-    return _rerun(recording, changes)
+    return _rerun(recording, changes | {"progress": progress})
 
 
 def _rerun(given: object, changes: dict[str, Any]) -> Recording | Results:

@@ -16,6 +16,7 @@ from foundation_lab.quantities import seconds
 from foundation_lab.recording.retention import require_events
 from foundation_lab.scenario.inline import is_inline
 from foundation_lab.simulation.ending.ending import warn_of_defects, warn_of_estimates
+from foundation_lab.simulation.ending.finished_runs import free_finished_runs
 from foundation_lab.simulation.ending.model_call import current_call, notifying
 from foundation_lab.simulation.ending.plausibility import warn_of_lost_waits, watching_waits
 from foundation_lab.simulation.engine import Simulation
@@ -180,6 +181,7 @@ def run(
         )
         with notifying(is_allowed=notify is not False), watching_waits():
             of_script = script_recording(scenario, seed, arguments, warm_up, time_unit)
+        free_finished_runs()
         _warn_if_interrupted(of_script.facts, pressed)
         warn_of_lost_waits(of_script.facts.cautions)
         return of_script
@@ -223,6 +225,7 @@ def run(
         notify=notify,
         row_limit=row_limit,
     )
+    free_finished_runs()
     _warn_of_findings(recording.facts, pressed)
     return cast("Recording", recording)
 
@@ -266,6 +269,7 @@ def aggregate(
         progress=progress,
         notify=notify,
     )
+    free_finished_runs()
     _warn_of_findings(aggregates.facts, pressed)
     return cast("Aggregates", aggregates)
 
@@ -320,6 +324,7 @@ def finish(
         )
     held = DrainResult(failure="pass the model function to lab.run instead of its simulation")
     recording = drained(sim, sim.recording, lambda _: held)
+    free_finished_runs()
     _warn_of_findings(recording.facts, pressed)
     return recording
 

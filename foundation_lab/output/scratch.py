@@ -76,7 +76,9 @@ class Scratch:
         """Return a new folder for temporary files, by default in the system's temporary folder."""
         file, lock = tempfile.mkstemp(prefix=TEMPORARY, suffix=LOCK, dir=around)
         os.close(file)
-        return cls(Path(lock.removesuffix(LOCK)))
+        scratch = cls(Path(lock.removesuffix(LOCK)))
+        scratch._lock.chmod(0o600)  # it was created anew, like the lock of a shared output
+        return scratch
 
     def _acquire_lock(self) -> int:
         """Acquire the lock, which `remove_abandoned` in another process may hold briefly."""
@@ -101,12 +103,12 @@ def remove_abandoned(around: Path) -> None:
     for lock in around.glob(f"?*{LOCK}"):
         folder = lock.with_name(lock.name.removesuffix(LOCK))
         is_scratch = folder.name.endswith(SUFFIX) or folder.name.startswith(TEMPORARY)
-        if is_scratch and _is_own(lock) and _is_own(folder):
+        if is_scratch and is_own(lock) and is_own(folder):
             with suppress(OSError):  # the folder is in use
                 _remove(folder, lock, _locked(lock, must_lock=True))
 
 
-def _is_own(path: Path) -> bool:
+def is_own(path: Path) -> bool:
     """Return whether no other user owns a path, who could have placed a malicious link there."""
     user = getattr(os, "geteuid", int)()  # Windows has no user ids; `st_uid` is always 0
     try:

@@ -30,13 +30,19 @@ class Repeatable(Protocol):
     def edits(self) -> tuple[str, ...]:
         """Return the names of the model's variables and functions that changed since the run."""
 
-    def repeat(self, prepare: Callable[[Any], object] | None = None) -> Recording:
+    def repeat(
+        self,
+        prepare: Callable[[Any], object] | None = None,
+        *,
+        progress: bool | Callable[[float], object] = False,
+    ) -> Recording:
         """Make the run again. If it had failed or was interrupted, go at least as far.
 
         The repeat sends no notifications, and does not warn of its defects or of `edits`.
 
         Args:
             prepare: Called with the new simulation, after it is built and before it runs.
+            progress: Whether to show a bar, or a function that is called with the virtual time.
 
         Raises:
             ValueError: `prepare` is given despite an `obstacle`.

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, Literal, get_args
+from typing import TYPE_CHECKING, ClassVar, Literal, get_args
 
 from foundation_lab.errors import EventsNotKept
 from foundation_lab.recording.recorder import Recorder
@@ -48,7 +48,14 @@ def require_events(keep: Keep, name: str) -> None:
 
 
 class Snapshots:
-    """The events of a simulation so far; a snapshot is reused until something happens."""
+    """The events of a simulation so far; a snapshot is reused until something happens.
+
+    Attributes:
+        new_events: The events that all simulations of the process have put into recordings since
+            `free_finished_runs` last collected garbage.
+    """
+
+    new_events: ClassVar[int] = 0
 
     def __init__(self, recorder: Recorder) -> None:
         self._recorder = recorder
@@ -61,6 +68,7 @@ class Snapshots:
 
         taken = self._recording
         if taken is None or self._is_outdated(taken, facts):
+            Snapshots.new_events += self._recorder.rows - (0 if taken is None else len(taken))
             taken = self._recording = Recording.of(self._recorder, facts)
         return taken
 

@@ -135,7 +135,12 @@ class RecordedScenario:
         """Return nothing, because the recording holds the whole scenario."""
         return ()
 
-    def repeat(self, prepare: Callable[[Simulation], object] | None = None) -> Recording:
+    def repeat(
+        self,
+        prepare: Callable[[Simulation], object] | None = None,
+        *,
+        progress: bool | Callable[[float], object] = False,
+    ) -> Recording:
         """Make the run again; see `Repeatable`."""
         is_complete = self.facts.status == "complete"
         # The events at the last instant belong to a run that was cut short.
@@ -145,6 +150,7 @@ class RecordedScenario:
                 self._as_stored(),
                 until,
                 notifiers=self.notifiers(),
+                progress=progress,
                 prepare=prepare,
                 faults=self.faults,
             )

@@ -7,8 +7,11 @@ from types import SimpleNamespace
 
 import numpy as np
 import pytest
+from typer.testing import CliRunner
 
-from foundation_lab import lab
+from foundation_lab import Backend, Outage, Simulation, Window, Workload, inject, lab, poisson
+from foundation_lab.cli.app import app
+from foundation_lab.experiments.replays.counterfactuals import counterfactual_for_report
 from foundation_lab.output import progress
 from foundation_lab.output.progress import Progress
 from foundation_lab.reporting.views.live import LiveFigure
@@ -111,3 +114,60 @@ def test_function_and_scenario_with_alerts_show_their_progress_too(notebook, at_
     lab.run(model, until=40, live=True, progress=times.append)
     assert 0 < times[-1] <= 40
     assert notebook[-1].startswith('<div class="fl-view">')
+
+
+def with_two_faults(seed=1):
+    sim = Simulation(seed)
+    db = Backend(sim, "db", service_time=0.001)
+    Workload(sim, "web", poisson(100), db.request)
+    for start in (10, 30):
+        inject(sim, db, Outage(), when=Window(start=start, duration=2))
+    return sim
+
+
+@pytest.mark.parametrize(
+    ("model", "rerun", "seconds"),
+    [
+        (with_two_faults, lab.impact, 180),
+        (with_two_faults, lambda run: lab.anomalies(run, seeds=3), 120),
+        ("first_run", lambda run: lab.anomalies(run, seeds=3), 120),
+        (with_two_faults, counterfactual_for_report, 60),
+        (with_two_faults, lab.reproduce, 60),
+        ("first_run", lab.reproduce, 60),
+    ],
+)
+def test_one_bar_moves_during_and_across_reruns(notebook, at_once, model, rerun, seconds):
+    rerun(lab.run(model, until=60, progress=False))
+    *bars, last = notebook
+    done = [int(re.search(rf"(\d+) of {seconds} virtual seconds", bar)[1]) for bar in bars]
+    assert done == sorted(done)
+    assert {time // 60 for time in done if time % 60} == set(range(seconds // 60))
+    assert last == ""
+
+
+def test_a_bar_does_not_change_an_impact(notebook, at_once, monkeypatch):
+    watched = lab.impact(lab.run(with_two_faults, until=60))
+    monkeypatch.setattr(progress, "in_notebook", lambda: False)
+    assert lab.impact(lab.run(with_two_faults, until=60)).frame.equals(watched.frame)
+
+
+@pytest.mark.parametrize("model", [with_two_faults, "first_run"])
+def test_replay_takes_progress(notebook, at_once, model):
+    run, times, counts = lab.run(model, until=60, progress=False), [], []
+    results = lab.sweep(model, seeds=2, until=1, workers=0, progress=False)
+    quiet = lab.replay(run, seed=2, progress=False)
+    assert lab.replay(run, seed=2, progress=times.append).digest == quiet.digest
+    lab.replay(results, until=2, progress=lambda *done: counts.append(done))
+    lab.replay(results, until=2)
+    assert times
+    assert counts == [(1, 2), (2, 2)]
+    assert notebook == []
+    lab.replay(run, seed=2)
+    assert notebook
+
+
+@pytest.mark.parametrize("is_quiet", [False, True])
+def test_the_command_hides_the_bar_of_its_reruns_if_quiet(notebook, at_once, tmp_path, is_quiet):
+    arguments = ["run", f"{__file__}:with_two_faults", "--until=40", f"--out={tmp_path / 'run'}"]
+    assert CliRunner().invoke(app, arguments + ["--quiet"] * is_quiet).exit_code == 0
+    assert ("of reruns" in "".join(notebook)) != is_quiet

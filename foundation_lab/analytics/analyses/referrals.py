@@ -1,7 +1,7 @@
 """Checks that `lab.trends` and `lab.anomalies` agree before one refers the user to the other.
 
 They use different tests, so either can miss what the other notices in passing. The other analysis
-runs only if there is something to refer to, because it has to rerun a sweep.
+runs only if there is something to refer to, because it may have to rerun a sweep.
 """
 
 from __future__ import annotations

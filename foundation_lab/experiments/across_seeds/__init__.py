@@ -1,6 +1,6 @@
 """Applies the analyses in `foundation_lab.analytics` to the results of a sweep.
 
-A sweep keeps no events, so each seed is rerun and reduced to a small summary on its worker.
+Results hold no events, so a worker reads or reruns each run, and reduces it to a small summary.
 
 - `reruns`: performs those reruns.
 - `warm_up`: finds where a sweep's warm-up ends.

@@ -1,7 +1,7 @@
-"""Reruns the runs of a sweep with their events, and collects a function's result for each.
+"""Applies a function to the events of each run of a sweep, and collects its results.
 
-A sweep keeps no recordings, but each run can be reproduced from its seed. A recording never leaves
-the process that created it, so each worker has only one in memory at a time.
+A run is read from the sweep's `kept_runs`, or else reproduced from its seed and then kept. Only the
+function's result is sent back, so each worker has one recording in memory at a time.
 """
 
 from __future__ import annotations
@@ -28,6 +28,7 @@ from foundation_lab.experiments.outcome import (
     lists_in,
 )
 from foundation_lab.experiments.reuse.fingerprint import Fingerprint, fingerprint, package_of
+from foundation_lab.experiments.running.kept_runs import Kept, Shelf, shelves_of
 from foundation_lab.experiments.running.pool import Job, Pool, Task
 from foundation_lab.experiments.saved import SavedModel
 from foundation_lab.experiments.settings import printable
@@ -36,6 +37,7 @@ from foundation_lab.formatting import count_text
 from foundation_lab.output.progress import Progress
 from foundation_lab.output.reservation import whole_or_interrupted
 from foundation_lab.recording.aggregates.aggregates import Aggregates
+from foundation_lab.recording.origin import made_by
 from foundation_lab.recording.recording import Recording
 
 if TYPE_CHECKING:
@@ -67,7 +69,9 @@ class Repeats(Generic[Found]):
         return [found for by_seed in self.by_setting for found in by_seed.values()]
 
 
-def repeat(results: Results, examine: Callable[[Run], Found]) -> Repeats[Found]:
+def repeat(
+    results: Results, examine: Callable[[Run], Found], *, skips_warm_up: bool = True
+) -> Repeats[Found]:
     """Return what a function finds in each complete run of a sweep.
 
     A run in which the function raises an error is left out, with a caution. If that happens in all
@@ -76,9 +80,9 @@ def repeat(results: Results, examine: Callable[[Run], Found]) -> Repeats[Found]:
     Raises:
         ValueError: No run of the sweep is complete.
         EventsNotKept: The model is a function that returns neither events nor lists.
-        InvalidRecording: The model has changed since the sweep, or saved results lack it.
+        InvalidRecording: A run was not kept, and its model has changed or was not saved.
     """
-    answers = dict(_answers(results, examine))
+    answers = dict(_answers(results, examine, skips_warm_up=skips_warm_up))
     by_setting: list[dict[int, Found]] = [{} for _ in results.runs]
     refused = []
     for place, runs in enumerate(results.runs):
@@ -108,7 +112,7 @@ def repeat(results: Results, examine: Callable[[Run], Found]) -> Repeats[Found]:
 
 
 def _answers(
-    results: Results, examine: Callable[[Run], object]
+    results: Results, examine: Callable[[Run], object], *, skips_warm_up: bool
 ) -> Iterator[tuple[tuple[int, int], Outcome]]:
     """Yield the place of each run's setting and its seed, with the answer of its repeat."""
     workers = results.workers.available()
@@ -120,10 +124,12 @@ def _answers(
     is_sent = workers.count != 0 or workers.executor is not None
     code = fingerprint([function, None], package) if is_sent else Fingerprint()
     places: dict[Task, int] = {}
+    shelves = shelves_of(results.runs)
     for place, (runs, model) in enumerate(zip(results.runs, models, strict=True)):
         expected = {seed: _identity(runs.outcomes[seed]) for seed in _complete_seeds(runs)}
         state = code | fingerprint(model.values, package) if is_sent else code
-        run = partial(_examined, model, expected, runs.warm_up, examine)
+        warm_up = runs.warm_up if skips_warm_up else None
+        run = partial(_examined, model, shelves[place], expected, warm_up, examine)
         job = Job(run, state, model.volume)
         places |= {Task(job, seed): place for seed in expected}
     with (
@@ -180,8 +186,9 @@ _CHANGED: Final = (
 )
 
 
-def _examined(
+def _examined(  # noqa: PLR0917  (the pool passes the seed after the others)
     model: Model,
+    shelf: Shelf | None,
     expected: Mapping[int, Outcome],
     warm_up: float | None,
     examine: Callable[[Run], object],
@@ -190,7 +197,7 @@ def _examined(
     # The sweep has given the warnings of the model, and those of an analysis are in its caption.
     with ignoring_warnings():
         try:
-            run = _made_again(model, seed, expected[seed], warm_up)
+            run = _as_run(_kept_or_made_again(model, shelf, seed, expected[seed]), warm_up)
         except (EventsNotKept, InvalidRecording) as error:
             return _Answer(str(error), is_refusal=True, raised=error)
         try:
@@ -201,7 +208,19 @@ def _examined(
             return _Answer(str(error), is_refusal=isinstance(error, TooManyWindows), raised=raised)
 
 
-def _made_again(model: Model, seed: int, expected: Outcome, warm_up: float | None) -> Run:
+def _kept_or_made_again(model: Model, shelf: Shelf | None, seed: int, expected: Outcome) -> Kept:
+    kept = None if shelf is None else shelf.get(seed)
+    if kept is None:
+        kept = _made_again(model, seed, expected)
+        if shelf is not None:
+            shelf.put(seed, kept)
+    elif isinstance(kept, Recording) and isinstance(model, FunctionModel) and kept.facts.function:
+        # The advice of an analysis depends on whether a run has its function.
+        made_by(replace(model.source, seed=seed), kept)
+    return kept
+
+
+def _made_again(model: Model, seed: int, expected: Outcome) -> Kept:
     try:
         with whole_or_interrupted():
             result = model.run(seed)
@@ -218,7 +237,7 @@ def _made_again(model: Model, seed: int, expected: Outcome, warm_up: float | Non
     if isinstance(result, Recording):
         if expected.digest is None or not has_digest(result, expected.digest):
             raise InvalidRecording(_CHANGED)
-        return result if warm_up is None else with_warm_up(result, warm_up)
+        return result
 
     lists = lists_in(result)
     if not lists:
@@ -230,6 +249,12 @@ def _made_again(model: Model, seed: int, expected: Outcome, warm_up: float | Non
         known = values[~np.isnan(values)]
         if len(known) and expected.figures.get(name) != known.mean():
             raise InvalidRecording(_CHANGED)
-    longest = max(map(len, lists.values()))
-    columns = [pl.Series(name, values, nan_to_null=True) for name, values in lists.items()]
+    return lists
+
+
+def _as_run(kept: Kept, warm_up: float | None) -> Run:
+    if isinstance(kept, Recording):
+        return kept if warm_up is None else with_warm_up(kept, warm_up)
+    longest = max(map(len, kept.values()))
+    columns = [pl.Series(name, values, nan_to_null=True) for name, values in kept.items()]
     return pl.DataFrame([own.extend_constant(None, longest - len(own)) for own in columns])

@@ -1,4 +1,4 @@
-"""Reruns a sweep to compute the per-run summaries of one analysis, and caches them."""
+"""Computes the per-run summaries of one analysis of a sweep, and caches them."""
 
 from __future__ import annotations
 

@@ -9,7 +9,6 @@ It also takes any rise in the first half for a transient, so injected faults are
 from __future__ import annotations
 
 import math
-from dataclasses import replace
 from functools import partial
 from typing import TYPE_CHECKING, Final, NamedTuple
 
@@ -88,8 +87,8 @@ class _Row(NamedTuple):
 
 def warm_up(results: Results, batch: int) -> pl.DataFrame:
     """Return a row for each setting and stream; see `analytics.warm_up`."""
-    from_start = replace(results, runs=[replace(runs, warm_up=None) for runs in results.runs])
-    repeats = repeat(from_start, partial(_of_run, windows=max(_SLICES // batch, 2 * _PERIODS)))
+    examine = partial(_of_run, windows=max(_SLICES // batch, 2 * _PERIODS))
+    repeats = repeat(results, examine, skips_warm_up=False)
     subject, _, is_list, _ = repeats.every[0]
     unit = mean_curves.unit_of(subject)
     places, rows, lines, on_surges = [], [], [], []

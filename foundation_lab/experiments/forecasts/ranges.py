@@ -53,9 +53,10 @@ def run_with_ends(
     journeys: Wanted = None,
     *,
     metrics: Sequence[str] = (),
+    **keeping: Any,
 ) -> Outcome:
     """Return the outcome of a run like `run_once`, with those at the ends of its range."""
-    outcome = run_once(model, measure, seed, warm_up, journeys, metrics=metrics)
+    outcome = run_once(model, measure, seed, warm_up, journeys, metrics=metrics, **keeping)
     if outcome.error is None:
         models = (replace(model, work_factor=factor) for factor in work_factors(model.basis))
         outcome.ends = tuple(

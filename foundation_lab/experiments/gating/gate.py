@@ -53,6 +53,7 @@ from foundation_lab.experiments.metrics import (
 from foundation_lab.experiments.models.source import Prepared, Runnable, source_of, with_faults
 from foundation_lab.experiments.outcome import Outcome
 from foundation_lab.experiments.results import Results
+from foundation_lab.experiments.running.kept_runs import keeping_no_runs
 from foundation_lab.experiments.settings import SEEDS, VARIANT, Overrides, listed, printable
 from foundation_lab.experiments.sweep import sweep
 from foundation_lab.faults.outside import Faults
@@ -212,7 +213,8 @@ def gate(
         until=until,
         **options,
     )
-    results = run(seeds=seeds) if has_checks or scenario else _if_it_has_objectives(run, seeds)
+    with keeping_no_runs():
+        results = run(seeds=seeds) if has_checks or scenario else _if_it_has_objectives(run, seeds)
     _require_valid_error_rates(limits, results.runs[0].finished)
     if each:
         complete = (outcome for outcome in results.runs[0].finished if not outcome.error)

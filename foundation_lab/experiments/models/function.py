@@ -314,7 +314,11 @@ class FunctionSource:
         return self.earlier_edits + (() if self.definition is None else self.definition.edits())
 
     def repeat(
-        self, prepare: Callable[[Any], object] | None = None, *, is_muted: bool = False
+        self,
+        prepare: Callable[[Any], object] | None = None,
+        *,
+        progress: bool | Callable[[float], object] = False,
+        is_muted: bool = False,
     ) -> Recording:
         """Make the run of a recording again; see `Repeatable`.
 
@@ -327,7 +331,7 @@ class FunctionSource:
         end = None if self.cut_short_at is None else after(self.cut_short_at)
         source = self._as_defined_now()
         try:
-            result, obstacle = source._result(purpose, prepare, end)
+            result, obstacle = source._result(purpose, prepare, end, progress=progress)
         except SimulationFailed as error:
             if end is None or error.recording is None:
                 raise

@@ -77,14 +77,14 @@ class ScenarioModel:
         """All that decides a run, beside the seed."""
         return replace(self, before_what_if=None)
 
-    def run(self, seed: int, *, events: bool = False) -> Recording | Aggregates:
+    def run(self, seed: int, *, events: bool = False, **options: Any) -> Recording | Aggregates:
         """Run the scenario to its horizon."""
         scenario = _parsed(self.json).model_copy(update={"seed": seed})
         if self.work_factor != 1:
             scenario = _with_work_times(self.work_factor, scenario)
         scenario = remembering(self.before_what_if, scenario)
         keep: Keep = "events" if events else self.keep
-        run = run_scenario(scenario, scenario.horizon, keep=keep, faults=self.faults)
+        run = run_scenario(scenario, scenario.horizon, keep=keep, faults=self.faults, **options)
         run.facts = with_applied(run.facts, self.objectives)
         return run
 

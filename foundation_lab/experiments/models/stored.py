@@ -23,6 +23,7 @@ from foundation_lab.recording.difference import is_repeat
 from foundation_lab.recording.origin import made_by, model_of
 from foundation_lab.recording.recording import Recording
 from foundation_lab.recording.schema import Facts, FunctionCall
+from foundation_lab.simulation.ending.finished_runs import free_finished_runs
 from foundation_lab.time_units import from_seconds
 
 
@@ -42,6 +43,8 @@ def joined(recording: Recording, function: Callable[..., Any], supplied: Setting
         stored = _call_of(recording.facts).values
         suspects = [source.name, *(name for name in source.arguments if name not in stored)]
         model = replace(model, earlier_edits=(" or its argument ".join(suspects),))
+    del again
+    free_finished_runs()
     return made_by(model, copy(recording))
 
 

@@ -11,8 +11,10 @@ from foundation_lab.analytics.metrics.ledger import ledger_of
 from foundation_lab.analytics.replays.reactions import reactions_of
 from foundation_lab.errors import InvalidRecording, ignoring_warnings
 from foundation_lab.experiments.models.source import repeatable
+from foundation_lab.experiments.replays.progress import RerunProgress
 from foundation_lab.recording.origin import Repeatable, obstacle_to_redeclaring
 from foundation_lab.recording.recording import Recording
+from foundation_lab.simulation.ending.finished_runs import free_finished_runs
 from foundation_lab.simulation.engine import Simulation
 from foundation_lab.summary.faults import Counterfactual
 from foundation_lab.summary.slos.error_budget import budgeted_work
@@ -70,9 +72,14 @@ def model_for_counterfactuals(run: Recording) -> Repeatable:
 
 
 def counterfactual_without(
-    run: Recording, plan: str | None = None, work: str | None = None
+    run: Recording,
+    plan: str | None = None,
+    work: str | None = None,
+    bar: RerunProgress | None = None,
 ) -> Counterfactual:
     """Repeat a run without one fault, or without any; `work` selects one kind of work.
+
+    Pass a `bar` if this is one of several reruns.
 
     Raises:
         InvalidRecording: The run cannot be repeated, or a fault began while the model was built.
@@ -84,9 +91,10 @@ def counterfactual_without(
     model = model_for_counterfactuals(run)
     plans = fault_spans(run)["plan"].unique(maintain_order=True).to_list()
     if plans == [plan]:
-        return counterfactual_without(run, None, work)
+        return counterfactual_without(run, None, work, bar)
     edits = model.edits()
-    repeat, left_out, separate = _repeat(model, plan, plans)
+    with RerunProgress(run, 1) as own_bar:
+        repeat, left_out, separate = _repeat(model, plan, plans, bar or own_bar)
 
     ledger, derived = ledger_of(repeat, work), derived_work(repeat) if work is None else None
     if repeat.horizon[1] > run.horizon[1]:  # the run was cut short
@@ -96,6 +104,8 @@ def counterfactual_without(
     counterfactual = Counterfactual(
         ledger, reactions_of(repeat), left_out, edits, derived, budgeted, separate
     )
+    del repeat
+    free_finished_runs()
     if not edits:
         known[plan, work] = counterfactual
         if len(left_out) == len(plans):
@@ -104,7 +114,7 @@ def counterfactual_without(
 
 
 def _repeat(
-    model: Repeatable, plan: str | None, plans: list[str]
+    model: Repeatable, plan: str | None, plans: list[str], bar: RerunProgress
 ) -> tuple[Recording, tuple[str, ...], int]:
     """Run a model without a fault or without any; see `Counterfactual` for the other results."""
     simulations = []
@@ -117,7 +127,7 @@ def _repeat(
         simulations.append(sim)
 
     with ignoring_warnings():  # the user has had the warnings of the model already
-        repeat = model.repeat(leave_out)
+        repeat = model.repeat(leave_out, progress=bar.of_next_rerun())
     left_out = tuple(filter(simulations[0].faults.is_left_out, plans))
     if begun := sorted(set(left_out) & set(fault_spans(repeat)["plan"])):
         raise InvalidRecording(

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
+from functools import partial
 from pathlib import Path
 from typing import Any, Final, cast
 
@@ -21,6 +22,7 @@ from foundation_lab.experiments.replays.counterfactuals import (
     model_for_counterfactuals,
     unless_impossible,
 )
+from foundation_lab.experiments.replays.progress import RerunProgress
 from foundation_lab.output.reservation import expanded, whole_or_interrupted
 from foundation_lab.recording.inputs import opened
 from foundation_lab.recording.recording import Recording
@@ -119,13 +121,14 @@ def _measured(run: Recording, work: str | None = None) -> Impact:
     measured = FaultEffects(run, work)
     if not measured.faults:
         return Impact(run, ())
+    plans = dict.fromkeys(fault.plan for fault in measured.faults)
     counterfactuals: list[Counterfactual] = []
-    for fault in measured.faults:
-        if not any(fault.plan in each.left_out for each in counterfactuals):
-            counterfactuals.append(counterfactual_without(run, fault.plan, work))
-    without_any = (
-        counterfactuals[0] if len(counterfactuals) == 1 else counterfactual_without(run, None, work)
-    )
+    with RerunProgress(run, len(plans) + (len(plans) > 1)) as bar:
+        without = partial(counterfactual_without, run, work=work, bar=bar)
+        for plan in plans:
+            if not any(plan in each.left_out for each in counterfactuals):
+                counterfactuals.append(without(plan))
+        without_any = counterfactuals[0] if len(counterfactuals) == 1 else without(None)
     if not measured.ledger.kinds and not all(
         each.ledger.kinds for each in (*counterfactuals, without_any)
     ):
@@ -154,7 +157,7 @@ def _recording_of(given: Any) -> Recording:
     )
     if is_inline(given) or (is_file and is_scenario_file(given)):
         with whole_or_interrupted():
-            return cast("Recording", source_of(given).run("events", None))
+            return cast("Recording", source_of(given).run("events", None, progress=True))
     run = opened(given)
     if not isinstance(run, Recording):
         raise TypeError(

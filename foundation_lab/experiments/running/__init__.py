@@ -8,6 +8,7 @@ Start with `pool`.
 - `worker`: the entry point on the worker.
 - `process`, `import_path`: start a local worker process with the caller's import path.
 - `idle_workers`: keeps workers alive for the next experiment on the same model.
+- `kept_runs`: keeps the runs of sweeps in temporary files for their analyses.
 - `worker_warnings`: passes warnings from workers back to the caller.
 - `seeding`: seeds the random generators that a model function uses.
 """

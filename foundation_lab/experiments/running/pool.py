@@ -42,6 +42,7 @@ from foundation_lab.experiments.running.pickler import pickled
 from foundation_lab.experiments.running.process import Process
 from foundation_lab.experiments.settings import printable
 from foundation_lab.formatting import first_few
+from foundation_lab.simulation.ending.finished_runs import free_finished_runs
 
 TRIES: Final = 3
 """How often a run is started before the death of its worker counts as its failure."""
@@ -225,6 +226,7 @@ class Pool:
         began = time.process_time()
         finished = watched_run(task.job.run, task.seed, self._watch)
         self._seconds_here += time.process_time() - began
+        free_finished_runs()
         return finished
 
     def _has_room(self, task: Task) -> bool:

@@ -10,6 +10,7 @@ from typing import Final, NamedTuple
 
 from foundation_lab.experiments.running import idle_workers
 from foundation_lab.experiments.running.process import Process
+from foundation_lab.simulation.ending.finished_runs import free_finished_runs
 
 GC_PERIOD: Final = 20
 """The CPU time between two full collections, in multiples of their duration: they take 5 %."""
@@ -44,7 +45,9 @@ def run(parcel: Parcel, seed: int) -> bytes:
         return _run_in_child(parcel, seed)
     collect_garbage()
     shipment = pickle.loads(parcel.shipment)  # noqa: S301  (from the user's own process)
-    return pickle.dumps(shipment.run(seed))
+    answer = pickle.dumps(shipment.run(seed))
+    free_finished_runs()
+    return answer
 
 
 def end_children(experiment: str) -> None:
@@ -56,7 +59,7 @@ def end_children(experiment: str) -> None:
 def collect_garbage() -> None:
     """Free earlier runs, if it is time for that.
 
-    A finished simulation is a cycle of few objects with large arrays, so Python frees it late.
+    `free_finished_runs` counts only recorded events, but a model may have large arrays of its own.
     """
     global _next_collection  # noqa: PLW0603  (one for the process)
     began = time.process_time()

@@ -8,6 +8,7 @@ scenarios, model functions and the `sim` fixture.
 - `foreign`: finds components of another simulation, such as that of an earlier notebook cell.
 - `drain`: continues a run that ended with suspect work or a failed task, to see how it turns out.
 - `active_requests`: finds the requests that a process or task is still working on.
+- `finished_runs`: frees the memory of simulations that are no longer used.
 
 Three modules detect a missing ``yield from``:
 

@@ -81,7 +81,8 @@ def test_only_one_recording_is_alive_at_a_time():
 
 
 @pytest.mark.parametrize("returns_lists", [False, True])
-def test_model_that_has_changed_since_is_refused(returns_lists):
+def test_model_that_has_changed_is_refused_if_its_runs_were_not_kept(returns_lists, monkeypatch):
+    monkeypatch.setenv("FOUNDATION_LAB_KEEP_RUNS", "off")
     work = [0.02]
 
     def model(seed):

@@ -7,6 +7,8 @@ from typer.testing import CliRunner
 
 from foundation_lab import lab
 from foundation_lab.cli import app
+from foundation_lab.experiments.across_seeds.reruns import repeat
+from foundation_lab.experiments.models.scenario import ScenarioModel
 from foundation_lab.scenario.load import load_scenario
 
 API = "{kind: server, workers: 4, endpoints: {get: 1}}"
@@ -330,3 +332,9 @@ def test_entered_value_resolves_a_caution_also_with_replicas(model, api, remains
     path = model(api, caution="unless: services.api.workers")
     cautions = swept(path, until=2, overrides=[f"{REPLICAS}=2"]).cautions
     assert any("Beware" in each for each in cautions) == remains
+
+
+def test_analyses_read_the_run_between_the_ends_of_the_range(model, monkeypatch):
+    results = swept(model(), keep="events")
+    monkeypatch.delattr(ScenarioModel, "run")
+    assert repeat(results, lambda run: run.digest).every == results.frame["digest"].to_list()

@@ -81,6 +81,7 @@ def _examine_others(run: Recording, query: Query, count: int) -> tuple[list[Summ
             summaries.append(examine(Source.of(other, query)))
         except (ValueError, LookupError) as error:  # a rare stream may be missing from a seed
             errors.append(str(error))
+        del other  # or it would stay in memory during the next rerun
     return summaries, [wording.on_skipped_seeds(errors)] if errors else []
 
 
