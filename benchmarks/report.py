@@ -40,6 +40,7 @@ PROGRAMS = (
     "overview",
     "draws",
     "whole_study",
+    "large_study",
     "memory",
     "assertions",
     "instructions",
