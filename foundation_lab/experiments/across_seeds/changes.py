@@ -62,6 +62,10 @@ _NO_WORK: Final = Pieces(
 )
 
 
+_TEST: Final = "a paired t-test of each seed's own values"
+"""The table of a sweep pools its seeds instead, so the two can disagree on a percentile."""
+
+
 class _Stream(NamedTuple):
     """A stream in one run. `source` is its kind and group; see `DerivedWork` for the rest."""
 
@@ -299,7 +303,7 @@ def _result(
             outcome=Outcome.of_all(effect.outcome for effect in effects),
             cautions=tuple(dict.fromkeys(cautions)),
         ),
-        _overview=replace(overview, scope=basis),
+        _overview=replace(overview, scope=f"{basis}; {_TEST}"),
     )
 
 

@@ -46,6 +46,7 @@ _MOST_NAMED: Final = 4
 _ONLY_SUCCESSES: Final = "latency excludes failures"
 _POOLED: Final = "estimates from all runs"
 _MARKED: Final = "marked values differ significantly from the first row"
+_TESTS: Final = "tests are paired by seed: a jackknife of pooled percentiles, and a t-test of means"
 _POSSIBLY: Final = (
     "“possibly” marks a difference from the first row that is significant alone (p < 0.05), "
     "but not after correcting for all metrics and settings"
@@ -334,6 +335,7 @@ def _footer(results: Results, columns: Sequence[Judged], *, cli: bool) -> Iterat
         yield Note("one seed, so differences may be noise", f"pass {code(option)}")
     else:
         yield from _on_marks(results, columns)
+        yield from [_TESTS] * (len(results.runs) > 1)
         yield from () if cli else _pointer_to_best(results, columns)
     if partial := [_subject(one) for one in columns if any(row["missing"] for row in one.rows)]:
         yield f"some runs have no value for {listed(partial)}"
