@@ -1,8 +1,24 @@
 """The single rule that decides whether work is worse in one run than in another.
 
-A metric has degraded if the difference is both *clear*, meaning beyond the noise between the runs,
-and *large*. Each function tests whether the second run of a pair is the worse one. To test for an
-improvement, swap the pair.
+Suppose that a client sends 1,000 requests in 100 s, and every tenth one fails. In a second run, a
+fault raises the error rate from 10 % to 30 % between 40 s and 60 s. It also shifts the random
+draws, so the later background errors hit different requests.
+
+A metric has degraded if the difference is both *large* and *clear*, meaning beyond the noise
+between the runs. This rise of 20 points is large, since `TOLERANCE` allows only 2. For the 200
+requests of the whole fault it is also clear, at 10 standard deviations. For the 10 of its first
+second, it reaches only 2.3. Neither test is enough alone: a long run makes a trivial change clear,
+and a short period makes a chance one large.
+
+- A *piece* is one work item, such as a request or a message.
+- A *pair* holds the pieces of one stream, or of several *pooled* ones, in both runs. `before` is
+  the first run and `after` the second.
+- Two pieces are *partners* if they start at the same time, one in each run.
+- A *period* selects pieces by start time. `starts` and `ends` describe many periods at once, and
+  each mask has one entry per period.
+
+Each function tests whether the second run of a pair is the worse one. To test for an improvement,
+swap the pair.
 """
 
 from __future__ import annotations
@@ -68,11 +84,17 @@ def _fails_more_despite_backlog(
     pair: Pair, starts: np.ndarray, ends: np.ndarray, deviations: float | np.ndarray
 ) -> np.ndarray:
     """Allow for failures that finish sooner than successes; see `analytics.changes.unsettled`."""
+    # Let every tenth of the 1,000 requests fail at once, and all others from 50 s on still be
+    # queued at the end. Only 550 have an outcome, so the error rate reads 100 / 550 = 18 %,
+    # although no more requests failed. A real rise must survive one of two corrections.
     found = _is_large_and_clear(pair, "errors", starts, ends, deviations)
     if not found.any():
         return found
+    # First, stop each period at the oldest queued request. Up to there, the rate is 10 %.
     oldest = pair.after.start[pair.after.is_cut_off].min()
     settled_ends = ends.clip(starts, np.maximum(starts, oldest))
+    # Second, count the queued requests as successes: 100 / 1,000, again 10 %. Unlike the first
+    # view, this lower bound sees failures that begin during the backlog.
     before, after = (replace(run, is_open=run.is_overdue) for run in pair.runs)
     at_best = replace(pair, before=before, after=after, part_of=pair.whole)
     shows_early = _is_large_and_clear(pair, "errors", starts, settled_ends, deviations)
@@ -125,10 +147,17 @@ def is_harmed(
     if measure not in DELAYS or not found.any():
         return found
     # While a client is paused, only its work in flight remains, which is slower than average.
+    # So the period must contain a piece that has no partner, or that fared differently from it.
     found &= pair.changed_starts.searchsorted(ends) > pair.changed_starts.searchsorted(starts)
     found &= ~is_due_to_mix(pair, measure, starts, ends)
+    # Suppose that 900 requests take about 100 ms, and 100 time out in the first run but succeed
+    # after 3 s in the second. Failures have no wait, so the mean rises from 100 ms to 390 ms,
+    # although no request is worse off. Dropping the partners of the failures brings it back to
+    # 100 ms.
     found &= is_worse(pair.survivors, measure, starts, ends, deviations=0)
     if not pair.whole.moves_one_way:  # with other draws, a partner says nothing of the duration
+        # If the 3 s fall on 100 other requests, we have just dropped fast ones, and the mean is
+        # 422 ms. So where the first run fails clearly more often, drop by rank instead.
         needed = min(float(np.min(deviations)), DEVIATIONS)
         for place in np.flatnonzero(found & is_worse(pair.swapped, "errors", starts, ends)):
             found[place] = _is_slower_anyway(pair, measure, starts[place], ends[place], needed)
@@ -164,6 +193,7 @@ def leaves_overdue_work(pair: Pair) -> bool:
         from scipy import special  # noqa: PLC0415  (heavy)
 
         # A drained backlog has its share of ordinary failures, which also count as stuck.
+        # At an error rate of 10 %, we expect 20 in a backlog of 200, and only 35 or more count.
         error_rate = pair.whole.before.failures / max(pair.whole.before.judged, 1)
         if special.bdtrc(left - 1, left + drained, error_rate) > _BY_CHANCE:
             return False
@@ -188,6 +218,8 @@ def _is_slower_anyway(
     failing, slow = part.runs
     if not len(failing):
         return True
+    # The first run lost 10 %, so keep the fastest 900 of 1,000, whose mean is 100 ms. No other 900
+    # could be faster, so a delay that remains is not explained by which requests failed.
     kept = round(len(slow) * (1 - failing.is_failed.mean()))
     fastest_first = np.lexsort((slow.wait, slow.is_failed))
     trimmed = replace(part, after=slow[np.sort(fastest_first[:kept])])

@@ -1,7 +1,22 @@
 """What the faults of a run did, by comparison with the same run without them.
 
+Take a run of 100 s with 10 requests per second, and three faults:
+
+    fault       what happens to the requests                   episode
+    20 to 30 s  those from 20 s on take ten times as long      first
+    35 to 37 s  they stay that slow until 44 s                 first, recovered at 44 s
+    70 to 80 s  all 100 fail                                   second, recovered at 80 s
+
 An *episode* begins with a fault, and includes all faults that begin before the system has
-recovered. So its faults are one cause, and the comparison shows their joint effect.
+recovered. So its faults are one cause, and the comparison shows their joint effect. Here, one
+replay cannot tell how much of the delay at 40 s is left over from the first fault.
+
+- A *piece* is one work item, and a *pair* holds the same stream in the runs without and with the
+  faults. Each kind of work has a pair for all its streams together, and usually one for each.
+- An *effect* is what one episode did to one pair. Its figures cover the work from the first fault
+  to the recovery: 240 requests in the first episode, and 100 in the second.
+- Work is *harmed* if `degradation` finds it worse. *Trouble* is harm beyond a slight delay, and a
+  *collapse* is harm that still hits new work at the end.
 """
 
 from __future__ import annotations
@@ -122,6 +137,10 @@ class Effect(_EffectPlaces):
     def _harmed_share(self, weight_of_delay: float) -> float:
         if not self.harmed:
             return 0.0
+        # A lost request counts as 1, and one slower than the usual p95 as `weight_of_delay`. By
+        # that definition 5 % of healthy work is slow, so the usual score of 0.01 is subtracted. The
+        # example's 240 slow requests score 240 * (0.2 - 0.01) = 45.6, and its 100 failures 99. Out
+        # of 1,000 requests, the severities are 0.046 and 0.099.
         slow_from = np.quantile(self.usual.wait, 0.95) if len(self.usual) else math.inf
 
         def spoilt(pieces: Pieces) -> float:
@@ -235,6 +254,9 @@ def episodes_of(
     found: list[Episode] = []
     pending: list[Occurrence] = []
     next_starts = [*(each[0].start for each in groups[1:]), math.inf]
+    # Whether a fault opens a new episode depends on the recovery from the earlier ones, so grow
+    # each episode until it recovers. Examined up to 35 s, the example's first fault shows no
+    # recovery and stays pending. The first two together, examined up to 70 s, recover at 44 s.
     for group, next_start in zip(groups, next_starts, strict=True):
         pending += group
         episode = examine(pending, next_start)
@@ -244,6 +266,7 @@ def episodes_of(
     found = _joined(examine, found, [{fault.plan for fault in each.faults} for each in found])
     if sum(not each.harms for each in found) <= _MOST_HARMLESS:
         return found
+    # Each harmful episode has a unique key, so only harmless neighbours are merged.
     return _joined(examine, found, [each.period if each.harms else None for each in found])
 
 
@@ -256,6 +279,8 @@ def episode_of(
     """Return what some faults did, up to the start of the next episode."""
     period = period_of(faults, min(next_start, pairs[0].horizons[1][1]))
     period = period._replace(is_recurring=math.isinf(next_start) and _recur(faults, period.until))
+    # `between` shows the work as it stood at the next fault. A request that starts at 69.9 s and is
+    # killed at 70 s is then still in flight, and is not charged to the earlier episode.
     effects = [_effect(each.between(period.start, next_start), period) for each in pairs]
     further = [
         _effect(pair.between(period.start, next_start), period).changed(of_kind=of_kind)
@@ -388,6 +413,8 @@ def _recur(faults: Sequence[Occurrence], until: float) -> bool:
     """Return whether the calm at the end is no longer than the pauses of a recurring fault."""
     last = max(faults, key=lambda each: each.start)
     own = [each for each in faults if each.plan == last.plan]
+    # A 2 s fault at 10, 30, 50 and 70 s pauses for 18 s. A run that ends at 80 s has only reached
+    # another pause, which proves no recovery. One that ends at 95 s has outlasted the pattern.
     pauses = [later.start - earlier.end for earlier, later in pairwise(own)]
     return len(pauses) > 1 and until - last.end <= median(pauses)
 
@@ -423,6 +450,10 @@ def _recovery_of_the_rest(pair: Pair, period: Period, harmed: tuple[Measure, ...
         ended = replace(pair, after=pair.after[~pair.after.is_open])
         is_mostly_served = ended.after.is_ok.sum() > (1 - TOLERANCE) * pair.before.is_ok.sum()
         return period.start if is_mostly_served and not harmed_measures(ended, period) else None
+    # If the example's outage only made five requests hang forever, it would never count as
+    # recovered. Without those five, the work is back to normal at 80 s, which tells a few losses
+    # from a collapse. The search starts no earlier than the last loss, since removing it must not
+    # make its time look healthy.
     lost = pair.after.is_overdue
     rest = replace(pair, after=pair.after[~lost])
     since_last_loss = period._replace(
@@ -449,6 +480,8 @@ def _of_kind(period: Period, whole: Effect, *groups: Effect) -> Effect:
     if not harms:
         return whole
 
+    # The pooled figures can look normal while a small client still suffers, so the latest recovery
+    # counts, whichever effect is shown.
     last = max(harms, key=lateness).recovery
 
     def until_last(effect: Effect) -> Effect:

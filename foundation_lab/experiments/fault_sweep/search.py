@@ -1,12 +1,31 @@
 """Finds how long one fault must last to break a model, by bisection over its durations.
 
-With durations of 1, 2, 5, 10 and 20 s, the search first runs 20 s with every seed. If all runs
-pass, the fault is tolerated. Otherwise it tries 5 s, then 2 s or 10 s, and so on. This assumes that
-a longer fault is never milder. Two more bisections find the shortest duration that is permanent,
-and the shortest that exposes a defect. They reuse the runs of the first.
+Take durations of 1, 2, 5, 10 and 20 s, and seeds 1 to 3. Seed 2 misses a limit from 5 s on, and the
+others from 10 s on. Seed 2 also recovers very late from 10 s, and never from 20 s. The search makes
+these runs:
+
+    duration  seeds    length   what it learns
+    20 s      1, 2, 3  normal   the fault breaks the model; otherwise it would be tolerated
+    5 s       1, 2, 3  normal   seed 2 breaks
+    2 s       2, 1, 3  normal   all pass, so `breaks_at` is 5 s
+    10 s      2        normal   it ends badly
+    none      2        doubled  the baseline for the longer runs
+    10 s      2        doubled  it recovers after all
+    10 s      1, 3     normal   they end well
+    20 s      2        doubled  it stays down, so `stays_down_at` is 20 s
+
+That is 14 runs with the fault, where the full grid at both lengths has 30. Bisection assumes that a
+longer fault is never milder, so 1 s is not tried. There are up to three thresholds to find, and
+their bisections share their runs: the shortest duration that breaks the model, that is permanent,
+and that exposes a *defect*, meaning an exception or a violated invariant.
+
+A *cell* is one fault on one target or pair of targets. A *probe* asks for one run, and a *trial* is
+the verdict on it. A run *ends badly* if it is broken and misses a limit in its last quarter. It
+*stays down* if the misses continue to the end of a run of twice the length.
 
 A search is a generator that yields the runs it needs and receives their verdicts. So `runner` can
-advance many searches at once, and the runs of each do not depend on the number of workers.
+advance many searches at once, and the runs of each do not depend on the number of workers. The
+runner makes each run only once, so asking again costs nothing.
 """
 
 from __future__ import annotations
@@ -107,6 +126,8 @@ class Search:
         if not broken:
             return self._finding(TOLERATED, durations[-1], {})
         breaks_at = yield from self._bisect(self._breaks, durations)
+        # The worse verdicts imply a broken run, so only 5, 10 and 20 s remain. A defect outranks a
+        # permanent failure, which makes the longer runs unnecessary once one is known.
         durations = durations[durations.index(breaks_at) :]
         down_at = None if self._defects() else (yield from self._shortest_permanent(durations))
 
@@ -117,13 +138,18 @@ class Search:
             at = yield from self._bisect(test, durations[: known + 1])
         elif down_at is not None:
             verdict, test, at = DOWN, self._stays_down, down_at
+        # Bisection stops at the first seed that fails, but the finding lists all of them.
         failed = yield from test(at, self._seeds)
         if verdict != DEFECT and self._defects():  # one of these last runs has exposed it
+            # The second pass knows of the defect, so there is never a third.
             return (yield from self.steps())
         return self._finding(verdict, at, failed)._replace(breaks_at=breaks_at)
 
     def _shortest_permanent(self, durations: Sequence[float]) -> Steps[float | None]:
         """Look for a run that ends badly, and only then pay for runs of twice the length."""
+        # A run that stays down also ends badly, so the cheap test gives a lower bound: 10 s in the
+        # example. If the longer run confirms it, we are done. Here it does not, and the costly test
+        # searches 10 and 20 s.
         suspect = yield from self._shortest(self._ends_badly, durations)
         if suspect is None or (yield from self._fails(self._stays_down, suspect)):
             return suspect
@@ -146,6 +172,9 @@ class Search:
 
     def _fails(self, test: _Test, duration: float) -> Steps[bool]:
         """Return whether any seed fails. The one that failed last often settles it alone."""
+        # One seed can prove a failure, but a pass needs all of them. After failing at 5 s, seed 2
+        # goes first, and shows in a single run that 10 s ends badly. The order does not change the
+        # result of the test.
         failed = (yield from test(duration, [self._suspect])) or (
             yield from test(duration, self._seeds)
         )
@@ -188,6 +217,9 @@ class Search:
         found: _Failed = {}
         for seed, limits in suspects.items():
             misses = {each: _misses(each, longer.get(seed), usual.get(seed)) for each in limits}
+            # Seed 2 has [True, False, False, False] after 10 s, and four times True after 20 s. An
+            # empty list means that no quarter could be judged. `all` would accept it, but it is a
+            # doubt and no evidence.
             if lasting := [limit for limit in limits if misses[limit] and all(misses[limit])]:
                 found[seed] = lasting
             elif not any(misses.values()):

@@ -1,17 +1,22 @@
 """The interval that results report for a percentile, which also covers near saturation.
 
+Take five runs of 4,000 requests through an M/M/1 queue, at 100 requests per second and 90 %
+utilisation. Theory gives a p99 of 414 ms. One unlucky set of seeds estimates 296 ms, with a 95 %
+interval of 233 to 347 ms, and its slowest request takes only 400 ms.
+
 A busy queue produces its slow requests in rare, long bursts. Five runs that all missed the worst
 bursts agree with each other, so `intervals.percentile` is narrow and too low, and it can never
 exceed the largest value seen. Decisions that were tuned with that interval keep using it.
 
-Here, the upper end is raised in two steps. Take 20,000 requests, with 200 beyond p99:
+Here, the upper end is raised in two steps, to 440 ms in the example:
 
-1. If the runs' shares of that tail vary 50 times as much as independent values would, the tail is
-   worth 4 observations, and 2 after allowing for the few degrees of freedom of five runs. The exact
-   binomial interval of such a count says that as little as 0.12 % may lie beyond the estimate, or
-   far more (Korn and Graubard, 1998).
-2. The true p99 could be as far above the estimate as that share is below 1 %, on a logarithmic
-   scale. The data may not reach so far, so the tail is continued as an exponential one.
+1. Count what the *tail*, the 200 requests beyond p99, is worth as independent observations. The
+   *clustering*, or design effect, is how many times as much the runs' shares of a tail vary as they
+   would with independent values. The exact binomial interval of the reduced count then gives the
+   smallest plausible share of the tail (Korn and Graubard, 1998).
+2. Convert that share back to a latency. The data may not reach so far, so the tail is continued as
+   an exponential one. That is exact for this queue, and approximates many others near saturation. A
+   heavier tail can still exceed it.
 """
 
 from __future__ import annotations
@@ -45,18 +50,32 @@ def reported_percentile(
     if usual.estimate is None or usual.high is None or q < _LEAST_QUANTILE:
         return usual
     # Runs that all missed the tail hide its clustering, so also ask a tail that they all reach.
+    # The example's runs have 25, 21, 117, 1 and 34 requests beyond the estimate, a clustering of
+    # 49. Beyond p90 it is 70, and the larger value counts.
     merged, tail = intervals.Merged(samples), 1 - q
     wider = min(10 * tail, 0.5)
     count, clustering = merged.total.sum(), max(map(merged.design_effect, (tail, wider)))
+    # The tail is worth 200 / 70, or about 3 observations: too few to trust the usual interval.
     if clustering <= 1 or count * tail / clustering >= _ENOUGH or math.isinf(usual.high):
         return usual
 
     level = (1 + confidence) / 2
+    # The clustering is itself estimated from only five runs. The squared ratio of the t quantiles,
+    # (1.96 / 2.78) ** 2, pays for that by halving the count. So 20,000 requests are worth 143, of
+    # which 1.43 are in the tail.
     effective = (
         count / clustering * (stdtrit(count - 1, level) / stdtrit(len(samples) - 1, level)) ** 2
     )
     observations = max(effective * tail, _LEAST_OBSERVATIONS)
+    # This is the Clopper-Pearson lower bound, in its beta form, which accepts fractional counts.
+    # With 1.43 of 143, it is 0.065 %. So what is really the p99 may lie as far out as the p99.935
+    # of these runs.
     least_share = float(betaincinv(observations, max(effective - observations, 0) + 1, 1 - level))
+    # In an exponential tail, each further `scale` of latency divides the share by e. The share
+    # falls tenfold from p90 (174 ms) to p99 (296 ms), so `scale` is 122 ms / ln(10) = 53 ms. Going
+    # on from 1 % to 0.065 % takes 2.73 such steps, which leads to 440 ms.
     scale = (usual.estimate - merged.quantile(1 - wider)) / math.log(wider / tail)
     continued = usual.estimate + scale * math.log(tail / least_share)
+    # The observed p99.935, here 361 ms, takes over if the data have a heavier tail than the fit.
+    # The lower end stays, because missing the bursts only makes an estimate too low.
     return usual._replace(high=max(usual.high, merged.quantile(1 - least_share), continued))

@@ -5,7 +5,18 @@ work item that ends during that time, and produces a `LaterWork` verdict that re
 in `overdue`. It uses only totals, so a run gets the same verdict whether it keeps events or
 aggregates.
 
-An item that was in flight at the end of the run is classified as one of the following:
+Take a run of 60 s in which 56 requests finish in 0.5 s each, and four are in flight at the end:
+
+    start   age     in the drain phase       fate
+    10 s    50 s    never ends               stuck
+    20 s    40 s    succeeds at 220 s        too long
+    30 s    30 s    succeeds at 80 s         late
+    59.8 s  0.2 s   succeeds at 60.3 s       cut off
+
+From their ages alone, the heuristic's *guess* is that three are stuck. That makes their client a
+*suspect*, a group that is worth draining. The drain phase then shows that only one was lost.
+
+The *fate* of an item that was in flight at the end of the run is one of the following:
 
 - *Cut off*: it ends, and was not unusually old. It is not counted.
 - *Late*: it was unusually old, but succeeds. Its duration is counted.
@@ -17,6 +28,10 @@ The drain phase never overrules the run itself. A group that stalled during the 
 even if it recovers later. Also, some models simply end with their run, such as one that follows a
 timetable, so work that never ends counts as lost only if there is further evidence. A queue whose
 consumers were scaled to zero has not stalled if they then start and do its work.
+
+A group has *stalled*, or is at a *standstill*, if none of its work has ended for unusually long. It
+is *overtaken* if work that started after the run succeeds while the model is still unchanged. That
+shows that the system is serving requests, and has passed over the older ones.
 """
 
 from __future__ import annotations
@@ -174,6 +189,9 @@ class Follower:
             return LaterWork(self.suspect.trail.kind, self.suspect.group, totals.open, silent_since)
         if self._may_have_ended_with_run() or (self.still_open and self._is_slow_queue(now)):
             return None
+        # Only the items that ended have known starts; the rest are a count, `still_open`. The
+        # example's ages are [40, 30, 0.2] s, oldest first. Against durations of 0.5 s, the first
+        # two are unusually old, so `old` is 2.
         ends = sorted(self._ends, key=lambda end: end.start)
         ages = self._horizon[1] - np.array([end.start for end in ends])
         old = overdue.count_unusually_old(ages, totals, self._horizon)
@@ -191,6 +209,7 @@ class Follower:
             standstill=standstill if lost and not self.has_moved else None,
             late=tuple((end.start, end.duration) for end in fates[_Fate.LATE]),
             too_long=tuple(end.start for end in fates[_Fate.TOO_LONG]),
+            # The stuck items have no starts here, so they are identified by listing all others.
             cut_off=tuple(end.start for end in fates[_Fate.CUT_OFF]) if lost else (),
         )
 
@@ -198,6 +217,9 @@ class Follower:
         """Return an estimate if the run's verdict stands but was not confirmed."""
         if verdict is not None and verdict.standstill is None:
             return None
+        # An item that succeeded in the drain phase confirms no failure. Had the example's guess of
+        # three stood, only one of them would be confirmed, and the error rate would be marked as an
+        # estimate.
         failed = (verdict or self.suspect.guess).overdue
         confirmed = self.suspect.totals.open - sum(end.is_ok for end in self._ends)
         return replace(self.suspect.estimate(), overdue=failed) if failed > confirmed else None
@@ -207,6 +229,9 @@ class Follower:
             # Recurring stalls are normal, even if the run happens to end during one.
             is_outage = is_any_old or self.suspect.guess.overdue > 0 or self.still_open > 0
             return _Fate.OVERDUE if is_outage else _Fate.CUT_OFF
+        # The example's requests of 30 s and 59.8 s both end within another 60 s, and only their
+        # ages set them apart. Any run interrupts some healthy work, so a young item is ignored even
+        # if it then fails.
         if end.cause is Cause.TIME:
             return _Fate.CUT_OFF if not is_old else _Fate.LATE if end.is_ok else _Fate.OVERDUE
         # The last items in a queue are already in service when arrivals stop, so consider the
@@ -217,6 +242,9 @@ class Follower:
             is_starved or is_old
         ):  # an overloaded queue that is as slow as before
             return _Fate.CUT_OFF
+        # The remaining items outlasted a second run's length, like the request of 20 s. A success
+        # among them counts as lost only if it starved until the load stopped, or queued during a
+        # fault.
         is_stalled = has_queue and self._has_fault
         return _Fate.OVERDUE if is_starved or is_stalled or not end.is_ok else _Fate.TOO_LONG
 
@@ -237,6 +265,10 @@ class Follower:
         unserved = totals.open - len(served)
         if unserved <= 0:
             return False
+        # Aggregates keep no single ages, but subtraction recovers their mean. The example's four
+        # sum to 120.2 s, and the three that were served to 70.2 s, which leaves 50 s. No fault
+        # explains that request, but it is older than any duration in the run and was overtaken, so
+        # it counts as lost.
         mean_age = ((totals.total_age or 0) - sum(until - end.start for end in served)) / unserved
         first_start = until - 2 * mean_age  # assuming evenly spaced arrivals
         if reached(first_start, now=self.suspect.at_risk_until):
@@ -299,6 +331,7 @@ def _is_old_in_total(work: Counted, length: float) -> bool:
     The median is used as the reference because an earlier outage does not affect it.
     """
     usual = 0.0 if work.quantile is None else work.quantile(0.5)
+    # The example's four requests may be 0.5 * (10 + 3 * 4) = 11 s old in total, but are 120.2 s.
     explained = usual * (_ONE_SLOW_PIECE + _USUAL_AGE * work.open)
     return (work.total_age or 0) > max(explained, _NEGLIGIBLE_AGE * length)
 

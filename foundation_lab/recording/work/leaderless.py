@@ -1,12 +1,24 @@
 """The periods in which the members of an `Election` had no working leader.
 
-An election's session begins with a request for votes, and so omits the time until the members
-notice their loss, as well as any earlier terms that failed. A period here covers all of that. It
-ends with the next election, and the start-up is none.
+Take five members, whose messages need 10 ms. Their leader `a` sends a *round* of heartbeats, one to
+each follower, every 50 ms:
 
-A leader works as long as its heartbeats reach a majority. With one every 50 ms, and the last such
-round at 10.00 s, it was lost by 10.05 s. If it crashed or learned of a newer term at 10.02 s, that
-is the time. Otherwise, as in a partition, it is the time of the first round that failed.
+     9.98 s  `a` sends a round, which is heard at 9.99 s
+    10.00 s  a partition cuts `a` off
+    10.03 s  `a` sends the first round that nobody hears
+    10.19 s  `b` times out and requests votes
+    10.21 s  `b` is elected
+
+The period lasts from 10.03 s to 10.21 s. An election's session begins with a request for votes, so
+it shows only 20 of those 180 ms. It omits the time until the members notice their loss, as well as
+any earlier terms that failed. A period here covers all of that. It ends with the next election, and
+the start-up is none.
+
+A leader works as long as its rounds are *good*, meaning that they reach a majority. Its own view is
+no guide, since `a` still believes that it leads. The loss is dated by the earliest of three
+*signs*: the round that follows the last good one, an *absence* such as a crash or a pause, or
+*news* of a newer term. Had `a` crashed at 10.00 s, the period would begin exactly then. For a
+partition, the start can be late by up to one heartbeat interval.
 """
 
 from __future__ import annotations
@@ -68,6 +80,10 @@ class _History:
         sent = run.frame(coordination.MessageSent, columns).filter(type="heartbeat")
         handled = run.frame(coordination.MessageHandled, columns)
         hearings = handled.group_by("message_id").agg(heard=pl.min("time"))
+        # The leader counts itself, so a majority of five needs two of the four followers. Sorted,
+        # with infinity for a lost heartbeat, the second hearing has the index (4 - 1) // 2 = 1.
+        # Hearings at [9.99, 9.99, inf, inf] thus make a good round, and [9.99, inf, inf, inf] do
+        # not.
         rounds = (
             sent.join(hearings, "message_id", "left", maintain_order="left")
             .group_by("from", "time", maintain_order=True)
@@ -86,6 +102,8 @@ class _History:
         found = defaultdict(list)
         for event in self._elected.iter_rows(named=True):
             leader = event["agent_id"]
+            # The event does not name its cluster, but a round goes to all other members. Every
+            # leader of one cluster therefore yields the same set.
             followers = (
                 self._rounds.get((leader,), self._no_rounds)["to"][:1].explode().drop_nulls()
             )
@@ -97,12 +115,21 @@ class _History:
         """Return when a leader stopped working, if it did so before `end`."""
         rounds = self._rounds.get((term.leader,), self._no_rounds)
         rounds = rounds[slice(*rounds["time"].to_numpy().searchsorted([term.time, end]))]
+        # A round that is heard only after the next election kept nobody from voting, so it is not
+        # good. Search from the last good round, at 9.98 s, and not for the first bad one: a leader
+        # that loses a round and then gets through again has stayed in office.
         good = np.flatnonzero(rounds["heard"].to_numpy() < end)
         last_good = rounds["time"][int(good[-1])] if len(good) else term.time
         later = rounds[int(good[-1]) + 1 if len(good) else 0 :]
         delay = np.max((rounds["heard"] - rounds["time"]).to_numpy()[good], initial=0)
         if is_last:  # the latest heartbeats may still be on their way
+            # No later election confirms this loss, so allow a round twice the slowest delivery:
+            # 20 ms. The round of 10.03 s proves nothing if the run ends at 10.04 s, but opens a
+            # period if it ends at 10.06 s.
             later = later.filter(pl.col("time") < end - 2 * delay)
+        # An absence before the last good round was survived. News counts only from the very last
+        # round, good or not: such a message may be stale, and a leader that sends another round was
+        # not deposed by it.
         signs = [
             *later["time"][:1],
             *_first_since(self._absences, term.leader, last_good),
