@@ -12,6 +12,7 @@ from foundation_lab.experiments.running.seeding import seeded
 from foundation_lab.lab.application.runs import Runs
 from foundation_lab.output.reservation import expanded
 from foundation_lab.quantities import as_seconds
+from foundation_lab.simulation.ending.finished_runs import free_finished_runs
 from foundation_lab.simulation.simpy_models.script import run_script
 from foundation_lab.simulation.streams import model_seed
 from foundation_lab.time_units import (
@@ -161,6 +162,7 @@ def record(
         runs = Runs(name, model_seed(), end_of_warm_up, row_limit, shown, time_unit=unit)
         with runs._recording(folder):
             yield runs
+    free_finished_runs()
     if is_scaled(unit) and runs and not any(run.facts.time_unit for run in runs):
         warn_without_failing(
             f"time_unit={time_unit!r} was ignored, because the block ran no plain SimPy model. "

@@ -8,6 +8,7 @@ from foundation_lab.errors import EventsNotKept
 from foundation_lab.recording.recorder import Recorder
 
 if TYPE_CHECKING:
+    from collections.abc import Callable
     from pathlib import Path
 
     from foundation_lab.recording.aggregates.aggregates import Aggregates
@@ -53,9 +54,11 @@ class Snapshots:
     Attributes:
         new_events: The events that all simulations of the process have put into recordings since
             `free_finished_runs` last collected garbage.
+        releases: Functions that it then calls, which let go of the events of dropped runs.
     """
 
     new_events: ClassVar[int] = 0
+    releases: ClassVar[list[Callable[[], None]]] = []
 
     def __init__(self, recorder: Recorder) -> None:
         self._recorder = recorder

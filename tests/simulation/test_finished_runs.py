@@ -118,3 +118,10 @@ def test_nothing_is_collected_inside_a_model_or_against_the_users_wish():
         assert len(RECORDERS) == 1
     finally:
         gc.enable()
+
+
+def test_a_recording_block_frees_the_earlier_ones():
+    for _ in range(4):
+        with lab.record():
+            shop().run(until=5)
+    assert len(RECORDERS) <= 1

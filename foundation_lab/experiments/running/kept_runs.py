@@ -45,7 +45,7 @@ Kept: TypeAlias = "Recording | dict[str, Floats]"
 """A recording, or the lists of numbers that a model function returned."""
 
 SWITCH: Final = "FOUNDATION_LAB_KEEP_RUNS"
-"""If this environment variable is ``off``, no run is kept."""
+"""If this environment variable is ``off``, ``0`` or ``false``, no run is kept."""
 
 MOST_BYTES: Final = 2_000_000_000
 """The limit for all sweeps of a process, which is about three million requests."""
@@ -130,7 +130,7 @@ class Shelf(NamedTuple):
 
 def shelves_of(settings: Sequence[Runs]) -> list[Shelf | None]:
     """Return the shelf of each setting, which is new if it had none; ``None`` if none is kept."""
-    if not _IS_KEEPING.get() or os.environ.get(SWITCH, "").lower() == "off":
+    if not _IS_KEEPING.get() or os.environ.get(SWITCH, "").lower() in {"off", "0", "false"}:
         return [None] * len(settings)
     if new := [runs for runs in settings if runs not in _SHELVES]:
         with unwatched(), suppress(OSError):  # there may be no usable temporary folder

@@ -3,7 +3,7 @@
 Measuring it would add a third to `lab.compare`, and most comparisons never become a report. So a
 comparison shares the events of its runs, but not the much larger tables that analyses have derived
 from them. That costs no memory while the user has the runs. If one has been dropped, the next
-comparison measures the overview, which frees the events.
+comparison or `free_finished_runs` measures the overview, which frees the events.
 """
 
 from __future__ import annotations
@@ -12,6 +12,7 @@ from typing import TYPE_CHECKING, Any, Final
 from weakref import WeakSet, ref
 
 from foundation_lab.recording.recording import Recording
+from foundation_lab.recording.retention import Snapshots
 from foundation_lab.reporting.documents.overviews import of_runs
 
 if TYPE_CHECKING:
@@ -24,9 +25,7 @@ class DeferredOverview:
     """The result of `of_runs`, on demand. A copy or a pickle has it, and none of the events."""
 
     def __init__(self, runs: Mapping[str, Any]) -> None:
-        for earlier in list(_WAITING):
-            if any(original() is None for original, _ in earlier._runs.values()):
-                earlier.measured()
+        _release_dropped_runs()
         self._overview: Overview | None = None
         self._runs: dict[str, tuple[ref[Recording], Recording]] = {}
         if all(isinstance(run, Recording) and run._in_memory for run in runs.values()):
@@ -49,6 +48,15 @@ class DeferredOverview:
 
 
 _WAITING: Final[WeakSet[DeferredOverview]] = WeakSet()
+
+
+def _release_dropped_runs() -> None:
+    for earlier in list(_WAITING):
+        if any(original() is None for original, _ in earlier._runs.values()):
+            earlier.measured()
+
+
+Snapshots.releases.append(_release_dropped_runs)
 
 
 def _fastest(original: ref[Recording], bare: Recording) -> Recording:

@@ -28,3 +28,5 @@ def free_finished_runs() -> None:
     if Snapshots.new_events >= MANY_EVENTS and gc.isenabled() and current_call() is None:
         Snapshots.new_events = 0
         gc.collect()
+        for release in Snapshots.releases:
+            release()

@@ -150,7 +150,7 @@ def test_each_run_is_simulated_once_and_gives_the_same_answers(swept, monkeypatc
     results = swept(model, **options)
     kept = answers(results)
     assert swept.simulations() == len(results.frame)
-    monkeypatch.setenv(kept_runs.SWITCH, "off")
+    monkeypatch.setenv(kept_runs.SWITCH, "0")
     again = swept(model, **options)
     assert answers(again) == kept
     assert again.digest == results.digest

@@ -12,6 +12,7 @@ import pytest
 from foundation_lab import lab
 from foundation_lab.reporting.documents import deferred_overview
 from foundation_lab.reporting.documents.subjects import view_of
+from foundation_lab.simulation.ending import finished_runs
 
 
 def two_runs():
@@ -46,14 +47,16 @@ def test_a_copy_has_the_overview_and_not_the_events(expected, copied):
     assert view_of(change).body == expected
 
 
-def test_dropped_runs_are_freed_and_their_events_by_the_next_comparison(expected):
+@pytest.mark.parametrize("later", [lambda: lab.compare(two_runs()), two_runs])
+def test_dropped_runs_are_freed_and_their_events_by_later_work(expected, monkeypatch, later):
+    monkeypatch.setattr(finished_runs, "MANY_EVENTS", 1 if later is two_runs else 10**9)
     runs = two_runs()
     change, run = lab.compare(runs), weakref.ref(runs["after"])
     events = weakref.ref(run()._in_memory)
     del runs["after"]
     gc.collect()
     assert run() is None
-    lab.compare(two_runs())
+    later()
     gc.collect()
     assert events() is None
     assert view_of(change).body == expected

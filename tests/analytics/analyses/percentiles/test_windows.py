@@ -157,7 +157,8 @@ def test_an_absurd_overlap_is_refused():
         lab.percentiles(requests(range(50_000)), window=20_000, every=1)
 
 
-def test_a_sweep_refuses_too_many_windows_after_one_rerun():
+def test_a_sweep_refuses_too_many_windows_after_one_rerun(monkeypatch):
+    monkeypatch.setenv("FOUNDATION_LAB_KEEP_RUNS", "off")
     seeds = []
 
     def counted(seed):
