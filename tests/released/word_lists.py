@@ -65,7 +65,7 @@ SINGLE_LISTS = (
 )
 """The frozen lists of modules whose other constants have nothing to do with meanings."""
 
-MESSAGES = {"analytics.explore.frame_source.layout._NO_DISTRIBUTION", "formats.logs.plain_logs.NO_TIMES", "testing.vacuity.repairs.spans._HOW_SPANS_END"}
+MESSAGES = {"analytics.explore.frame_source.layout._NO_DISTRIBUTION", "formats.logs.plain_logs.NO_TIMES", "tables.table.ONE_SHEET", "tables.table.UNLISTED_TIME", "testing.vacuity.repairs.spans._HOW_SPANS_END"}
 """The constants of `MODULES` that are text for people."""
 
 FOR_REFUSED_INPUT = set()

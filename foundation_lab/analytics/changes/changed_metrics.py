@@ -191,6 +191,7 @@ class Overview:
         run_cautions: The defects and cautions of two single runs.
         skips: The skipped steps that explain some of the `moves`.
         unmarked: The `moves` as they rank if no skipped step is marked as lost work.
+        test: A phrase that names the significance test, if a sweep's table has another.
     """
 
     rows: Sequence[Row]
@@ -207,6 +208,7 @@ class Overview:
     run_cautions: tuple[str, ...] = ()
     skips: Sequence[Skip] = ()
     unmarked: Sequence[Move] = ()
+    test: str = ""
 
     @classmethod
     def of(

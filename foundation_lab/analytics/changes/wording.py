@@ -157,6 +157,7 @@ def footer(found: Overview) -> list[str]:
     return [
         "before → after" + "; * marks a significant change" * bool(found.moves),
         found.scope,
+        found.test,
         f"showing {_MOST_ROWS} of {rows:,} rows" * (rows > _MOST_ROWS),
         "latency and throughput exclude failures" * has_failures,
         "times are in the model's unit" * found.write.in_model_time,

@@ -62,7 +62,7 @@ _NO_WORK: Final = Pieces(
 )
 
 
-_TEST: Final = "a paired t-test of each seed's own values"
+_TEST: Final = "tests are paired by seed: a t-test of each seed's own values"
 """The table of a sweep pools its seeds instead, so the two can disagree on a percentile."""
 
 
@@ -303,7 +303,7 @@ def _result(
             outcome=Outcome.of_all(effect.outcome for effect in effects),
             cautions=tuple(dict.fromkeys(cautions)),
         ),
-        _overview=replace(overview, scope=f"{basis}; {_TEST}"),
+        _overview=replace(overview, scope=basis, test=_TEST),
     )
 
 
