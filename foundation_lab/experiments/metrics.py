@@ -227,6 +227,8 @@ class Metric(NamedTuple):
 
     def _percentile_of(self, outcome: Outcome) -> float | None:
         """Return the run's own value if it was asked for in time, and else that of its sketch."""
+        if not outcome.interpolates:
+            return self.estimate([outcome]).estimate
         if isinstance(exact := outcome.readings.get(self.name), Reading):
             return exact.value
         sample = outcome.samples.get(self.source)

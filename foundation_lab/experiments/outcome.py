@@ -208,6 +208,8 @@ class Outcome(msgspec.Struct, omit_defaults=True):
         protocols: If it kept events, the protocols of its sessions.
         rules: The monitored rules, as in `Ending.rules`.
         timer_wins: See `EntityFacts`.
+        interpolates: Whether its percentiles are interpolated, as a run's are. Those that version
+            0.9.0 or an earlier one has stored go by nearest rank, and keep their values.
     """
 
     error: str | None = None
@@ -266,6 +268,7 @@ class Outcome(msgspec.Struct, omit_defaults=True):
     protocols: tuple[str, ...] = ()
     rules: dict[str, int | None] = {}
     timer_wins: tuple[TimerWins, ...] = ()
+    interpolates: bool = False
 
     @property
     def unit_of_clock(self) -> TimeUnit | None:
@@ -441,7 +444,7 @@ def lists_in(result: object) -> dict[str, Floats]:
 
 
 def _outcome_of(result: Any, model: Model, measure: Callable[[Any], Any] | None) -> Outcome:
-    outcome = Outcome()
+    outcome = Outcome(interpolates=True)
     kinds: list[_KindOfWork] = []
     further_kinds: list[_KindOfWork] = []
     if isinstance(result, WithDefects):
