@@ -57,6 +57,7 @@ class FaultRow:
         metrics: The metrics with the faults, for work that started between `start` and `end`.
         effect: The test behind this row.
         is_isolated: False if reruns without single faults do not show which of them did the harm.
+        culprits: The faults that its recovery waits for, if those are not all of them.
     """
 
     faults: tuple[Occurrence, ...]
@@ -71,6 +72,7 @@ class FaultRow:
     metrics: Metrics
     effect: Effect = field(repr=False, compare=False)
     is_isolated: bool = True
+    culprits: tuple[Occurrence, ...] = field(default=(), repr=False, compare=False)
 
     @property
     def is_harmed(self) -> bool:
@@ -111,7 +113,8 @@ class FaultRow:
     @property
     def recovered_at(self) -> float | None:
         """When new work was again served as in the baseline, if the run shows a recovery."""
-        return _recovery_time(self.effect, self.faults) if self.is_harmed else None
+        faults = self.culprits or self.faults
+        return _recovery_time(self.effect, faults) if self.is_harmed else None
 
     @property
     def unfinished(self) -> Unfinished:
@@ -192,7 +195,7 @@ def with_recovery_of(own: FaultRow, row: FaultRow) -> FaultRow:
         return row
     pair = own.effect.pair.whole
     before, after = (measure(side, pair.horizons[1], row.start, own.end) for side in pair.runs)
-    ending = {"end": own.end, "baseline_end": own.end, "effect": own.effect}
+    ending = {"end": own.end, "baseline_end": own.end, "effect": own.effect, "culprits": own.faults}
     return replace(row, **ending, baseline=before, metrics=after)  # type: ignore[arg-type]
 
 

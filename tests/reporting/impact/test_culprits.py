@@ -4,6 +4,7 @@ import pytest
 
 from foundation_lab import (
     Backend,
+    LostRequest,
     Outage,
     Simulation,
     SlowDown,
@@ -52,3 +53,15 @@ def test_only_culprits_are_named(faults, culprits):
     names = [fault.split()[0] for fault in faults]
     assert {name for name in names if name in impact.headline} == set(culprits)
     assert all(name in impact.table["fault"][0] for name in names)
+
+
+def test_a_permanent_bystander_does_not_keep_a_stream_from_recovering():
+    def model(seed=1):
+        sim = harbour(seed, ["kiosk down 22 999"])
+        tug = sim.components["backend", "tug"]
+        inject(sim, tug, LostRequest(probability=0.5), when=Window(start=20, duration=5))
+        return sim
+
+    row = lab.impact(lab.run(model, until=60)).table.row(0, named=True)
+    assert (row["outcome"], row["recovered_at"]) == ("left stuck work", row["end"])
+    assert row["end"] == pytest.approx(25, abs=0.5)
