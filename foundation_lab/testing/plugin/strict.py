@@ -13,10 +13,12 @@ A filter that names the doubt      exempts it                exempts it
 A recorder, such as `recwarn`      exempts it                exempts it
 A blanket ``ignore`` filter        has no effect             exempts it
 Another `showwarning`              has no effect             exempts it
-`logging.captureWarnings`          has no effect             exempts it only with `caplog`
+`logging.captureWarnings`          has no effect             has no effect
 =================================  ========================  =================================
 
-A fixture's changes do apply while it is being set up, so it can expect a doubt of its own.
+The last two do exempt a doubt that the test can read: with `caplog` or ``assertLogs``, or in a list
+or a mock that the fixture returns. A fixture's changes also apply while it is being set up, so it
+can expect a doubt of its own.
 """
 
 from __future__ import annotations
@@ -26,7 +28,7 @@ import warnings
 from contextlib import ExitStack
 from functools import partial
 from operator import not_
-from typing import TYPE_CHECKING, Any, TypeAlias
+from typing import TYPE_CHECKING, Any, Final, TypeAlias
 
 import pytest
 
@@ -38,6 +40,9 @@ if TYPE_CHECKING:
 
 Filter: TypeAlias = tuple[str, Any, type[Warning], Any, int]
 """An entry of `warnings.filters`: the action, message, category, module and line."""
+
+_TO_THE_LOG: Final = vars(logging)["_showwarning"]
+"""What `logging.captureWarnings` installs as `warnings.showwarning`."""
 
 
 class Doubted(pytest.fail.Exception):  # type: ignore[misc, name-defined]
@@ -68,8 +73,7 @@ class Strict:
         # A search disturbs its runs on purpose, and has already judged the undisturbed one.
         if bench is None or bench.run is None:
             self._test, self._blanket_filters = item, []
-            reads_the_log = "caplog" in getattr(item, "fixturenames", ())
-            self._diversions = [] if reads_the_log else [vars(logging)["_showwarning"]]
+            self._diversions = [_TO_THE_LOG]
             self._overrule(warnings.filters)
             self._wrap("showwarning", self._collect)
             # Python calls this just before `showwarning`, and applications leave it alone.
@@ -86,8 +90,9 @@ class Strict:
         if filters != warnings.filters:
             added = [new for new in warnings.filters if not _is_among(new, filters)]
             self._overrule(added, matches_all=lambda pattern: not pattern or pattern.match(""))
-        # A recorder brings the original function back.
-        if warnings.showwarning not in (show, vars(warnings)["_showwarning_orig"]):
+        # `recwarn` brings the original function back, and other recorders return their record.
+        is_replaced = warnings.showwarning not in (show, vars(warnings)["_showwarning_orig"])
+        if is_replaced and not (isinstance(value, list) or value is warnings.showwarning):
             self._diversions.append(warnings.showwarning)
         return value
 
@@ -130,9 +135,16 @@ class Strict:
     def _collect_if_diverted(
         self, show: Callable[..., None], warning: warnings.WarningMessage
     ) -> None:
-        if warnings.showwarning in self._diversions:
+        is_read = warnings.showwarning is _TO_THE_LOG and self._reads_the_log()
+        if warnings.showwarning in self._diversions and not is_read:
             self._note(warning.message, warning.category, f"{warning.filename}:{warning.lineno}")
         show(warning)
+
+    def _reads_the_log(self) -> bool:
+        """Return whether the test collects the warnings that go to `logging`."""
+        handlers = [*logging.getLogger("py.warnings").handlers, *logging.root.handlers]
+        asserts_logs = any(type(handler).__module__ == "unittest._log" for handler in handlers)
+        return asserts_logs or "caplog" in getattr(self._test, "fixturenames", ())
 
     def _note(self, message: object, category: type[Warning], place: str) -> None:
         if issubclass(category, DoubtfulResult) and (self._is_audit or not is_notice(message)):

@@ -347,6 +347,43 @@ def test_own_log(request, slip, caplog):
     slip()
     assert "lift.stuk" in caplog.text
 
+@pytest.fixture
+def logged(request):
+    log_warnings(request)
+
+def test_log_of_a_fixture(logged, slip, caplog):
+    slip()
+    assert "lift.stuk" in caplog.text
+
+@pytest.mark.parametrize("logger", ["py.warnings", None])
+def test_assert_logs(logged, slip, logger):
+    with unittest.TestCase().assertLogs(logger):
+        slip()
+
+def test_doubtful_log_of_something_else(logged, slip):
+    with unittest.TestCase().assertLogs("lift"):
+        logging.getLogger("lift").warning("stuck")
+        slip()
+
+@pytest.fixture
+def shown(monkeypatch):
+    seen = []
+    monkeypatch.setattr(warnings, "showwarning", lambda message, *_: seen.append(message))
+    return seen
+
+def test_list_of_a_fixture(shown, slip):
+    slip()
+    assert len(shown) == 1
+
+@pytest.fixture
+def show():
+    with unittest.mock.patch("warnings.showwarning") as mock:
+        yield mock
+
+def test_mock_of_a_fixture(show, slip):
+    slip()
+    show.assert_called_once()
+
 def test_own_filter(application, slip):
     warnings.simplefilter("ignore")
     slip()
@@ -389,7 +426,7 @@ def test_an_application_cannot_hide_doubts_but_a_test_can_expect_them(pytester):
     reports = result.reprec.getreports("pytest_runtest_logreport")
     doubtful_tests = {each.head_line for each in reports if "doubtful" in each.head_line}
     assert {each.head_line for each in reports if each.failed} == doubtful_tests
-    assert len(doubtful_tests) == 21
+    assert len(doubtful_tests) == 22
     assert (warnings.showwarning, warnings._showwarnmsg) == hooks
 
 
