@@ -3,7 +3,8 @@
 import numpy as np
 import pytest
 
-from foundation_lab import Backend, Simulation, Workload, lab, lognormal, poisson
+from foundation_lab import Backend, Simulation, Workload, exponential, lab, lognormal, poisson
+from foundation_lab.experiments.metrics import Metric
 from foundation_lab.recording.aggregates import intervals
 from foundation_lab.recording.aggregates.sketch import Sample
 from foundation_lab.recording.aggregates.tail_interval import reported_percentile
@@ -39,6 +40,31 @@ def test_the_upper_end_follows_the_formula():
 def test_other_intervals_are_unchanged(load, q, seeds):
     samples = [Sample.of(queue(seed, load)) for seed in range(seeds)]
     assert reported_percentile(samples, q, 0.95) == intervals.percentile(samples, q, 0.95)
+
+
+def test_independent_values_keep_their_interval():
+    random = np.random.default_rng(1)
+    sweeps = [[Sample.of(random.exponential(1, 200)) for _ in range(5)] for _ in range(200)]
+    widened = sum(
+        reported_percentile(samples, 0.99, 0.95) != intervals.percentile(samples, 0.99, 0.95)
+        for samples in sweeps
+    )
+    assert widened <= 20
+
+
+def test_a_wider_interval_leaves_the_unit_and_the_traces_of_a_plot(monkeypatch):
+    def model(seed, slots):
+        sim = Simulation(seed)
+        db = Backend(sim, "db", concurrency=slots, service_time=exponential(0.06))
+        Workload(sim, "web", poisson(18), db.request)
+        return sim
+
+    results = lab.sweep(model, {"slots": [2, 4]}, seeds=3, until=20, metrics="p99", workers=0)
+    widened = results.plot()
+    monkeypatch.setattr(Metric, "reported", Metric.estimate)
+    usual = results.plot()
+    assert [trace.x for trace in widened.data] == [trace.x for trace in usual.data]
+    assert widened.layout.xaxis.range[1] > usual.layout.xaxis.range[1]
 
 
 def test_precision_is_judged_by_the_usual_interval_and_says_so():

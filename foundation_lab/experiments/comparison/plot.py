@@ -308,7 +308,8 @@ class Estimates:
         found: The estimate of each setting, with its interval.
         by_seed: The values of each setting's runs.
         is_log: Whether a vertical axis for them is logarithmic.
-        ends: The estimates and the ends of their intervals that have a place on that axis.
+        ends: The estimates and the ends of their intervals that have a place on that axis. They
+            decide the unit and the traces, and so leave out the allowance for a bursty tail.
         shows_runs: Whether single runs are drawn.
         limits: The limits that get a line, with their labels.
         drawn: All numbers that are drawn.
@@ -327,7 +328,12 @@ class Estimates:
         ]
         estimates = _finite(each.estimate for each in self.found)
         self.is_log = calls_for_logarithms(estimates) if options.log_y is None else options.log_y
-        self.ends = self._on_axis(end for each in self.found for end in each[:3])
+        usual = (metric.estimate(runs.finished, options.confidence) for runs in results.runs)
+        self.ends = self._on_axis(
+            end
+            for shown, own in zip(self.found, usual, strict=True)
+            for end in (shown.estimate, own.low, own.high)
+        )
 
         single = _finite(value for values in self.by_seed for value in values.values())
         most = max(map(len, self.by_seed))
@@ -343,7 +349,8 @@ class Estimates:
             if not target.scope
             for limit in target.limits
         }
-        self.drawn = [*(every if self.shows_runs else self.ends), *self.limits]
+        highs = self._on_axis(each.high for each in self.found)
+        self.drawn = [*(every if self.shows_runs else self.ends), *highs, *self.limits]
         remarks = ["no limit"] if options.limits and not targets else []
         remarks += [_on_window(target, results) for target in targets if target.scope]
         if self.is_log and min(self.limits, default=1) <= 0:

@@ -33,6 +33,9 @@ if TYPE_CHECKING:
 
 _LEAST_QUANTILE: Final = 0.9
 
+_CHANCE: Final = 0.05
+"""The significance level of the test for bursts. Without bursts, the usual interval stays."""
+
 _ENOUGH: Final = 10
 """A tail with this many independent observations keeps its usual interval."""
 
@@ -44,7 +47,7 @@ def reported_percentile(
     samples: Sequence[Sample], q: float, confidence: float
 ) -> intervals.Interval:
     """Return `intervals.percentile`, with a higher upper end if its tail is mostly a few bursts."""
-    from scipy.special import betaincinv, stdtrit  # noqa: PLC0415  (heavy)
+    from scipy.special import betaincinv, chdtri, stdtrit  # noqa: PLC0415  (heavy)
 
     usual = intervals.percentile(samples, q, confidence)
     if usual.estimate is None or usual.high is None or q < _LEAST_QUANTILE:
@@ -55,17 +58,18 @@ def reported_percentile(
     merged, tail = intervals.Merged(samples), 1 - q
     wider = min(10 * tail, 0.5)
     count, clustering = merged.total.sum(), max(map(merged.design_effect, (tail, wider)))
+    # Independent values reach a clustering of 2.4 in five runs by chance, by the chi-squared law.
+    freedom = len(samples) - 1
+    is_bursty = clustering > chdtri(freedom, _CHANCE) / freedom
     # The tail is worth 200 / 70, or about 3 observations: too few to trust the usual interval.
-    if clustering <= 1 or count * tail / clustering >= _ENOUGH or math.isinf(usual.high):
+    if not is_bursty or count * tail / clustering >= _ENOUGH or math.isinf(usual.high):
         return usual
 
     level = (1 + confidence) / 2
     # The clustering is itself estimated from only five runs. The squared ratio of the t quantiles,
     # (1.96 / 2.78) ** 2, pays for that by halving the count. So 20,000 requests are worth 143, of
     # which 1.43 are in the tail.
-    effective = (
-        count / clustering * (stdtrit(count - 1, level) / stdtrit(len(samples) - 1, level)) ** 2
-    )
+    effective = count / clustering * (stdtrit(count - 1, level) / stdtrit(freedom, level)) ** 2
     observations = max(effective * tail, _LEAST_OBSERVATIONS)
     # This is the Clopper-Pearson lower bound, in its beta form, which accepts fractional counts.
     # With 1.43 of 143, it is 0.065 %. So what is really the p99 may lie as far out as the p99.935
