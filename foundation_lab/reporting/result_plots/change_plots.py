@@ -148,6 +148,8 @@ def _of_runs(result: Changes, found: OfStreams, overview: Overview) -> Chart:
     canvas = Canvas(_TITLE, after, headings=[""] * len(shown), panel_height=190, gap=60)
     canvas.notes += [f"{hidden} further changes are not drawn"] if hidden > 0 else []
     canvas.notes += ["groups within a stream are dated by their end"] * bool(found.slices)
+    if any(isinstance(each, Statement) and each.figure == "throughput" for each in shown):
+        canvas.notes.append("throughput is dated by the end")
     headings = []
     for panel, subject in enumerate(shown):
         if isinstance(subject, Statement):
@@ -210,7 +212,6 @@ def _scale_of_figure(statement: Statement, *, in_model_time: bool) -> tuple[str,
         case "mean_wait":
             name = _DURATIONS["wait"]
         case "throughput" | "rate":
-            name = "completions" if name == "throughput" else name  # these are dated by their end
             return name, "per model unit" if in_model_time else "1/s", 1
     durations = np.nan_to_num(statement.course.select("before", "after").to_numpy())
     return _duration_scale(name, float(durations.max()), in_model_time=in_model_time)

@@ -124,7 +124,7 @@ def test_a_panel_of_the_success_rate_is_titled_with_its_own_values():
 
 
 @pytest.mark.parametrize(
-    ("figure", "title"), [("throughput", "completions"), ("mean_wait", "mean time in system")]
+    ("figure", "title"), [("throughput", "throughput"), ("mean_wait", "mean time in system")]
 )
 def test_an_axis_names_what_its_curve_measures(figure, title):
     course = pl.DataFrame({"before": [1.0], "after": [2.0]})

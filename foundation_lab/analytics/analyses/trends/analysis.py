@@ -76,8 +76,10 @@ def conclude(
     elif growing and study.is_sweep and not (trends.rows and trends.lead.has_backlog):
         headline += f"; {growing_backlog(growing[0].name, where_it_grows(growing))}"
     footer = [LATENCY_EXCLUDES_FAILURES] if any(row.label.has_outcomes for row in rows) else []
-    # With a heavy tail, one window is far above the others by chance. Only a test can tell.
-    peaks = confirm(trends.outliers)
+    # With a heavy tail, one window is far above the others by chance. So a peak needs a test that
+    # confirms it, or a fault at that time.
+    confirmed = confirm(trends.outliers)
+    peaks = confirmed or [found for found in trends.outliers if found.peaks_during_fault]
     return study.result(
         "trends",
         headline,
@@ -86,7 +88,7 @@ def conclude(
         outcome=outcome,
         footer=[*footer, *wording.on_omitted_windows(trends)],
         cautions=[
-            *wording.cautions(trends._replace(outliers=peaks), is_anomaly=True),
+            *wording.cautions(trends._replace(outliers=peaks), is_anomaly=bool(confirmed)),
             *wording.on_further_incidents(trends),
         ],
         curves=curves,

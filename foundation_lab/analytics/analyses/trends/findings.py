@@ -180,6 +180,13 @@ class Finding(NamedTuple):
         return place if values[place] > OUTLIER * abs(usual) else None
 
     @property
+    def peaks_during_fault(self) -> bool:
+        """Whether the window of the `outlier` overlaps an injected fault."""
+        faults = chain(*(seed.tracks[self.metric].signal.faults for seed in self.seeds))
+        place = self.outlier
+        return place is not None and any(start < place + 1 and place < end for start, end in faults)
+
+    @property
     def lingers(self) -> bool:
         """Whether the last tenth of the run is still far from the baseline after a single peak."""
         change, values = self.change, self.windows.values

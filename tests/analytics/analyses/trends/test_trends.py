@@ -313,6 +313,21 @@ def test_healthy_heavy_tails_get_no_caution_about_a_peak():
     assert sum(bool(lab.trends(run).cautions) for run in runs) <= 1
 
 
+@pytest.mark.parametrize(("start", "cautions"), [(40, 1), (37, 0), (43, 0)])
+def test_a_peak_during_a_fault_needs_no_confirmation(start, cautions):
+    """The peak at 40–42 s is too short for `lab.anomalies`. The fault only marks a period."""
+    sim = fl.Simulation(1)
+    times = fl.exponential(0.05)
+    db = fl.Backend(sim, "db", concurrency=20, service_time=times)
+    fl.Workload(sim, "web", fl.poisson(10), db.request)
+    fl.inject(sim, fl.Backend(sim, "spare", service_time=1), fl.Pause(start=start, duration=2))
+    sim.call_at(40, lambda: setattr(db, "service_time", fl.exponential(0.5)))
+    sim.call_at(42, lambda: setattr(db, "service_time", times))
+    run = lab.run(sim, until=100)
+    assert lab.anomalies(run).outcome == "not found"
+    assert len(lab.trends(run).cautions) == cautions
+
+
 def test_a_peak_that_other_seeds_do_not_have_gets_no_caution():
     """Errors do not slow this service, whose queue has random waves as the load nears its limit."""
     run = lab.run(FAULTY["ramp-f1"])
