@@ -32,7 +32,7 @@ from foundation_lab._interface.lazy_names import lazy_names
 from foundation_lab._interface.light import MissingDependencies
 from foundation_lab._upward import fault_kinds, repeats, verbs
 
-__version__ = "0.9.0"
+__version__ = "0.10.0"
 
 
 def _counterfactual_for_report(run):  # noqa: ANN001, ANN202  (`repeats` has the types, which are slow to load)

@@ -14,6 +14,7 @@ import polars as pl
 from foundation_lab import (
     Backend,
     Outage,
+    Pause,
     Simulation,
     Workload,
     alerting,
@@ -52,6 +53,7 @@ def results():
         depth = Series("depth", {"queue": "mail"}, [0, 60, 120, 180], [5, 200, 200, 5])
         rules = [alerting.AlertRule("Full", "depth > 100")]
         history = alerting.backtest_series([depth], rules, until=180)
+        one_seed = {"at_most": {"p99": 1}, "overrides": {"slots": 4}, "seeds": 1, **here}
         slots = {"services.db.concurrency": [2, 4]}
         seeds = lab.sweep(shop, seeds=3, until=25, **here)
         sweep = lab.sweep(shop, {"slots": [1, 2]}, seeds=2, until=4, **here)
@@ -80,6 +82,8 @@ def results():
             "lab correlations": lab.correlations(run),
             "lab anomalies": lab.anomalies(run),
             "lab breakdown": lab.breakdown(run),
+            "lab overview": lab.overview(run),
+            "lab fault_sweep": lab.fault_sweep(shop, until=6, faults=[Pause()], **one_seed),
             "objectives": run.with_objectives(at_most={"web.error_rate": "1%"}),
             "best": sweep.best("p99"),
             "warm_up across seeds": analytics.warm_up(seeds),

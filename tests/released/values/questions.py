@@ -9,7 +9,7 @@ from typing import NamedTuple
 
 import polars as pl
 
-from foundation_lab import analytics, lab
+from foundation_lab import Pause, analytics, lab
 from tests.cli.running import command_line
 from tests.released.ordinary.healthy_models import LENGTHS
 from tests.released.values import scenarios, user_programs
@@ -80,7 +80,7 @@ def workbook_of(subject):
 def about_work(run):
     """Yield the questions that every recording answers."""
     yield "run", lambda: {"cautions": len(run().facts.cautions), "events": len(run().events)}
-    for analysis in *ANALYSES, lab.histogram:
+    for analysis in *ANALYSES, lab.histogram, lab.overview:
         yield analysis.__name__, result_of(analysis, run)
     yield "plot", lambda: of_figure(run().plot())
     yield "workbook", workbook_of(run)
@@ -144,6 +144,23 @@ def shop():
     yield "by service", result_of(lab.percentiles, run, by="service")
 
 
+def faults_from_outside():
+    options = {"until": 120, "progress": False}
+    calm = lazily(lab.run, user_programs.shop, faults=False, **options)
+    pause = Pause(service="db", start=20, duration=8)
+    paused = lazily(lambda: lab.replay(calm(), inject=[pause]))
+    yield from about_model(paused, calm)
+    yield "impact", result_of(lab.impact, paused)
+    options |= {"until": 40, "overrides": {"slots": 4}, "seeds": 1, "workers": 0}
+    yield "fault sweep", result_of(lab.fault_sweep, lambda: user_programs.shop, **options)
+
+
+def election():
+    run = lazily(lab.run, user_programs.election, until=60, progress=False)
+    yield from about_work(run)
+    yield "leaderless", result_of(lab.percentiles, run, stream="leaderless")
+
+
 def application(handle):
     run = lazily(user_programs.recorded, handle)
     yield from about_work(run)
@@ -183,6 +200,9 @@ CASES = {
     **{model.__name__: healthy(model_function, model, until) for model, until in LENGTHS.items()},
     "shop": troubled(shop),
     "shop-sweep": troubled(study, user_programs.shop, {"slots": [2, 4]}, 120),
+    "shop-injected": troubled(faults_from_outside),
+    "election": troubled(election),
+    "scaled_workers": healthy(model_function, user_programs.scaled_workers, 120),
     "keyless_cache": healthy(model_function, user_programs.keyless_cache, 60),
     "clinic": healthy(simpy_model, user_programs.clinic, time_unit="minutes"),
     "clinic-sweep": healthy(study, user_programs.clinic, {"doctors": [2, 3]}, 1000),

@@ -17,7 +17,7 @@ from msgspec.structs import replace
 
 import foundation_lab as fl
 from foundation_lab import lab, telemetry, testing
-from foundation_lab.agents import AgentRegistry, Coordinator, MajorityVote, Network
+from foundation_lab.agents import AgentRegistry, Coordinator, Election, MajorityVote, Network
 
 BEGAN = datetime(2026, 3, 2, 12, tzinfo=UTC)
 
@@ -44,6 +44,28 @@ def shop(seed=1, slots=2):
     fl.inject(sim, db, fl.ErrorRate(rate=0.6), when=fl.Window(start=30, duration=15))
     fl.inject(sim, mail, fl.Pause(), when=fl.Window(start=70, duration=12))
     sim.add_objectives(at_most={"visitors.error_rate": "1%", "buyers.p95": "5s", "receipts.p99": 30})
+    return sim
+
+
+def scaled_workers(seed=1):
+    """A consumer that scales from zero, with random numbers per request."""
+    sim = fl.Simulation(seed, draws="per_request")
+    disk = fl.Backend(sim, "disk", concurrency=8, service_time=fl.exponential(mean=0.5))
+    jobs = fl.Queue(sim, "jobs")
+    workers = fl.Consumer(sim, "workers", jobs, lambda _: disk.request(), concurrency=0)
+    fl.Autoscaler(sim, "scaler", workers, target=2, minimum=0, maximum=6, polling_interval=5)
+    fl.Workload(sim, "uploads", fl.poisson(3), lambda: jobs.publish("job"))
+    return sim
+
+
+def election(seed=1):
+    """Three agents, each of which crashes once."""
+    sim = fl.Simulation(seed)
+    registry = AgentRegistry(sim, network=Network(sim, latency=0.01))
+    protocol = Election(list("abc"), timeout=fl.uniform(1, 2), heartbeat=0.5)
+    for name, start in zip("abc", (10, 25, 40), strict=True):
+        agent = registry.register(name, on_start=protocol.start, behaviour=protocol.handle)
+        fl.inject(sim, agent, fl.Crash(start=start, duration=5))
     return sim
 
 
