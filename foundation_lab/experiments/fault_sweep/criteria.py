@@ -6,6 +6,7 @@ limited metric and every one of `Timing.periods`, so its outcome has the value i
 
 from __future__ import annotations
 
+from collections import Counter
 from contextlib import suppress
 from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, Final, TypeAlias
@@ -27,7 +28,7 @@ from foundation_lab.presentation.prose import Note, code
 from foundation_lab.recording.objectives import names
 from foundation_lab.recording.objectives.declaring import Objective
 from foundation_lab.recording.work.kinds import AGENT_MESSAGES, MESSAGES, SESSIONS
-from foundation_lab.telemetry.events import fault
+from foundation_lab.telemetry.events import agent, fault, service, supervisor, workload
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Iterator, Sequence
@@ -39,6 +40,22 @@ _ByPeriod: TypeAlias = dict[str, list[float | None]]
 
 _STEADY_WORK: Final = 10
 """A stream with this many items in a period has none in another run only once in 20,000 times."""
+
+_EVENTS_WHILE_IDLE: Final = frozenset(
+    event.event_name
+    for event in (
+        fault.Injected,
+        fault.Cleared,
+        service.Stopped,
+        service.Restarted,
+        supervisor.ChildExited,
+        supervisor.ChildRestarting,
+        supervisor.ChildStarted,
+        agent.StateChange,
+        workload.LoadChanged,
+    )
+)
+"""The events that a fault adds even if it meets no work."""
 
 
 @dataclass(frozen=True)
@@ -182,7 +199,7 @@ def _values_by_period(run: Outcome) -> _ByPeriod:
 
 
 def _has_same_work(run: Outcome, usual: Outcome) -> bool:
-    """Return whether a fault struck nothing, changed no metric and prevented no event."""
-    has_all = all(run.events.get(name, 0) >= count for name, count in usual.events.items())
-    struck = {each.events.get(fault.Struck.event_name) for each in (run, usual)}
-    return has_all and len(struck) == 1 and run.figures == usual.figures
+    """Return whether a fault changed no metric, prevented no event and added only its own."""
+    after, before = Counter(run.events), Counter(usual.events)
+    has_same_events = after >= before and set(after - before) <= _EVENTS_WHILE_IDLE
+    return has_same_events and run.figures == usual.figures

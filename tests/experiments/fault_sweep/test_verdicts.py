@@ -235,3 +235,22 @@ def test_faults_that_meet_no_work_are_pointed_out():
     partly = swept(kiosk, early, PAUSE, durations=[1], overrides={"until_time": 8}, **ERRORS)
     assert (partly.cautions, "met no work: `db` pause" in str(partly)) == ([], True)
     assert "no work" not in str(swept(panel, fl.Crash(), durations=[3], **ERRORS))
+
+
+def test_a_fault_that_a_failover_hides_has_met_work():
+    def mirrored(seed=1):
+        sim = fl.Simulation(seed)
+        db, spare = (fl.Backend(sim, name, service_time=0.01) for name in ("db", "spare"))
+
+        def read():
+            try:
+                yield from db.request()
+            except fl.ServiceError:
+                yield from spare.request()
+
+        fl.Workload(sim, "web", fl.constant_rate(4), read)
+        return sim
+
+    found = swept(mirrored, CRASH, durations=[0.9], **ERRORS)
+    assert "rejected" in found.recording(0).calls["outcome"]
+    assert (found.cautions, "no work" in str(found)) == ([], False)
