@@ -195,7 +195,7 @@ class AgentRegistry:
         """Return the agents that have all of these capabilities, in order of registration."""
         return [agent for agent in self if set(capabilities) <= set(agent.capabilities)]
 
-    def _members(self) -> list[Agent]:
+    def _fault_targets(self) -> list[Agent]:
         """Return the targets of faults that are not components themselves."""
         return list(self)
 

@@ -88,7 +88,7 @@ class FaultChanges:
             # who prepares the simulation first, those faults are the model's own.
             created[sim] = not sim.faults.leaves_own_out
             sim.faults.leaves_own_out |= not self.keeps_own
-            sim._before_run.insert(0, partial(add, sim))
+            sim._pending_injections.insert(0, partial(add, sim))
 
         def add(sim: Simulation) -> None:
             if created[sim]:

@@ -82,7 +82,7 @@ def _everything(sim: Simulation) -> list[Any]:
     for (kind, name), component in sim.components.items():
         # The balancer that a replica set makes for itself has the name of the set.
         if not (kind == "load_balancer" and ("replica_set", name) in sim.components):
-            members: list[Any] = getattr(component, "_members", list)()
+            members: list[Any] = getattr(component, "_fault_targets", list)()
             found |= {id(each): each for each in (component, *members)}
     return list(found.values())
 

@@ -659,7 +659,7 @@ class Network:
             if changes_context:
                 main.context = context
 
-    def _members(self) -> list[Any]:
+    def _fault_targets(self) -> list[Any]:
         """Return the targets of faults that are not components themselves."""
         return [each for each in self._endpoints.values() if isinstance(each, Participant)]
 

@@ -10,7 +10,7 @@ from __future__ import annotations
 import math
 from collections import deque
 from itertools import count
-from typing import TYPE_CHECKING, Any, ClassVar
+from typing import TYPE_CHECKING, Any, ClassVar, cast
 
 from foundation_lab.quantities import (
     Duration,
@@ -173,7 +173,7 @@ class Autoscaler(Service):
             "polling_interval": polling_interval,
             "cooldown": cooldown,
         }
-        self._scaled = _scalable(replicas, minimum, options)
+        self.__workers = _workers_of(replicas, minimum, options)
         self.replicas = replicas
         self.target = target
         self.minimum = minimum
@@ -189,8 +189,8 @@ class Autoscaler(Service):
         self._history = ScalingHistory(max(minimum, 1), maximum, scale_up, scale_down)
         super().__init__(sim, name)
         sim.process(self._watch(), name=f"{name}.watch", daemon=True)
-        if isinstance(self._scaled, ConsumerWorkers):
-            sim.process(self._poll(self._scaled), name=f"{name}.poll", daemon=True)
+        if self.__workers is not None:
+            sim.process(self.__poll(self.__workers), name=f"{name}.poll", daemon=True)
 
     def evaluate(self) -> int:
         """Scale the replica set if necessary, and return the desired number of replicas.
@@ -199,7 +199,7 @@ class Autoscaler(Service):
         Scaling the replica set to 0 by other means switches the autoscaler off. A consumer is
         scaled from and to 0 only by the polls.
         """
-        replicas, now = self._scaled, self.sim.now
+        replicas, now = self.__scaled, self.sim.now
         present = replicas.desired
         if not replicas.up or (not present and isinstance(replicas, ReplicaSet)):
             return present
@@ -211,31 +211,35 @@ class Autoscaler(Service):
             recommended, verdict = self.maximum, Verdict(self.maximum, "maximum")
         elif present < self.minimum:
             recommended, verdict = self.minimum, Verdict(self.minimum, "minimum")
-        elif not self._sharing or not values:
+        elif not self.__sharing or not values:
             return present
         else:
             recommended = self._recommend(metric, values)
             verdict = self._history.judge(now, present, recommended)
-        self._apply(metric, recommended, verdict)
+        self.__apply(metric, recommended, verdict)
         return verdict.replicas
 
     def metrics(self) -> dict[str, float]:
         """Return the numbers that a health check reports."""
-        return {"desired": self._scaled.desired, "ready": self._scaled.ready}
+        return {"desired": self.__scaled.desired, "ready": self.__scaled.ready}
 
     def on_restart(self) -> None:
         """Discard all measurements, recommendations and changes."""
-        self._forget()
+        self.__forget()
 
     # -- private -------------------------------------------------------------------------------
 
     @property
-    def _sharing(self) -> int:
+    def __scaled(self) -> ReplicaSet | ConsumerWorkers:
+        return self.__workers or cast("ReplicaSet", self.replicas)
+
+    @property
+    def __sharing(self) -> int:
         """The number of replicas that the metric is a mean over."""
-        if isinstance(self._scaled, ReplicaSet):
-            return self._scaled.ready
+        if isinstance(self.__scaled, ReplicaSet):
+            return self.__scaled.ready
         # The backlog is there whether or not workers are ready, so those that start share it.
-        return max(self._scaled.desired, 1)
+        return max(self.__scaled.desired, 1)
 
     def _watch(self) -> Generator[Any, Any, None]:
         step = self.sync_period / self.samples
@@ -245,12 +249,12 @@ class Autoscaler(Service):
             yield self.sim.at(began + looked * step)  # adding steps would accumulate errors
             if not self.up:
                 continue
-            sharing = self._sharing
+            sharing = self.__sharing
             self._values.append((self._value() if sharing else math.nan, sharing))
             if looked % self.samples == 0 and self.up:  # the metric may have taken it down
                 self.evaluate()
 
-    def _poll(self, workers: ConsumerWorkers) -> Generator[Any, Any, None]:
+    def __poll(self, workers: ConsumerWorkers) -> Generator[Any, Any, None]:
         """Scale a consumer from and to zero."""
         sim, began = self.sim, self.sim.now
         for number in count():
@@ -263,12 +267,12 @@ class Autoscaler(Service):
             metric = self._value()
             wanted = workers.poll(metric, self.minimum)
             if wanted != workers.desired:
-                self._apply(metric if math.isfinite(metric) else 0.0, wanted, Verdict(wanted, ""))
-                self._forget()  # the rules start afresh after each activation
+                self.__apply(metric if math.isfinite(metric) else 0.0, wanted, Verdict(wanted, ""))
+                self.__forget()  # the rules start afresh after each activation
 
-    def _apply(self, metric: float, recommended: int, verdict: Verdict) -> None:
+    def __apply(self, metric: float, recommended: int, verdict: Verdict) -> None:
         """Emit a decision, and carry it out."""
-        replicas = self._scaled
+        replicas = self.__scaled
         present, ready, desired = replicas.desired, replicas.ready, verdict.replicas
         self._emit(
             events.autoscaler.Evaluated(
@@ -281,7 +285,7 @@ class Autoscaler(Service):
             replicas.scale(desired, f"autoscaler {self.name}: {reason}")
             self._emit(events.autoscaler.Scaled(self.name, present, desired, metric, reason))
 
-    def _forget(self) -> None:
+    def __forget(self) -> None:
         self._values.clear()
         self._history.forget()
 
@@ -295,7 +299,7 @@ class Autoscaler(Service):
                 f"{value!r}."
             )
             raise TypeError(message)
-        return number if isinstance(self._scaled, ReplicaSet) else number / self._sharing
+        return number if isinstance(self.__scaled, ReplicaSet) else number / self.__sharing
 
     def _recommend(self, metric: float, values: list[tuple[float, int]]) -> int:
         """Return the number of replicas for the measurements, whose mean is `metric`.
@@ -304,8 +308,8 @@ class Autoscaler(Service):
         also spread over the present number. Not every metric falls in proportion to the replicas,
         so the step is the smaller one of both means, and none if their directions differ.
         """
-        replicas = self._scaled
-        unready = max(0, replicas.desired - self._sharing)
+        replicas = self.__scaled
+        unready = max(0, replicas.desired - self.__sharing)
         ready = replicas.desired - unready
         spread = sum(value * (count / ready) for value, count in values) / len(values)
         _, cautious, _ = sorted((metric, spread, self.target))
@@ -314,7 +318,7 @@ class Autoscaler(Service):
         )
 
     def _reason(self, verdict: Verdict, metric: float) -> str:
-        present = self._scaled.desired
+        present = self.__scaled.desired
         if not self.minimum <= present <= self.maximum:
             return f"outside of {self.minimum} to {self.maximum}"
         if not present or not verdict.replicas:
@@ -324,10 +328,10 @@ class Autoscaler(Service):
         return f"{reason}, limited by {verdict.limited_by}" if verdict.limited_by else reason
 
 
-def _scalable(
+def _workers_of(
     replicas: ReplicaSet | Consumer, minimum: int, of_consumers: dict[str, Any]
-) -> ReplicaSet | ConsumerWorkers:
-    """Return what to scale, and refuse the arguments that do not apply to it."""
+) -> ConsumerWorkers | None:
+    """Return the workers of a consumer. For a replica set, refuse the options of consumers."""
     if isinstance(replicas, Consumer):
         return ConsumerWorkers(replicas, **of_consumers)
     if not isinstance(replicas, ReplicaSet):
@@ -338,7 +342,7 @@ def _scalable(
         if value is not None:
             remedy = "Pass it to the ReplicaSet instead" if name == "start_time" else "Remove it"
             raise TypeError(f"{name}={value!r} applies only to a Consumer. {remedy}.")
-    return replicas
+    return None
 
 
 def _measure(
