@@ -111,7 +111,7 @@ def read(
             parsing options in full.
         unit: Unit of durations that do not specify one, such as ``ms``.
         unknown_outcome: How to treat outcome values that are not recognised.
-        client_errors: How to treat client errors, such as HTTP 404.
+        client_errors: How to treat client errors, such as HTTP 404, in logs and tables.
         encoding: Text encoding of the files.
         decimal: Decimal separator.
         date_order: Order of day, month and year in dates.

@@ -8,6 +8,7 @@ from foundation_lab import (
     Simulation,
     Workload,
     alerting,
+    constant_rate,
     formats,
     inject,
     poisson,
@@ -65,3 +66,12 @@ def test_series_need_an_end_and_are_not_recordings(run):
         alerting.query(RATE, [])
     with pytest.raises(TypeError, match=r"alerting\.backtest\("):
         alerting.backtest_series(run, [], until=1)
+
+
+def test_imported_calls_have_a_rate(tmp_path):
+    sim = Simulation(seed=1)
+    Workload(sim, "web", constant_rate(2), Backend(sim, "db", service_time=0.01).request)
+    sim.run(until=100)
+    imported = formats.read(formats.write_otlp(sim.recording, tmp_path / "traces.jsonl"))
+    rates = alerting.query("sum(rate(call_finished_total[1m]))", imported)
+    assert rates["value"][-1] == pytest.approx(2, rel=0.05)

@@ -37,6 +37,9 @@ UNITS: Final = {"1": "", "s": "_seconds", "By": "_bytes", "Hz": "_hertz", "1/s":
 ITEMS: Final = ("key", "pid", "token")
 """Names of labels that identify a single item, beside those that end with ``_id``."""
 
+_ROW: Final = ("call.finished", "parent", int)
+"""The row number of an imported call's parent, which identifies a single item, too."""
+
 
 def default_metrics(event: str, fields: Sequence[Field] | None = None) -> Iterator[Metric]:
     """Yield the default metrics of an event: a counter, and two for each measurement.
@@ -56,7 +59,8 @@ def default_metrics(event: str, fields: Sequence[Field] | None = None) -> Iterat
     if fields is None:
         fields = fields_of(catalogue[event])
     base = base_name(event)
-    by = list({label_name(each.name): each.name for each in fields if is_group(each)}.values())
+    groups = (each for each in fields if is_group(each) and (event, each.name, each.type) != _ROW)
+    by = list({label_name(each.name): each.name for each in groups}.values())
     yield Counter(f"{base}_total", event, by=by)
     for each in fields:
         if each.unit is not None:
