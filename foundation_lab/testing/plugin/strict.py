@@ -143,7 +143,7 @@ class Strict:
     def _reads_the_log(self) -> bool:
         """Return whether the test collects the warnings that go to `logging`."""
         handlers = [*logging.getLogger("py.warnings").handlers, *logging.root.handlers]
-        asserts_logs = any(type(handler).__module__ == "unittest._log" for handler in handlers)
+        asserts_logs = any(type(each).__module__.startswith("unittest.") for each in handlers)
         return asserts_logs or "caplog" in getattr(self._test, "fixturenames", ())
 
     def _note(self, message: object, category: type[Warning], place: str) -> None:
