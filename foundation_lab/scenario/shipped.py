@@ -15,6 +15,8 @@ from foundation_lab.tables.encodings import unicode_encoding
 _PACKAGE = Path(__file__).parents[1]
 _SUFFIXES = (".yaml", ".yml")
 _SECTIONS = ("horizon", "services", "workloads", "agents")
+_OF_LOGS = (".csv", ".tsv", ".jsonl", ".ndjson", ".log")
+"""The suffixes of texts that are never scenarios, although a log of one line is valid YAML."""
 
 
 def shipped(kind: Literal["notebooks", "scenarios"]) -> Path:
@@ -108,7 +110,7 @@ def mentions_sections(file: Path) -> bool:
     """Return whether a file has a key of a scenario anywhere, even if its syntax is broken."""
     from foundation_lab.scenario.documents.document import MAX_BYTES  # noqa: PLC0415  (slow)
 
-    if not file.is_file():
+    if not file.is_file() or file.suffix.lower() in _OF_LOGS:
         return False
     with file.open("rb") as stream:
         head = stream.read(MAX_BYTES)

@@ -5,7 +5,7 @@ from __future__ import annotations
 import re
 from datetime import date, datetime, timedelta
 from functools import partial
-from itertools import islice
+from itertools import islice, takewhile
 from typing import TYPE_CHECKING, Any, TypeAlias
 
 import polars as pl
@@ -14,10 +14,11 @@ from foundation_lab.errors import InvalidFile, MissingExtra
 from foundation_lab.tables.layout import MAX_LINES_ABOVE, Record, find_header, plain
 from foundation_lab.tables.limits import AS_CSV, CELLS
 from foundation_lab.tables.table import ONE_SHEET, Table
+from foundation_lab.tables.times.date_texts import are_dates
 from foundation_lab.tables.workbook_sizes import check_size, unreadable
 
 if TYPE_CHECKING:
-    from collections.abc import Sequence
+    from collections.abc import Iterator, Sequence
     from pathlib import Path
 
     from foundation_lab.tables.parse_options import ParseOptions
@@ -25,9 +26,9 @@ if TYPE_CHECKING:
 _Rows: TypeAlias = list[list[Any]]
 
 _MAY_BE_NUMBER = re.compile(r"\W*\d")
-_TIME = re.compile(r"\d:\d\d|\d[-/.]\d\d?[-/.]\d|^\d{10}")
+_TIME = r"\d:\d\d|\d[-/.]\d\d?[-/.]\d|^\d{10}"
 """A time of day, a date or a Unix timestamp."""
-_NUMBER_OR_TIME = re.compile(rf"^\W*\d|{_TIME.pattern}")
+_NUMBER_OR_TIME = rf"^\W*\d|{_TIME}"
 
 
 def read_workbook(path: Path, wanted: Sequence[str], parse_options: ParseOptions) -> Table:
@@ -77,7 +78,9 @@ def _header(rows: _Rows, names: set[str]) -> Record:
     first = list(islice(filled, MAX_LINES_ABOVE))
     complete = (record for record in filled if record.count_of(names) == len(names))
     if header := find_header([*first, *islice(complete, 1)], names):
-        return header
+        is_certain = header.line == 1 or header.count_of(names) == len(names)
+        is_aside = not is_certain and _is_second_table(rows, first[0], header, names)
+        return first[0] if is_aside else header
     # Without known headings, skip only the titles, which have nothing beyond their first cell.
     return next((record for record in first if any(record.values[1:])), Record(1, []))
 
@@ -106,12 +109,31 @@ def _best_sheets(
 def _has_data(rows: _Rows, header: Record, names: set[str]) -> bool:
     """Return whether a column below a header may hold times, unlike those of notes or totals."""
     below = list(islice(filter(any, rows[header.line :]), MAX_LINES_ABOVE))
+    return any(2 * sum(column) > len(column) for column in _times_in(below, header, names))
+
+
+def _is_second_table(rows: _Rows, top: Record, header: Record, names: set[str]) -> bool:
+    """Return whether a header stands beside or below a longer table that begins in the first row.
+
+    Such a table of totals or incidents may have more known headings than the data. A title is not
+    longer: even if dates follow it, the real header soon interrupts them.
+    """
+    if top.line != 1:
+        return False
+    end = 2 * MAX_LINES_ABOVE
+    unbroken = max(sum(takewhile(bool, each)) for each in _times_in(rows[1:end], top, names))
+    return unbroken > max(map(sum, _times_in(rows[header.line : end], header, names)))
+
+
+def _times_in(rows: _Rows, header: Record, names: set[str]) -> Iterator[list[bool]]:
+    """Yield for each column whether its cells may be times; any number may, where times belong."""
     for number, heading in enumerate(header.values):
-        cells = [str(row[number]) for row in below]
-        holds_times = _NUMBER_OR_TIME if number == 0 or plain(heading) in names else _TIME
-        if 2 * sum(bool(holds_times.search(cell)) for cell in cells) > len(cells):
-            return True
-    return False
+        cells = pl.Series([str(row[number]) for row in rows], dtype=pl.String)
+        is_likely = number == 0 or plain(heading) in names
+        found = cells.str.contains(_NUMBER_OR_TIME if is_likely else _TIME)
+        if is_likely and (cells.str.contains(r"\d") & ~found).any():  # this takes much longer
+            found |= are_dates(cells)
+        yield found.to_list()
 
 
 def _table(path: Path, rows: _Rows, above: int, parse_options: ParseOptions) -> Table:

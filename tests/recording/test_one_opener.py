@@ -210,6 +210,40 @@ def test_first_sheet_with_data_at_its_top_is_read_and_named():
     assert any("'memory'" in note for note in run.facts.notes)
 
 
+@pytest.mark.parametrize(
+    "form", ["Mar {:02}, 2026", "Q1 20{:02}", "janvier 20{:02}", "[{} Mar 26]"]
+)
+def test_dates_in_words_are_data(form):
+    cpu = [["date", "cpu"], *([form.format(day), day % 7] for day in range(1, 21))]
+    assert lab.percentiles(workbook(cpu=cpu, log=LOG)).frame[:, :2].rows() == [("cpu", 20)]
+
+
+@pytest.mark.filterwarnings("ignore::foundation_lab.formats.NotAllRead")
+@pytest.mark.parametrize("place", ["beside", "below"])
+def test_a_smaller_table_does_not_take_the_header_from_the_first_row(place):
+    rows = [["time", "cpu"], *map(list, zip(DATES[:12], VALUES, strict=False))]
+    if place == "beside":
+        rows[3] += [None, "start", "end", "service"]
+    else:
+        rows += [[], ["start", "end", "service"], ["noon", "evening", "db"]]
+    assert lab.percentiles(workbook(cpu=rows)).frame[:, :2].rows() == [("cpu", 12)]
+
+
+@pytest.mark.parametrize("rows", [2, ROWS])
+@pytest.mark.parametrize(
+    "above",
+    [[["start", "end"], DATES[:2], DATES[2:4], []], [["Monday"], [f"Exported {DATES[0]}"]]],
+    ids=["summary", "title"],
+)
+def test_a_smaller_table_in_the_first_row_does_not_hide_a_log(above, rows):
+    assert len(lab.read(workbook(log=[*above, *LOG[: rows + 1]])).calls) == rows
+
+
+def test_a_gap_below_the_header_does_not_favour_a_title():
+    rows = [["Monday"], [f"Exported {DATES[0]}"], LOG[0], [], *LOG[1:]]
+    assert len(lab.read(workbook(log=rows)).calls) == ROWS
+
+
 def test_the_only_sheet_with_a_log_is_read():
     totals = [["route", "count"], ["/cart", 7], ["/pay", 9]]
     memory = [["timestamp", "mib"], *zip(UNIX, VALUES, strict=True)]
@@ -312,4 +346,11 @@ def test_log_that_mentions_a_section_is_no_scenario(lines):
         "status": 200,
     }
     path = saved("log.json", f"{json.dumps(record)}\n" * lines)
+    assert lab.gate(path, at_most={"error_rate": "1%"}).frame["value"].to_list() == [0]
+
+
+@pytest.mark.parametrize("name", ["log.jsonl", "log.NDJSON", "app.log"])
+def test_log_of_one_record_is_no_scenario(name):
+    record = {"timestamp": UNIX[0], "latency_ms": 20, "status": 200, "services": "db"}
+    path = saved(name, json.dumps(record))
     assert lab.gate(path, at_most={"error_rate": "1%"}).frame["value"].to_list() == [0]

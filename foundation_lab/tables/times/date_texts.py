@@ -116,6 +116,13 @@ def read_dates(table: Table, column: pl.Series) -> Dates:
     return dates._replace(offset=dates.offset.fill_null(named))
 
 
+def are_dates(texts: pl.Series) -> pl.Series:
+    """Return whether each text has the form of a date that `read_dates` knows, in any language."""
+    spelled = _respelled(texts)
+    patterns = (_full_pattern("dmy"), _SHORT_MONTH, *_CLEAR)
+    return pl.select(pl.any_horizontal(map(spelled.str.contains, patterns))).to_series()
+
+
 def _like_the_first(column: pl.Series) -> Dates:
     """Parse the texts that have the format and offset of the first, if servers write that format.
 
@@ -170,11 +177,9 @@ def _with_others(table: Table, dates: Dates, column: pl.Series) -> Dates:
 
 def _has_format(row: pl.Series) -> bool:
     """Return whether the text of one row has the form of a date."""
-    patterns = (_full_pattern("dmy"), _SHORT_MONTH, *_CLEAR)
-    if row.str.contains(patterns[0]).all() or _instant(row[0]) is not None:
+    if row.str.contains(_full_pattern("dmy")).all() or _instant(row[0]) is not None:
         return True
-    row = _respelled(row)
-    return any(row.str.contains(pattern).all() for pattern in patterns)
+    return are_dates(row).all()
 
 
 def _unparsed(column: pl.Series, dates: Dates) -> pl.Series:
