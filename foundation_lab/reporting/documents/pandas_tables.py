@@ -29,14 +29,14 @@ def visible_part(styler: Any, *, relabels: bool = False) -> pd.DataFrame:
     """
     # An analysis's result loses its caption and units in a copy, so no step makes one needlessly.
     frame: pd.DataFrame = styler.data
-    if relabels:
-        frame = _formatted(frame, styler._display_funcs)
-        frame = _relabelled(frame, styler._display_funcs_index, axis=0)
-        frame = _relabelled(frame, styler._display_funcs_columns, axis=1)
-    if len(styler.hidden_rows) or len(styler.hidden_columns):
-        rows = sorted(set(range(frame.shape[0])).difference(styler.hidden_rows))
-        columns = sorted(set(range(frame.shape[1])).difference(styler.hidden_columns))
+    rows = sorted(set(range(frame.shape[0])).difference(styler.hidden_rows))
+    columns = sorted(set(range(frame.shape[1])).difference(styler.hidden_columns))
+    if (len(rows), len(columns)) != frame.shape:
         frame = frame.iloc[rows, columns]
+    if relabels:  # only now, since a format need not accept what is hidden
+        frame = _formatted(frame, styler._display_funcs, rows, columns)
+        frame = _relabelled(frame, styler._display_funcs_index, rows, axis=0)
+        frame = _relabelled(frame, styler._display_funcs_columns, columns, axis=1)
     if styler.hide_index_names and any(frame.index.names):
         frame = frame.rename_axis(index=[""] * frame.index.nlevels)
     if styler.hide_column_names:
@@ -73,26 +73,39 @@ def _counts_rows(index: pd.Index[Any]) -> bool:
     return index.names == [None] and pd.RangeIndex(len(index)).equals(index)
 
 
-def _formatted(frame: pd.DataFrame, formats: Any) -> pd.DataFrame:
-    """Apply a `Styler`'s formats for cells, which may mask them, to the columns that have any."""
+def _formatted(
+    frame: pd.DataFrame, formats: Any, rows: list[int], columns: list[int]
+) -> pd.DataFrame:
+    """Apply a `Styler`'s formats for cells, which may mask them, to the columns that have any.
+
+    The frame has the given `rows` and `columns` of the `Styler`'s data.
+    """
     usual, shown = formats.default_factory(), frame
-    for place in sorted({column for _, column in formats}):
+    with_formats = {column for _, column in formats}
+    for place, column in enumerate(columns):
+        if column not in with_formats:
+            continue
         values = frame.iloc[:, place].tolist()
-        texts = [str(formats.get((row, place), usual)(value)) for row, value in enumerate(values)]
+        texts = [
+            str(formats.get((row, column), usual)(value))
+            for row, value in zip(rows, values, strict=True)
+        ]
         if texts != [str(usual(value)) for value in values]:  # rendering stores the usual ones, too
             shown = frame.copy() if shown is frame else shown
             shown.isetitem(place, list(map(html.unescape, texts)))
     return shown
 
 
-def _relabelled(frame: pd.DataFrame, formats: Any, *, axis: Literal[0, 1]) -> pd.DataFrame:
+def _relabelled(
+    frame: pd.DataFrame, formats: Any, places: list[int], *, axis: Literal[0, 1]
+) -> pd.DataFrame:
     """Apply a `Styler`'s formats for the labels of an axis, which it keeps by row and column."""
     import pandas as pd
 
     labels, usual = frame.axes[axis], formats.default_factory()
     levels = [labels.get_level_values(level) for level in range(labels.nlevels)]
     for level, values in enumerate(levels):
-        cells = [(level, place) if axis else (place, level) for place in range(len(values))]
+        cells = [(level, place) if axis else (place, level) for place in places]
         texts = [
             str(formats.get(cell, usual)(value)) for cell, value in zip(cells, values, strict=True)
         ]

@@ -248,3 +248,12 @@ def test_markdown_shows_cells_as_a_styler_formats_them(note):
     expected = [["card", "fee", "note"], ["****", "50%", note], ["****", "25%", note]]
     assert on_page(styler) == in_markdown(styler) == expected
     assert frame["card"].tolist() == ["4111", "5500"]
+
+
+@pytest.mark.parametrize("note", ["paid", "<paid>"])
+def test_hidden_rows_are_not_formatted(note):
+    cells = {"raw": 7, "fee": ["n/a", 0.5], "note": note}
+    styler = pd.DataFrame(cells, index=["total", 0.25]).style.hide(["total"]).hide(["raw"], axis=1)
+    styler.format("{:.0%}", subset="fee").format_index("{:.1%}")
+    for headings, *rows in on_page(styler), in_markdown(styler):
+        assert (headings[1:], rows) == (["fee", "note"], [["25.0%", "50%", note]])
