@@ -36,6 +36,7 @@ def compare(
         after: The data to compare with it. Omit it for a dict, or to compare each setting of a
             sweep with the first.
         by: Columns that narrow down a change, such as ``route``. Defaults to all label columns.
+            A label that only failures lack gets the slice ``(none)`` only if you name it.
         measures: Any of ``latency``, ``tail``, ``errors`` and ``traffic``. Defaults to all four.
         confidence: Minimum probability of reporting nothing when nothing changed.
 

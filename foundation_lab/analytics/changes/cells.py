@@ -106,7 +106,8 @@ def cells_of(sides: Populations) -> Cells:
 def _only_failures_lack(labels: pl.Series, sides: Populations) -> bool:
     """Return whether a missing label is a result of failing, and so explains nothing.
 
-    A request that is refused on its way reaches no route, and a dead letter has no consumer.
+    A request that is refused on its way reaches no route, and a dead letter has no consumer. The
+    data look the same if a missing label causes the failure, so a user who names it gets its slice.
     """
     if sides.failed is None or labels.null_count() < FEWEST:
         return False
@@ -116,7 +117,7 @@ def _only_failures_lack(labels: pl.Series, sides: Populations) -> bool:
 def _column(labels: pl.Series, sides: Populations) -> Column | None:
     """Return a column with a code for each request; ``None`` if it separates none of a side."""
     side, lost_share = sides.side, 0.0
-    if _only_failures_lack(labels, sides):
+    if not sides.are_named and _only_failures_lack(labels, sides):
         if labels.drop_nulls().n_unique() <= 1:
             return None
         lost_share = np.ptp(np.bincount(side, labels.is_null().to_numpy()) / np.bincount(side))

@@ -80,6 +80,7 @@ class Populations:
         in_model_time: Whether the times are those of a SimPy model, and not seconds.
         is_shared: Whether both sides have the stream of each request, or ``None`` if they share
             all. The other requests count only as traffic.
+        are_named: Whether the user named the `labels`.
     """
 
     side: np.ndarray
@@ -94,6 +95,7 @@ class Populations:
     noun: str = "request"
     in_model_time: bool = False
     is_shared: np.ndarray | None = None
+    are_named: bool = False
 
     @property
     def calmer(self) -> int:
@@ -178,6 +180,7 @@ def populations_of(
         noun=(kind_of_rows(rows) or REQUESTS).noun,
         in_model_time=in_model_time(before, first),
         is_shared=is_shared,
+        are_named=by is not None,
     )
 
 

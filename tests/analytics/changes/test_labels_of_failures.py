@@ -20,6 +20,12 @@ def test_the_whole_change_is_found_without_a_slice(column):
     assert (found.findings[0].before, found.findings[0].after) == (0.02, 0.5)
 
 
+def test_a_column_that_the_user_names_may_be_the_cause():
+    found = lab.compare(log("app", unlabelled=2400), log("app", unlabelled=5), by="app")
+    first = found.findings[0]
+    assert (first.measure, first.conditions, first.after) == ("errors", {"app": "(none)"}, 1)
+
+
 def test_other_values_of_that_column_are_still_slices():
     found = lab.compare(log("route", unlabelled=50), log("route", unlabelled=50, failing="b"))
     assert [each.conditions for each in found.findings] == [{"route": "b"}]
