@@ -52,6 +52,19 @@ def test_independent_values_keep_their_interval():
     assert widened <= 20
 
 
+@pytest.mark.parametrize(
+    ("slow", "is_widened"),
+    [([7, 0, 1, 1, 1], True), ([5, 4, 1, 0, 0], True), ([5, 3, 2, 0, 0], False)],
+)
+def test_bursts_must_be_significant_at_five_percent(slow, is_widened):
+    # Chi-squared is 16, 11 and 9, and its 95 % point with four degrees of freedom is 9.49.
+    tail = iter(range(10, 20))
+    runs = [[*np.linspace(0, 1, 200 - n), *(next(tail) for _ in range(n))] for n in slow]
+    samples = [Sample.of(np.array(values)) for values in runs]
+    reported, usual = (f(samples, 0.99, 0.95) for f in (reported_percentile, intervals.percentile))
+    assert (reported.high > usual.high) == is_widened
+
+
 def test_a_wider_interval_leaves_the_unit_and_the_traces_of_a_plot(monkeypatch):
     def model(seed, slots):
         sim = Simulation(seed)

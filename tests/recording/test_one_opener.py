@@ -239,6 +239,16 @@ def test_a_smaller_table_in_the_first_row_does_not_hide_a_log(above, rows):
     assert len(lab.read(workbook(log=[*above, *LOG[: rows + 1]])).calls) == rows
 
 
+def test_a_second_table_may_begin_in_the_second_row():
+    rows = [["time", "cpu"], *map(list, zip(DATES[:12], VALUES, strict=False))]
+    rows[1] += [None, "start", "end", "service"]
+    assert lab.percentiles(workbook(cpu=rows)).frame[:, :2].rows() == [("cpu", 12)]
+
+
+def test_a_sheet_with_only_headings_is_no_rival():
+    assert len(lab.read(workbook(template=LOG[:1], log=LOG)).calls) == ROWS
+
+
 def test_a_gap_below_the_header_does_not_favour_a_title():
     rows = [["Monday"], [f"Exported {DATES[0]}"], LOG[0], [], *LOG[1:]]
     assert len(lab.read(workbook(log=rows)).calls) == ROWS

@@ -124,6 +124,13 @@ def test_function_replaces_the_backlog() -> None:
     assert sizes(sim) == [(60, 1), (75, 4)]
 
 
+def test_activation_records_the_backlog() -> None:
+    sim, queue, _ = system()
+    burst(queue, 1, 7)
+    sim.run(until=31)
+    assert sim.recording.frame(Autoscaler.Scaled).select("time", "metric").row(-1) == (30, 7)
+
+
 @pytest.mark.parametrize("victim", ["queue", "consumer", "scaler"])
 @pytest.mark.parametrize(("workers", "messages", "size"), [(0, 1, 1), (1, 0, 0)])
 def test_outage_postpones_scaling(victim: str, workers: int, messages: int, size: int) -> None:
