@@ -94,6 +94,11 @@ def find_header(first: list[Record], names: set[str]) -> Record | None:
     return header
 
 
+def is_word(value: str) -> bool:
+    """Return whether a value is neither empty nor begins like a number or a time."""
+    return bool(value.strip()) and not _NUMBER.match(value)
+
+
 def records(text: str, separator: str) -> Iterator[Record]:
     """Yield every non-empty record of a text with its first line number."""
     return _records((line[0] for line in _LINE.finditer(text)), separator)
@@ -121,16 +126,12 @@ def _is_data(first: list[Record], number: int, names: set[str]) -> bool:
     values = first[number].values
     below = first[number + 1].values if number + 1 < len(first) else values
     has_headings = any(
-        len(above.values) == len(values) and all(map(_is_word, above.values[1:]))
+        len(above.values) == len(values) and all(map(is_word, above.values[1:]))
         for above in first[:number]
     )
     under_names = [b for a, b in zip(values, below, strict=False) if plain(a) in names]
     has_numbers = any(_NUMBER.match(value) for value in values)
     return has_headings and has_numbers and not any(map(_NUMBER.match, under_names))
-
-
-def _is_word(value: str) -> bool:
-    return bool(value.strip()) and not _NUMBER.match(value)
 
 
 def _declared(text: str) -> str:

@@ -5,20 +5,20 @@ from __future__ import annotations
 import re
 from datetime import date, datetime, timedelta
 from functools import partial
-from itertools import islice, takewhile
+from itertools import islice
 from typing import TYPE_CHECKING, Any, TypeAlias
 
 import polars as pl
 
 from foundation_lab.errors import InvalidFile, MissingExtra
-from foundation_lab.tables.layout import MAX_LINES_ABOVE, Record, find_header, plain
+from foundation_lab.tables.layout import MAX_LINES_ABOVE, Record, find_header, is_word, plain
 from foundation_lab.tables.limits import AS_CSV, CELLS
 from foundation_lab.tables.table import ONE_SHEET, Table
 from foundation_lab.tables.times.date_texts import are_dates
 from foundation_lab.tables.workbook_sizes import check_size, unreadable
 
 if TYPE_CHECKING:
-    from collections.abc import Iterator, Sequence
+    from collections.abc import Sequence
     from pathlib import Path
 
     from foundation_lab.tables.parse_options import ParseOptions
@@ -77,12 +77,17 @@ def _header(rows: _Rows, names: set[str]) -> Record:
     filled = (Record(line, list(map(str, row))) for line, row in enumerate(rows, 1) if any(row))
     first = list(islice(filled, MAX_LINES_ABOVE))
     complete = (record for record in filled if record.count_of(names) == len(names))
-    if header := find_header([*first, *islice(complete, 1)], names):
-        is_certain = header.line == 1 or header.count_of(names) == len(names)
-        is_aside = not is_certain and _is_second_table(rows, first[0], header, names)
-        return first[0] if is_aside else header
-    # Without known headings, skip only the titles, which have nothing beyond their first cell.
-    return next((record for record in first if any(record.values[1:])), Record(1, []))
+    header = find_header([*first, *islice(complete, 1)], names)
+    if header is None:
+        # Without known headings, skip only the titles, which have nothing beyond their first cell.
+        return next((record for record in first if any(record.values[1:])), Record(1, []))
+    while header.count_of(names) < len(names) and header.line > first[0].line:
+        above = first[: first.index(header)]
+        earlier = find_header(above, names) or above[0]
+        if not _is_second_table(rows, header, earlier, names):
+            break
+        header = earlier
+    return header
 
 
 def _best_sheets(
@@ -109,31 +114,47 @@ def _best_sheets(
 def _has_data(rows: _Rows, header: Record, names: set[str]) -> bool:
     """Return whether a column below a header may hold times, unlike those of notes or totals."""
     below = list(islice(filter(any, rows[header.line :]), MAX_LINES_ABOVE))
-    return any(2 * sum(column) > len(column) for column in _times_in(below, header, names))
+    return 2 * _most_times(below, dict(enumerate(header.values)), names) > len(below)
 
 
-def _is_second_table(rows: _Rows, top: Record, header: Record, names: set[str]) -> bool:
-    """Return whether a header stands beside or below a longer table that begins in the first row.
+def _is_second_table(rows: _Rows, header: Record, earlier: Record, names: set[str]) -> bool:
+    """Return whether a header belongs to a table beside or below an earlier one.
 
-    Such a table of totals or incidents may have more known headings than the data. A title is not
-    longer: even if dates follow it, the real header soon interrupts them.
+    Such a legend or list of incidents may have more known headings than the data. Its header shares
+    a row with that data, as ``name`` and ``value`` do here, or else it heads fewer rows::
+
+        time   cpu
+        09:00  0.2     name   value
+        09:01  0.3     limit  0.9
+
+    Neither holds for a header below a title, since both head the same rows.
     """
-    if top.line != 1:
-        return False
-    end = 2 * MAX_LINES_ABOVE
-    unbroken = max(sum(takewhile(bool, each)) for each in _times_in(rows[1:end], top, names))
-    return unbroken > max(map(sum, _times_in(rows[header.line : end], header, names)))
+
+    def length(record: Record, start: int, stop: int) -> int:
+        words = {n: each for n, each in enumerate(record.values) if is_word(each)}
+        return _most_times(rows[start:stop], words, names)
+
+    own, end = header.line - 1, header.line + MAX_LINES_ABOVE
+    if length(earlier, own, own + 1):
+        return True
+    above, beside = length(earlier, earlier.line, own), length(earlier, own, end)
+    return max(above, beside) > length(header, header.line, end)
 
 
-def _times_in(rows: _Rows, header: Record, names: set[str]) -> Iterator[list[bool]]:
-    """Yield for each column whether its cells may be times; any number may, where times belong."""
-    for number, heading in enumerate(header.values):
+def _most_times(rows: _Rows, headings: dict[int, str], names: set[str]) -> int:
+    """Return the most cells that may be times in one of some columns, given by their numbers.
+
+    Any number may be a time in the first column, or under a known heading.
+    """
+    most = 0
+    for number, heading in headings.items():
         cells = pl.Series([str(row[number]) for row in rows], dtype=pl.String)
         is_likely = number == 0 or plain(heading) in names
         found = cells.str.contains(_NUMBER_OR_TIME if is_likely else _TIME)
         if is_likely and (cells.str.contains(r"\d") & ~found).any():  # this takes much longer
             found |= are_dates(cells)
-        yield found.to_list()
+        most = max(most, int(found.sum()))
+    return most
 
 
 def _table(path: Path, rows: _Rows, above: int, parse_options: ParseOptions) -> Table:

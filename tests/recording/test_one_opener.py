@@ -239,10 +239,21 @@ def test_a_smaller_table_in_the_first_row_does_not_hide_a_log(above, rows):
     assert len(lab.read(workbook(log=[*above, *LOG[: rows + 1]])).calls) == rows
 
 
-def test_a_second_table_may_begin_in_the_second_row():
-    rows = [["time", "cpu"], *map(list, zip(DATES[:12], VALUES, strict=False))]
-    rows[1] += [None, "start", "end", "service"]
-    assert lab.percentiles(workbook(cpu=rows)).frame[:, :2].rows() == [("cpu", 12)]
+@pytest.mark.filterwarnings("ignore::foundation_lab.formats.NotAllRead")
+@pytest.mark.parametrize("title", [[], [["Monday"]]], ids=["plain", "titled"])
+@pytest.mark.parametrize("gap", [1, 4, ROWS])
+@pytest.mark.parametrize("begins", [1, 3])
+@pytest.mark.parametrize("length", [1, ROWS - 4])
+def test_a_table_at_the_side_does_not_take_the_header(title, gap, begins, length):
+    rows = [["time", "cpu"], *map(list, zip(DATES, VALUES, strict=True))]
+    rows.insert(gap, [None, None])
+    side = [["name", "value"], *([f"limit {'x' * n}", 0.9] for n in range(length))]
+    if length > 1 and gap == begins:
+        side = side[:20]  # beside a gap, only its length tells a second table from a header
+    for row, more in zip(rows[begins:], side, strict=False):
+        row += [None, *more]
+    found = lab.percentiles(workbook(cpu=[*title, *rows]))
+    assert found.frame[:, :2].rows() == [("cpu", ROWS)]
 
 
 def test_a_sheet_with_only_headings_is_no_rival():
