@@ -24,17 +24,35 @@ def copied(arguments: _T) -> _T:
     with suppress(TypeError):
         copy = deepcopy(arguments, memo)
         originals = memo.get(id(memo), ())  # `deepcopy` keeps them alive here
-        if not (kept := [each for each in originals if _loses_its_type(type(each))]):
+        lost = [
+            each
+            for each in originals
+            if not hasattr(type(each), "__deepcopy__") and _loses_its_type(type(each))
+        ]
+        if not lost:
             return copy
-        return deepcopy(arguments, {id(each): each for each in (generator, *kept)})
+        # Copy again, with empty objects of the right types in their place, and then fill those.
+        memo = {id(each): object.__new__(type(each)) for each in lost} | {id(generator): generator}
+        deepcopy([_Filling(memo[id(each)], each.__getstate__()) for each in lost], memo)
+        return deepcopy(arguments, memo)
     return arguments
+
+
+class _Filling:
+    """Copying this gives a copy of a state to an empty object."""
+
+    def __init__(self, empty: object, state: object) -> None:
+        self._reduced = (lambda: empty, (), state)
+
+    def __reduce__(self) -> tuple[Any, ...]:
+        return self._reduced
 
 
 def reduced_as_it_is(value: object) -> tuple[Any, ...] | None:
     """Return how to pickle an object without its class's help, if that would change its type."""
     if not _loses_its_type(type(value)):
         return None
-    return object.__new__, (type(value),), object.__getstate__(value)
+    return object.__new__, (type(value),), value.__getstate__()
 
 
 def _loses_its_type(cls: Any) -> bool:
@@ -43,5 +61,7 @@ def _loses_its_type(cls: Any) -> bool:
     are_inherited = (getattr(cls, name, None) is getattr(object, name, None) for name in names)
     if isinstance(cls.__new__, FunctionType) and all(are_inherited):
         with suppress(Exception):  # then copying raises the same error
-            return type(cls.__new__(cls)) is not type(object.__new__(cls))
+            one, other = type(cls.__new__(cls)), type(cls.__new__(cls))
+            # A mock gets a new subclass each time, which behaves the same.
+            return one is other and one is not type(object.__new__(cls))
     return False

@@ -1,6 +1,7 @@
 """An argument keeps its parameters, even if its usual copy has another type."""
 
 import pickle
+from unittest import mock
 
 import pytest
 
@@ -41,11 +42,28 @@ def test_a_nested_argument_keeps_its_parameters(workers):
     assert results.frame["value"].to_list() == [23, 23]
 
 
-def test_only_that_object_is_shared():
+def test_nothing_is_shared_with_the_copy():
     given = {"price": Price(20), "other": [1], "basket": Basket([1])}
+    given["price"].history = [given["price"], given["other"]]
     copy = copied(given)
-    assert [copy[name] is given[name] for name in given] == [True, False, False]
+    assert not any(copy[name] is given[name] for name in given)
+    assert (type(copy["price"]), copy["price"].amount) == (Price, 20)
+    assert list(map(id, copy["price"].history)) == [id(copy["price"]), id(copy["other"])]
     assert pickle.loads(pickled(given))["price"].amount == 20
+
+
+def test_a_class_may_copy_itself():
+    class Discounted(Price):
+        def __deepcopy__(self, memo):
+            return Price(self.amount - 1)
+
+    assert copied(Discounted(20)).amount == 19
+
+
+@pytest.mark.parametrize("kind", [mock.Mock, mock.MagicMock])
+def test_each_run_gets_a_fresh_mock(kind):
+    rate = kind(side_effect=[5, 10])
+    assert [copied([rate])[0]() for _ in range(2)] == [5, 5]
 
 
 def test_an_object_that_was_never_copied_keeps_its_parameters_on_a_worker():
