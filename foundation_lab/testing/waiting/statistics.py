@@ -21,7 +21,7 @@ def refuse_statistic(sim: Simulation, name: str) -> None:
     """Refuse the name of a statistic, unless something may yet report a value under it.
 
     An application may do so at any time, in an event or a health check. So may a service with a
-    `metrics` method of its own.
+    `metrics` method of its own. Unlike ``web``, even ``journeys.web`` is a valid name for an event.
 
     Raises:
         UnknownName: The wait could only time out.
@@ -30,11 +30,7 @@ def refuse_statistic(sim: Simulation, name: str) -> None:
     if advice is None or name in metrics_of(sim, name):
         return
     whose = split(name)[0]
-    owners = [
-        component
-        for (_, own_name), component in sim.components.items()
-        if whose in {own_name, f"journeys.{own_name}"}
-    ]
+    owners = [component for (_, own_name), component in sim.components.items() if whose == own_name]
     reporters = (getattr(owner, "metrics", Service.metrics) for owner in owners)
     if (owners or not whose) and all(map(is_of_this_package, reporters)):
         raise UnknownName(advice)

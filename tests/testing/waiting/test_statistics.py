@@ -18,7 +18,7 @@ def shop(kind=Backend):
 
 
 @pytest.mark.parametrize(
-    "name", ["web.p99", "web.p99.9", "web.error_rate", "db.utilisation", "journeys.web.mean", "p95"]
+    "name", ["web.p99", "web.p99.9", "web.error_rate", "db.utilisation", "p95"]
 )
 def test_a_statistic_is_refused_before_any_time_passes(name):
     sim = shop()
@@ -37,10 +37,11 @@ def test_an_observed_metric_may_have_the_name():
     assert testing.wait_for_metric_threshold(sim, "p99", 1) >= 1
 
 
-def test_an_event_may_have_the_field():
+@pytest.mark.parametrize("event", ["crate.packed", "journeys.web"])
+def test_an_event_may_have_the_field(event):
     sim = shop()
-    sim.call_in(2, lambda: sim.telemetry.emit("crate.packed", {"count": 4, "duration": 1}))
-    assert testing.wait_for_metric_threshold(sim, "crate.packed.count", 1) == 4
+    sim.call_in(2, lambda: sim.telemetry.emit(event, {"count": 4, "duration": 1}))
+    assert testing.wait_for_metric_threshold(sim, f"{event}.count", 1) == 4
 
 
 def test_a_built_in_metric_with_the_name_of_a_statistic_works():
@@ -49,6 +50,7 @@ def test_a_built_in_metric_with_the_name_of_a_statistic_works():
     assert testing.wait_for_metric_threshold(sim, "limit.in_flight", 0) == 0
 
 
-def test_a_wait_that_gets_no_such_report_points_to_a_gate():
+@pytest.mark.parametrize("name", ["checkout.p99", "journeys.web.mean"])
+def test_a_wait_that_gets_no_such_report_points_to_a_gate(name):
     with pytest.raises(AssertionError, match=r"lab\.gate"):
-        testing.wait_for_metric_threshold(shop(), "checkout.p99", 1)
+        testing.wait_for_metric_threshold(shop(), name, 1)
