@@ -33,12 +33,15 @@ def dedented(text: str) -> str:
     r"""Return Markdown without the indentation of the program, which would make it a code block.
 
     A string's first line follows the quotes, so the margin is normally taken from the others. That
-    would flatten a list whose other lines are all nested in the first. Such a text keeps its shape.
+    would flatten a list whose other lines are all nested in the first. Such a text keeps its shape,
+    unless it is indented like a program and has a heading or a paragraph at that margin.
 
     >>> dedented("Steps:\n    - wait"), dedented("- db\n    - add a replica")
     ('Steps:\n- wait', '- db\n    - add a replica')
     """
     usual = inspect.cleandoc(text)
+    if _is_indented(text) and not _has_only_lists(usual):
+        return usual
     # Closing quotes on a line of their own show how far the first line is really indented.
     last_line = text.rpartition("\n")[2]
     margin = last_line if last_line.isspace() and not text[0].isspace() else ""
@@ -70,6 +73,14 @@ def embeddable(text: str) -> str:
     if tokens[-1].type == "fence":
         parts.append(tokens[-1].markup)
     return "\n".join(parts)
+
+
+def _is_indented(text: str) -> bool:
+    return all(line.startswith(("    ", "\t")) for line in text.splitlines()[1:] if line.strip())
+
+
+def _has_only_lists(text: str) -> bool:
+    return all("_list_" in token.type for token in reader().parse(text) if token.level == 0)
 
 
 def _depths_of_items(text: str) -> list[int]:

@@ -4,13 +4,14 @@
 from __future__ import annotations
 
 import html
+import re
 import sys
 from typing import TYPE_CHECKING, Any, Literal
 
 from foundation_lab.recording.dataframes import is_pandas
 
 if TYPE_CHECKING:
-    from collections.abc import Sequence
+    from collections.abc import Callable, Sequence
 
     import pandas as pd
 
@@ -87,12 +88,12 @@ def _formatted(
             continue
         values = frame.iloc[:, place].tolist()
         texts = [
-            str(formats.get((row, column), usual)(value))
+            _text(value, formats.get((row, column), usual))
             for row, value in zip(rows, values, strict=True)
         ]
-        if texts != [str(usual(value)) for value in values]:  # rendering stores the usual ones, too
+        if texts != [_text(value, usual) for value in values]:  # rendering stores these, too
             shown = frame.copy() if shown is frame else shown
-            shown.isetitem(place, list(map(html.unescape, texts)))
+            shown.isetitem(place, texts)
     return shown
 
 
@@ -107,12 +108,25 @@ def _relabelled(
     for level, values in enumerate(levels):
         cells = [(level, place) if axis else (place, level) for place in places]
         texts = [
-            str(formats.get(cell, usual)(value)) for cell, value in zip(cells, values, strict=True)
+            _text(value, formats.get(cell, usual))
+            for cell, value in zip(cells, values, strict=True)
         ]
-        if texts != [str(usual(value)) for value in values]:  # rendering stores the usual ones, too
-            levels[level] = pd.Index(map(html.unescape, texts), name=values.name)
+        if texts != [_text(value, usual) for value in values]:  # rendering stores these, too
+            levels[level] = pd.Index(texts, name=values.name)
             frame = frame.set_axis(levels if labels.nlevels > 1 else levels[0], axis=axis)
     return frame
+
+
+def _text(value: object, formatter: Callable[[object], object]) -> str:
+    """Return a formatted value without the markup that its format adds."""
+    try:
+        text = str(formatter(value))
+    except (
+        TypeError,
+        ValueError,
+    ):  # such as a format for numbers that also covers a column of text
+        return str(value)
+    return html.unescape(text if "<" in str(value) else re.sub(r"(?i)</?[a-z][^<>]*>", "", text))
 
 
 def _visible_levels(labels: pd.Index[Any], is_hidden: Sequence[bool]) -> pd.MultiIndex:

@@ -199,6 +199,16 @@ def test_list_has_the_same_shape_in_every_format(text, depths):
     assert [line.count("    ") for line in items] == depths
 
 
+@pytest.mark.parametrize("rest", ["## Next", "Then wait."])
+def test_text_at_the_margin_of_a_list_shows_that_the_program_indents_it(rest):
+    assert Sections(f"- db\n    - cache\n\n    {rest}").markdown() == f"- db\n- cache\n\n{rest}"
+
+
+def test_a_nested_list_may_have_a_paragraph():
+    text = "- db\n  - replica\n\n  It is slow."
+    assert Sections(text).markdown() == text
+
+
 def test_indented_paragraph_does_not_join_the_list_above_it():
     assert Sections("- db\n\n    Then wait.").markdown() == "- db\n\nThen wait."
 
@@ -257,3 +267,15 @@ def test_hidden_rows_are_not_formatted(note):
     styler.format("{:.0%}", subset="fee").format_index("{:.1%}")
     for headings, *rows in on_page(styler), in_markdown(styler):
         assert (headings[1:], rows) == (["fee", "note"], [["25.0%", "50%", note]])
+
+
+def test_markdown_shows_the_text_of_a_format_with_markup():
+    frame = pd.DataFrame({"n": [1200], "url": "https://shop.test/a", "p99": 0.0002}, index=["web"])
+    styler = frame.style.format({"n": "<b>{}</b>", "p99": lambda _: "<1 ms"})
+    styler.format(subset="url", hyperlinks="html").format_index("<i>{}</i>")
+    assert in_markdown(styler)[1] == ["web", "1200", "https://shop.test/a", "<1 ms"]
+
+
+def test_markdown_shows_a_cell_that_its_format_rejects():
+    frame = pd.DataFrame({"route": ["/a"], "note": "<ok>", "p99": 0.54})
+    assert in_markdown(frame.style.format("{:.1f}").hide())[1] == ["/a", "<ok>", "0.5"]
