@@ -121,10 +121,7 @@ def _text(value: object, formatter: Callable[[object], object]) -> str:
     """Return a formatted value without the markup that its format adds."""
     try:
         text = str(formatter(value))
-    except (
-        TypeError,
-        ValueError,
-    ):  # such as a format for numbers that also covers a column of text
+    except (TypeError, ValueError):  # a format for numbers may also cover a column of text
         return str(value)
     return html.unescape(text if "<" in str(value) else re.sub(r"(?i)</?[a-z][^<>]*>", "", text))
 
