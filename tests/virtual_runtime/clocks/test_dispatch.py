@@ -214,9 +214,10 @@ def test_a_mock_of_a_clock_stays_in_place():
 
 
 def test_real_threads_may_call_the_clocks_while_blocks_begin_and_end():
-    stop, is_virtual = threading.Event(), set()
+    stop, is_virtual, running = threading.Event(), set(), threading.Semaphore(0)
 
     def read():
+        running.release()
         while not stop.is_set():
             is_virtual.add(time.time() < 10**9)
             time.sleep(0)
@@ -225,10 +226,11 @@ def test_real_threads_may_call_the_clocks_while_blocks_begin_and_end():
 
     threads, sim = [threading.Thread(target=read) for _ in range(3)], Simulation()
     interval, blocks = sys.getswitchinterval(), 0
-    sys.setswitchinterval(1e-6)
     try:
         for thread in threads:
             thread.start()
+            running.acquire(timeout=60)  # two threads cannot install coverage's tracer at once
+        sys.setswitchinterval(1e-6)
         while blocks < 500 or len(is_virtual) < 2:
             with patched_clock(sim, float):
                 gc.collect(0)
