@@ -9,7 +9,9 @@ from __future__ import annotations
 
 import math
 from collections import deque
+from functools import reduce
 from itertools import count
+from operator import add
 from typing import TYPE_CHECKING, Any, ClassVar, cast
 
 from foundation_lab.quantities import (
@@ -204,7 +206,7 @@ class Autoscaler(Service):
         if not replicas.up or (not present and isinstance(replicas, ReplicaSet)):
             return present
         values = [(value, count) for value, count in self._values if math.isfinite(value)]
-        metric = sum(value for value, _ in values) / len(values) if values else 0.0
+        metric = self.__mean([value for value, _ in values]) if values else 0.0
         if not present:  # its event shows that there are still no workers
             recommended, verdict = 0, Verdict(0, "")
         elif present > self.maximum:
@@ -285,6 +287,12 @@ class Autoscaler(Service):
             replicas.scale(desired, f"autoscaler {self.name}: {reason}")
             self._emit(events.autoscaler.Scaled(self.name, present, desired, metric, reason))
 
+    def __mean(self, values: list[float]) -> float:
+        # Since Python 3.12, `sum` corrects rounding errors, which changes a run's digest. Replica
+        # sets keep it, because their digests have been released for each version of Python.
+        total = sum(values) if self.__workers is None else reduce(add, values)
+        return total / len(values)
+
     def __forget(self) -> None:
         self._values.clear()
         self._history.forget()
@@ -311,7 +319,7 @@ class Autoscaler(Service):
         replicas = self.__scaled
         unready = max(0, replicas.desired - self.__sharing)
         ready = replicas.desired - unready
-        spread = sum(value * (count / ready) for value, count in values) / len(values)
+        spread = self.__mean([value * (count / ready) for value, count in values])
         _, cautious, _ = sorted((metric, spread, self.target))
         return desired_replicas(
             ready, cautious, self.target, unready=unready, tolerance=self.tolerance

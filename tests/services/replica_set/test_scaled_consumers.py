@@ -124,6 +124,13 @@ def test_function_replaces_the_backlog() -> None:
     assert sizes(sim) == [(60, 1), (75, 4)]
 
 
+def test_mean_has_the_same_rounding_on_every_python() -> None:
+    sim, _, _ = system(workers=1, metric=lambda _: 0.1)
+    sim.run(until=16)
+    # Adding 0.1 fifteen times, from left to right, gives this instead of 1.5.
+    assert sim.recording.frame(Autoscaler.Evaluated)["metric"][-1] == 1.5000000000000002 / 15
+
+
 def test_activation_records_the_backlog() -> None:
     sim, queue, _ = system()
     burst(queue, 1, 7)
