@@ -117,7 +117,7 @@ def read_dates(table: Table, column: pl.Series) -> Dates:
 
 
 def are_dates(texts: pl.Series) -> pl.Series:
-    """Return whether each text has the form of a date that `read_dates` knows, in any language."""
+    """Return whether each text has the form of a date that `read_dates` knows."""
     spelled = _respelled(texts)
     patterns = (_full_pattern("dmy"), _SHORT_MONTH, *_CLEAR)
     return pl.select(pl.any_horizontal(map(spelled.str.contains, patterns))).to_series()

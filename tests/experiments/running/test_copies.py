@@ -64,6 +64,7 @@ def test_a_class_may_copy_itself():
 def test_each_run_gets_a_fresh_mock(kind):
     rate = kind(side_effect=[5, 10])
     assert [copied([rate])[0]() for _ in range(2)] == [5, 5]
+    assert type(copied(rate)) is not type(rate)  # a mock keeps its magic methods on its class
 
 
 def test_an_object_that_was_never_copied_keeps_its_parameters_on_a_worker():
