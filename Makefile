@@ -34,7 +34,7 @@ ACTIONLINT = $(or $(XDG_CACHE_HOME),$(HOME)/.cache)/foundation_lab/actionlint
 .DEFAULT_GOAL := help
 .PHONY: help setup core run check static format format-check lint types pyright contracts sleeps test test-special \
         test-manual test-light test-downloads test-newer test-internals test-windows test-windows-short workflows \
-        release-check size values test-trials floors-all test-newer-all search verdicts coverage coverage-report floors latest bench docs manual outputs approve gallery \
+        release-check test-trials floors-all test-newer-all search verdicts coverage coverage-report floors latest bench docs manual outputs approve gallery \
         check-service check-analysis check-protocol notebooks notebook-pages schema constraints clean
 
 help:  ## list the targets
@@ -55,12 +55,6 @@ check: static test  ## the static checks and the default tests
 
 release-check:  ## the release jobs; repeat it to resume
 	.ci/release
-
-size:  ## how much the package has grown since the last release
-	$(BIN)python -m tests.released.size
-
-values:  ## the released answers and word lists
-	$(BIN)pytest -q -n auto tests/released/values tests/released/test_word_lists.py
 
 check-service: schema manual  ## the tests that concern a new service: make check-service NAME=hedge
 	$(call PART_PYTEST,services) $(SIMULATED_PART_TESTS) tests/investigation/test_every_service.py \

@@ -72,7 +72,7 @@ SUITES = {
         "tests/units",
         "tests/verdicts",
     ),
-    # Do old programs, the manual and the packaging work?
+    # Do stored data, the manual and the packaging work?
     "project": (
         "tests",  # its other files
         "tests/benchmarks",

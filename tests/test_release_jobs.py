@@ -22,8 +22,6 @@ if [ "$*" = "$PART" ]; then eval "$ACTION"; fi
 """
 BLOCKS = [f"verdicts RANDOM_SYSTEMS={start}:{start + 200}" for start in range(0, 1000, 200)]
 JOBS = [
-    "size",
-    "values",
     "search",
     "latest",
     "test-newer-all",
@@ -73,8 +71,8 @@ def test_only_failed_parts_run_again():
 
 
 def test_interrupted_run_resumes_at_the_unfinished_part():
-    assert release(part="coverage", action="kill -INT $PPID") == (130, PARTS[:6])
-    assert release() == (0, PARTS[5:])
+    assert release(part="coverage", action="kill -INT $PPID") == (130, PARTS[:4])
+    assert release() == (0, PARTS[3:])
 
 
 @pytest.mark.parametrize("change", ["echo 2 >source", "touch new", "rm source", "mv source moved"])
@@ -93,7 +91,7 @@ def test_commit_of_the_tested_tree_keeps_results():
 
 
 def test_edit_during_a_part_discards_its_result():
-    assert release(part="search", action="echo 2 >source") == (1, PARTS[:3])
+    assert release(part="search", action="echo 2 >source") == (1, PARTS[:1])
     shell("git checkout source")
     assert release("search") == (0, ["search"])
 

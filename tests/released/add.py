@@ -1,13 +1,11 @@
-"""Save the files of a release for compatibility tests.
+"""Save what a release stores, so that later versions can prove that they open it.
 
-Run ``python -m tests.released.add VERSION`` with that version. It writes the interface, the changed
-scenarios, pickles, values, word lists, the size and some recordings to a folder of that name. The
-scenario keys and the programs must be written by hand first: see README.md.
+Run ``python -m tests.released.add VERSION`` with that version. It writes some recordings and the
+changed scenarios to a folder of that name. Write the scenario keys by hand first: see README.md.
 """
 
 from __future__ import annotations
 
-import gzip
 import json
 import shutil
 import sys
@@ -18,11 +16,8 @@ from pathlib import Path
 from tempfile import TemporaryDirectory
 
 from foundation_lab import Event, Label, Recording, Seconds, Simulation, formats, lab
-from tests.released import members, pickles, size, word_lists
-from tests.released.interface import described
 from tests.released.recordings import fingerprints
 from tests.released.releases import parts
-from tests.released.values import stored
 
 ROOT = Path(__file__).parents[2]
 
@@ -35,14 +30,6 @@ METRICS = """{"status": "success", "data": {"resultType": "matrix", "result": [
 def add(release: Path) -> None:
     """Write all files that can be generated from the product."""
     copy_changed_scenarios(release / "scenarios")
-    interface = json.dumps(described(), sort_keys=True).encode()
-    (release / "interface.json.gz").write_bytes(gzip.compress(interface, mtime=0))
-    reachable = json.dumps(members.described(), sort_keys=True).encode()
-    (release / "members.json.gz").write_bytes(gzip.compress(reachable, mtime=0))
-    pickles.save(pickles.results(), release / "pickles.tar.xz")
-    stored.save(release)
-    word_lists.save(release)
-    size.save(release)
     with TemporaryDirectory() as temporary:
         folder = Path(temporary)
         save_samples(release, folder)

@@ -1,3 +1,3 @@
-"""Exclude released programs and plugin tests from collection; the tests in this folder run them."""
+"""Exclude released programs from collection; the tests in this folder run them."""
 
-collect_ignore_glob = ["*/programs/*", "*/plugin/*", "*/model.py"]
+collect_ignore_glob = ["*/programs/*", "*/model.py"]

@@ -13,7 +13,6 @@ from foundation_lab.analytics.analyses.trends.findings import find_trends
 from foundation_lab.analytics.analyses.trends.history import Topic, as_work, history_of, replicates
 from foundation_lab.recording.dataframes import Backdrop
 from foundation_lab.reporting.result_plots.plots import plot
-from tests.released.values.scenarios import FAULTY
 
 T = np.arange(401.0)
 STARTS = np.arange(4001) / 10
@@ -330,7 +329,25 @@ def test_a_peak_during_a_fault_needs_no_confirmation(start, cautions):
 
 def test_a_peak_that_other_seeds_do_not_have_gets_no_caution():
     """Errors do not slow this service, whose queue has random waves as the load nears its limit."""
-    run = lab.run(FAULTY["ramp-f1"])
+    ramp = {"kind": "ramp", "start_rate": 3, "end_rate": 17, "duration": 300}
+    scenario = {
+        "name": "ramp",
+        "description": "Errors under a rising load.",
+        "seed": 111,
+        "horizon": 300,
+        "services": {
+            "db": {
+                "kind": "backend",
+                "concurrency": 1,
+                "service_time": {"kind": "exponential", "mean": 0.05},
+            }
+        },
+        "workloads": {"web": {"arrivals": ramp, "call": ["db"]}},
+        "faults": [
+            {"kind": "error_rate", "service": "db", "start": 150, "duration": 30, "rate": 0.2}
+        ],
+    }
+    run = lab.run(scenario)
     medians = lab.percentiles(run, window=7.5).frame
     peak = medians.row(medians["p50"].arg_max(), named=True)
     reruns = [
