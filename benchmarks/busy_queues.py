@@ -9,7 +9,7 @@ import sys
 from itertools import count, product
 
 import foundation_lab as fl
-from foundation_lab import analytics
+from foundation_lab import lab
 
 RATE = 5
 LOADS = 0.5, 0.7, 0.9
@@ -31,7 +31,7 @@ def main(first: int = 0, pairs: int = 40) -> None:
         alarms = 0
         for _ in range(pairs):
             before, after = queue(next(seeds), load, requests), queue(next(seeds), load, requests)
-            alarms += bool(analytics.what_changed(before, after).findings)
+            alarms += bool(lab.compare(before, after).findings)
         print(f"load {load:.0%}, {requests:,} requests: a false alarm in {alarms} of {pairs} pairs")
 
 

@@ -23,11 +23,11 @@ from foundation_lab import (
     SlowDown,
     Window,
     Workload,
-    analytics,
     erlang,
     exponential,
     fixed_backoff,
     inject,
+    lab,
     poisson,
 )
 
@@ -127,9 +127,9 @@ def main(seeds: int, first: int) -> None:
     for seed in range(first, first + seeds):
         family = FAMILIES[seed % len(FAMILIES)]
         recording, culprit = run(family, seed)
-        found = analytics.investigate(recording).service
+        found = lab.investigate(recording).service
         healthy, _ = run(family, seed, healthy=True)
-        alarm = analytics.investigate(healthy).service
+        alarm = lab.investigate(healthy).service
         runs[family] += 1
         right[family] += found == culprit
         silent[family] += alarm is None

@@ -87,7 +87,7 @@ def test_a_correct_name_of_an_event_is_not_taken_for_a_typo():
 def names():
     run = lab.run(shop(guarded), until=20)
     trend = analytics.trend(run)
-    results = {"trend": trend, "result": trend, "changes": analytics.what_changed(run, run)}
+    results = {"trend": trend, "result": trend, "changes": lab.compare(run, run)}
     modules = {"lab": lab, "analytics": analytics, "reporting": reporting}
     return {"run": run, "other_run": run, **results, **modules}
 

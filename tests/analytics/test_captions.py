@@ -3,7 +3,7 @@
 import polars as pl
 import pytest
 
-from foundation_lab import analytics, formats
+from foundation_lab import analytics, formats, lab
 from foundation_lab.analytics.display import about_of
 from foundation_lab.reporting.documents.comparison import comparison
 from tests.analytics import kinds
@@ -66,7 +66,7 @@ def test_messages_are_counted_as_lost_or_late_as_in_the_report():
 
 
 def test_an_investigation_without_requests_names_the_sessions():
-    assert "give recording.work()" in str(analytics.investigate(kinds.agents()))
+    assert "give recording.work()" in str(lab.investigate(kinds.agents()))
 
 
 def test_causes_of_a_row_name_the_column_to_give():
@@ -83,7 +83,7 @@ def test_a_rise_of_failures_that_may_be_chance_is_not_hidden_by_another_finding(
         outcome = pl.when(failed).then(pl.lit("error")).otherwise(pl.lit("ok"))
         return pl.select(time=number, duration=duration + number % 7 / 1000, outcome=outcome)
 
-    changes = analytics.what_changed(side(0.1, outage), side(0.3, outage | (number % 6 == 0)))
+    changes = lab.compare(side(0.1, outage), side(0.3, outage | (number % 6 == 0)))
     assert [each.measure for each in changes.findings] == ["latency"]
     assert "25 % of all requests failed instead of 10 %" in repr(changes)
     assert "25 % failed instead of 10 %" in comparison(changes).opening.sentence

@@ -74,9 +74,9 @@ def test_littles_law_has_the_rate_and_the_stay_in_the_unit_of_the_model():
 
 
 def test_changes_have_durations_and_rates_in_the_unit_of_the_model():
-    (slower,) = analytics.what_changed(desk(2, 2), desk(6, 6), measures="latency").findings
+    (slower,) = lab.compare(desk(2, 2), desk(6, 6), measures="latency").findings
     assert "median 6 units instead of 2 units in 40 resource uses" in slower.summary
-    changes = analytics.what_changed(desk(2, 2), desk(2, 2, gap=1), measures="traffic")
+    changes = lab.compare(desk(2, 2), desk(2, 2, gap=1), measures="traffic")
     assert changes.findings[0].summary.endswith(" per unit of model time")
     assert "/unit" in changes.headline
     assert "/s" not in str(changes)

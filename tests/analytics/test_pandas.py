@@ -403,13 +403,13 @@ def test_a_frame_whose_times_were_moved_loses_no_rows(days):
 
 
 def test_investigate_gives_the_same_answer_for_the_frame():
-    expected = analytics.investigate(slowed()).sentences
+    expected = lab.investigate(slowed()).sentences
     assert "route = /cart and version = v2" in " ".join(expected)
     frame = slowed().to_pandas("calls")
-    assert analytics.investigate(frame).sentences == expected
+    assert lab.investigate(frame).sentences == expected
     own = pd.DataFrame(frame[["duration", "outcome", "version"]].assign(path=frame["operation"]))
-    assert "route = /cart and version = v2" in str(analytics.investigate(own))
-    assert analytics.investigate(frame[frame["version"] == "v1"]).status == "unchanged"
+    assert "route = /cart and version = v2" in str(lab.investigate(own))
+    assert lab.investigate(frame[frame["version"] == "v1"]).status == "unchanged"
 
 
 @pytest.mark.parametrize(
@@ -430,7 +430,7 @@ def test_investigate_gives_the_same_answer_for_the_frame():
 )
 def test_calls_that_would_be_misread_are_refused(columns, message):
     with pytest.raises(ValueError, match=message):
-        analytics.investigate(pd.DataFrame(columns))
+        lab.investigate(pd.DataFrame(columns))
 
 
 @pytest.mark.parametrize("function", [analytics.investigate, charts.throughput, views.explore])
@@ -444,7 +444,7 @@ def test_calls_without_services_have_no_cause():
     durations = np.random.default_rng(1).exponential(0.02, 3000)
     durations[1500:2000] += 0.5
     series = pd.Series(durations, pd.date_range(START, periods=3000, freq="100ms"))
-    answer = str(analytics.investigate(series))
+    answer = str(lab.investigate(series))
     assert "requests were slower" in answer
     assert "the cause is unknown" in answer
 
@@ -458,29 +458,29 @@ def test_explore_counts_the_same_requests_in_a_frame_and_has_no_line_of_python()
 
 def test_calls_without_rows_are_too_few():
     nothing = slowed().to_pandas("calls")[:0]
-    assert analytics.investigate(nothing).status == "too few"
+    assert lab.investigate(nothing).status == "too few"
     assert "No request finished" in charts.latency(nothing).layout.annotations[0].text
 
 
 def test_the_zone_of_the_index_is_that_of_the_answer():
     frame = slowed().to_pandas("calls")[:50].tz_convert("Asia/Tokyo")
-    found = analytics.investigate(frame)
+    found = lab.investigate(frame)
     assert (found.clock.zone, found.clock.start) == ("UTC+09:00", slowed().clock.start)
 
 
 def test_a_series_of_calls_holds_seconds_unless_its_name_says_otherwise():
     series = pd.Series([0.25] * 3, pd.date_range(START, periods=3), name="latency")
-    assert analytics.investigate(series).during.p50 == 0.25
-    assert analytics.what_changed(series, series).requests == (3, 3)
+    assert lab.investigate(series).during.p50 == 0.25
+    assert lab.compare(series, series).requests == (3, 3)
     with pytest.raises(ValueError, match=r"'latency_ms' .* other than seconds"):
-        analytics.investigate(series.rename("latency_ms"))
+        lab.investigate(series.rename("latency_ms"))
 
 
 @pytest.mark.parametrize("time", ["time", "timestamp", "start"])
 def test_seconds_since_1970_are_dates(time):
     ends = START.timestamp() + np.arange(1.0, 9.0)
     frame = pd.DataFrame({time: ends - (time == "start"), "duration": 1.0})
-    found = analytics.investigate(frame)
+    found = lab.investigate(frame)
     assert (found.clock.start, found.clock.length, found.during.p50) == (START, 8, 1)
 
 

@@ -221,10 +221,10 @@ def test_groups_by_agent_are_refused_with_the_way_to_tell_agents_apart(kind, hin
 
 def test_changes_of_a_broker_are_those_of_its_messages_also_by_service():
     recording = kinds.broker()
-    found = analytics.what_changed(recording, recording, by="service")
+    found = lab.compare(recording, recording, by="service")
     assert "416 messages before" in found.sentences[-1]
     with pytest.raises(ValueError, match="messages with requests"):
-        analytics.what_changed(recording, kinds.nested())
+        lab.compare(recording, kinds.nested())
 
 
 def test_analysis_of_trees_names_what_shows_the_time_of_other_work():
@@ -258,7 +258,7 @@ def test_first_other_kinds_of_work_are_named_also_for_rows_that_an_analysis_chos
         == subjects.note_on_other_work(kinds.agents())
         == []
     )
-    compared = analytics.what_changed(sim.recording, sim.recording).streams["work"]
+    compared = lab.compare(sim.recording, sim.recording).streams["work"]
     assert {"shop.a", "shop.b"} < set(compared)
 
 
@@ -333,9 +333,7 @@ def test_ids_of_sessions_are_no_labels_of_a_change():
     before = kinds.own_protocol().sessions.with_columns(session_id=pl.lit("a"))
     slow = before.with_columns(pl.col("duration") * 9, session_id=pl.lit("b"))
     after = pl.concat([before, slow])
-    found = analytics.what_changed(
-        pl.concat([before, before.with_columns(session_id=pl.lit("b"))]), after
-    )
+    found = lab.compare(pl.concat([before, before.with_columns(session_id=pl.lit("b"))]), after)
     assert found.findings
     assert not any("session_id" in each.conditions for each in found.findings)
 

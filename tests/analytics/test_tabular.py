@@ -26,7 +26,7 @@ MISTAKES: dict[str, tuple[type[Exception], Callable[[Any], object]]] = {
     "constructor with columns": (ValueError, lambda result: pd.DataFrame(result, columns=["a"])),
     "analysis": (TypeError, lab.trends),
     "older analysis": (TypeError, analytics.histogram),
-    "comparison": (TypeError, lambda result: analytics.what_changed(result, result)),
+    "comparison": (TypeError, lambda result: lab.compare(result, result)),
 }
 
 
@@ -35,7 +35,7 @@ def result(request: pytest.FixtureRequest) -> Any:
     run = lab.run("first_run", until=2)
     if request.param == "Impact":
         return Impact(run, ())
-    return lab.percentiles(run) if request.param == "Analysis" else analytics.what_changed(run, run)
+    return lab.percentiles(run) if request.param == "Analysis" else lab.compare(run, run)
 
 
 def suggested_by(error: BaseException, result: Any) -> list[Any]:

@@ -107,5 +107,5 @@ def output_lines(data, output, folder):
     if output == "report":
         return page_lines(lab.report(data, folder / "report.html").read_text(encoding="utf-8"))
     if output == "what_changed" and isinstance(data, lab.Recording):
-        return result_lines(analytics.what_changed(data, lab.run(data, seed=2)))
+        return result_lines(lab.compare(data, lab.run(data, seed=2)))
     return result_lines(getattr(analytics, output)(data))

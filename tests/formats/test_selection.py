@@ -7,7 +7,7 @@ import polars as pl
 import pytest
 from IPython.core.formatters import DisplayFormatter
 
-from foundation_lab import alerting, analytics, formats
+from foundation_lab import alerting, analytics, formats, lab
 from foundation_lab.errors import InvalidFile
 from foundation_lab.reporting import charts, summarise, views
 from foundation_lab.reporting.views.services import playback_of
@@ -134,8 +134,8 @@ def test_counts_and_rates_of_a_sample_are_marked(files):
     with pytest.warns(UserWarning, match="1 trace in 2"):
         sample.series("request_finished_total")
     assert "1 trace in 2" in summarise(sample.between(10, 50)).imported[-1]
-    assert "sample rates differ: 1 and 0.5" in repr(analytics.what_changed(whole, sample))
-    assert "sample at the rate 0.5" in repr(analytics.what_changed(sample, sample))
+    assert "sample rates differ: 1 and 0.5" in repr(lab.compare(whole, sample))
+    assert "sample at the rate 0.5" in repr(lab.compare(sample, sample))
 
 
 def test_analyses_that_count_the_calls_of_a_sample_say_so(files):
@@ -174,7 +174,7 @@ def test_plots_and_views_say_that_they_show_a_sample(files, shown):
 
 def test_an_investigation_of_a_sample_gives_no_warning(files):
     sample = formats.read(files["otlp"], sample_rate=0.5)
-    assert analytics.investigate(sample.calls).during == analytics.investigate(sample).during
+    assert lab.investigate(sample.calls).during == lab.investigate(sample).during
 
 
 def test_a_playback_says_that_it_was_scaled_up(files):

@@ -6,7 +6,7 @@ from functools import cache
 
 import pytest
 
-from foundation_lab import analytics, formats
+from foundation_lab import analytics, formats, lab
 from foundation_lab.reporting import summarise
 from foundation_lab.reporting.report import render
 from tests.verdicts.tiles import read_table
@@ -88,7 +88,7 @@ def stalled(tmp_path_factory):
 
 @pytest.mark.parametrize("style", ["child", "batch", "receive"])
 def test_a_stalled_consumer_is_named(stalled, style):
-    found = analytics.investigate(stalled(style))
+    found = lab.investigate(stalled(style))
     assert (found.service, found.evidence, len(found.incidents)) == ("loader", "strong", 1)
     assert (found.start, found.end) == pytest.approx((60, 82), abs=3)
     assert "messages for loader were late" in found.sentences[0]
@@ -105,28 +105,28 @@ def test_a_stalled_consumer_is_named(stalled, style):
     ],
 )
 def test_other_faults_of_a_consumer_are_told_apart(tmp_path, fault, cause, words):
-    found = analytics.investigate(pipeline(tmp_path, "batch", fault))
+    found = lab.investigate(pipeline(tmp_path, "batch", fault))
     assert (found.service, found.start) == (cause, pytest.approx(60, abs=2))
     assert words in str(found)
 
 
 @pytest.mark.parametrize("fault", [None, "timer", "no traffic"])
 def test_a_healthy_consumer_has_no_backlog(tmp_path, fault):
-    found = analytics.investigate(pipeline(tmp_path, "batch", fault))
+    found = lab.investigate(pipeline(tmp_path, "batch", fault))
     assert "loader" not in found.incidents["service"]
     assert found.status == ("changed" if fault == "no traffic" else "unchanged")
 
 
 def test_a_consumer_that_never_keeps_up_is_named(tmp_path):
-    found = analytics.investigate(pipeline(tmp_path, "child", "too small"))
+    found = lab.investigate(pipeline(tmp_path, "child", "too small"))
     assert found.service == "loader"
     assert "messages for loader" in found.sentences[0]
 
 
 def test_a_given_period_has_only_its_own_backlog(stalled):
     recording = stalled("batch")
-    assert analytics.investigate(recording, at=70).service == "loader"
-    assert analytics.investigate(recording, start=10, end=40).backlog is None
+    assert lab.investigate(recording, at=70).service == "loader"
+    assert lab.investigate(recording, start=10, end=40).backlog is None
 
 
 @pytest.mark.parametrize("style", ["child", "batch", "receive"])
@@ -181,7 +181,7 @@ def test_a_consumer_that_polls_an_empty_queue_has_not_changed(tmp_path, poll):
         source = {"links": [sent], "parent": polled if poll == CONSUMER else None}
         traces.add("loader", "process", CONSUMER, now + 0.02, now + 0.05, **source)
     recording = traces.read(tmp_path)
-    assert "loader" not in str(analytics.investigate(recording))
+    assert "loader" not in str(lab.investigate(recording))
     assert analytics.anomalies(recording, by="service").is_empty()
 
 
@@ -192,7 +192,7 @@ def test_anomalies_judges_a_database_without_spans_as_investigate_does(tmp_path)
         request = traces.add("api", "GET /", SERVER, now, now + chance.uniform(0.5, 0.9) + query)
         traces.add("api", "SELECT", CLIENT, now, now + query, parent=request, attributes=DATABASE)
     recording = traces.read(tmp_path)
-    assert analytics.investigate(recording).service == "postgresql"
+    assert lab.investigate(recording).service == "postgresql"
     found = analytics.anomalies(recording, by="service")
     assert found["service", "count"].rows() == [("postgresql", 80)]
     with pytest.warns(UserWarning, match=r"calls to postgresql do.* by='service'"):

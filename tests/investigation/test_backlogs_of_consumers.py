@@ -2,7 +2,7 @@
 
 import pytest
 
-from foundation_lab import analytics
+from foundation_lab import lab
 from tests.formats.span_writers import Spans
 
 
@@ -15,7 +15,7 @@ def investigated(folder, handled):
         for (service, queue), numbers in handled.items():
             if now in numbers:
                 spans.add(service, f"process {queue}", "consumer", (now + 0.3, now + 0.4), sent)
-    return analytics.investigate(spans.read(folder))
+    return lab.investigate(spans.read(folder))
 
 
 def test_a_backlog_ends_with_the_last_skipped_message_and_names_only_its_queues(tmp_path):
@@ -50,6 +50,6 @@ def test_a_consumer_has_stopped_if_it_was_silent_for_half_of_its_backlog(
             end = last_end if now == 20 else now / 2 + 0.2
             spans.add("mailer", "process", "consumer", (now / 2 + 0.1, end), sent)
     spans.add("shop", "GET /", "server", (59, 60))
-    found = analytics.investigate(spans.read(tmp_path))
+    found = lab.investigate(spans.read(tmp_path))
     assert found.backlog.startswith("2 messages for mailer were")
     assert ("no message" in found.reason_for("mailer")) == has_stopped

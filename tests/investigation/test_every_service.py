@@ -121,13 +121,13 @@ def test_every_kind_of_service_has_an_entry():
 @pytest.mark.grid
 @pytest.mark.parametrize("kind", [*AROUND_DB, *AT_THE_END])
 def test_service_that_crashes_is_named(kind):
-    assert analytics.investigate(run(*with_kind(kind), crash("it"))).service == "it", ADVICE
+    assert lab.investigate(run(*with_kind(kind), crash("it"))).service == "it", ADVICE
 
 
 @pytest.mark.parametrize("kind", BEHIND_A_QUEUE)
 def test_crash_behind_a_queue_is_named(kind):
     services, named = BEHIND_A_QUEUE[kind]
-    found = analytics.investigate(run(services, ["jobs"], crash("it")))
+    found = lab.investigate(run(services, ["jobs"], crash("it")))
     assert found.service == named
 
 
@@ -142,7 +142,7 @@ def test_crash_behind_a_queue_is_named(kind):
 )
 def test_service_with_a_fault_that_it_supports_is_named(kind, fault):
     injected = {"kind": fault, "service": "it", "start": 6, "duration": 3, **FAULTS[fault]}
-    assert analytics.investigate(run(*with_kind(kind), injected)).service == "it", ADVICE
+    assert lab.investigate(run(*with_kind(kind), injected)).service == "it", ADVICE
 
 
 @pytest.mark.grid
@@ -150,7 +150,7 @@ def test_service_with_a_fault_that_it_supports_is_named(kind, fault):
 @pytest.mark.parametrize("fault", ["error_rate", "slow_down"])
 def test_service_is_not_named_for_a_fault_behind_it(kind, fault):
     injected = {"kind": fault, "service": "db", "start": 6, "duration": 3, **FAULTS[fault]}
-    assert analytics.investigate(run(*with_kind(kind), injected)).service == "db", ADVICE
+    assert lab.investigate(run(*with_kind(kind), injected)).service == "db", ADVICE
 
 
 @pytest.mark.grid

@@ -10,7 +10,7 @@ import sys
 import polars as pl
 import pytest
 
-from foundation_lab import analytics
+from foundation_lab import lab
 from foundation_lab.investigation.period import Period
 from foundation_lab.investigation.sources.freezes import find_freeze
 from foundation_lab.reporting.key_findings.imported_requests import reasons
@@ -59,7 +59,7 @@ def traced(frozen, workers, *, opened=2, has_gateway=False, has_db_spans=False):
 )
 @pytest.mark.grid
 def test_the_one_that_stood_still_is_named(frozen, workers, opened, more, tmp_path):
-    found = analytics.investigate(traced(frozen, workers, opened=opened, **more).read(tmp_path))
+    found = lab.investigate(traced(frozen, workers, opened=opened, **more).read(tmp_path))
     assert found.incidents["service"].to_list() == [frozen], found
     if frozen == "shop":
         assert "The cause is probably shop: it stood still for 8" in str(found)
@@ -69,21 +69,19 @@ def test_the_one_that_stood_still_is_named(frozen, workers, opened, more, tmp_pa
 
 @pytest.mark.parametrize("frozen", ["shop", "postgresql"])
 def test_spans_of_a_single_worker_cannot_tell(frozen, tmp_path):
-    found = analytics.investigate(traced(frozen, 1).read(tmp_path))
+    found = lab.investigate(traced(frozen, 1).read(tmp_path))
     assert found.evidence == "weak"
     assert "unless postgresql held all its workers" in str(found)
 
 
 def test_freeze_with_all_workers_in_a_query_is_no_strong_evidence(tmp_path):
-    found = analytics.investigate(traced("shop", 3, opened=3).read(tmp_path))
+    found = lab.investigate(traced("shop", 3, opened=3).read(tmp_path))
     assert found.evidence == "weak"
     assert "unless shop itself stood still" in str(found)
 
 
 def test_database_that_takes_the_workers_one_by_one_is_the_only_finding(tmp_path):
-    found = analytics.investigate(
-        traced("postgresql", 2, opened=1, has_gateway=True).read(tmp_path)
-    )
+    found = lab.investigate(traced("postgresql", 2, opened=1, has_gateway=True).read(tmp_path))
     assert found.periods["service", "evidence"].rows() == [("postgresql", "strong")]
 
 
@@ -122,7 +120,7 @@ def test_real_server_that_is_stopped_and_continued_is_one_freeze(tmp_path):
         start, asked, end = (each - rows[0][0] for each in row)
         request = spans.add("shop", "GET /", "server", (start, end))
         spans.add("shop", "SELECT", "client", (asked, end), request, tags=DATABASE)
-    found = analytics.investigate(spans.read(tmp_path))
+    found = lab.investigate(spans.read(tmp_path))
     assert (found.service, found.evidence) == ("shop", "strong")
     assert "frozen server" in found.sentences[1]
     assert found.incidents["start"].is_between(found.start, found.end + 2).sum() == 1

@@ -6,7 +6,7 @@ import numpy as np
 import polars as pl
 import pytest
 
-from foundation_lab import analytics, formats
+from foundation_lab import formats, lab
 from foundation_lab.alerting import AlertRule, assess, backtest_series
 from foundation_lab.investigation.search.episodes import Episode
 from foundation_lab.investigation.search.incidents import Change
@@ -36,7 +36,7 @@ def periods(frame):
 
 @pytest.fixture(scope="module")
 def troubled():
-    return analytics.investigate(troubled_day())
+    return lab.investigate(troubled_day())
 
 
 def test_incidents_are_ranked_by_harm_and_say_whom_they_hit(troubled):
@@ -68,7 +68,7 @@ def test_incidents_are_given_to_the_assessment_of_rules_as_they_are(troubled):
 
 
 def test_silence_is_an_incident(tmp_path):
-    found = analytics.investigate(read(traffic().filter(~during(12 * HOUR, 2400)), tmp_path))
+    found = lab.investigate(read(traffic().filter(~during(12 * HOUR, 2400)), tmp_path))
     assert periods(found.incidents) == [(12 * HOUR, 12 * HOUR + 2400)]
     assert found.incidents["requests"][0] == pytest.approx(15_000 * 2400 / DAY, rel=0.2)
     assert "no request was recorded" in found.sentences[0]
@@ -89,7 +89,7 @@ def frozen_server(share, catching_up=0.06):
 @pytest.mark.parametrize("share", [1, 0.7])
 def test_gap_with_a_burst_after_it_is_a_freeze(share, tmp_path):
     recording = read(frozen_server(share).drop("start"), tmp_path)
-    found = analytics.investigate(recording)
+    found = lab.investigate(recording)
     assert (found.start, found.end) == pytest.approx((150, 156), abs=0.5)
     assert found.confidence == "high"
     burst = re.search(r"were due; (\d+) more than usual began right", found.sentences[0])
@@ -99,17 +99,17 @@ def test_gap_with_a_burst_after_it_is_a_freeze(share, tmp_path):
 
 @pytest.mark.parametrize("share", [0, 0.3])
 def test_gap_whose_requests_mostly_never_came_is_no_freeze(share):
-    found = analytics.investigate(frozen_server(share))
+    found = lab.investigate(frozen_server(share))
     assert found.sentences[0].endswith("were due.")
     assert "The system or its logging was down, or nothing reached it." in found.sentences
 
 
 def test_server_with_few_workers_catches_up_slowly():
-    assert "frozen server" in str(analytics.investigate(frozen_server(1, catching_up=4.5)))
+    assert "frozen server" in str(lab.investigate(frozen_server(1, catching_up=4.5)))
 
 
 def test_slightly_more_traffic_after_a_gap_is_no_burst():
-    found = analytics.investigate(frozen_server(1, catching_up=20))
+    found = lab.investigate(frozen_server(1, catching_up=20))
     assert found.sentences[0].endswith("were due.")
 
 
@@ -122,22 +122,22 @@ def test_burst_in_a_sample_is_scaled_up():
 def test_search_promises_no_slowdown_where_one_may_pass_for_a_queue():
     independent = traffic(seconds=600, count=3_000)
     alike = independent.with_columns(pl.col("duration").rolling_mean(4, min_samples=1))
-    assert "twice the latency" in analytics.investigate(independent).reach
-    assert "an outage" in (reach := analytics.investigate(alike).reach)
+    assert "twice the latency" in lab.investigate(independent).reach
+    assert "an outage" in (reach := lab.investigate(alike).reach)
     assert "latency" not in reach
 
 
 def test_silence_goes_on_although_single_requests_get_through(tmp_path):
     single = traffic(count=2).with_columns(time=pl.Series([600.0, 1500.0]) + 12 * HOUR)
     rows = pl.concat([traffic().filter(~during(12 * HOUR, 2400)), single])
-    found = analytics.investigate(read(rows, tmp_path))
+    found = lab.investigate(read(rows, tmp_path))
     assert periods(found.incidents) == [(12 * HOUR, 12 * HOUR + 2400)]
     assert found.incidents["requests"][0] == pytest.approx(15_000 * 2400 / DAY, rel=0.2)
 
 
 def test_pauses_that_a_log_always_has_are_no_silence(tmp_path):
     in_bursts = traffic().filter(TIME % HOUR < 1200)
-    assert analytics.investigate(read(in_bursts, tmp_path)).incidents.is_empty()
+    assert lab.investigate(read(in_bursts, tmp_path)).incidents.is_empty()
 
 
 @pytest.mark.grid
@@ -146,7 +146,7 @@ def test_pauses_that_a_log_always_has_are_no_silence(tmp_path):
 def test_daily_rhythm_is_no_incident(swing, seed):
     rhythm = 1 - swing * (2 * np.pi * TIME / DAY).cos()
     rows = traffic(2 * DAY, seed=seed).with_columns(pl.col("duration") * rhythm)
-    assert analytics.investigate(rows).incidents.is_empty()
+    assert lab.investigate(rows).incidents.is_empty()
 
 
 @pytest.mark.parametrize(
@@ -160,7 +160,7 @@ def test_daily_rhythm_is_no_incident(swing, seed):
     ids=["nightly job", "warm-up", "slightly slower release", "faster release"],
 )
 def test_harmless_change_is_listed_apart(tmp_path, kind, when, factor):
-    found = analytics.investigate(read(slower(traffic(3 * DAY, 8000), when, factor), tmp_path))
+    found = lab.investigate(read(slower(traffic(3 * DAY, 8000), when, factor), tmp_path))
     assert found.incidents.is_empty()
     assert set(found.other_changes["kind"]) == {kind}
     assert found.sentences[0] == "No incident stands out."
@@ -170,7 +170,7 @@ def test_batch_on_its_own_slow_route_is_a_change_of_the_mix():
     batch = traffic(HOUR, 1200, seed=2).with_columns(
         TIME + 2 * HOUR, pl.col("duration") * 30, operation=pl.lit("GET /export")
     )
-    found = analytics.investigate(pl.concat([traffic(), batch]).sort("time"))
+    found = lab.investigate(pl.concat([traffic(), batch]).sort("time"))
     assert found.incidents.is_empty()
     assert found.other_changes["kind"].to_list() == ["mix"]
     assert periods(found.other_changes) == [(2 * HOUR, 3 * HOUR)]
@@ -178,16 +178,16 @@ def test_batch_on_its_own_slow_route_is_a_change_of_the_mix():
 
 def test_steady_rise_is_not_called_unchanged():
     rows = traffic(600, 4000).with_columns(pl.col("duration") * (1 + TIME / 1200))
-    assert "latency rose steadily from about" in str(analytics.investigate(rows))
+    assert "latency rose steadily from about" in str(lab.investigate(rows))
 
 
 def test_calm_answer_names_an_outage_that_would_be_found():
     healthy = traffic()
-    reach = analytics.investigate(healthy).reach
+    reach = lab.investigate(healthy).reach
     number, unit = reach.partition("an outage for ")[2].partition(",")[0].split()
     length = float(number) * {"s": 1, "min": 60}[unit]
     assert 20 < length <= 300
-    assert len(analytics.investigate(failing(healthy, during(DAY / 2, length))).incidents) == 1
+    assert len(lab.investigate(failing(healthy, during(DAY / 2, length))).incidents) == 1
 
 
 def test_incidents_in_one_metric_do_not_hide_each_other(tmp_path):
@@ -202,7 +202,7 @@ def test_incidents_in_one_metric_do_not_hide_each_other(tmp_path):
     pl.concat(series).select(time.alias("time"), "service", "cpu_usage").write_csv(
         tmp_path / "m.csv"
     )
-    found = analytics.investigate(formats.read(tmp_path / "m.csv")).incidents.sort("start")
+    found = lab.investigate(formats.read(tmp_path / "m.csv")).incidents.sort("start")
     assert periods(found) == [(60 * first, 60 * (first + 11)) for first in (40, 160, 280)]
     assert set(found["service", "evidence"].rows()) == {("pay", "strong")}
 
@@ -222,14 +222,14 @@ def queue(load, seed, slowdown=1.0, delay=0.0):
 
 @pytest.mark.parametrize("load", [0.7, 0.9])
 def test_queue_that_grows_by_chance_is_no_incident(load):
-    found = [analytics.investigate(queue(load, seed)) for seed in range(1, 4)]
+    found = [lab.investigate(queue(load, seed)) for seed in range(1, 4)]
     assert not any(len(each.incidents) for each in found)
     assert any("queue" in each.other_changes["kind"] for each in found)
 
 
 @pytest.mark.parametrize("fault", [{"slowdown": 1.6}, {"slowdown": 3}, {"delay": 2}], ids=str)
 def test_fault_of_a_busy_queue_is_an_incident(fault):
-    found = analytics.investigate(queue(0.7, 0, **fault))
+    found = lab.investigate(queue(0.7, 0, **fault))
     assert found.start == pytest.approx(160, abs=20)
 
 
@@ -239,9 +239,9 @@ def with_rhythm(rows):
 
 def test_release_on_the_slope_of_the_daily_rhythm_has_its_own_time():
     rows = with_rhythm(traffic())
-    worse = analytics.investigate(slower(rows, TIME > 8 * HOUR, 1.35)).other_changes
+    worse = lab.investigate(slower(rows, TIME > 8 * HOUR, 1.35)).other_changes
     assert periods(worse.filter(kind="shift")) == [(8 * HOUR, DAY)]
-    better = analytics.investigate(slower(rows, TIME > 9 * HOUR, 0.55)).other_changes
+    better = lab.investigate(slower(rows, TIME > 9 * HOUR, 0.55)).other_changes
     assert periods(better.filter(kind="shift")) == [(0, 9 * HOUR)]
 
 
@@ -258,7 +258,7 @@ def test_slowness_that_most_routes_have_from_the_start_was_there_before():
 def test_night_after_a_weekend_is_no_silence(tmp_path):
     is_open = (TIME % DAY).is_between(8 * HOUR, 18 * HOUR) & ~during(3 * DAY, 2 * DAY)
     office = traffic(7 * DAY).filter(is_open)
-    assert analytics.investigate(read(office, tmp_path)).incidents.is_empty()
+    assert lab.investigate(read(office, tmp_path)).incidents.is_empty()
 
 
 @pytest.mark.parametrize(("factor", "incidents"), [(2, 0), (8, 1)])
@@ -270,12 +270,12 @@ def test_slight_slowdown_during_a_nightly_batch_is_part_of_it(factor, incidents)
         for day in range(3)
     ]
     rows = slower(pl.concat([traffic(3 * DAY), *nights]), during(DAY + 2 * HOUR, 1200), factor)
-    assert len(analytics.investigate(rows.sort("time")).incidents) == incidents
+    assert len(lab.investigate(rows.sort("time")).incidents) == incidents
 
 
 def test_timeline_has_the_figures_of_the_first_sentence():
     is_failing = during(3 * DAY, 900) & (pl.int_range(pl.len()) % 3 > 0)
-    found = analytics.investigate(failing(traffic(7 * DAY, 30_000), is_failing))
+    found = lab.investigate(failing(traffic(7 * DAY, 30_000), is_failing))
     assert f", {found.incidents['symptom'][0]}." in found.sentences[0]
     assert found.incidents["requests"][0] == found.during.total
 
@@ -283,7 +283,7 @@ def test_timeline_has_the_figures_of_the_first_sentence():
 def test_few_requests_that_survive_an_outage_are_not_called_slower():
     is_survivor = pl.int_range(pl.len()) % 20 == 0
     rows = failing(traffic(), during(12 * HOUR, 300) & ~is_survivor)
-    found = analytics.investigate(slower(rows, during(12 * HOUR, 300), 1.6))
+    found = lab.investigate(slower(rows, during(12 * HOUR, 300), 1.6))
     assert "failed instead of" in found.sentences[0]
     assert "slower" not in found.sentences[0]
 
@@ -294,6 +294,6 @@ def test_service_that_fails_for_seconds_is_found_although_its_caller_hides_it():
     inner = outer.with_columns(
         pl.col("sequence") + 1, pl.col("duration") / 2, parent="sequence", service=pl.lit("mail")
     )
-    found = analytics.investigate(pl.concat([outer, failing(inner, during(900, 10))]))
+    found = lab.investigate(pl.concat([outer, failing(inner, during(900, 10))]))
     assert found.service == "mail"
     assert (found.start, found.end) == pytest.approx((900, 910), abs=2)

@@ -8,7 +8,7 @@ import numpy as np
 import polars as pl
 import pytest
 
-from foundation_lab import analytics, formats
+from foundation_lab import formats, lab
 from foundation_lab.analytics import Investigation
 from foundation_lab.investigation.result import Requests, describe_inner_change
 
@@ -48,12 +48,12 @@ def imported(rows):
 def recurring():
     is_slow = (START % 100).is_between(50, 60)
     rows = changed(traffic(1200, 3), is_slow, pl.col("duration") * 10)
-    return analytics.investigate(with_database(rows, 0.01))
+    return lab.investigate(with_database(rows, 0.01))
 
 
 def test_freeze_is_a_slow_period_from_its_start():
     rows = changed(traffic(300, 10), START.is_between(150, 180), 180.05 - START)
-    found = analytics.investigate(imported(rows))
+    found = lab.investigate(imported(rows))
     assert found.periods["start", "end"].rows() == [pytest.approx((150, 180), abs=1)]
     assert "requests were slower" in found.sentences[0]
 
@@ -64,7 +64,7 @@ def test_freeze_is_a_slow_period_from_its_start():
 def test_gap_that_requests_wait_through_is_no_silence(users, text):
     place = (START > 150).cum_sum()
     rows = traffic(300, 20).filter((place <= users) | (START > 180))
-    found = analytics.investigate(imported(changed(rows, place.is_between(1, users), 30.0)))
+    found = lab.investigate(imported(changed(rows, place.is_between(1, users), 30.0)))
     assert text in found.sentences[0]
     assert not found.is_silence
     assert found.incidents["requests"].to_list() == [users]
@@ -72,14 +72,14 @@ def test_gap_that_requests_wait_through_is_no_silence(users, text):
 
 def test_lasting_connection_does_not_make_a_silence_a_freeze():
     rows = traffic(300, 20).filter(~START.is_between(150, 180))
-    found = analytics.investigate(imported(changed(rows, (START > 20).cum_sum() == 1, 250.0)))
+    found = lab.investigate(imported(changed(rows, (START > 20).cum_sum() == 1, 250.0)))
     assert found.is_silence
 
 
 def test_slow_requests_that_began_before_a_log_are_no_period():
     rows = traffic(100, 200, duration=np.random.default_rng(2).lognormal(-1, 1, 20_000))
     log = ended(rows).filter(pl.col("time").is_between(40, 100))
-    found = analytics.investigate(log)
+    found = lab.investigate(log)
     assert found.incidents.is_empty()
     assert found.other_changes.is_empty()
 
@@ -96,7 +96,7 @@ def test_short_and_long_occasions_of_a_slowdown_are_one_finding():
     is_slow = pl.any_horizontal(START.is_between(*each) for each in occasions)
     rows = changed(traffic(900, 5), is_slow, pl.col("duration") * 5)
     own_time = np.random.default_rng(3).lognormal(-3.5, 0.5, len(rows))
-    found = analytics.investigate(with_database(rows, pl.Series(own_time)))
+    found = lab.investigate(with_database(rows, pl.Series(own_time)))
     shortest, longest = re.match(
         r"happened 4 times, for (\S+) s to (\S+) s", found.recurrence
     ).groups()
@@ -105,10 +105,10 @@ def test_short_and_long_occasions_of_a_slowdown_are_one_finding():
 
 def test_search_finds_the_slowdown_that_it_claims_to_find():
     rows = traffic(600, 10)
-    reach = analytics.investigate(ended(rows)).reach
+    reach = lab.investigate(ended(rows)).reach
     seconds = float(reach.partition("twice the latency for ")[2].partition(" s;")[0])
     rows = changed(rows, START.is_between(300, 300 + seconds), pl.col("duration") * 2)
-    assert analytics.investigate(ended(rows)).start == pytest.approx(300, abs=2)
+    assert lab.investigate(ended(rows)).start == pytest.approx(300, abs=2)
 
 
 @pytest.mark.parametrize(
@@ -121,7 +121,7 @@ def test_search_finds_the_slowdown_that_it_claims_to_find():
 )
 def test_slower_inner_call_is_told_with_its_effect_on_requests(own_time, effect):
     rows = changed(traffic(1200, 3), START.is_between(600, 780), pl.col("duration") * 4)
-    found = analytics.investigate(with_database(rows, own_time))
+    found = lab.investigate(with_database(rows, own_time))
     assert f"db took longer, {effect}" in found.sentences[0]
     assert found.incidents["symptom"][0] in found.sentences[0]
     assert found.service == "db"
@@ -143,7 +143,7 @@ def test_sentence_is_as_strong_as_the_effect(now, sentence):
 
 def test_inner_call_that_is_less_than_twice_as_slow_is_listed_apart():
     rows = changed(traffic(600, 3), START.is_between(300, 400), pl.col("duration") * 1.7)
-    found = analytics.investigate(with_database(rows, 3))
+    found = lab.investigate(with_database(rows, 3))
     assert found.incidents.is_empty()
     assert found.other_changes["kind"].to_list() == ["slight"]
     assert "db took longer" in found.sentences[1]
@@ -151,7 +151,7 @@ def test_inner_call_that_is_less_than_twice_as_slow_is_listed_apart():
 
 def test_inner_call_that_is_more_than_twice_as_slow_is_an_incident():
     rows = changed(traffic(600, 3), START.is_between(300, 400), pl.col("duration") * 2.4)
-    found = analytics.investigate(with_database(rows, 3))
+    found = lab.investigate(with_database(rows, 3))
     assert found.incidents["service"].to_list() == ["db"]
 
 
@@ -160,7 +160,7 @@ def test_queue_that_grows_by_chance_behind_a_service_is_no_incident():
     work = np.random.default_rng(5).lognormal(np.log(0.165), 0.3, len(rows))
     done = np.cumsum(work)
     ends = done + np.maximum.accumulate(rows["start"].to_numpy() - (done - work))
-    found = analytics.investigate(
+    found = lab.investigate(
         with_database(rows.with_columns(duration=pl.Series(ends) - START), 0.01)
     )
     assert found.incidents.is_empty()
@@ -170,7 +170,7 @@ def test_queue_that_grows_by_chance_behind_a_service_is_no_incident():
 def test_headline_and_table_name_the_same_routes():
     rows = traffic(1200, 5, operation=np.tile(["/a", "/b", "/c", "/d", "/e"], 1200))
     is_slow = START.is_between(600, 780) & pl.col("operation").is_in(["/a", "/b"])
-    found = analytics.investigate(ended(changed(rows, is_slow, pl.col("duration") * 8)))
+    found = lab.investigate(ended(changed(rows, is_slow, pl.col("duration") * 8)))
     first, second = found.incidents["routes"][0]
     assert {first, second} == {"/a", "/b"}
     assert f"requests for {first} and {second} were slower" in found.sentences[0]
@@ -188,14 +188,14 @@ def test_result_that_an_earlier_version_pickled_can_be_shown(recurring):
 def test_outermost_service_of_a_table_without_kinds_can_be_the_cause():
     rows = traffic(600, 3).with_columns(pl.col("duration") / 40)
     calls = with_database(rows, pl.when(START.is_between(300, 420)).then(0.1).otherwise(0.02))
-    found = analytics.investigate(imported(calls.drop("time")))
+    found = lab.investigate(imported(calls.drop("time")))
     assert (found.service, found.evidence) == ("web", "strong")
 
 
 def test_spikes_share_one_sentence_after_the_incident_that_lasted():
     rows = changed(traffic(900, 10), START.is_between(400, 580), pl.col("duration") * 3)
     is_spike = START.is_between(100, 120) | START.is_between(750, 770)
-    found = analytics.investigate(with_database(rows, pl.when(is_spike).then(3).otherwise(0.3)))
+    found = lab.investigate(with_database(rows, pl.when(is_spike).then(3).otherwise(0.3)))
     assert found.periods["service", "evidence"].rows() == [("db", "strong"), *[("web", "weak")] * 2]
     (also,) = (each for each in found.sentences if each.startswith("Also"))
     assert also.startswith("Also, there were 2 brief spikes of latency")
@@ -203,4 +203,4 @@ def test_spikes_share_one_sentence_after_the_incident_that_lasted():
 
 def test_incident_that_lasts_to_the_end_leaves_no_later_usual_time():
     rows = changed(traffic(300, 5), START > 200, pl.col("duration") * 9)
-    assert max(end for _, end in analytics.investigate(with_database(rows, 0.01)).normal) < 201
+    assert max(end for _, end in lab.investigate(with_database(rows, 0.01)).normal) < 201

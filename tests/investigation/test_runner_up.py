@@ -3,7 +3,7 @@
 import numpy as np
 import polars as pl
 
-from foundation_lab import analytics, formats
+from foundation_lab import formats, lab
 
 
 def test_a_service_that_became_faster_on_average_is_no_runner_up():
@@ -14,7 +14,7 @@ def test_a_service_that_became_faster_on_average_is_no_runner_up():
     outcomes = np.where(is_during & (np.arange(1200) % 2 == 0), "error", "ok")
     pay = {"service": "pay", "duration": 0.1, "outcome": outcomes}
     calls = pl.concat(pl.DataFrame({"time": times, **each}) for each in (db, pay))
-    found = analytics.investigate(formats.read_calls(calls, unit="s"), start=300, end=590)
+    found = lab.investigate(formats.read_calls(calls, unit="s"), start=300, end=590)
     assert found.services["service"].to_list() == ["pay", "db"]
     assert found.services["blame"][1] > 0.01
     assert found.runner_up is None

@@ -7,7 +7,7 @@ import numpy as np
 import polars as pl
 import pytest
 
-from foundation_lab import analytics, formats, lab
+from foundation_lab import formats, lab
 from foundation_lab.investigation import survey
 from foundation_lab.learning import model
 from foundation_lab.recording.recording import Recording
@@ -53,7 +53,7 @@ def small_limits(monkeypatch):
 
 
 def test_the_incident_is_found_and_the_result_says_what_was_loaded():
-    found = analytics.investigate(shop(INCIDENT, (1_000, 1_100)))
+    found = lab.investigate(shop(INCIDENT, (1_000, 1_100)))
     assert (found.service, found.evidence) == ("db", "strong")
     assert (found.start, found.end) == pytest.approx(INCIDENT, abs=3)
     assert found.periods["start"].to_list() == pytest.approx([4_000, 1_000], abs=30)
@@ -62,18 +62,18 @@ def test_the_incident_is_found_and_the_result_says_what_was_loaded():
 
 
 def test_only_the_incident_that_was_loaded_is_judged():
-    second = analytics.investigate(shop(INCIDENT, (1_000, 1_100))).incidents.row(1, named=True)
+    second = lab.investigate(shop(INCIDENT, (1_000, 1_100))).incidents.row(1, named=True)
     assert (second["service"], second["cause_confidence"]) == ("db", "low")
     assert second["requests"] == pytest.approx(200, abs=20)
 
 
 def test_a_given_period_is_loaded_instead():
-    found = analytics.investigate(shop(INCIDENT, (1_000, 1_100)), start=1_000, end=1_100)
+    found = lab.investigate(shop(INCIDENT, (1_000, 1_100)), start=1_000, end=1_100)
     assert (found.service, found.during.total) == ("db", pytest.approx(200, abs=2))
 
 
 def test_a_healthy_recording_has_no_period():
-    found = analytics.investigate(shop())
+    found = lab.investigate(shop())
     assert (found.status, len(found.periods)) == ("unchanged", 0)
 
 

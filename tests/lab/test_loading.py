@@ -7,7 +7,7 @@ from functools import partial
 
 import pytest
 
-from foundation_lab import Simulation, analytics, lab, reporting
+from foundation_lab import Simulation, lab, reporting
 from foundation_lab.errors import InvalidFile, InvalidRecording, SimulationFailed
 from foundation_lab.reporting import views
 from tests.experiments.models import sweep_here
@@ -39,7 +39,7 @@ OF_RECORDINGS = {
     "feed_events": lambda run: lab.feed_events(run, handlers={"all": ("**", id)}).delivered,
     "summarise": reporting.summarise,
     "export": lambda run: sorted(reporting.export(run, "out", "csv", force=True).iterdir()),
-    "what_changed": lambda run: str(analytics.what_changed(run, run)),
+    "what_changed": lambda run: str(lab.compare(run, run)),
     "explore": views.explore,
     "playback": views.playback,
 }

@@ -6,7 +6,7 @@ import re
 import polars as pl
 import pytest
 
-from foundation_lab import analytics, lab
+from foundation_lab import lab
 from foundation_lab.alerting import AlertRule
 from foundation_lab.presentation.result import Result
 from tests.lab.inputs import QUIET, depot_run, depot_sweep
@@ -76,7 +76,7 @@ def test_a_run_has_a_summary_a_plot_and_a_report(tmp_path):
 def test_the_frame_of_a_comparison_has_the_metrics_of_both_runs():
     runs = {"before": depot_run(), "after": depot_run(1)}
     frame = lab.compare(runs).frame
-    assert frame.equals(analytics.what_changed(*runs.values()).frame)
+    assert frame.equals(lab.compare(*runs.values()).frame)
     assert frame.columns == ["stream", "metric", "before", "after", "significant"]
     for side, run in runs.items():
         expected = lab.percentiles(run, stream="web", window=60).frame.row(0, named=True)

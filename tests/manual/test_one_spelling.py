@@ -97,7 +97,7 @@ def test_texts_use_the_words_that_results_print():
         ("charts.plot(result)", "plot"),
         ("`write_report`", "report"),
         ("formats.read(path)", "read"),
-        ("analytics.investigate(run)", "investigate"),
+        ("lab.investigate(run)", "investigate"),
         ("from foundation_lab.alerting import (\n    AlertRule,\n    backtest,\n)", "backtest"),
     ],
 )

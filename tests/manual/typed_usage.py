@@ -39,7 +39,7 @@ def results_have_their_types():
     assert_type(run.requests, pl.DataFrame)
     assert_type(analytics.percentiles(run, by="service").filter(service="db"), pl.DataFrame)
     assert_type(analytics.trend(run), analytics.Trend)
-    assert_type(analytics.what_changed(run, run), analytics.Changes)
+    assert_type(lab.compare(run, run), analytics.Changes)
     assert_type(lab.investigate(run), lab.Investigation)
     assert_type(lab.impact(run), lab.Impact)
     assert_type(lab.sweep("first_run", seeds=2), lab.Results)

@@ -211,7 +211,7 @@ model = lab.learn(recording)
 print(json.dumps({
     "has the classes": "shop.proxy.finished" in catalogue,
     "map": analytics.service_map(recording.calls).select("caller", "service").rows(),
-    "cause": analytics.investigate(recording).service,
+    "cause": lab.investigate(recording).service,
     "learned": sorted(model.scenario().services),
     "modelled": sorted(set(lab.run(model).calls.filter(kind="server")["service"])),
 }))

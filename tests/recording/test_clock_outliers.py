@@ -4,7 +4,7 @@ import numpy as np
 import polars as pl
 import pytest
 
-from foundation_lab import analytics, formats
+from foundation_lab import formats, lab
 from foundation_lab.investigation import survey
 from foundation_lab.recording.clock_outliers import clock_outliers_of
 
@@ -40,6 +40,6 @@ def test_a_pause_or_a_second_period_is_not_a_fault(others):
 @pytest.mark.parametrize("large", [1_000, survey.LARGE])
 def test_an_incident_is_found_beside_an_outlier(monkeypatch, large):
     monkeypatch.setattr(survey, "LARGE", large)
-    found = analytics.investigate(read(-(10**6)))
+    found = lab.investigate(read(-(10**6)))
     assert (found.start - BEGIN, found.end - BEGIN) == pytest.approx((300, 400), abs=3)
     assert "1 call lies far outside" in repr(found)

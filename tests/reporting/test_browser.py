@@ -6,7 +6,7 @@ import nbformat
 import polars as pl
 import pytest
 
-from foundation_lab import analytics, formats, lab
+from foundation_lab import formats, lab
 from foundation_lab.reporting import charts, views, write_report
 from foundation_lab.reporting.drawing.canvas import Canvas
 from foundation_lab.reporting.drawing.chart import Axis
@@ -105,7 +105,7 @@ def test_dragging_selects_the_requests_that_the_filter_returns(page):
 
 def test_click_on_an_incident_selects_its_period(page, recordings):
     recording = recordings["imported"]
-    found = analytics.investigate(recording)
+    found = lab.investigate(recording)
     page.set_content(views.explore(recording).output())
     whole = page.locator(".filter").input_value()
     page.locator(".timeline button").first.press("Enter")

@@ -7,7 +7,7 @@ import zipfile
 
 import pytest
 
-from foundation_lab import analytics, formats
+from foundation_lab import formats, lab
 from foundation_lab.recording.recording import Recording
 from foundation_lab.recording.texts.redaction import is_label, shown_error, shown_operation
 from foundation_lab.reporting import charts, export, views, write_report
@@ -117,7 +117,7 @@ def test_workbooks_views_figures_and_cells_have_no_secrets(incident, tmp_path):
         views.explore(incident).page(),
         views.playback(incident).page(),
         incident._repr_html_(),
-        analytics.investigate(incident)._repr_html_(),
+        lab.investigate(incident)._repr_html_(),
         *(charts.waterfall(incident, each).to_json() for each in failed),
     ]
     assert leaks("".join(texts)) == set()
@@ -127,12 +127,12 @@ def test_workbooks_views_figures_and_cells_have_no_secrets(incident, tmp_path):
 def test_comparison_names_the_field_and_hides_its_value_unless_it_was_asked_for(incident, folder):
     before = formats.read(traces(folder / "before.jsonl", slow_from=1200))
     after = formats.read(traces(folder / "all.jsonl", slow_from=0)).between(0, 79)
-    changes = analytics.what_changed(before, after)
+    changes = lab.compare(before, after)
     assert MARK in str(changes)
     pages = [text_of(write_report(changes, folder / name)) for name in ("c.html", "c.xlsx")]
     assert leaks("".join([*pages, charts.plot(changes).to_json()])) == set()
     assert all("may be private" in each for each in pages)
-    asked = analytics.what_changed(before, after, by="customer")
+    asked = lab.compare(before, after, by="customer")
     assert "customer = qqz-customer" in text_of(write_report(asked, folder / "c.html"))
 
 

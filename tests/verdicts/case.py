@@ -10,7 +10,7 @@ from pathlib import Path
 
 from typer.testing import CliRunner
 
-from foundation_lab import analytics, lab, reporting
+from foundation_lab import lab, reporting
 from foundation_lab.cli import app
 from foundation_lab.reporting.key_findings import Answer, answer, reasons
 from foundation_lab.reporting.views.evidence import Evidence
@@ -179,7 +179,7 @@ class Run:
 
     def changes_to(self, other: Run):
         if other.name not in self._changes:
-            self._changes[other.name] = analytics.what_changed(self.recording, other.recording)
+            self._changes[other.name] = lab.compare(self.recording, other.recording)
         return self._changes[other.name]
 
     @cached_property

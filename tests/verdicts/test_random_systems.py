@@ -11,7 +11,7 @@ import pkgutil
 
 import pytest
 
-from foundation_lab import analytics, lab
+from foundation_lab import lab
 from foundation_lab.agents import protocols
 from foundation_lab.scenario import services
 from tests.verdicts.case import Case
@@ -122,7 +122,7 @@ def test_another_seed_is_seldom_taken_for_a_regression(tmp_path):
     alarms = []
     for number in range(NUMBERS.start, NUMBERS.start + USUAL):
         run = Case(number, tmp_path).healthy.recording
-        if analytics.what_changed(run, lab.run(run, seed=number + 1)).regressions:
+        if lab.compare(run, lab.run(run, seed=number + 1)).regressions:
             alarms.append(number)
     assert len(alarms) <= USUAL / 10
 

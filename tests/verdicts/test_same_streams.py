@@ -9,7 +9,7 @@ from random import Random
 
 import pytest
 
-from foundation_lab import analytics, lab
+from foundation_lab import lab
 from foundation_lab.analytics.replays.comparison import DELAYS
 from tests.analytics.replays.models import LOADS, archive
 from tests.verdicts.tiles import check_tiles
@@ -49,7 +49,7 @@ def checked_fault_table(usual, *fault):
 
 
 def checked_changes(*runs):
-    found = analytics.what_changed(*runs)
+    found = lab.compare(*runs)
     for row in found._overview.rows:
         for side, absence in enumerate(["new", "gone"]):
             if row.presence != absence:

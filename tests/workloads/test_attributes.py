@@ -2,7 +2,7 @@
 
 import pytest
 
-from foundation_lab import Backend, Simulation, analytics, lab, workloads
+from foundation_lab import Backend, Simulation, lab, workloads
 from foundation_lab.errors import InvalidFile
 from foundation_lab.workloads import constant_rate
 
@@ -85,7 +85,7 @@ def test_what_changed_slices_runs_of_a_scenario_by_their_attributes(tmp_path):
     for seconds in (0.01, 0.03):
         path.write_text(SCENARIO.format(seconds=seconds, build='{"8": 1, "9": 1}'))
         runs.append(lab.run(path))
-    found = analytics.what_changed(*runs, by="build").regressions
+    found = lab.compare(*runs, by="build").regressions
     assert {each.conditions.get("build") for each in found} == {"8", "9"}
     path.write_text(SCENARIO.format(seconds=1, build="2.10"))
     with pytest.raises(InvalidFile, match="quot"):

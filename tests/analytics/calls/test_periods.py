@@ -7,7 +7,7 @@ import pandas as pd
 import polars as pl
 import pytest
 
-from foundation_lab import analytics
+from foundation_lab import analytics, lab
 from foundation_lab.analytics.calls.periods import require_one_row_per_call
 from foundation_lab.reporting import charts, views
 
@@ -81,7 +81,7 @@ def test_calls_give_no_warning(name):
     "function",
     [
         analytics.investigate,
-        lambda frame: analytics.what_changed(CALLS, frame),
+        lambda frame: lab.compare(CALLS, frame),
         charts.throughput,
         views.explore,
     ],

@@ -6,7 +6,7 @@ from datetime import UTC, datetime
 import polars as pl
 import pytest
 
-from foundation_lab import analytics, formats
+from foundation_lab import analytics, formats, lab
 from foundation_lab.investigation import service_blame
 from foundation_lab.reporting import charts
 
@@ -66,7 +66,7 @@ def two_faults():
     ],
 )
 def test_cause_and_period_are_found(fault, service, evidence, reason):
-    found = analytics.investigate(faulty(fault))
+    found = lab.investigate(faulty(fault))
     assert (found.status, found.service, found.evidence) == ("changed", service, evidence)
     assert reason in found.services["reason"][0]
     assert (found.start, found.end) == pytest.approx((300, 420), abs=16)
@@ -74,7 +74,7 @@ def test_cause_and_period_are_found(fault, service, evidence, reason):
 
 
 def test_services_behind_the_last_callee_are_further_suspects():
-    found = analytics.investigate(faulty({"web calls": ["cart"]}))
+    found = lab.investigate(faulty({"web calls": ["cart"]}))
     suspects = dict(found.services.filter(pl.col("blame") > 0)[["service", "reason"]].rows())
     assert list(suspects)[:3] == ["web", "cart", "stock"]
     assert suspects["tax"] == "web stopped early after calling cart, which depends on it"
@@ -82,7 +82,7 @@ def test_services_behind_the_last_callee_are_further_suspects():
 
 
 def test_two_equal_causes_are_weak_evidence_with_a_runner_up():
-    found = analytics.investigate(faulty({"stock": 0.1, "tax": 0.09}))
+    found = lab.investigate(faulty({"stock": 0.1, "tax": 0.09}))
     assert (found.service, found.runner_up, found.evidence) == ("stock", "tax", "weak")
     assert "The runner-up is tax" in repr(found)
     assert charts.plot(found).layout.title.text == "Changed at 12:05:00, cause unclear"
@@ -90,13 +90,13 @@ def test_two_equal_causes_are_weak_evidence_with_a_runner_up():
 
 def test_slower_service_comes_before_a_change_of_shape():
     slow, short = {"stock": 0.03, "tax": 0.03}, {"cart calls": ["db"]}
-    found = analytics.investigate(shop({range(200, 280): slow, range(420, 480): short}))
+    found = lab.investigate(shop({range(200, 280): slow, range(420, 480): short}))
     assert found.service in slow
     assert found.periods["service"][1:].to_list() == ["cart"]
 
 
 def test_period_begins_with_the_first_requests_that_its_cause_affected():
-    found = analytics.investigate(
+    found = lab.investigate(
         shop(
             {
                 range(200, 360): {"pay": 0.1},
@@ -108,7 +108,7 @@ def test_period_begins_with_the_first_requests_that_its_cause_affected():
 
 
 def test_system_that_never_recovers_is_compared_with_its_short_beginning():
-    found = analytics.investigate(shop({range(100, 600): {"db": 1.0}}))
+    found = lab.investigate(shop({range(100, 600): {"db": 1.0}}))
     assert (found.service, round(found.start)) == ("db", 100)
 
 
@@ -127,7 +127,7 @@ def test_service_that_is_down_is_named_if_the_operation_identifies_it(operation,
             if code == 200:
                 rows.append((n, f"in {callee}", callee, callee, "server", "/", at, at + 0.02, code))
     table = pl.DataFrame(rows, [*COLUMNS, "status"], orient="row")
-    found = analytics.investigate(formats.read_calls(table, start="start", time="end"))
+    found = lab.investigate(formats.read_calls(table, start="start", time="end"))
     assert (found.service, found.evidence) == expected
     assert charts.plot(found).data
 
@@ -135,13 +135,13 @@ def test_service_that_is_down_is_named_if_the_operation_identifies_it(operation,
 def test_stray_client_span_hides_no_request():
     recording = faulty({"db": 0.1}, more=[(-1, "x", None, "cron", "client", "", NOON, NOON + 0.01)])
     assert len(analytics.requests(recording.calls)) == 601
-    assert analytics.investigate(recording).service == "db"
+    assert lab.investigate(recording).service == "db"
     assert "/db" in analytics.critical_path(recording.calls)["operation"]
 
 
 def test_few_requests_show_a_large_change_but_cannot_rule_one_out():
-    assert analytics.investigate(faulty({"db": 0.2}, count=60)).service == "db"
-    assert "too few requests to judge: 60" in repr(analytics.investigate(shop(count=60)))
+    assert lab.investigate(faulty({"db": 0.2}, count=60)).service == "db"
+    assert "too few requests to judge: 60" in repr(lab.investigate(shop(count=60)))
 
 
 @pytest.mark.parametrize(
@@ -158,7 +158,7 @@ def test_few_requests_show_a_large_change_but_cannot_rule_one_out():
     ],
 )
 def test_time_or_period_can_be_given(two_faults, arguments, service, text):
-    found = analytics.investigate(two_faults, **arguments)
+    found = lab.investigate(two_faults, **arguments)
     assert found.service == service
     assert text in repr(found)
 
@@ -173,7 +173,7 @@ def test_time_or_period_can_be_given(two_faults, arguments, service, text):
 )
 def test_impossible_period_is_refused(two_faults, arguments, text):
     with pytest.raises(ValueError, match=text):
-        analytics.investigate(two_faults, **arguments)
+        lab.investigate(two_faults, **arguments)
 
 
 def test_service_blame_compares_any_two_parts(two_faults):
@@ -189,7 +189,7 @@ def test_errors_are_found_in_a_log_without_durations(tmp_path):
         "".join(line.format(*divmod(n, 60), 500 if 300 <= n < 400 else 200) for n in range(600))
     )
     recording = formats.read(log)
-    found = analytics.investigate(recording)
+    found = lab.investigate(recording)
     assert "From 12:05:00 to 12:06:39 UTC, 100 % of the requests failed" in repr(found)
     assert charts.plot(found).data
     assert "duration is unknown" in charts.waterfall(recording).to_json()

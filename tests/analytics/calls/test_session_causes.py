@@ -3,7 +3,7 @@
 import numpy as np
 import pytest
 
-from foundation_lab import Crash, Latency, Partition, analytics, inject
+from foundation_lab import Crash, Latency, Partition, analytics, inject, lab
 from foundation_lab.agents import Coordinator
 from foundation_lab.analytics.calls.session_causes import listed
 from foundation_lab.analytics.display import about_of
@@ -38,12 +38,12 @@ def test_requests_of_a_recording_without_calls_are_its_sessions(lossy):
 
 def test_what_changed_compares_sessions_also_beside_requests():
     near, far = (teams.votes(latency=each, with_requests=True)[0].recording for each in (0.02, 0.1))
-    (finding,) = analytics.what_changed(near.sessions, far.sessions).findings
+    (finding,) = lab.compare(near.sessions, far.sessions).findings
     assert (finding.slice, finding.ratio) == ("all votes", pytest.approx(5))
-    assert analytics.what_changed(near, far).regressions[0].slice == "all votes"
+    assert lab.compare(near, far).regressions[0].slice == "all votes"
     assert "recording.sessions" in about_of(analytics.percentiles(near, by="service")).caption
     with pytest.raises(ValueError, match="same kind of work"):
-        analytics.what_changed(near, far.sessions)
+        lab.compare(near, far.sessions)
 
 
 def test_each_obstacle_of_a_failed_vote_is_named():

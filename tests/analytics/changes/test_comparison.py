@@ -6,7 +6,7 @@ import numpy as np
 import polars as pl
 import pytest
 
-from foundation_lab import analytics
+from foundation_lab import lab
 from foundation_lab.analytics.changes.populations import populations_of
 from foundation_lab.telemetry.events.request import Finished
 from tests.analytics import kinds
@@ -24,9 +24,7 @@ def times(change, side):
 
 @pytest.mark.parametrize("start", [10, 1.7e9])
 def test_blocks_of_overlapping_sides_lie_at_their_middles_and_dates_count_from_the_first(start):
-    (change,) = analytics.what_changed(
-        requests(start), requests(start + 1), measures="latency"
-    ).overall
+    (change,) = lab.compare(requests(start), requests(start + 1), measures="latency").overall
     count = len(times(change, "before"))
     middles = 100 * ((np.arange(count) + 0.5) / count) ** 2 + (10 if start == 10 else 0)
     assert times(change, "before") == pytest.approx(middles, abs=0.01)
@@ -34,12 +32,12 @@ def test_blocks_of_overlapping_sides_lie_at_their_middles_and_dates_count_from_t
 
 
 def test_sides_that_follow_each_other_share_no_clock():
-    (change,) = analytics.what_changed(requests(0), requests(200), measures="latency").overall
+    (change,) = lab.compare(requests(0), requests(200), measures="latency").overall
     assert (change.blocks["time"].count(), change.in_model_time) == (0, False)
 
 
 def test_changes_of_a_simpy_model_are_in_its_own_unit():
-    changes = analytics.what_changed(kinds.simpy_model(), kinds.simpy_model(), measures="latency")
+    changes = lab.compare(kinds.simpy_model(), kinds.simpy_model(), measures="latency")
     assert [(each.in_model_time, each.noun) for each in changes.overall] == [(True, "resource use")]
 
 
@@ -50,7 +48,7 @@ def test_blocks_of_the_rate_of_two_runs_have_equal_lengths():
             [(each, Finished("web", "ok", None, 0.1)) for each in times.tolist()], until=102
         )
 
-    (change,) = analytics.what_changed(run(200), run(600), measures="traffic").findings
+    (change,) = lab.compare(run(200), run(600), measures="traffic").findings
     count = len(times(change, "after"))
     assert times(change, "after") == pytest.approx(102 * (np.arange(count) + 0.5) / count)
     assert (change.measure, change.blocks["others"].count()) == ("rate", 0)
@@ -87,8 +85,8 @@ def test_a_cure_has_the_inverse_interval_of_its_harm_and_its_own_counts():
         return play(zip(np.linspace(1, 100, count).tolist(), ends, strict=True), until=101)
 
     fast, slow = run(200, 0.1), run(220, 0.3)
-    (harm,) = analytics.what_changed(fast, slow, measures="latency").overall
-    cured = analytics.what_changed(slow, fast, measures="latency")
+    (harm,) = lab.compare(fast, slow, measures="latency").overall
+    cured = lab.compare(slow, fast, measures="latency")
     (cure,) = cured.overall
     assert (cure.before, cure.after) == pytest.approx((0.3, 0.1), rel=0.05)
     assert (cure.low, cure.high) == pytest.approx((1 / harm.high, 1 / harm.low))

@@ -8,7 +8,6 @@ from foundation_lab import (
     Simulation,
     Window,
     Workload,
-    analytics,
     constant_rate,
     inject,
     lab,
@@ -35,13 +34,13 @@ def test_a_run_that_ends_before_the_fault_is_not_simply_an_improvement():
     short = lab.run(whole, until=8, overrides={"workers": 2})
     [late] = short.facts.cautions
 
-    change = analytics.what_changed(whole, short)
+    change = lab.compare(whole, short)
 
     assert change.replay.change == "workers=2, until=8"
     assert f"after: {late.note}" in change.cautions
-    assert f"before: {late.note}" in analytics.what_changed(short, whole).cautions
-    assert analytics.what_changed(short, short).cautions == (late.note,)
-    assert analytics.what_changed(whole, whole).cautions == ()
+    assert f"before: {late.note}" in lab.compare(short, whole).cautions
+    assert lab.compare(short, short).cautions == (late.note,)
+    assert lab.compare(whole, whole).cautions == ()
 
 
 def test_a_defect_is_a_caution():
@@ -49,7 +48,7 @@ def test_a_defect_is_a_caution():
     with pytest.warns(Warning, match="yield from"):
         broken = lab.run(run, overrides={"forgets": True})
     [defect] = broken.facts.defects
-    assert analytics.what_changed(run, broken).cautions == (f"after: {defect.text}",)
+    assert lab.compare(run, broken).cautions == (f"after: {defect.text}",)
 
 
 @pytest.mark.filterwarnings("ignore::foundation_lab.errors.ModelDefect")
@@ -62,4 +61,4 @@ def test_the_impact_of_a_fault_repeats_a_defect():
 @pytest.mark.parametrize(("outage", "count"), [(3, 1), (None, 0)])
 def test_unequal_lengths_are_a_caution_only_if_they_dilute_a_fault(outage, count):
     run = lab.run(shop, until=20, overrides={"outage": outage})
-    assert len(analytics.what_changed(run, lab.run(run, until=8)).cautions) == count
+    assert len(lab.compare(run, lab.run(run, until=8)).cautions) == count

@@ -8,7 +8,7 @@ import pytest
 from scipy import stats
 
 import foundation_lab as fl
-from foundation_lab import analytics, lab
+from foundation_lab import lab
 from foundation_lab.agents import AgentRegistry, Coordinator, MajorityVote, Network
 from foundation_lab.analytics.changes import single_runs
 from foundation_lab.analytics.changes.result import Change, Changes
@@ -61,8 +61,8 @@ def run(**overrides):
 )
 def test_swapping_the_runs_turns_a_harm_into_a_cure_and_nothing_else(change, measure, noun):
     harm, cure = (
-        analytics.what_changed(run(), run(**change)),
-        analytics.what_changed(run(**change), run()),
+        lab.compare(run(), run(**change)),
+        lab.compare(run(**change), run()),
     )
     assert (measure, noun) in [(each.measure, each.noun) for each in harm.regressions]
     mirrored = {(each.measure, each.slice): each for each in cure.findings}
@@ -76,30 +76,30 @@ def test_swapping_the_runs_turns_a_harm_into_a_cure_and_nothing_else(change, mea
 
 @pytest.mark.parametrize("change", [{"name": "store"}, {"users": 2}])
 def test_other_random_numbers_and_less_load_are_no_regression(change):
-    assert not analytics.what_changed(run(), run(**change)).regressions
+    assert not lab.compare(run(), run(**change)).regressions
 
 
 def test_the_verdict_names_the_change_and_the_seed():
-    headline = analytics.what_changed(run(), run(outage=40)).headline
+    headline = lab.compare(run(), run(outage=40)).headline
     assert headline.startswith("With `outage=40`, `web` error rate rose ")
-    same = analytics.what_changed(run(), run())
+    same = lab.compare(run(), run())
     assert same.headline == "Every stream behaved identically."
     assert "Seed 1." in str(same)
-    assert "Seeds 1 and 2." in str(analytics.what_changed(run(), lab.run(run(), seed=2)))
+    assert "Seeds 1 and 2." in str(lab.compare(run(), lab.run(run(), seed=2)))
 
 
 def test_the_verdict_names_the_changed_key_of_a_scenario():
     first = lab.run("first_run", until=2)
     replay = lab.run(first, overrides={"services.db.concurrency": 1})
-    assert analytics.what_changed(first, replay).replay.change == "services.db.concurrency=1"
+    assert lab.compare(first, replay).replay.change == "services.db.concurrency=1"
 
 
 def test_only_the_chosen_measures_are_compared():
-    assert not analytics.what_changed(run(), run(outage=40), measures="latency").findings
+    assert not lab.compare(run(), run(outage=40), measures="latency").findings
 
 
 def test_the_plot_shows_when_work_stopped():
-    before, after = lab.plot(analytics.what_changed(run(), run(packing=50))).data
+    before, after = lab.plot(lab.compare(run(), run(packing=50))).data
     assert min(before.y[1:-1]) > 0.9
     assert [rate > 0 for rate in after.y] == [time < 55 for time in after.x]  # by completion
 
@@ -109,7 +109,7 @@ def test_a_gross_change_of_failures_in_telemetry_is_never_nothing():
         pl.DataFrame({"outcome": ["ok"] * 300 + ["error"] * count + ["ok"] * (700 - count)})
         for count in (120, 640)
     )
-    harm, cure = analytics.what_changed(few, many), analytics.what_changed(many, few)
+    harm, cure = lab.compare(few, many), lab.compare(many, few)
     assert harm.regressions or harm.undecided
     assert verdict(cure).startswith("Requests failed less often: 12 % failed instead of 64 %.")
     assert "No group" not in str(cure)
@@ -210,7 +210,7 @@ def test_requests_that_wait_for_a_token_keep_their_route():
         sim.run(until=200)
         return sim.recording
 
-    found = analytics.what_changed(limited(50), limited(3))
+    found = lab.compare(limited(50), limited(3))
     assert [(each.measure, each.slice) for each in found.findings] == [("latency", "all requests")]
 
 
@@ -226,7 +226,7 @@ def test_requests_that_a_breaker_refuses_are_no_slice_of_the_verdict():
         sim.run(until=150)
         return sim.recording
 
-    cure = analytics.what_changed(guarded(fl.Outage(start=30, duration=200)), guarded())
+    cure = lab.compare(guarded(fl.Outage(start=30, duration=200)), guarded())
     assert [change.slice for change in cure.findings] == ["all requests"]
     assert [row[:2] for row in cure._card.table.rows] == [["web", "81 % → 0 %*"]]
 
@@ -254,7 +254,7 @@ def diverted(*faults, error_rate=0, by_hand=False):
 
 
 def test_a_setting_that_diverts_requests_to_a_slow_fallback_is_a_regression():
-    found = analytics.what_changed(diverted(), diverted(error_rate=0.4))
+    found = lab.compare(diverted(), diverted(error_rate=0.4))
     assert "latency" in [each.measure for each in found.regressions]
 
 
@@ -262,7 +262,7 @@ def test_a_setting_that_diverts_requests_to_a_slow_fallback_is_a_regression():
 def test_a_fault_that_diverts_requests_to_a_slow_route_is_a_regression(by_hand):
     healthy = diverted(by_hand=by_hand)
     faulty = diverted(fl.Outage(start=40, duration=80), by_hand=by_hand)
-    harm, cure = analytics.what_changed(healthy, faulty), analytics.what_changed(faulty, healthy)
+    harm, cure = lab.compare(healthy, faulty), lab.compare(faulty, healthy)
     assert "latency" in [each.measure for each in harm.regressions]
     assert "latency" in [each.measure for each in cure.findings if not each.is_regression]
     assert "of the earlier requests, whose routes have no later durations" in str(cure)
@@ -282,13 +282,13 @@ def two_routes(*, ttl=None, slow_share=1.0):
 
 
 def test_fewer_hits_of_a_cache_are_a_regression_and_no_change_of_the_load():
-    found = analytics.what_changed(two_routes(ttl=2), two_routes(ttl=0.01))
+    found = lab.compare(two_routes(ttl=2), two_routes(ttl=0.01))
     assert {each.measure for each in found.regressions} & {"latency", "wait"}
     assert "rate" not in {each.measure for each in found.findings}
 
 
 def test_a_delay_through_the_clients_choice_of_routes_is_stated_but_no_regression():
-    found = analytics.what_changed(two_routes(slow_share=0.2), two_routes(slow_share=0.8))
+    found = lab.compare(two_routes(slow_share=0.2), two_routes(slow_share=0.8))
     assert not found.regressions
     assert any("500 ms instead of 50 ms" in note for note in found.notes)
 
@@ -364,7 +364,7 @@ def test_the_verdict_has_room_for_what_matters(result, words):
 
 def test_a_cure_has_the_counts_and_the_course_of_its_own_sides():
     slow, quick = run(mean=0.1), run()
-    cure = analytics.what_changed(slow, quick)
+    cure = lab.compare(slow, quick)
     (found,) = (each for each in cure.findings if each.measure == "latency")
     assert cure.requests == (len(slow.requests), len(quick.requests))
     assert found.requests == len(quick.requests.filter(outcome="ok"))
@@ -387,7 +387,7 @@ def test_tail_of_all_requests_is_the_share_beyond_the_earlier_p95(delay):
     before, after = (run.requests["duration"] for run in runs)
     limit = 1.5 * before.quantile(0.95)
     for measures in (["latency", "tail"], ["tail"]):
-        changes = analytics.what_changed(*runs, measures=measures)
+        changes = lab.compare(*runs, measures=measures)
         (tail,) = changes.regressions
         assert tail.measure == "tail"
         expected = [(durations > limit).mean() for durations in (before, after)]

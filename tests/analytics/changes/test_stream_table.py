@@ -6,7 +6,7 @@ from functools import cache, partial
 import pytest
 
 import foundation_lab as fl
-from foundation_lab import analytics, lab
+from foundation_lab import lab
 from foundation_lab.reporting import summarise
 from foundation_lab.reporting.documents.comparison import comparison
 
@@ -34,7 +34,7 @@ def run(**overrides):
 
 @cache
 def replayed(**overrides):
-    return analytics.what_changed(run(), run(**overrides))
+    return lab.compare(run(), run(**overrides))
 
 
 def test_the_table_has_the_figures_of_the_summary():
@@ -49,7 +49,7 @@ def test_the_table_has_the_figures_of_the_summary():
 
 
 def test_other_input_has_a_table_without_rows():
-    found = analytics.what_changed(run().requests, run().requests)
+    found = lab.compare(run().requests, run().requests)
     assert found.streams.equals(replayed().streams.clear())
 
 
@@ -68,7 +68,7 @@ def moves(changes, which="leading"):
     ],
 )
 def test_the_headline_has_the_metric_that_moved_most_and_both_sides(before, after, leading):
-    assert moves(analytics.what_changed(run(**before), run(**after))) == leading
+    assert moves(lab.compare(run(**before), run(**after))) == leading
 
 
 def test_a_backlog_gets_a_column_and_a_caution():
@@ -91,7 +91,7 @@ def desk(seed=1, *, slots=2, seconds=0.1, lifo=False, limit=100, slow_for=0):
 
 def change_of_desk(until, slots, **change):
     before = lab.run(desk, until=until, overrides={"slots": slots})
-    return analytics.what_changed(before, lab.run(before, overrides=change))
+    return lab.compare(before, lab.run(before, overrides=change))
 
 
 def test_the_longer_tail_of_lifo_is_a_regression():
@@ -115,14 +115,14 @@ def test_a_short_harm_has_a_row_for_its_period():
 
 def swept(**settings):
     results = lab.sweep(partial(desk, slots=30), settings, seeds=5, until=15, workers=0)
-    return analytics.what_changed(results)
+    return lab.compare(results)
 
 
 def test_the_plot_of_a_sweep_shows_the_metric_of_its_headline():
     def model(seed, slowest):
         return {"time": list(range(120)), "duration": ([1.0] * 8 + [slowest + seed / 9] * 2) * 12}
 
-    found = analytics.what_changed(lab.sweep(model, {"slowest": [2, 8]}, seeds=3, workers=0))
+    found = lab.compare(lab.sweep(model, {"slowest": [2, 8]}, seeds=3, workers=0))
     *_, after = (trace for trace in lab.plot(found).data if trace.name == "after, a regression")
     assert moves(found) == [("duration", "p99", True)]
     assert list(after.y) == pytest.approx([8 + 1 / 9] * 12, rel=1e-3)
@@ -146,7 +146,7 @@ def test_open_connections_are_no_overload():
         return sim
 
     first = lab.run(chat, until=60)
-    assert not analytics.what_changed(first, lab.run(first, seed=2))._overview.overloaded
+    assert not lab.compare(first, lab.run(first, seed=2))._overview.overloaded
 
 
 def test_text_cell_page_and_plot_agree():
@@ -182,7 +182,7 @@ def library(seed=1, *, exports=0.6, slots=4, loss=0):
 
 def change_of_library(slots, **change):
     before = lab.run(library, until=120, overrides={"slots": slots})
-    return analytics.what_changed(before, lab.run(before, overrides=change))
+    return lab.compare(before, lab.run(before, overrides=change))
 
 
 def test_another_mix_of_clients_adds_no_figures_of_all_requests():
@@ -200,7 +200,7 @@ def test_another_mix_of_clients_adds_no_note_on_all_requests():
         sim.run(until=100)
         return sim.recording
 
-    assert analytics.what_changed(site(1), site(6)).notes == ()
+    assert lab.compare(site(1), site(6)).notes == ()
 
 
 def test_work_that_hangs_makes_no_other_work_slower():
@@ -221,13 +221,13 @@ def fleet(seed=3, slowest=0.3, timeout=30):
 
 def test_a_stream_whose_harm_is_not_proven_does_not_seem_spared():
     before = lab.run(fleet, until=120, seed=1)
-    found = analytics.what_changed(before, lab.run(before, overrides={"slowest": 0.4}))
+    found = lab.compare(before, lab.run(before, overrides={"slowest": 0.4}))
     assert ("app", "p99", True) in [*moves(found, "moves"), *moves(found, "doubts")]
 
 
 def test_failures_come_before_the_outliers_that_they_removed():
     before = lab.run(fleet, until=120, seed=1)
-    found = analytics.what_changed(before, lab.run(before, overrides={"timeout": 1}))
+    found = lab.compare(before, lab.run(before, overrides={"timeout": 1}))
     assert moves(found)[0] == ("app", "error_rate", True)
 
 
@@ -241,6 +241,6 @@ def till(seed=1, load=0.5):
 @pytest.mark.parametrize("seed", [2, 5, 9])
 def test_a_mild_overload_keeps_its_panel_of_work_in_flight(seed):
     runs = (lab.run(till, until=100, seed=seed, overrides={"load": load}) for load in (0.5, 1.05))
-    found = analytics.what_changed(*runs)
+    found = lab.compare(*runs)
     assert ("web", "in_flight", True) in moves(found, "moves")
     assert [trace.yaxis for trace in lab.plot(found).data] == ["y", "y", "y2", "y2"]

@@ -3,7 +3,7 @@
 import numpy as np
 import pytest
 
-from foundation_lab import analytics, lab
+from foundation_lab import lab
 from foundation_lab.analytics.metrics.completions import completion_rates, differing_completion_rate
 from tests.analytics.replays.by_hand import pieces_of
 from tests.analytics.replays.models import archive_run
@@ -26,7 +26,7 @@ def test_only_a_material_difference_is_stated(start, end, rate):
 
 def test_the_curve_of_an_overloaded_queue_stays_at_its_capacity():
     runs = [archive_run(clients=("sync",), stage_time=0.5, scale=scale) for scale in (1, 3)]
-    panels = analytics.what_changed(*runs).of_streams.statements
+    panels = lab.compare(*runs).of_streams.statements
     (panel,) = (each for each in panels if each.figure == "throughput" and "step0" in each.text)
     assert panel.course["after"].min() > 5
     assert panel.course["after"].mean() == pytest.approx(len(runs[1].work("messages")) / 120)

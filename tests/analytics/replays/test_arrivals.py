@@ -3,7 +3,7 @@
 import numpy as np
 import pytest
 
-from foundation_lab import analytics, lab
+from foundation_lab import lab
 from foundation_lab.analytics.replays.arrivals import has_lost_traffic, is_same_sequence
 from tests.analytics.replays.by_hand import UNTIL, pair_of, pieces_of
 from tests.analytics.replays.models import archive_run
@@ -66,6 +66,6 @@ def test_the_fault_table_names_the_client(load, fault, seconds, recovered):
 
 def test_lower_cyclic_load_is_a_finding_but_no_regression():
     runs = (archive_run(load="cyclic", until=150, scale=scale) for scale in (1, 0.6))
-    (found,) = analytics.what_changed(*runs).findings
+    (found,) = lab.compare(*runs).findings
     assert (found.slice, found.measure, found.period) == ("client = read", "rate", None)
     assert 0.3 < found.low < 0.6 < found.high < 1

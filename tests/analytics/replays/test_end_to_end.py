@@ -2,7 +2,7 @@
 
 import pytest
 
-from foundation_lab import analytics, lab
+from foundation_lab import lab
 from foundation_lab.analytics.replays.end_to_end import Account, additions
 from foundation_lab.recording.work.kinds import JOURNEYS, MESSAGES, PROCESSES, REQUESTS
 from foundation_lab.reporting.impact.report_data import faults_of
@@ -49,7 +49,7 @@ def test_each_topic_is_added_once():
 def test_slower_journeys_are_a_regression_and_the_reverse_is_a_gain(change):
     runs = archive_run(), archive_run(**change)
     medians = [run.work(JOURNEY)["duration"].median() for run in runs]
-    found, reverse = analytics.what_changed(*runs), analytics.what_changed(*runs[::-1])
+    found, reverse = lab.compare(*runs), lab.compare(*runs[::-1])
     (slower,) = found.regressions
     assert (slower.noun, slower.conditions) == ("journey", {"client": "upload"})
     assert [slower.before, slower.after] == pytest.approx(medians)
@@ -57,11 +57,11 @@ def test_slower_journeys_are_a_regression_and_the_reverse_is_a_gain(change):
     assert found.replay.differs
     assert not reverse.regressions
     assert [each.ratio < 1 for each in reverse.findings if each.noun == "journey"] == [True]
-    assert JOURNEY not in analytics.what_changed(*runs, measures="errors").streams["stream"]
+    assert JOURNEY not in lab.compare(*runs, measures="errors").streams["stream"]
 
 
 def test_a_slower_queue_needs_no_further_row():
-    found = analytics.what_changed(archive_run(), archive_run(stage_time=1))
+    found = lab.compare(archive_run(), archive_run(stage_time=1))
     assert found.streams["stream"][::2].to_list() == ORDINARY
     assert [each.noun for each in found.findings] == ["message"]
     paused = archive_run(faults=(("pause", "encoder", 40, 30),))
@@ -93,9 +93,9 @@ def test_a_further_row_follows_the_harmed_streams():
 def test_failed_background_calls_are_mentioned():
     run = archive_run(faults=(("outage", "scanner", 40, 30),))
     failed = (run.calls["outcome"] != "ok").sum()
-    for result in (lab.impact(run), analytics.what_changed(archive_run(), run)):
+    for result in (lab.impact(run), lab.compare(archive_run(), run)):
         assert f"{failed} `scanner` calls" in repr(result)
-    assert "`scanner`" not in repr(analytics.what_changed(run, run))
+    assert "`scanner`" not in repr(lab.compare(run, run))
 
 
 @pytest.mark.parametrize(
@@ -103,13 +103,13 @@ def test_failed_background_calls_are_mentioned():
 )
 def test_simpy_entities_follow_the_same_rule(change, streams):
     runs = (lab.run(surgery, until=300, overrides=each) for each in ({}, change))
-    found = analytics.what_changed(*runs)
+    found = lab.compare(*runs)
     assert found.streams["stream"][::2].to_list() == streams
     assert len(found.regressions) == 1
 
 
 def test_a_brief_delay_of_requests_accounts_for_that_of_their_journeys():
-    found = analytics.what_changed(archive_run(), archive_run(faults=(("pause", "disk", 40, 9),)))
+    found = lab.compare(archive_run(), archive_run(faults=(("pause", "disk", 40, 9),)))
     assert found.regressions
     assert JOURNEY not in found.streams["stream"]
 
@@ -117,7 +117,7 @@ def test_a_brief_delay_of_requests_accounts_for_that_of_their_journeys():
 def test_only_a_queue_that_a_client_reaches_accounts_for_its_journeys():
     clients = "attach", "upload"
     runs = archive_run(clients=clients), archive_run(clients=clients, scan=1, stage_time=1.2)
-    streams = analytics.what_changed(*runs).streams.filter(work="journeys", run="after")
+    streams = lab.compare(*runs).streams.filter(work="journeys", run="after")
     assert streams["stream"].to_list() == ["attach (end to end)"]
 
 
@@ -130,7 +130,7 @@ def test_hanging_background_calls_leave_the_recovery_unknown():
 
 def test_sweeps_follow_the_same_rule():
     settings = [{}, {"scan": 1, "stages": 2}, {"stage_time": 1}]
-    found = analytics.what_changed(lab.sweep(archive, settings, seeds=4, until=40, workers=0))
+    found = lab.compare(lab.sweep(archive, settings, seeds=4, until=40, workers=0))
     assert [(each.conditions["stream"], each.measure) for each in found.findings] == [
         ("step0", "latency"),
         (JOURNEY, "latency"),

@@ -5,7 +5,7 @@ from dataclasses import replace
 import numpy as np
 import pytest
 
-from foundation_lab import analytics, lab
+from foundation_lab import lab
 from foundation_lab.analytics.replays.comparison import WHOLE_RUN
 from foundation_lab.analytics.replays.degradation import is_harmed
 from foundation_lab.analytics.replays.mix import change_from_mix
@@ -35,7 +35,7 @@ def test_pausing_fast_clients_delays_nothing(rows_of):
 def test_a_new_or_vanished_client_changes_only_the_traffic():
     runs = archive_run(), archive_run(clients=("read", "upload", "mirror"))
     for sides, presence in ((runs, "new"), (runs[::-1], "gone")):
-        found = analytics.what_changed(*sides)
+        found = lab.compare(*sides)
         assert {"rate"} <= {each.measure for each in found.findings} <= {"rate", "traffic"}
         assert [(move.row.name, move.row.presence) for move in found._overview.leading] == [
             ("mirror", presence)
@@ -46,13 +46,13 @@ def test_a_new_or_vanished_client_changes_only_the_traffic():
 
 def test_failures_of_a_new_client_count_towards_all_requests():
     after = archive_run(clients=("read", "upload", "probe"))
-    (found,) = analytics.what_changed(archive_run(), after).regressions
+    (found,) = lab.compare(archive_run(), after).regressions
     assert (found.slice, found.measure, found.before) == ("all requests", "errors", 0)
     assert found.after == pytest.approx((after.requests["outcome"] != "ok").mean())
 
 
 def test_runs_without_a_common_client_are_compared_as_a_whole():
-    found = analytics.what_changed(*(archive_run(clients=(name,)) for name in ("read", "mirror")))
+    found = lab.compare(*(archive_run(clients=(name,)) for name in ("read", "mirror")))
     assert [each.slice for each in found.regressions] == ["all requests"]
     assert found._overview.leading[0].row.name == "all requests"
 

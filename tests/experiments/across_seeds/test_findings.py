@@ -3,7 +3,7 @@
 import numpy as np
 import pytest
 
-from foundation_lab import Backend, Simulation, Workload, analytics, exponential, poisson
+from foundation_lab import Backend, Simulation, Workload, analytics, exponential, lab, poisson
 from foundation_lab.analytics.analyses.anomalies.coincidences import Span, coinciding
 from tests.experiments.across_seeds.models import analysed, caption, listed, outcome, shop
 from tests.experiments.models import sweep_here
@@ -122,46 +122,46 @@ def test_settings_are_compared_with_the_first():
 def test_pairs_prove_a_change_that_is_far_smaller_than_the_spread_of_seeds():
     before = listed(lambda seed, _: 1 + seed, seeds=5)
     after = listed(lambda seed, _: 1.05 * (1 + seed), seeds=[4, 3, 2, 1, 0, 9])
-    (change,) = analytics.what_changed(before, after).regressions
+    (change,) = lab.compare(before, after).regressions
     assert (change.measure, change.seeds, change.ratio) == ("latency", 5, pytest.approx(1.05))
-    (cure,) = analytics.what_changed(after, before).findings
+    (cure,) = lab.compare(after, before).findings
     assert not cure.is_regression
 
 
 def test_other_seeds_are_no_change():
-    changes = analytics.what_changed(listed(), listed(seeds=range(10, 20)))
+    changes = lab.compare(listed(), listed(seeds=range(10, 20)))
     assert (changes.findings, outcome(changes)) == ((), "not found")
     assert "10 pairs of runs" in str(changes)
 
 
 def test_collapse_of_a_few_seeds_is_undecided():
-    changes = analytics.what_changed(listed(), listed(lambda seed, _: 1 + 50 * (seed < 2)))
+    changes = lab.compare(listed(), listed(lambda seed, _: 1 + 50 * (seed < 2)))
     assert (changes.findings, outcome(changes)) == ((), "undecided")
     assert [(change.measure, change.agreeing) for change in changes.undecided] == [("latency", 2)]
 
 
 def test_slow_outliers_are_found_if_the_typical_latency_stays():
     outliers = listed(lambda _, times: np.where(times % 50, 0.98, 2.7))
-    (change,) = analytics.what_changed(listed(), outliers).regressions
+    (change,) = lab.compare(listed(), outliers).regressions
     assert (change.measure, change.after) == ("tail", pytest.approx(0.02))
 
 
 def test_work_that_hangs_is_a_regression():
     results = sweep_here(shop, {"work": [0.02, 1000]}, seeds=3, until=10)
-    assert "unfinished" in analytics.what_changed(results).table["measure"]
+    assert "unfinished" in lab.compare(results).table["measure"]
 
 
 def test_what_cannot_be_compared_is_refused():
     one = listed(seeds=2)
     with pytest.raises(ValueError, match="only one setting"):
-        analytics.what_changed(one)
+        lab.compare(one)
     with pytest.raises(TypeError, match="two sweeps"):
-        analytics.what_changed(one, one.frame)
+        lab.compare(one, one.frame)
     first, second = (
         sweep_here(lambda seed, n: [seed, n], {"n": values}, seeds=2) for values in ([1, 2], [1, 3])
     )
     with pytest.raises(ValueError, match="different settings"):
-        analytics.what_changed(first, second)
+        lab.compare(first, second)
 
 
 @pytest.mark.parametrize("usual", [0.1, 0.3])

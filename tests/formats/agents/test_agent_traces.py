@@ -239,7 +239,7 @@ def test_slow_tool_is_named_as_the_cause_and_has_no_workers(read):
         return agent("clerk", start, start + 1 + took, *inner)
 
     recording = read(*map(run, range(60)))
-    assert analytics.investigate(recording).service == "find"
+    assert lab.investigate(recording).service == "find"
     assert len(re.findall(r"(?m)^(?:clerk|find) +no limit", str(lab.learn(recording)))) == 2
 
 
@@ -415,7 +415,7 @@ def test_share_of_failures_counts_calls_and_not_requests(read):
         others = [chat(at, at + 0.5, None)] * 3
         return span("POST /ask", at, first[2], None, first, *others, kind="SERVER")
 
-    found = analytics.investigate(read(*map(ask, range(120))), start=43, end=79)
+    found = lab.investigate(read(*map(ask, range(120))), start=43, end=79)
     assert "it failed in 20 % of its calls" in str(found)
 
 

@@ -5,7 +5,7 @@ import random
 import pytest
 from polars.testing import assert_frame_equal
 
-from foundation_lab import analytics
+from foundation_lab import lab
 from foundation_lab.recording.traces.attribute_names import key_in
 from foundation_lab.reporting.views.filters import filters_of
 from tests.formats import span_writers as write
@@ -40,7 +40,7 @@ def shop(*, has_links):
 def as_otlp(tmp_path_factory):
     made = {each: shop(has_links=each) for each in (True, False)}
     read = {each: spans.read(tmp_path_factory.mktemp("otlp")) for each, spans in made.items()}
-    return {each: (made[each], read[each], str(analytics.investigate(read[each]))) for each in made}
+    return {each: (made[each], read[each], str(lab.investigate(read[each]))) for each in made}
 
 
 @pytest.mark.parametrize("writer", WRITERS)
@@ -61,7 +61,7 @@ def test_format_gives_the_calls_and_the_answer_of_otlp(as_otlp, writer, tmp_path
     assert_frame_equal(got, wanted, check_column_order=False, check_dtypes=False)
     assert "postgresql" in answer
     assert "messages for mailer were late" in answer
-    assert str(analytics.investigate(recording)) == answer
+    assert str(lab.investigate(recording)) == answer
 
 
 def one_span(**tags):
@@ -114,11 +114,11 @@ def test_attribute_has_two_names_and_answers_use_one(writer, above, tmp_path):
     recording, heading = spans.read(tmp_path, writer), f"{above}.tenant"
     sides = recording.between(0, 400), recording.between(400, 600)
     for by in (None, heading, "tenant"):
-        changes = analytics.what_changed(*sides, by=by)
+        changes = lab.compare(*sides, by=by)
         assert [each.conditions for each in changes.regressions] == [{by or heading: "a"}]
     for shown in (
         recording,
-        analytics.investigate(recording),
+        lab.investigate(recording),
         filters_of(recording, recording.requests),
     ):
         assert "tenant" in str(shown)

@@ -10,7 +10,6 @@ from foundation_lab import (
     ConnectionManager,
     Simulation,
     Workload,
-    analytics,
     exponential,
     lab,
     poisson,
@@ -77,4 +76,4 @@ def test_more_healthy_time_does_not_make_a_short_and_severe_slowdown_doubtful():
     cold = pool_presets.hikaricp(maximum_pool_size=8) | {"connect_time": 1.5}
     pool = ConnectionManager(sim, "pool", **cold)
     Workload(sim, "w", poisson(rate=40), lambda: pool.call(db.request))
-    assert analytics.investigate(lab.run(sim, until=800)).confidence == "high"
+    assert lab.investigate(lab.run(sim, until=800)).confidence == "high"

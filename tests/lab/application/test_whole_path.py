@@ -11,7 +11,7 @@ from starlette.applications import Starlette
 from starlette.responses import Response
 from starlette.routing import Route
 
-from foundation_lab import Simulation, analytics, lab, telemetry, testing
+from foundation_lab import Simulation, lab, telemetry, testing
 from foundation_lab.errors import InvalidRecording
 from foundation_lab.formatting import share_text
 from foundation_lab.recording.texts.redaction import is_shown
@@ -88,7 +88,7 @@ def test_named_fields_may_be_shown():
 
 def test_recordings_of_an_application_are_not_replays(wall):
     before, after = recorded_shop(wall, seed=1), recorded_shop(wall, seed=2)
-    change = analytics.what_changed(before, after)
+    change = lab.compare(before, after)
     assert "seed" not in f"{before!r} {change} {lab.percentiles(after)}".lower()
     with pytest.raises(InvalidRecording, match="real application"):
         lab.reproduce(before)

@@ -101,7 +101,7 @@ def test_frame_has_the_true_own_times_waits_and_skews(shop):
 
 
 def test_investigation_has_the_true_time_of_each_service(shop):
-    found = analytics.investigate(shop.recording, start=5)
+    found = lab.investigate(shop.recording, start=5)
     assert found.service == "postgresql"
     ends = shop.recording.requests.filter(service="web").sort("correlation_id")["time"]
     is_during = ends.to_numpy() >= 5

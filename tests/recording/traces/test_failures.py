@@ -20,6 +20,7 @@ from foundation_lab import (
     analytics,
     formats,
     inject,
+    lab,
     poisson,
 )
 from tests.analytics import kinds
@@ -120,7 +121,7 @@ def test_failed_call_of_an_untraced_peer_has_its_root_there(tmp_path):
 def test_roots_do_not_explain_a_change_of_the_error_rate():
     calm, broken = run_of(guarded).requests.filter(outcome="ok"), run_of(guarded).requests
 
-    assert "root_" not in str(analytics.what_changed(calm, broken))
+    assert "root_" not in str(lab.compare(calm, broken))
 
 
 @pytest.mark.parametrize("source", ["simulated", "traces", "log", "no failures"])

@@ -441,7 +441,7 @@ def test_each_further_client_with_open_work_raises_the_evidence_needed(clients, 
 
 def test_an_investigation_dates_the_oldest_overdue_work():
     run = jobs_of({"web": dict.fromkeys(range(400), 0.5) | {40: NEVER, 45: NEVER}}, 400)
-    found = analytics.investigate(run)
+    found = lab.investigate(run)
     assert found.status == "changed"
     assert "began at 40 s" in found.overdue
 

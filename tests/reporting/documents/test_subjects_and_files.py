@@ -16,7 +16,7 @@ import pytest
 from bs4 import BeautifulSoup
 from typer.testing import CliRunner
 
-from foundation_lab import Backend, Simulation, Workload, analytics, exponential, lab, poisson
+from foundation_lab import Backend, Simulation, Workload, exponential, lab, poisson
 from foundation_lab.cli import app
 from foundation_lab.output import browser
 from foundation_lab.output.pages import WrittenAsHtml
@@ -82,13 +82,13 @@ def test_sweep_without_a_difference_says_so(tmp_path):
 
 
 def test_comparison_opens_in_plain_words(run, tmp_path):
-    text, page = verdict(analytics.what_changed(run, shop(mean=0.2)), tmp_path)
+    text, page = verdict(lab.compare(run, shop(mean=0.2)), tmp_path)
     assert text.startswith("users p99 latency rose from 216 ms to 863 ms.")
     assert page.section["class"] == ["trouble"]
-    text, page = verdict(analytics.what_changed(shop(mean=0.2), run), tmp_path)
+    text, page = verdict(lab.compare(shop(mean=0.2), run), tmp_path)
     assert text.startswith("users p99 latency fell")
     assert not page.select(".trouble")
-    assert verdict(analytics.what_changed(run, shop(2)), tmp_path)[0].startswith("No metric")
+    assert verdict(lab.compare(run, shop(2)), tmp_path)[0].startswith("No metric")
 
 
 def test_other_subjects_and_options_without_effect_are_refused(sweep, tmp_path):

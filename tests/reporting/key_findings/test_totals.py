@@ -6,7 +6,7 @@ import polars as pl
 import pytest
 from bs4 import BeautifulSoup
 
-from foundation_lab import analytics, formats
+from foundation_lab import formats, lab
 from foundation_lab.reporting import summarise
 from foundation_lab.reporting.key_findings import answer
 from foundation_lab.reporting.key_findings.totals import totals_of
@@ -69,7 +69,7 @@ def test_unknown_outcomes_are_no_success():
     for text in (recording._repr_html_(), summarise(recording)._repr_html_()):
         assert "unknown" in text
         assert not re.search(r"100\s%|\bok\b", text)
-    assert "It is unknown how many" in str(analytics.investigate(recording.between(10, 390)))
+    assert "It is unknown how many" in str(lab.investigate(recording.between(10, 390)))
 
 
 @pytest.mark.parametrize(("last", "expected"), [(7, None), (8, ("http_requests_total", 1, 1, {}))])

@@ -6,7 +6,16 @@ from types import SimpleNamespace
 import polars as pl
 import pytest
 
-from foundation_lab import Backend, Outage, Simulation, Window, Workload, analytics, inject, poisson
+from foundation_lab import (
+    Backend,
+    Outage,
+    Simulation,
+    Window,
+    Workload,
+    inject,
+    lab,
+    poisson,
+)
 from foundation_lab.analytics.changes.result import Change, Changes
 from foundation_lab.reporting.result_plots.change_plots import _scale_of_figure, changes
 
@@ -110,13 +119,13 @@ def with_outages(*starts):
 
 @pytest.mark.parametrize(("before", "after"), [((10, 25), (25,)), ((), (10, 25)), ((10, 25),) * 2])
 def test_faults_of_both_runs_are_bands(before, after):
-    drawn = changes(analytics.what_changed(with_outages(*before), with_outages(*after)))
+    drawn = changes(lab.compare(with_outages(*before), with_outages(*after)))
     assert [(fault.start, fault.end) for fault in drawn.faults] == [(10, 15), (25, 30)]
     assert ("the runs have different faults" in drawn.notes) == (before != after)
 
 
 def test_a_panel_of_the_success_rate_is_titled_with_its_own_values():
-    drawn = changes(analytics.what_changed(with_outages(), with_outages(10, 25)))
+    drawn = changes(lab.compare(with_outages(), with_outages(10, 25)))
     ((place, panel),) = (each for each in enumerate(drawn.panels) if "rate" in each[1].heading)
     before = next(line for line in drawn.marks if (line.name, line.panel) == ("before", place))
     assert "success rate fell from 100" in panel.heading

@@ -9,7 +9,7 @@ import plotly.graph_objects as go
 import polars as pl
 import pytest
 
-from foundation_lab import Simulation, analytics, formats
+from foundation_lab import Simulation, analytics, formats, lab
 from foundation_lab.reporting import charts
 
 LOAD = pl.DataFrame(
@@ -252,7 +252,7 @@ def test_long_series_is_downsampled_and_keeps_its_extremes():
 
 
 def test_investigation_without_finding_has_a_figure():
-    figure = charts.plot(analytics.investigate(Simulation().recording))
+    figure = charts.plot(lab.investigate(Simulation().recording))
     assert figure.layout.title.text == "Too few requests to judge"
 
 
@@ -260,9 +260,9 @@ def test_replay_lies_over_its_original_and_a_later_period_follows_it():
     times = pl.int_range(1200, eager=True) / 10
     before = pl.DataFrame({"time": times, "duration": 0.1 + times % 1 / 100})
     after = before.with_columns(pl.col("duration") * 2)
-    original, replay = charts.plot(analytics.what_changed(before, after)).data
+    original, replay = charts.plot(lab.compare(before, after)).data
     assert (original.name, replay.name) == ("before", "after, a regression")
     assert list(original.x) == list(replay.x) == pytest.approx(range(5, 120, 10), abs=0.1)
     assert (original.y[0], replay.y[0]) == pytest.approx((104.5, 209), rel=0.02)
-    later = charts.plot(analytics.what_changed(before, after.with_columns(pl.col("time") + 120)))
+    later = charts.plot(lab.compare(before, after.with_columns(pl.col("time") + 120)))
     assert later.layout.xaxis.ticktext == ("before", "after")

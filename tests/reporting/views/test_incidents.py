@@ -4,7 +4,7 @@ import polars as pl
 import pytest
 from bs4 import BeautifulSoup
 
-from foundation_lab import analytics, formats
+from foundation_lab import formats, lab
 from foundation_lab.formatting import duration_text, share_text
 from foundation_lab.reporting import views
 from foundation_lab.reporting.report import render
@@ -62,7 +62,7 @@ def test_calm_recording_has_no_timeline():
 
 def test_row_has_the_figures_of_the_requests_in_its_period(day):
     recording = formats.read_calls(day, unit="s")
-    found, requests = analytics.investigate(recording), recording.requests
+    found, requests = lab.investigate(recording), recording.requests
     assert found.incidents["symptom"].str.contains("p50").any()
     for row in found.incidents.iter_rows(named=True):
         own = requests.filter(pl.col("time").is_between(row["start"], row["end"]))

@@ -10,7 +10,6 @@ from foundation_lab import (
     Backend,
     Simulation,
     Workload,
-    analytics,
     constant_rate,
     exponential,
     lab,
@@ -98,7 +97,7 @@ def test_a_sweep_pools_its_seeds_and_is_rerun_once(monkeypatch):
     assert row[2:5] == pytest.approx(truth[:3])
     assert row[5:8] == pytest.approx(truth[3:], rel=0.02)
     assert row[8] < row[7] < row[9]
-    compared = analytics.what_changed(sweep)._overview.rows[0].values  # noqa: PD011
+    compared = lab.compare(sweep)._overview.rows[0].values  # noqa: PD011
     assert [compared[name][1] for name in ("error_rate", "p50", "p99")] == pytest.approx(row[3:8:2])
     monkeypatch.delattr(studies, "repeat")
     assert lab.percentiles(sweep).frame.equals(frame)

@@ -100,11 +100,11 @@ def test_a_change_elsewhere_outranks_a_declared_entity_that_is_steady():
 
 
 def test_the_declared_entity_leads_a_comparison(incident):
-    changes = analytics.what_changed(lab.run(clinic, until=1000), incident)
+    changes = lab.compare(lab.run(clinic, until=1000), incident)
     assert changes.regressions
     assert changes._overview.leading[0].row.name == "visit"
     results = lab.sweep(line, {"drilling": [1, 2.5]}, **IN_PROCESS)
-    assert analytics.what_changed(results)._overview.leading[0].row.name == "part"
+    assert lab.compare(results)._overview.leading[0].row.name == "part"
 
 
 def test_a_span_on_a_simulation_keeps_its_row_and_can_be_broken_down():
@@ -171,7 +171,7 @@ def test_a_span_may_be_named_like_something_else(name):
 def test_the_declared_entity_is_the_main_work(incident):
     assert incident.work().equals(incident.work("visit"))
     before = lab.run(two_wards, until=500, overrides={"names": ["visit"]})
-    assert analytics.what_changed(before, before, by="ward").columns == ("ward",)
+    assert lab.compare(before, before, by="ward").columns == ("ward",)
 
 
 def test_a_span_that_takes_no_time_leaves_the_main_work_as_it_is():
