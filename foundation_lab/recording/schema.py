@@ -6,7 +6,6 @@ import ast
 import re
 from contextlib import suppress
 from copy import deepcopy
-from importlib import import_module
 from typing import Any, Final
 
 import msgspec
@@ -501,10 +500,3 @@ class Manifest(msgspec.Struct, frozen=True):
     versions: dict[str, str]
     files: dict[str, str] = {}
     parts: tuple[int, ...] | msgspec.UnsetType = msgspec.UNSET
-
-
-def __getattr__(name: str) -> Any:
-    """Return the names that have moved to `storage.dtypes`, which needs polars."""
-    if name not in {"KINDS", "SPINE"}:
-        raise AttributeError(f"module {__name__!r} has no attribute {name!r}")
-    return getattr(import_module("foundation_lab.recording.storage.dtypes"), name)

@@ -2,14 +2,12 @@
 
 import pickle
 import re
-from dataclasses import fields
 
 import numpy as np
 import polars as pl
 import pytest
 
 from foundation_lab import formats, lab
-from foundation_lab.analytics import Investigation
 from foundation_lab.investigation.result import Requests, describe_inner_change
 
 START = pl.col("start")
@@ -176,12 +174,7 @@ def test_headline_and_table_name_the_same_routes():
     assert f"requests for {first} and {second} were slower" in found.sentences[0]
 
 
-def test_result_that_an_earlier_version_pickled_can_be_shown(recurring):
-    """Version 0.2.0 pickled the values of the first twenty fields."""
-    values = [getattr(recurring, each.name) for each in fields(Investigation)]
-    earlier = Investigation.__new__(Investigation)
-    earlier.__setstate__(values[:20])
-    assert "The cause is probably db" in str(earlier)
+def test_result_can_be_pickled(recurring):
     assert str(pickle.loads(pickle.dumps(recurring))) == str(recurring)
 
 

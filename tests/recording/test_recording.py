@@ -8,7 +8,8 @@ import pytest
 
 from foundation_lab.errors import UnknownName
 from foundation_lab.recording.recording import Recording
-from foundation_lab.recording.schema import SPINE, STAMPS, Facts
+from foundation_lab.recording.schema import STAMPS, Facts
+from foundation_lab.recording.storage.dtypes import SPINE
 from foundation_lab.simulation.engine import Simulation
 from foundation_lab.telemetry import catalogue, events
 from tests.recording.models import SEED, busy

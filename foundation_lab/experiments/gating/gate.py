@@ -398,7 +398,7 @@ class Verdicts(Result, Redirecting):
     results: Results
     _weak_limits: tuple[str, ...] = field(default=(), init=False)
     _is_recorded: bool = field(default=False, init=False)
-    _overrides: tuple[str, ...] | None = field(default=None, init=False)  # old pickles lack them
+    _overrides: tuple[str, ...] | None = field(default=None, init=False)
 
     @property
     def name(self) -> str:

@@ -33,11 +33,6 @@ class Runs(Recordings):
     `application`, the sequence can stand in for it, as in ``lab.percentiles(runs)``.
     """
 
-    # Defaults on the class, because pickles of earlier releases lack these attributes.
-    _final_application: Recording | None = None
-    _autosave: Autosave | None = None
-    _began_as_application = False
-
     def __init__(
         self,
         name: str,
@@ -52,6 +47,9 @@ class Runs(Recordings):
         self._application: ApplicationRun | None = ApplicationRun(
             name, warm_up, row_limit, keep_fields=keep_fields, has_models=lambda: bool(self._runs)
         )
+        self._final_application: Recording | None = None
+        self._autosave: Autosave | None = None
+        self._began_as_application = False
 
     @property
     def application(self) -> Recording:

@@ -37,10 +37,6 @@ class Codebook(dict[str, int]):
         super().__init__()
         self.texts: list[str] = []
 
-    def __setstate__(self, state: Any) -> None:
-        """Restore a pickle; in those of version 0.4.0, `texts` is not yet a slot."""
-        self.texts = (state if isinstance(state, dict) else state[1])["texts"]
-
     def __missing__(self, text: str) -> int:
         """Assign the next code to a new string.
 

@@ -83,7 +83,7 @@ class Rows:
     def spine(
         self, columns: Sequence[str] = tuple(SPINE), rows: slice | Numbers = ALL
     ) -> pl.DataFrame:
-        """Return rows of the spine in their order, with columns of `schema.SPINE`."""
+        """Return rows of the spine in their order, with columns of `dtypes.SPINE`."""
         require_threads()
         series = self._stamps(rows, columns)
         if "event" in columns:
@@ -301,7 +301,7 @@ class Rows:
 
     @cached_property
     def _decoded(self) -> dict[str, dict[str, pl.Series]]:
-        """The columns of small tables that have been read. Earlier versions' pickles lack this."""
+        """The columns of small tables that have been read."""
         return {}
 
     @cached_property

@@ -210,7 +210,7 @@ class _SavedPart(FolderPart):
     Small tables are decoded only once, because a report queries them hundreds of times.
     """
 
-    # Not set in `__init__`, because pickles of earlier releases lack these attributes.
+    # Not set in `__init__`, because `__getstate__` leaves them out.
     @cached_property
     def _is_small(self) -> bool:
         return sum(facts.rows for facts in self.tables.values()) <= MAX_CACHED_EVENTS
