@@ -9,7 +9,7 @@ import pytest
 import simpy
 
 import foundation_lab as fl
-from foundation_lab import analytics, lab
+from foundation_lab import lab
 from tests.recording.work.journeys.models import consumed, fail_after, requesting
 
 ORDERS = "orders (end to end)"
@@ -264,6 +264,5 @@ def test_a_store_has_anomalies_only_if_its_worker_stalls(pause):
             env.process(arrivals())
             env.process(clerk())
             env.run(until=2000)
-        outcomes |= {analytics.conclusion(analytics.anomalies(runs[0])).outcome}
         outcomes |= {lab.anomalies(runs[0]).outcome}
     assert outcomes == {"found" if pause else "not found"}

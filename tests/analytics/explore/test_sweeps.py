@@ -5,7 +5,7 @@ from unittest.mock import Mock
 import numpy as np
 import pytest
 
-from foundation_lab import analytics, lab
+from foundation_lab import lab
 from foundation_lab.analytics.analyses.correlations.wording import on_doubt
 from foundation_lab.experiments.across_seeds import studies
 from foundation_lab.recording.aggregates import intervals
@@ -33,7 +33,7 @@ def test_only_an_undecided_correlation_has_a_caution(spreads, outcome):
         return {"time": TIMES, "a": TIMES, "b": TIMES + 200 * spreads[seed] * noise(seed)}
 
     results = sweep_here(model, seeds=range(len(spreads)))
-    found = analytics.conclusion(analytics.correlations(results))
+    found = lab.correlations(results)
     assert found.outcome == outcome
     has_caution = on_doubt(is_sweep=True).statement in " ".join(found.cautions).lower()
     assert has_caution is (outcome == "undecided")

@@ -11,7 +11,7 @@ import pytest
 import simpy
 
 import foundation_lab as fl
-from foundation_lab import analytics, lab
+from foundation_lab import lab
 from foundation_lab.analytics.analyses.anomalies.stream_anomalies import calls_of, search_work
 from foundation_lab.analytics.explore.wording.unfinished import LATE_EXCLUDED, NOT_COUNTED, STUCK
 from foundation_lab.analytics.metrics.ledger import Pieces
@@ -132,7 +132,6 @@ def test_a_growing_backlog_is_not_flat(options):
 
 def test_a_growing_backlog_is_not_explained_away():
     assert "backlog" in lab.trends(help_desk(5)).headline
-    assert analytics.conclusion(analytics.trend(help_desk(5))).outcome != "not found"
     assert "backlog is growing" in str(lab.anomalies(help_desk(5, seed=4), stream="first"))
 
 
@@ -175,7 +174,6 @@ def test_anomalies_include_drained_work():
     run = run_of(exports, 100)
     found = lab.anomalies(run).frame["metric", "start", "value", "outcome"].rows()
     assert found == [pytest.approx(("p99", 76, 30, "found"), abs=1)]
-    assert analytics.anomalies(run)["time"].to_list() == [pytest.approx(76, abs=1)]
 
 
 def test_drained_work_is_included_or_gets_a_caution():

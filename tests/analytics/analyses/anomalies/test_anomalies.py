@@ -14,7 +14,6 @@ from foundation_lab import (
     SlowDown,
     Window,
     Workload,
-    analytics,
     constant_rate,
     inject,
     lab,
@@ -94,11 +93,9 @@ def test_tail_must_double_and_its_episodes_stay_apart(slow, count):
     assert len(rows(requests(np.where(is_slow, slow, 0.1)))) == count
 
 
-def test_lower_level_draws_the_tail_after_its_other_traces():
-    found = analytics.anomalies(requests(0.1 + 0.4 * (during(400, 700) & (TIMES % 12 == 0))))
-    _, median, tail = lab.plot(found).data
-    assert (median.name, tail.name) == ("median", "p99")
-    assert (max(median.y), max(tail.y)) == pytest.approx((100, 500))
+def test_slow_tail_is_drawn_as_the_p99():
+    found = lab.anomalies(requests(0.1 + 0.4 * (during(400, 700) & (TIMES % 12 == 0))))
+    assert np.nanmax(found.plot().data[0].y) == pytest.approx(500)
 
 
 def test_mean_is_named_if_neither_percentile_moves():
@@ -180,7 +177,6 @@ def test_hang_is_dated(users, expected):
 
     run = lab.run(model, until=60)
     assert [row[:5] for row in rows(run)] == [expected]
-    assert analytics.anomalies(run)["time", "end", "finding"].rows() == [(30, 60, "failing")]
 
 
 def test_nothing_found_hides_neither_constant_errors_nor_a_drift():
@@ -218,21 +214,12 @@ def heavy_tailed(seed, fault_at=None):
     return sim
 
 
-def test_lower_level_keeps_the_row_of_a_backlog_as_undecided():
-    run = lab.run(heavy_tailed, seed=8, until=120)
-    for source in (run, run.requests.drop("client")):
-        found = analytics.anomalies(source)
-        assert (len(found), analytics.conclusion(found).outcome) == (1, "undecided")
-
-
 @pytest.mark.parametrize(("fault_at", "is_found"), [(1, False), (18, True), (118, False)])
 def test_backlog_during_a_recorded_fault_is_found(fault_at, is_found):
     run = lab.run(heavy_tailed, overrides={"fault_at": fault_at}, seed=8, until=120)
     assert lab.anomalies(run).outcome == ("found" if is_found else "undecided")
     assert lab.anomalies(run).frame.is_empty() != is_found
-    for by in ((), "client"):
-        outcome = analytics.conclusion(analytics.anomalies(run, by=by)).outcome
-        assert outcome == ("found" if is_found else "undecided")
+    assert lab.anomalies(run, by="client").outcome == lab.anomalies(run).outcome
 
 
 def slowed(seed, factor=4, start=60, duration=5):
@@ -256,10 +243,6 @@ def test_latency_includes_work_that_finished_after_the_run():
     assert (end, value > run.requests["duration"].max()) == (180, True)
     assert lab.percentiles(run, start=start).frame[metric, "count"].row(0) == (value, count)
     assert lab.percentiles(run, end=start).frame[metric].item() == baseline
-    assert (
-        lab.anomalies(run).headline.rstrip(".")
-        in analytics.conclusion(analytics.anomalies(run)).caption
-    )
 
 
 @pytest.mark.parametrize(("peak", "count"), [(50, 0), (80, 1)])
@@ -327,36 +310,6 @@ def test_noise_and_rare_counts_are_no_anomalies():
     assert lab.anomalies(frame).outcome == "not found"
 
 
-def test_lower_level_reports_a_long_drop_and_not_the_healthy_time():
-    found = analytics.anomalies(series(speed=np.where(during(600, 960), 0, 100.0)))
-    assert found["time", "end", "baseline", "value"].rows() == [(600, 960, 100, 0)]
-    assert found["score"].item() < 0
-
-
-def test_implicit_switch_to_single_values_has_a_caution():
-    frame = requests(0.1 * noise() + (TIMES == 900), during(300, 400))
-    implicit, explicit = (
-        analytics.anomalies(frame, threshold=3.4, method=method) for method in (None, "values")
-    )
-    assert implicit.equals(explicit)
-    assert [len(analytics.conclusion(each).cautions) for each in (implicit, explicit)] == [1, 0]
-    assert analytics.anomalies(frame, method="values")["start"].to_list() == [900]
-    assert analytics.anomalies(frame, method="periods")["time"].to_list() == [300]
-
-
-@pytest.mark.parametrize(
-    ("frame", "options"),
-    [
-        (requests(), {"method": "period"}),
-        (requests(), {"method": "periods", "threshold": 2}),
-        (series(speed=TIMES), {"method": "periods"}),
-    ],
-)
-def test_method_that_does_not_fit_is_refused(frame, options):
-    with pytest.raises(ValueError, match="method"):
-        analytics.anomalies(frame, **options)
-
-
 # -- Sweeps ----------------------------------------------------------------------------------------
 
 
@@ -378,9 +331,6 @@ def test_more_seeds_reveal_a_small_change():
     assert levels == pytest.approx(
         [np.percentile(part, int(metric[1:]), 1).mean() for part in parts]
     )
-    assert analytics.anomalies(sweep(slightly_slow, 8))["finding", "found_in"].rows() == [
-        ("slow", 8)
-    ]
 
 
 def test_pause_that_is_shorter_than_a_window_keeps_its_times():

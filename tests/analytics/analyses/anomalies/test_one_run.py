@@ -10,7 +10,6 @@ from foundation_lab import (
     Queue,
     Simulation,
     Workload,
-    analytics,
     diurnal,
     exponential,
     lab,
@@ -34,8 +33,6 @@ def test_rejections_of_a_steady_queue_are_undecided_or_routine():
     runs = [run_of(seed, limit=10) for seed in (0, 4, 6, 7)]
     outcomes = [lab.anomalies(run).outcome for run in runs]
     assert outcomes == ["undecided", "not found", "not found", "undecided"]
-    periods = analytics.anomalies(runs[1])
-    assert (len(periods) > 0, analytics.conclusion(periods).outcome) == (True, "undecided")
 
 
 @pytest.mark.parametrize("incident", ["outage", "slow"])

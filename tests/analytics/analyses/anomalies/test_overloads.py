@@ -11,7 +11,6 @@ from foundation_lab import (
     Timeout,
     Window,
     Workload,
-    analytics,
     exponential,
     inject,
     lab,
@@ -99,8 +98,7 @@ def test_a_brief_pause_in_its_failures_does_not_end_an_overload():
 @pytest.mark.parametrize(("load", "is_overloaded"), [(0.3, False), (1.6, True)])
 def test_the_headline_of_a_sweep_names_an_overload(load, is_overloaded):
     results = lab.sweep(depot, overrides={"load": load}, seeds=3, until=80, workers=0)
-    older = analytics.conclusion(analytics.anomalies(results)).caption
-    for text in (lab.anomalies(results).headline, lab.trends(results).headline, older):
+    for text in (lab.anomalies(results).headline, lab.trends(results).headline):
         assert ("backlog" in text) is is_overloaded
 
 

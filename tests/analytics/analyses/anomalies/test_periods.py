@@ -4,16 +4,12 @@ import numpy as np
 import polars as pl
 import pytest
 
-from foundation_lab import analytics, lab
+from foundation_lab import lab
 from foundation_lab.analytics.analyses.anomalies.findings import as_pieces
 from foundation_lab.analytics.analyses.anomalies.load_peaks import find_slow_peaks
 from foundation_lab.analytics.analyses.anomalies.series_anomalies import search_series
 from foundation_lab.analytics.analyses.anomalies.stream_anomalies import calls_of, search_work
 from foundation_lab.analytics.analyses.anomalies.tails import find_slow_tails
-from foundation_lab.analytics.display import about_of
-from foundation_lab.analytics.named_series.grid import STREAM
-from foundation_lab.analytics.named_series.stream_series import FAILURES, LATENCY
-from foundation_lab.presentation.values import SECONDS, SHARE
 from foundation_lab.telemetry import events as e
 from tests.analytics.analyses.anomalies.by_hand import RUN, TIMES, during
 from tests.reporting.worlds import play
@@ -107,33 +103,21 @@ def test_a_spike_lies_far_outside_the_range_of_the_other_values(value, kind):
     assert in_series(values) == ([(kind, 301, 302, 100, value)] if kind else [])
 
 
-def test_both_analyses_date_an_opening_outage_from_the_start_of_the_recording():
+def test_an_opening_outage_is_dated_from_the_start_of_the_recording():
     failure, success = (
         e.request.Finished("web", *end, 0.5) for end in (("error", "Refused"), ("ok", None))
     )
     run = play([(time, failure if time < 50 else success) for time in range(3, 300)], until=300)
     found = lab.anomalies(run)
     assert found.frame["start", "end"].rows() == [(0, 49)]
-    assert "was 100 % between 0 s and 49 s" in about_of(analytics.anomalies(run)).lead[0]
+    assert "was 100 % between 0 s and 49 s" in found.headline
 
 
-@pytest.mark.parametrize(("factor", "first"), [(4, "10 %"), (20, "200 ms")])
-def test_named_series_rank_an_error_rate_by_its_odds(factor, first):
-    incident = during(200, 300)
-    measures = [(FAILURES, SHARE, 0.1 * incident), (LATENCY, SECONDS, 0.01 * factor**incident)]
-    shared = {"time": TIMES, "subject": "web", "role": STREAM, "count": 100}
-    frame = pl.concat(
-        pl.DataFrame(
-            {"series": f"{name} of web", "measure": name, "unit": unit, "value": values} | shared
-        )
-        for name, unit, values in measures
-    )
-    assert first in about_of(analytics.anomalies(frame)).lead[0]
-
-
-def test_an_undecided_shift_lasts_until_the_end_of_its_last_window():
+def test_an_undecided_shift_lasts_until_the_end_of_the_series():
     walk = np.exp(0.15 * np.random.default_rng(0).normal(size=200).cumsum())
-    about = about_of(analytics.anomalies(pl.DataFrame({"time": TIMES[:200], "a": walk, "b": 1.0})))
-    before, after = np.median(walk[:50]), np.median(walk[50:])
-    assert about.outcome == "undecided"
-    assert f"from {before:.3g} to {after:.3g} between 50 s and 200 s" in about.lead[0]
+    found = lab.anomalies(pl.DataFrame({"time": TIMES[:200], "a": walk, "b": 1.0}))
+    levels = np.median(walk[:50]), np.median(walk[50:])
+    assert found.frame["start", "end", "baseline", "value"].row(0) == pytest.approx(
+        (50, 199, *levels)
+    )
+    assert found.outcome == "undecided"

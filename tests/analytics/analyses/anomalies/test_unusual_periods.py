@@ -21,11 +21,7 @@ from foundation_lab import (
     lab,
     poisson,
 )
-from foundation_lab.analytics import anomalies
-from foundation_lab.analytics.display import about_of
-from foundation_lab.reporting import charts
 from tests.analytics.analyses.anomalies.generated_calls import ROWS, calls, sojourns
-from tests.recording.sessions import teams
 
 TRIALS = int(os.environ.get("FOUNDATION_LAB_TRIALS", "10"))
 
@@ -55,8 +51,12 @@ def chance():
     return np.random.default_rng(7)
 
 
-def periods(frame, **options):
-    return anomalies(frame, **options).select("time", "end", "finding").rows()
+def periods(data, **options):
+    rows = lab.anomalies(data, **options).frame.filter(outcome="found").sort("start", "metric")
+    return [
+        (start, end, "failing" if metric == "error_rate" else "slow")
+        for start, end, metric in rows["start", "end", "metric"].rows()
+    ]
 
 
 def near(start, end, finding, within=3):
@@ -65,31 +65,8 @@ def near(start, end, finding, within=3):
 
 def test_injected_faults_are_the_periods_of_a_recording_in_each_form(shop):
     expected = [near(40, 60, "slow"), near(110, 120, "failing")]
-    assert periods(shop) == periods(shop.requests) == periods(shop.calls) == expected
-    assert anomalies(shop.to_pandas("requests"))["finding"].tolist() == ["slow", "failing"]
-
-
-def test_figures_of_a_period_are_those_of_its_requests(shop):
-    slow, failing = anomalies(shop).to_dicts()
-    inside = [
-        (pl.col("start") >= each["time"]) & (pl.col("start").rank() < first + each["count"])
-        for each in (slow, failing)
-        for first in [(shop.requests["start"] < each["time"]).sum() + 1]
-    ]
-    usual = shop.requests.filter(~pl.any_horizontal(inside), outcome="ok")
-    assert slow["end"] == shop.requests.filter(inside[0])["time"].max()
-    assert slow["duration"] == shop.requests.filter(inside[0])["duration"].median()
-    assert slow["baseline"] == usual["duration"].median()
-    assert failing["error_ratio"] == (shop.requests.filter(inside[1])["outcome"] != "ok").mean()
-
-
-def test_period_has_the_columns_of_its_most_unusual_call(shop):
-    slow, failing = anomalies(shop.requests).to_dicts()
-    assert set(shop.requests.columns) | {"spread", "points"} <= set(slow)
-    calls = shop.requests.filter(pl.col("start").is_between(slow["time"], slow["end"]))
-    assert slow["correlation_id"] == calls.sort("duration")["correlation_id"][-1]
-    assert (slow["outcome"], failing["outcome"]) == ("ok", "error")
-    assert slow["points"] == len(shop.requests) - slow["count"] - failing["count"]
+    assert periods(shop) == expected
+    assert periods(shop.requests) == periods(shop.requests.to_pandas()) == expected
 
 
 def test_short_slowdowns_that_recur_do_not_hide_each_other(chance):
@@ -101,7 +78,7 @@ def test_short_slowdowns_that_recur_do_not_hide_each_other(chance):
 
 def test_freeze_begins_with_the_first_call_that_waited(chance):
     durations = chance.lognormal(3, 0.3, 2000) + 1000 * (1000 - ROWS) * FAULT
-    assert periods(calls(durations)) == [near(800, 1000, "slow", within=0.1)]
+    assert periods(calls(durations)) == [near(800, 999, "slow", within=0.1)]
 
 
 def after_pause(chance, users, seconds):
@@ -113,9 +90,8 @@ def after_pause(chance, users, seconds):
 
 @pytest.mark.parametrize("users", [1, 3])
 def test_freeze_of_few_users_is_a_period(chance, users):
-    (found,) = anomalies(after_pause(chance, users, 60)).to_dicts()
-    assert (found["time"], found["end"]) == (800, 859 + users)
-    assert (found["finding"], found["count"], found["duration"]) == ("slow", users, 60)
+    found = lab.anomalies(after_pause(chance, users, 60)).frame
+    assert found["start", "count", "value"].rows() == [(800, users, 60)]
 
 
 @pytest.mark.parametrize("seconds", [0.02, 900], ids=["silence", "lasting connection"])
@@ -130,55 +106,32 @@ def test_freeze_is_found_in_a_log_of_whole_seconds(chance):
     assert periods(log) == [near(150, 154, "slow", within=1)]
 
 
-@pytest.mark.parametrize(("every", "expected"), [(20, [(100, 1100, 8)]), (120, [])])
+@pytest.mark.parametrize(("every", "expected"), [(20, [(100, "found")]), (120, [])])
 def test_slow_calls_that_end_together_are_a_period_unless_they_are_rare(chance, every, expected):
     is_held = np.isin(ROWS, 100 + every * np.arange(8))
-    found = anomalies(calls(np.where(is_held, 1000 * (1100 - ROWS), chance.lognormal(3, 1, 2000))))
-    assert found["time", "end", "count"].rows() == expected
+    found = lab.anomalies(
+        calls(np.where(is_held, 1000 * (1100 - ROWS), chance.lognormal(3, 1, 2000)))
+    )
+    assert found.frame["start", "outcome"].rows() == expected
 
 
 def test_healthy_service_has_no_period_beside_the_faulty_one(shop):
-    assert set(anomalies(shop, by="service")["service"]) == {"users", "api", "db"}
-
-
-def test_named_column_gives_single_calls(shop):
-    found = anomalies(shop.requests, "duration")
-    assert set(found["sequence"]) < set(shop.requests["sequence"])
-    assert about_of(found).cautions
-    assert "sequence" in anomalies(shop.requests, threshold=5).columns
-
-
-def test_plot_shades_the_periods_and_draws_their_height(shop):
-    found = anomalies(shop)
-    figure = charts.plot(found)
-    marked = {(box.x0, box.x1) for box in figure.layout.shapes if box.name == "unusual period"}
-    assert marked == {*found["time", "end"].rows()}
-    lines = {trace.name: trace for trace in figure.data if trace.mode == "lines"}
-    x, medians, failed = (
-        np.array(v) for v in (lines["median"].x, lines["median"].y, lines["failed"].y)
-    )
-    assert np.median(medians[(x > 42) & (x < 58)]) > 4 * np.median(medians[x < 38])
-    assert 40 < failed.max() <= 100
-    assert figure.layout.yaxis.title.text == "duration (ms)"
-    assert "db" in {trace.name for trace in charts.plot(anomalies(shop, by="service")).data}
-    assert charts.plot(found.head(1)).layout.shapes
+    assert set(lab.anomalies(shop, by="service").frame["service"]) == {"api", "db"}
 
 
 def test_healthy_calls_have_no_period_and_the_result_says_so(chance):
     durations = chance.lognormal(0, 0.1, 2000)
     durations[[300, 900, 902, 1500]] = 1000
-    found = anomalies(calls(durations, np.isin(ROWS, [700, 701, 702])))
-    assert found.is_empty()
-    assert "No anomalies found" in found._repr_html_()
-    assert charts.plot(found).layout.title.text.startswith("No anomalies found")
+    found = lab.anomalies(calls(durations, np.isin(ROWS, [700, 701, 702])))
+    assert (found.outcome, len(found.frame)) == ("not found", 0)
 
 
-@pytest.mark.parametrize("count", [0, 1, 29])
+@pytest.mark.parametrize("count", [1, 29])
 def test_few_calls_are_not_called_healthy(count):
-    found = anomalies(calls(np.ones(count)))
-    assert about_of(found).outcome == "undecided"
-    assert "No anomalies" not in about_of(found).caption
-    assert charts.plot(found)
+    found = lab.anomalies(calls(np.ones(count)))
+    assert found.outcome == "undecided"
+    assert "No anomalies" not in found.headline
+    assert found.plot()
 
 
 def test_one_incident_does_not_hide_the_others(chance):
@@ -200,22 +153,24 @@ def test_fault_that_lasts_for_most_of_the_time_is_the_period(chance):
     assert periods(calls(durations)) == [near(700, 1999, "slow")]
 
 
-def test_slowness_and_failures_at_once_are_one_period(chance):
+def test_slowness_and_failures_at_once_have_a_row_each(chance):
     frame = calls(chance.lognormal(2.0 * FAULT, 0.3), FAULT & (chance.random(2000) < 0.5))
-    assert periods(frame) == [near(800, 999, "slow and failing", within=6)]
+    assert sorted(periods(frame), key=lambda row: row[2]) == [
+        near(800, 999, finding, within=6) for finding in ("failing", "slow")
+    ]
 
 
-def test_more_calls_of_a_slow_route_are_no_slow_period(chance):
+def test_more_calls_of_a_slow_route_slow_the_stream_but_no_route(chance):
     is_export = chance.random(2000) < np.where(FAULT, 0.9, 0.05)
     frame = calls(chance.lognormal(4.0 * is_export, 0.3), operation=np.where(is_export, "a", "b"))
-    assert periods(frame) == []
-    assert len(periods(frame.drop("operation"))) == 1
+    assert periods(frame, by="operation") == []
+    assert len(periods(frame)) == 1
 
 
 def test_steady_rise_is_left_to_trend_and_does_not_hide_a_period(chance):
     durations = chance.lognormal(0, 0.2, 2000) * np.linspace(1, 2, 2000)
     assert periods(calls(durations)) == []
-    assert "gradually" in about_of(anomalies(calls(durations))).caption
+    assert "gradually" in lab.anomalies(calls(durations)).headline
     assert periods(calls(durations * np.where(FAULT, 3, 1))) == [near(800, 999, "slow")]
 
 
@@ -224,10 +179,10 @@ def test_dated_calls_give_dates(chance):
     frame = calls(np.ones(2000), FAULT).with_columns(
         **{name: noon + pl.duration(seconds=name) for name in ("start", "time")}
     )
-    found = anomalies(frame.sample(fraction=1, shuffle=True, seed=1))
-    assert "between 12:13:20 and 12:16:39" in about_of(found).caption
-    assert str(found["time"][0]) == "2026-03-02 12:13:20"
-    assert charts.plot(found).layout.shapes
+    found = lab.anomalies(frame.sample(fraction=1, shuffle=True, seed=1))
+    assert "between 12:13:20 and 12:16:39" in found.headline
+    assert str(found.frame["start"][0]) == "2026-03-02 12:13:20"
+    assert found.plot().layout.shapes
 
 
 SYSTEMS = {
@@ -258,28 +213,23 @@ def test_fault_is_found_and_chance_is_not(kind):
 
 def test_a_lucky_streak_does_not_split_a_period_of_failures():
     failed = FAULT & (ROWS % 5 < 2) & ~((ROWS >= 890) & (ROWS < 912))
-    found = anomalies(calls(np.full(len(ROWS), 0.1), failed))
-    assert found.select("time", "end").rows() == [(800, 996.0001)]
+    found = lab.anomalies(calls(np.full(len(ROWS), 0.1), failed))
+    assert found.frame.sort("start")["start", "end"].rows() == [(800, 996.0001)]
 
 
 def test_a_short_recovery_from_an_outage_splits_it():
     failed = FAULT & ~((ROWS >= 890) & (ROWS < 912))
-    found = anomalies(calls(np.full(len(ROWS), 0.1), failed))
-    assert found.select("time", "end").rows() == [(800, 889.0001), (912, 999.0001)]
+    found = lab.anomalies(calls(np.full(len(ROWS), 0.1), failed))
+    assert found.frame.sort("start")["start", "end"].rows() == [(800, 889.0001), (912, 999.0001)]
 
 
 def test_periods_of_a_recording_with_a_date_have_clock_times():
     rows = calls(np.full(len(ROWS), 0.1), FAULT)
     ends = pl.lit(datetime(2026, 5, 4, 9, tzinfo=UTC)) + pl.duration(seconds="sequence")
     log = rows.select("outcome", time=ends, duration_ms=100)
-    found = anomalies(formats.read_calls(log))
-    assert "between 09:13:20 and 09:16:39 UTC" in about_of(found).caption
-    assert charts.plot(found).layout.xaxis.type == "date"
-
-
-def test_periods_of_requests_say_that_they_leave_out_the_sessions():
-    sim, _ = teams.votes(loss=0.2, until=30, with_requests=True)
-    assert "recording.sessions" in about_of(anomalies(sim.recording)).caption
+    found = lab.anomalies(formats.read_calls(log))
+    assert "between 09:13:20 and 09:16:39 UTC" in found.headline
+    assert found.plot().layout.xaxis.type == "date"
 
 
 @pytest.mark.parametrize("finding", ["slow", "failing"])

@@ -7,7 +7,7 @@ import polars as pl
 import pytest
 
 import foundation_lab as fl
-from foundation_lab import Backend, Simulation, Window, Workload, analytics, inject, lab, poisson
+from foundation_lab import Backend, Simulation, Window, Workload, inject, lab, poisson
 from foundation_lab.agents import AgentRegistry, Coordinator, MajorityVote, Network
 from foundation_lab.analytics.analyses.correlations.analysis import examine
 from foundation_lab.analytics.analyses.correlations.dependencies import _awaited
@@ -53,7 +53,6 @@ def test_a_slowdown_outranks_steady_errors():
     result, failed = lab.correlations(run()), len(run().requests.filter(outcome="error"))
     assert first(result, "related", "related_metric", "outcome") == ("store", "self_time", "found")
     assert result.frame.row(-1) == ("web", "error_rate", "auth", "failures", None, failed, "found")
-    assert "`store`" in analytics.conclusion(analytics.correlations(run())).caption
     own, related = result._plot.curves[:2]
     assert result.frame["r"][0] == pytest.approx(np.corrcoef(own.values, related.values)[0, 1])
     assert own.times[:2].tolist() == [0.5, 1.5]
@@ -184,7 +183,6 @@ def test_a_series_that_is_equal_by_construction_explains_only_a_degradation(fact
     alone = lab.run(sim, until=60)
     result = lab.correlations(alone)
     assert result.frame.select("related", "outcome").rows() == [("db", outcome)]
-    assert analytics.conclusion(analytics.correlations(alone)).outcome == outcome
     assert result.headline.startswith("No notable") == (outcome == "not found")
 
 

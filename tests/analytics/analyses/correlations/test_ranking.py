@@ -1,11 +1,8 @@
 """Which correlations are reported, and in which order."""
 
-from functools import cache
-
 import numpy as np
 import polars as pl
 import pytest
-from polars.testing import assert_frame_equal
 from scipy.signal import lfilter
 
 from foundation_lab import (
@@ -22,15 +19,14 @@ from foundation_lab import (
     lab,
     poisson,
 )
+from foundation_lab.analytics.analyses.correlations import wording
 from foundation_lab.analytics.analyses.correlations.evidence import Series
 from foundation_lab.analytics.analyses.correlations.pooling import pooled
 from foundation_lab.analytics.analyses.correlations.ranking import findings_of
 from foundation_lab.analytics.analyses.correlations.stream_pairs import (
-    IS_OF_A_STREAM,
     compare_streams,
     degradation,
 )
-from foundation_lab.reporting.result_plots.plots import plot
 from tests.analytics import kinds
 
 UNITS = {"latency": "s", "own time": "s", "failures": "share", "errors": "share"}
@@ -59,77 +55,33 @@ def noise(seed, likeness=0.0, size=120):
     return 5 + lfilter([1], [1, -likeness], np.random.default_rng(seed).normal(size=size)) / 4
 
 
-def conclusion(source, **options):
-    return analytics.conclusion(analytics.correlations(source, **options))
-
-
-def leading(source):
-    """Return the first pair that has a stream."""
-    return analytics.correlations(source).filter(IS_OF_A_STREAM).row(0)[:2]
-
-
-def findings(*tables):
-    runs = [compare_streams(rows, 1.0, most=24) for rows in tables]
+def findings(*tables, steps=0):
+    runs = [compare_streams(rows, 1.0, most=24, steps=steps) for rows in tables]
     return findings_of(runs, *pooled([runs]))
 
 
-@cache
-def run():
-    return lab.run("slow_payments")
+def headline(rows):
+    return wording.headline(findings(rows)[0], in_model_time=False)
 
 
-@cache
-def slow_payments():
-    return analytics.correlations(run())
+def leading(rows):
+    """Return the names of the top explanation and of what it explains."""
+    first = findings(rows)[0]
+    return first.links[0].related.name, first.target.name
 
 
 def test_the_slow_service_is_named_before_the_queues_in_front_of_it():
-    pairs = slow_payments().filter(IS_OF_A_STREAM)
-    assert pairs["first"][:2].to_list() == ["own time of payments", "queue of orders"]
-    assert pairs.filter(second="latency of visitors")["first"][0] == "queue of gateway"
-
-
-def test_the_pairs_of_services_come_first_and_a_notebook_shows_the_others():
-    earlier = analytics.correlations(run().calls)
-    assert_frame_equal(slow_payments().head(len(earlier)), earlier, rel_tol=1e-12, abs_tol=0)
-    later = slow_payments().slice(len(earlier))
-    assert later.row(0)[:2] == ("own time of payments", "latency of buyers")
-    assert f"shows {len(later)} of the {len(slow_payments())} rows" in slow_payments()._repr_html_()
-
-
-def test_plot_shows_the_leading_pair_under_the_finding():
-    chart = plot(slow_payments())
-    assert chart.title == "buyers mean latency correlates with payments self time (r = 0.81)"
-    series = analytics.time_series(run())
-    names = ["latency of buyers", "own time of payments"]
-    assert [(panel.heading, panel.y.title) for panel in chart.panels] == [(n, "s") for n in names]
-    drawn = [line.y[:-2] for line in chart.marks]  # two more points end the last step
-    for name, values in zip(names, drawn, strict=True):
-        assert values == pytest.approx(series.filter(series=name)["value"].to_numpy())
-    stated = slow_payments().filter(first=names[1], second=names[0])["correlation"][0]
-    assert stated == pytest.approx(np.corrcoef(*drawn)[0, 1])
+    rows = lab.correlations(lab.run("slow_payments")).frame
+    assert rows["stream", "related", "related_metric"].rows() == [
+        ("buyers", "payments", "self_time"),
+        ("buyers", "orders", "queue_length"),
+        ("visitors", "gateway", "queue_length"),
+    ]
 
 
 def test_the_service_that_fails_is_named_and_not_those_that_pass_the_error_on():
-    assert leading(lab.run("retries_in_every_tier", until=30)) == (
-        "errors of db",
-        "failures of web",
-    )
-
-
-def test_a_series_that_is_equal_by_construction_is_no_finding():
-    sim = Simulation(seed=1)
-    db = Backend(sim, "db", concurrency=99, service_time=exponential(0.05))
-    Workload(sim, "web", poisson(20), db.request)
-    sim.run(until=60)
-    pairs = analytics.correlations(sim.recording)
-    assert pairs.filter("is_repeat", second="latency of web")["first"].to_list() == [
-        "own time of db"
-    ]
-    assert analytics.conclusion(pairs).caption.startswith(
-        "No notable correlation: `web` mean latency only mirrors `db` self time."
-    )
-    assert [panel.heading for panel in plot(pairs).panels] == ["latency of web"]
+    rows = lab.correlations(lab.run("retries_in_every_tier", until=30)).frame
+    assert rows["stream", "metric", "related"].row(0) == ("web", "error_rate", "db")
 
 
 def test_an_outage_leads_before_failures_that_vary_only_because_they_are_few():
@@ -143,37 +95,24 @@ def test_an_outage_leads_before_failures_that_vary_only_because_they_are_few():
     )
 
 
-def test_work_that_hangs_is_a_caution():
-    sim = Simulation(seed=1)
-
-    def serve():
-        yield 0.1 if sim.now < 20 else sim.event()
-
-    Workload(sim, "web", poisson(5), serve)
-    sim.run(until=60)
-    assert "Stuck work" in conclusion(sim.recording).cautions[0]
-
-
 def test_constant_latency_is_said_not_to_vary():
     sim = Simulation(seed=1)
     Workload(sim, "web", poisson(20), Backend(sim, "db", concurrency=99, service_time=0.1).request)
     sim.run(until=30)
-    outcome, _, caption = conclusion(sim.recording)
-    assert (outcome, caption.partition(",")[0]) == ("not found", "`web` mean latency is constant")
+    result = lab.correlations(sim.recording)
+    assert result.outcome == "not found"
+    assert "is constant" in result.headline
 
 
 def test_constant_failures_are_stated():
-    caption = conclusion(table(failures_of_web=np.ones(50), queue_of_db=noise(1, size=50))).caption
+    caption = headline(table(failures_of_web=np.ones(50), queue_of_db=noise(1, size=50)))
     assert caption.startswith("`web` error rate is constant at 100 %")
 
 
 def test_a_strong_link_that_one_run_cannot_prove_is_undecided():
     source = table(latency_of_web=np.arange(120).clip(60), queue_of_db=np.arange(120))
-    outcome, (caution,), _ = conclusion(source)
-    assert outcome == "undecided"
-    assert "lab.sweep" in caution
-    title = plot(analytics.correlations(source)).title
-    assert title.startswith("web mean latency may correlate with db queue length (r = 0.8")
+    (found,) = findings(source, steps=30)
+    assert (found.outcome, found.links[0].r > 0.8) == ("undecided", True)
 
 
 def test_unrelated_series_are_rarely_named():
@@ -182,33 +121,31 @@ def test_unrelated_series_are_rarely_named():
         queues = {f"queue_of_{n}": noise((seed, n), likeness) for n in range(1, 6)}
         return table(latency_of_web=np.exp(2 * noise(seed, likeness)), **queues)
 
-    outcomes = [conclusion(unrelated(seed)).outcome for seed in range(20)]
+    outcomes = [findings(unrelated(seed))[0].outcome for seed in range(20)]
     assert outcomes.count("not found") >= 18
 
 
 def test_a_clear_lag_is_stated():
     load = noise(1)
-    found = analytics.correlations(table(latency_of_web=np.roll(load, 3), load_of_db=load))
-    assert found.select("lag", "is_lag_clear").row(0) == (3, True)
-    assert plot(found).title.endswith("with db call rate 3 s earlier (r = 1.00)")
+    (found,) = findings(table(latency_of_web=np.roll(load, 3), load_of_db=load), steps=30)
+    assert (found.links[0].lag, found.links[0].r) == pytest.approx((3, 1))
 
 
 def test_a_lag_that_fits_hardly_better_than_none_is_not_stated():
     smooth = noise(1, 0.9)
     both = smooth + 3 * np.roll(smooth, 1) + 3 * noise(2)
-    (of_stream,) = analytics.correlations(table(latency_of_web=both, load_of_db=smooth)).to_dicts()
-    assert (of_stream["lag"], of_stream["correlation"]) == (0, of_stream["unshifted"])
-    pairs = analytics.correlations(pl.DataFrame({"time": range(120), "a": smooth, "b": both}))
-    assert pairs.select("lag", "is_lag_clear").row(0) == (1, False)
-    assert plot(pairs).title == f"b correlates with a (r = {np.corrcoef(smooth, both)[0, 1]:.2f})"
+    unshifted = pytest.approx((0, np.corrcoef(smooth, both)[0, 1]))
+    (found,) = findings(table(latency_of_web=both, load_of_db=smooth), steps=30)
+    assert (found.links[0].lag, found.links[0].r) == unshifted
+    pairs = lab.correlations(pl.DataFrame({"time": range(120), "a": smooth, "b": both}))
+    assert pairs.frame["lag", "r"].row(0) == unshifted
 
 
-def test_the_plot_does_not_show_the_strength_of_a_lag_that_is_chance():
+def test_the_strength_of_a_lag_that_is_chance_is_not_shown():
     frame = pl.DataFrame({"time": range(40), "a": noise(1, size=40), "b": noise(2, size=40)})
-    pairs = analytics.correlations(frame)
-    assert pairs["lag"][0] != 0
-    assert analytics.conclusion(pairs).outcome == "not found"
-    assert plot(pairs).marks[0].x == pytest.approx([np.corrcoef(frame["a"], frame["b"])[0, 1]])
+    pairs = lab.correlations(frame)
+    assert pairs.outcome == "not found"
+    assert pairs.frame["r"][0] == pytest.approx(np.corrcoef(frame["a"], frame["b"])[0, 1])
 
 
 def test_a_replica_that_stopped_before_the_incident_does_not_explain_it():
@@ -235,9 +172,8 @@ def test_sparse_work_is_not_explained_by_its_own_rate():
     run = lab.run(sim, until=300)
 
     def compared(window):
-        return set(
-            analytics.correlations(run, window=window).filter(second="latency of jobs")["first"]
-        )
+        pairs = compare_streams(analytics.time_series(run, window=window), window, most=24).pairs
+        return set(pairs.filter(second="latency of jobs")["first"])
 
     assert "own time of disk" in compared(1)
     assert not {"rate of jobs", "load of disk"} & compared(1)
@@ -247,20 +183,19 @@ def test_sparse_work_is_not_explained_by_its_own_rate():
 def test_a_column_that_is_computed_from_another_does_not_lead():
     busy = noise(1)
     frame = pl.DataFrame({"time": range(120), "busy": busy, "idle": 9 - busy})
-    caption = conclusion(frame.with_columns(p99=busy + noise(2) / 2)).caption
-    assert caption.startswith("`p99` correlates ")
-    assert conclusion(frame).caption.startswith(
-        "`idle` correlates negatively with `busy` (r = -1.00)"
-    )
+    caption = lab.correlations(frame.with_columns(p99=busy + noise(2) / 2)).headline
+    assert "`p99`" in caption
+    assert lab.correlations(frame).frame["r"][0] == pytest.approx(-1)
 
 
 def test_metrics_and_long_frames_are_compared_in_all_pairs():
-    assert analytics.correlations(kinds.metrics()).select("first", "second").rows() == [
-        ("cpu", "queue")
-    ]
+    assert set(lab.correlations(kinds.metrics()).frame["series", "related"].row(0)) == {
+        "cpu",
+        "queue",
+    }
     long = pl.DataFrame({"time": range(120), "a": noise(1), "b": noise(1) + noise(2)})
-    found = analytics.correlations(long.unpivot(index="time"))
-    assert found["correlation"][0] == pytest.approx(np.corrcoef(long["a"], long["b"])[0, 1])
+    found = lab.correlations(long.unpivot(index="time"))
+    assert found.frame["r"][0] == pytest.approx(np.corrcoef(long["a"], long["b"])[0, 1])
 
 
 def test_lost_responses_are_timeouts_of_their_server_and_no_refusals():
@@ -274,15 +209,15 @@ def test_lost_responses_are_timeouts_of_their_server_and_no_refusals():
     lost = sim.recording.calls.filter(service="db", outcome="timeout")
     assert 2 * series.filter(series="timeouts of db")["value"].sum() == len(lost) > 20
     assert series.filter(measure="refusals").is_empty()
-    assert leading(sim.recording)[0] == "timeouts of db"
-    assert conclusion(sim.recording).outcome == "found"
+    top = lab.correlations(sim.recording).frame["related", "related_metric", "outcome"].row(0)
+    assert top == ("db", "timeouts", "found")
 
 
 @pytest.mark.parametrize("streams", [24, 25])
-def test_caption_says_if_some_streams_are_not_compared(streams):
+def test_streams_that_are_not_compared_are_counted(streams):
     courses = {f"latency_of_client{number}": noise(number) for number in range(streams)}
-    caption = conclusion(table(**courses, own_time_of_db=noise(0))).caption
-    assert ("1 stream metric that degraded least" in caption) == (streams > 24)
+    evidence = compare_streams(table(**courses, own_time_of_db=noise(0)), 1.0, most=24)
+    assert evidence.omitted == streams - 24
 
 
 @pytest.mark.parametrize(
@@ -305,18 +240,18 @@ def test_an_unexplained_stream_leads_only_if_it_degraded_much(factor, order):
     web = noise(1) * np.where(np.arange(120) < 60, 1, factor)
     source = table(latency_of_web=web, latency_of_calm=noise(2), queue_of_db=noise(2))
     assert [finding.target.subject for finding in findings(source)] == order
-    assert conclusion(source).outcome == ("found" if order[0] == "calm" else "not found")
+    assert findings(source)[0].outcome == ("found" if order[0] == "calm" else "not found")
 
 
 def test_of_steady_streams_the_one_that_varies_most_leads():
     source = table(latency_of_a=noise(1), latency_of_b=9 * noise(2), queue_of_db=noise(3))
-    assert analytics.correlations(source)["second"].str.tail(1).to_list() == list("bba")
+    assert [finding.target.subject for finding in findings(source)] == ["b", "a"]
 
 
 def test_replicas_that_correlate_alike_are_named_together():
     shares = {"a": 0.05, "b": 0.1, "c": 0.5}
     queues = {f"queue_of_{name}": noise(1) + share * noise(2) for name, share in shares.items()}
-    caption = conclusion(table(latency_of_web=noise(1), **queues)).caption
+    caption = headline(table(latency_of_web=noise(1), **queues))
     assert caption.startswith("`web` mean latency correlates with queue length in `a` and `b` (")
 
 

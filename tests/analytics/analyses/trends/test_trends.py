@@ -7,7 +7,7 @@ import polars as pl
 import pytest
 
 import foundation_lab as fl
-from foundation_lab import analytics, lab
+from foundation_lab import lab
 from foundation_lab.analytics.analyses.trends import wording
 from foundation_lab.analytics.analyses.trends.findings import find_trends
 from foundation_lab.analytics.analyses.trends.history import Topic, as_work, history_of, replicates
@@ -174,9 +174,6 @@ def test_initial_backlog_drains():
     waits = np.append(np.arange(200), 200 - 0.4 * T)
     frame = pl.DataFrame({"start": starts, "time": starts + waits, "duration": waits})
     assert lab.trends(frame).frame["slope"][0] == pytest.approx(-0.4)
-    assert analytics.conclusion(analytics.trend(frame)).caption.startswith(
-        lab.trends(frame).headline
-    )
 
 
 def test_overload_is_measured_until_the_work_no_longer_finishes():
@@ -204,12 +201,10 @@ def test_rejections_are_not_taken_for_speed():
             ("error_rate", "gradual"),
             ("p50", "flat"),
         ]
-        assert analytics.conclusion(analytics.trend(data)).caption.startswith(result.headline)
 
 
-@pytest.mark.parametrize("analyse", [lab.trends, analytics.trend])
-def test_step_is_drawn_as_a_step(analyse):
-    fitted = plot(analyse(pl.DataFrame({"time": T, "x": 1.0 + (T >= 100)}))).marks[-1]
+def test_step_is_drawn_as_a_step():
+    fitted = plot(lab.trends(pl.DataFrame({"time": T, "x": 1.0 + (T >= 100)}))).marks[-1]
     assert list(fitted.x) == pytest.approx(range(5, 400, 10))
     assert list(fitted.y) == pytest.approx([1] * 10 + [2] * 30)
 
@@ -229,7 +224,7 @@ def with_fault(fault, start, *, seed=2, median=0.05, sigma=0.5, workers=4):
 def test_run_that_ends_degraded(start, outcome):
     run = with_fault(fl.SlowDown(factor=20), start)
     row = lab.trends(run).frame.row(0, named=True)
-    assert row["outcome"] == analytics.conclusion(analytics.trend(run)).outcome == outcome
+    assert row["outcome"] == outcome
     assert row["value"] == pytest.approx(lab.percentiles(run, start=row["start"]).frame["p50"][0])
 
 
@@ -287,18 +282,15 @@ def test_fastest_work_shows_a_step_that_queueing_hides():
 
 
 def test_groups_are_drawn_under_their_headline():
-    result = analytics.trends(pl.DataFrame({"time": T, "value": T, "host": T % 2}), by="host")
+    result = lab.trends(pl.DataFrame({"time": T, "value": T, "host": T % 2}), by="host")
     assert "gradually rose" in plot(result).finding
 
 
-def test_significant_direction_is_at_least_undecided():
+def test_tiny_drift_among_spikes_is_no_trend():
     frame = pl.DataFrame(
         {"time": T, "x": 10 + T / 1000 + 50 * np.isin(T, [35, 85, 175, 215, 295, 345])}
     )
     assert lab.trends(frame).outcome == "not found"
-    conclusion = analytics.conclusion(analytics.trend(frame))
-    assert conclusion.outcome == "undecided"
-    assert "rank test" in conclusion.caption
 
 
 def test_healthy_heavy_tails_get_no_caution_about_a_peak():

@@ -5,7 +5,7 @@ import pandas as pd
 import polars as pl
 import pytest
 
-from foundation_lab import analytics, lab
+from foundation_lab import lab
 from tests.analytics.explore.frame_source.saved_files import (
     COUNT,
     DATES,
@@ -121,7 +121,7 @@ def test_recognising_times_neither_splits_nor_drops_the_rows_of_percentiles():
 def test_ambiguous_dates_are_day_first_with_a_remedy(library, form):
     frame = loaded(library, {"timestamp": [f"{each:{form}}" for each in DATES]} | RAMP)
     assert trend(frame) == (DATES[0].replace(month=5, day=3), 1, 1)
-    assert "`timestamp`" in analytics.conclusion(analytics.trend(frame, "mib")).cautions[-1]
+    assert "`timestamp`" in lab.trends(frame).cautions[0]
     assert trend(pasted(lab.trends(frame).cautions[0], frame=frame)) == (DATES[0], 1, 0)
 
 
