@@ -1,4 +1,4 @@
-"""What a report shows of a pandas table: its labels, and nothing that its `Styler` hides."""
+"""What a report shows of a pandas table: its labels, and nothing that its `Styler` masks."""
 
 # ruff: noqa: PLC0415  (pandas is slow to import, and is loaded if there is such a table)
 from __future__ import annotations
@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING, Any, Literal
 from foundation_lab.recording.dataframes import is_pandas
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Sequence
+    from collections.abc import Sequence
 
     import pandas as pd
 
@@ -22,22 +22,24 @@ def is_styler(item: object) -> bool:
     return module is not None and isinstance(item, module.Styler)
 
 
-def visible_part(styler: Any, *, relabels: bool = False) -> pd.DataFrame:
+def visible_part(styler: Any) -> pd.DataFrame:
     """Return the data of a `Styler` without the rows, columns, labels and names that it hides.
 
-    A hidden index is replaced by row numbers, and hidden column labels by empty ones. If it
-    `relabels`, the labels and cells are as `relabel_index`, `format_index` and `format` show them.
+    A hidden index is replaced by row numbers, and hidden column labels by empty ones. Any format
+    may be a mask, so a cell or label that one changes becomes text, and the others keep their type.
+    If a format raises an exception, so does this function, since the raw value must not be shown.
     """
     # An analysis's result loses its caption and units in a copy, so no step makes one needlessly.
     frame: pd.DataFrame = styler.data
-    rows = sorted(set(range(frame.shape[0])).difference(styler.hidden_rows))
-    columns = sorted(set(range(frame.shape[1])).difference(styler.hidden_columns))
+    rows, columns = _visible_places(styler)
     if (len(rows), len(columns)) != frame.shape:
-        frame = frame.iloc[rows, columns]
-    if relabels:  # only now, since a format need not accept what is hidden
-        frame = _formatted(frame, styler._display_funcs, rows, columns)
-        frame = _relabelled(frame, styler._display_funcs_index, rows, axis=0)
-        frame = _relabelled(frame, styler._display_funcs_columns, columns, axis=1)
+        frame = frame.iloc[rows, columns]  # first, since a format need not accept what is hidden
+    frame = _formatted(frame, styler._display_funcs, rows, columns)
+    frame = _relabelled(frame, styler._display_funcs_index, rows, axis=0)
+    frame = _relabelled(frame, styler._display_funcs_columns, columns, axis=1)
+    if hasattr(styler, "format_index_names"):  # pandas 3 has added it
+        frame = _renamed(frame, styler._display_funcs_index_names, axis=0)
+        frame = _renamed(frame, styler._display_funcs_column_names, axis=1)
     if styler.hide_index_names and any(frame.index.names):
         frame = frame.rename_axis(index=[""] * frame.index.nlevels)
     if styler.hide_column_names:
@@ -51,6 +53,12 @@ def visible_part(styler: Any, *, relabels: bool = False) -> pd.DataFrame:
     elif any(styler.hide_columns_):
         frame = frame.set_axis(_visible_levels(frame.columns, styler.hide_columns_), axis=1)
     return frame
+
+
+def holds_markup(styler: Any) -> bool:
+    """Return whether the data that a `Styler` shows might be read as HTML; it escapes nothing."""
+    rows, columns = _visible_places(styler)
+    return "<" in styler.data.iloc[rows, columns].to_csv()
 
 
 def has_integer_labels(frame: Any) -> bool:
@@ -74,26 +82,29 @@ def _counts_rows(index: pd.Index[Any]) -> bool:
     return index.names == [None] and pd.RangeIndex(len(index)).equals(index)
 
 
+def _visible_places(styler: Any) -> tuple[list[int], list[int]]:
+    """Return the positions of the rows and of the columns that a `Styler` shows."""
+    height, width = styler.data.shape
+    rows = sorted(set(range(height)).difference(styler.hidden_rows))
+    columns = sorted(set(range(width)).difference(styler.hidden_columns))
+    return rows, columns
+
+
 def _formatted(
     frame: pd.DataFrame, formats: Any, rows: list[int], columns: list[int]
 ) -> pd.DataFrame:
-    """Apply a `Styler`'s formats for cells, which may mask them, to the columns that have any.
+    """Apply a `Styler`'s formats for cells.
 
     The frame has the given `rows` and `columns` of the `Styler`'s data.
     """
-    usual, shown = formats.default_factory(), frame
-    with_formats = {column for _, column in formats}
+    import pandas as pd
+
+    shown = frame
     for place, column in enumerate(columns):
-        if column not in with_formats:
-            continue
-        values = frame.iloc[:, place].tolist()
-        texts = [
-            _text(value, formats.get((row, column), usual))
-            for row, value in zip(rows, values, strict=True)
-        ]
-        if texts != [_text(value, usual) for value in values]:  # rendering stores these, too
+        cells = [(row, column) for row in rows]
+        if values := _changed(frame.iloc[:, place].tolist(), formats, cells):
             shown = frame.copy() if shown is frame else shown
-            shown.isetitem(place, texts)
+            shown.isetitem(place, pd.array(values, dtype=object))
     return shown
 
 
@@ -103,26 +114,52 @@ def _relabelled(
     """Apply a `Styler`'s formats for the labels of an axis, which it keeps by row and column."""
     import pandas as pd
 
-    labels, usual = frame.axes[axis], formats.default_factory()
+    labels = frame.axes[axis]
     levels = [labels.get_level_values(level) for level in range(labels.nlevels)]
     for level, values in enumerate(levels):
         cells = [(level, place) if axis else (place, level) for place in places]
-        texts = [
-            _text(value, formats.get(cell, usual))
-            for cell, value in zip(cells, values, strict=True)
-        ]
-        if texts != [_text(value, usual) for value in values]:  # rendering stores these, too
-            levels[level] = pd.Index(texts, name=values.name)
+        if shown := _changed(values.tolist(), formats, cells):
+            levels[level] = pd.Index(shown, name=values.name)
             frame = frame.set_axis(levels if labels.nlevels > 1 else levels[0], axis=axis)
     return frame
 
 
-def _text(value: object, formatter: Callable[[object], object]) -> str:
+def _renamed(frame: pd.DataFrame, formats: Any, *, axis: Literal[0, 1]) -> pd.DataFrame:
+    """Apply a `Styler`'s formats for the names of an axis's levels."""
+    labels = frame.axes[axis]
+    named = [level for level, name in enumerate(labels.names) if name is not None]
+    shown = _changed([labels.names[level] for level in named], formats, named)
+    if shown is None:
+        return frame
+    by_level = dict(zip(named, shown, strict=True))
+    names = [by_level.get(level) for level in range(labels.nlevels)]
+    return frame.set_axis(labels.set_names(names), axis=axis)
+
+
+def _changed(values: list[Any], formats: Any, keys: Sequence[object]) -> list[Any] | None:
+    """Return values with text in place of those that their formats change; ``None`` if none is.
+
+    Having a format says nothing, because a `Styler` stores pandas' default one like any other.
+    """
+    shown, is_changed = [], False
+    default = formats.default_factory()
+    for value, key in zip(values, keys, strict=True):
+        text = str(formats.get(key, default)(value))
+        if text == _default_text(value):
+            shown.append(value)
+        else:
+            shown.append(_without_markup(text, value))
+            is_changed = True
+    return shown if is_changed else None
+
+
+def _default_text(value: object) -> str:
+    """Return a value as pandas shows it if neither a format nor a precision is set."""
+    return f"{value:.6f}" if isinstance(value, float | complex) else str(value)
+
+
+def _without_markup(text: str, value: object) -> str:
     """Return a formatted value without the markup that its format adds."""
-    try:
-        text = str(formatter(value))
-    except (TypeError, ValueError):  # a format for numbers may also cover a column of text
-        return str(value)
     return html.unescape(text if "<" in str(value) else re.sub(r"(?i)</?[a-z][^<>]*>", "", text))
 
 

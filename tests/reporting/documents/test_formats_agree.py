@@ -114,6 +114,63 @@ def test_styled_result_keeps_its_sheet_unless_something_is_hidden():
     assert "k" not in in_sheet(result.style.hide(["k"], axis=1))[0]
 
 
+# -- What a Styler masks ---------------------------------------------------------------------------
+
+
+def clients(note):
+    index = pd.Index(["acme", "zeta"], name="owner")
+    columns = {"iban": [7351, 8812], "lat": [52.5163, 48.8584], "note": [note, None]}
+    return pd.DataFrame(columns, index).rename_axis(columns="field")
+
+
+MASKS = {
+    "format": (lambda frame: frame.style.format({"iban": lambda _: "****"}), "7351 8812"),
+    "one cell": (lambda frame: frame.style.format("?", subset=("zeta", "iban")), "8812"),
+    "precision": (lambda frame: frame.style.format(precision=1), "5163 8584"),
+    "constructor": (lambda frame: type(frame.style)(frame, precision=1), "5163 8584"),
+    "format_index": (lambda frame: frame.style.format_index(lambda name: name[0]), "acme zeta"),
+    "relabel_index": (lambda frame: frame.style.relabel_index([1, 2]), "acme zeta"),
+    "headings": (lambda frame: frame.style.relabel_index(list("ABC"), axis=1), "iban"),
+}
+if hasattr(pd.DataFrame().style, "format_index_names"):
+    MASKS["names"] = (lambda frame: frame.style.format_index_names(lambda _: "?"), "owner")
+
+
+@pytest.mark.parametrize("note", ["paid", "<paid>"])
+@pytest.mark.parametrize("mask", MASKS)
+def test_every_format_omits_exactly_what_is_masked(mask, note):
+    style, masked = MASKS[mask]
+    words = {"7351", "8812", "5163", "8584", "acme", "zeta", "iban", "owner"}
+    styler = style(clients(note))
+    for shown in on_page, in_markdown, in_sheet, lambda each: in_sheet(each, numbers=True):
+        text = str(shown(styler))
+        assert {word for word in words if word not in text} == set(masked.split())
+    assert styler.data.equals(clients(note))
+
+
+def test_cells_that_no_format_changes_stay_numbers_in_a_sheet():
+    frame = pd.DataFrame({"share": [0.25, 0.5], "p99": [0.123456789, None], "n": [7, 9]})
+    styler = frame.style.format({"share": "{:.0%}"}, na_rep="unknown")
+    assert in_sheet(styler)[1:] == [["25%", 0.123456789, 7], ["50%", "unknown", 9]]
+
+
+@pytest.mark.parametrize("note", ["paid", "<paid>"])
+@pytest.mark.parametrize("shown", [on_page, in_markdown, in_sheet])
+def test_format_that_raises_is_not_replaced_by_the_value(shown, note):
+    with pytest.raises(TypeError):
+        shown(clients(note).style.format({"iban": lambda number: "****" + number[-2:]}))
+    with pytest.raises(ValueError, match="format code"):
+        shown(clients(note).style.format_index("{:.1f}"))
+
+
+def test_title_and_caption_of_a_result_do_not_quote_what_is_masked():
+    calls = pd.DataFrame({"duration": [1.0, 2.0], "tenant": ["acme", "zeta"]})
+    result = analytics.percentiles(calls, by="tenant")
+    sections = Sections(result.style.hide(["tenant"], axis=1))
+    assert "tenant" in str(Sections(result.style).for_workbook())
+    assert "tenant" not in str(sections.for_workbook()) + sections.markdown() + sections.html()
+
+
 # -- Labels ----------------------------------------------------------------------------------------
 
 
@@ -148,14 +205,14 @@ def test_named_labels_stay_in_the_first_column():
 
 
 @pytest.mark.parametrize("note", ["ok", "<ok>"])
-def test_markdown_shows_the_labels_that_a_styler_sets(note):
+def test_every_format_shows_the_labels_that_a_styler_sets(note):
     frame = pd.DataFrame({"a": [note, "x", "y"], "b": [1, 2, 3]}, index=["p", "q", "r"])
     styler = (
         frame.style.hide(["q"]).relabel_index(["R&amp;D", "Ops"]).format_index(str.upper, axis=1)
     )
     for rows in on_page(styler), in_markdown(styler):
         assert [rows[0][1:], *rows[1:]] == [["A", "B"], ["R&D", note, "1"], ["Ops", "y", "3"]]
-    assert in_sheet(styler) == [["index", "a", "b"], ["p", note, 1], ["r", "y", 3]]
+    assert in_sheet(styler) == [["index", "A", "B"], ["R&D", note, 1], ["Ops", "y", 3]]
 
 
 def test_one_level_of_labels_can_be_formatted():
@@ -244,19 +301,19 @@ def test_only_a_table_that_does_not_fit_gives_a_warning(monkeypatch):
 
 
 @pytest.mark.parametrize("numbers", [False, True])
-def test_a_styled_analysis_keeps_its_sheet_but_not_what_is_hidden(numbers):
+def test_a_styled_analysis_keeps_its_units_but_not_what_is_hidden(numbers):
     result = analytics.percentiles(pd.DataFrame({"duration": [0.25, 0.5, 0.75]}))
-    ((name, whole),) = sheets(result, numbers=numbers).items()
-    hidden = sheets(result.style.hide([result.columns[-1]], axis=1), numbers=numbers)
-    assert hidden == {name: [row[:-1] for row in whole]}
+    whole = in_sheet(result, numbers=numbers)
+    hidden = in_sheet(result.style.hide([result.columns[-1]], axis=1), numbers=numbers)
+    assert hidden == [row[:-1] for row in whole]
 
 
 @pytest.mark.parametrize("note", ["paid", "<paid>"])
-def test_markdown_shows_cells_as_a_styler_formats_them(note):
+def test_every_format_shows_cells_as_a_styler_formats_them(note):
     frame = pd.DataFrame({"card": ["4111", "5500"], "fee": [0.5, 0.25], "note": note})
     styler = frame.style.format({"card": lambda _: "****", "fee": "{:.0%}"}).hide()
     expected = [["card", "fee", "note"], ["****", "50%", note], ["****", "25%", note]]
-    assert on_page(styler) == in_markdown(styler) == expected
+    assert on_page(styler) == in_markdown(styler) == in_sheet(styler) == expected
     assert frame["card"].tolist() == ["4111", "5500"]
 
 
@@ -274,8 +331,3 @@ def test_markdown_shows_the_text_of_a_format_with_markup():
     styler = frame.style.format({"n": "<b>{}</b>", "p99": lambda _: "<1 ms"})
     styler.format(subset="url", hyperlinks="html").format_index("<i>{}</i>")
     assert in_markdown(styler)[1] == ["web", "1200", "https://shop.test/a", "<1 ms"]
-
-
-def test_markdown_shows_a_cell_that_its_format_rejects():
-    frame = pd.DataFrame({"route": ["/a"], "note": "<ok>", "p99": 0.54})
-    assert in_markdown(frame.style.format("{:.1f}").hide())[1] == ["/a", "<ok>", "0.5"]
