@@ -49,7 +49,6 @@ nav:
       - agent_frameworks.md
   - API reference:
       - Overview: api.md
-      - older_analyses.md
   - Project:
       - project/CHANGELOG.md
       - project/benchmarks/results.md

@@ -214,7 +214,7 @@ def sweep(
 
     See Also:
         `find` searches for the first value that meets a limit. `lab.percentiles`, `trends`,
-        `correlations` and `anomalies`, and `analytics.change_points`, `time_series` and
+        `correlations` and `anomalies`, and `analytics.time_series`, `warm_up` and
         `what_changed`, accept the results and analyse them across seeds.
     """
     experiment = Experiment(

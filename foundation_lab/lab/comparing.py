@@ -27,7 +27,7 @@ def compare(
     """Compare two runs or sweeps, and find the changes in latency, error rate and throughput.
 
     Like the ``compare`` command, this calls `analytics.what_changed`, which documents the tests and
-    thresholds. `analytics.compare` is a different function, for two samples of numbers.
+    thresholds.
 
     Args:
         before: The baseline: a recording, sweep results, a dataframe of requests, or the path of a

@@ -49,7 +49,7 @@ class Latency(msgspec.Struct, frozen=True):
     Attributes:
         count: Number of durations.
         mean: Arithmetic mean.
-        p50: Median; percentiles are interpolated as in `foundation_lab.analytics.percentiles`.
+        p50: Median; percentiles are interpolated as in `lab.percentiles`.
         p95: 95th percentile.
         p99: 99th percentile.
         max: Maximum.

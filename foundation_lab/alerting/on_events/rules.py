@@ -206,7 +206,7 @@ class ThresholdRule(Rule):
         measurement: For ``mean``, ``min``, ``max`` and ``percentile``: the numeric field. Events
             without a finite number in it are ignored.
         quantile: For ``percentile``: the quantile, such as 0.99. Interpolated linearly, as in
-            `foundation_lab.analytics.percentiles`.
+            `lab.percentiles`.
         min_events: The minimum number of events in the window for a ratio, mean, min, max or
             percentile to be evaluated; with fewer, the condition does not hold.
 

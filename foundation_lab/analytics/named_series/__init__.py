@@ -7,5 +7,6 @@ Start with `table`, which defines `time_series`.
 - `event_series`: reads an event field that the user names.
 - `grid`: the time windows that all series share.
 - `windows`: aggregates the rows of any dataframe in tumbling windows.
+- `heat_map`: counts the values of a column by window and bin.
 - `counters`: converts imported counters and histograms to rates and means.
 """

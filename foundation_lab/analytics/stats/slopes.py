@@ -3,12 +3,11 @@
 from __future__ import annotations
 
 import math
-from dataclasses import dataclass, replace
+from dataclasses import dataclass
 from typing import Final, Literal
 
 import numpy as np
 
-from foundation_lab.analytics.display import About, Described, about_of, as_sentence
 from foundation_lab.analytics.outcomes import is_large_change
 from foundation_lab.analytics.stats.autocorrelation import (
     CLEARLY_CORRELATED,
@@ -27,8 +26,8 @@ _MOST_PAIRED: Final = 3_000
 
 
 @dataclass(frozen=True, slots=True)
-class Trend(Described):
-    """Result of `trend`.
+class Trend:
+    """Result of `trend_of`.
 
     Attributes:
         direction: "increasing" or "decreasing" if the test is significant, else "none".
@@ -48,24 +47,20 @@ class Trend(Described):
     high: float
     count: int
 
-    def _repr_html_(self) -> str:
-        about = about_of(self) or About(lead=(repr(self),))
-        return as_sentence(About(lead=about.lead[:1]).caption, replace(about, lead=about.lead[1:]))
-
 
 def can_be_tested(times: Numbers) -> bool:
     """Return whether values at these sorted times are enough for `trend_of`."""
     return len(times) >= FEWEST_VALUES and times[0] < times[-1]
 
 
-def trend_of(
-    times: Numbers, values: Numbers, confidence: float, *, is_seconds: bool, tests: int = 1
-) -> Trend:
-    """Return the trend of finite values in time order; `analytics.trend` describes the method.
+def trend_of(times: Numbers, values: Numbers, confidence: float, *, is_seconds: bool) -> Trend:
+    """Return the trend of finite values in time order.
 
-    If the series is one of several `tests`, they share the chance of a false trend, and the time.
+    The test is that of Mann (Econometrica 13, 1945) and Kendall. The slope is the median of all
+    pairwise slopes, with the interval of Sen (Journal of the American Statistical Association 63,
+    1968). Autocorrelation, as in successive queue lengths, can look like a trend, so both are
+    corrected for it (Hamed and Rao, Journal of Hydrology 204, 1998).
     """
-    confidence = 1 - (1 - confidence) / tests
     count = len(values)
     levels = values.round(DURATION_DIGITS) if is_seconds else values
     rounding = RELATIVE_ROUNDING * float(np.abs(values).max())
@@ -77,7 +72,7 @@ def trend_of(
 
     points, may_grow = (times, values), is_significant or _ends_far_away(times, levels, inflation)
     if count > _MOST_PAIRED:  # the time grows with the square of the points
-        points = _averaged(times, values, _MOST_PAIRED / math.sqrt(tests))
+        points = _averaged(times, values, _MOST_PAIRED)
         inflation = inflation_of_tau(points[1])
     figures = _slope(*points, inflation, confidence, may_grow=may_grow)
     # A line that rises by less than the rounding of its values is level.

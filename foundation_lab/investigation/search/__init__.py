@@ -6,7 +6,7 @@ Start with `signals`, which defines what each series measures. The search has th
 2. `episodes` finds the periods in which a series is elevated.
 3. `incidents` merges the episodes of all series, sets harmless changes aside, and ranks the rest.
 
-In addition, `anomalies` contributes the periods that `analytics.anomalies` finds, `spikes` ranks
+In addition, `anomalies` contributes the unusual periods of each service, `spikes` ranks
 brief slowdowns below the main incident, and `detection_limit` reports what the search could have
 detected.
 """

@@ -178,7 +178,7 @@ class Aggregates:
             event: An event class or name.
             field: Name of the measurement.
             q: Quantile, from 0 (minimum) to 1 (maximum). It is interpolated at position (n - 1) q
-                of the n sorted values, as in `foundation_lab.analytics.percentiles`.
+                of the n sorted values, as in `lab.percentiles`.
             service: Service to include. Defaults to all.
 
         Returns:

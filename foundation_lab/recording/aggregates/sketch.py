@@ -76,7 +76,7 @@ class Sketch:
     def quantile(self, q: float) -> float:
         """Return the value at position (n - 1) q of the n sorted and rounded values.
 
-        q is from 0 to 1. The value is interpolated as in `foundation_lab.analytics.percentiles`; it
+        q is from 0 to 1. The value is interpolated as in `lab.percentiles`; it
         is NaN for an empty series.
 
         Examples:

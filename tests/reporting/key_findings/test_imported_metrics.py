@@ -21,6 +21,15 @@ STEP = np.repeat([20, 45], 100) + NOISE
             {"depth": STEP[::-1], "user_email": "ada@example.org"},
             "one series of depth fell from 45",
         ),
+        ({"depth": np.repeat([20, 45], [67, 133]) + NOISE}, "depth rose from 20 to 45 at 670 s"),
+        (
+            {"depth": np.repeat([20, 45, 20], [67, 50, 83]) + NOISE},
+            "depth rose from 20 to 45 at 670 s",
+        ),
+        (
+            {"depth": np.repeat([20, 45, 100], [67, 50, 83]) + NOISE},
+            "depth rose from 45 to 100 at 1,170 s",
+        ),
         ({"depth": np.linspace(0, 199, 200)}, "the level of depth ranges from 9.5 to 190"),
         ({"depth": 20 + NOISE}, "the level of no metric doubles or halves"),
     ],
