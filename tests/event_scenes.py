@@ -213,7 +213,7 @@ def event_loop(sim: Simulation) -> None:
 
 
 def load_shed(sim: Simulation) -> None:
-    one = LoadShedder(sim, "one", max_concurrent=1, max_waiting=2, line=DeadlineAware())
+    one = LoadShedder(sim, "one", max_concurrent=1, max_waiting=2, discipline=DeadlineAware())
     clients = [
         client(sim, lambda: one.call(lambda: sim.sleep(2), deadline=1))  # only the first can start
         for _ in range(4)

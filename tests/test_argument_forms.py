@@ -217,7 +217,7 @@ def digest(number: Any, time: Any) -> str:
         for _ in range(2):
             yield from limiter.acquire(amount=number(2), timeout=time(20))
         for priority in (0, 1):
-            yield from jobs.publish("job", priority=number(priority), ttl=time(30))
+            yield from jobs.publish("job", importance=number(priority), ttl=time(30))
         jobs.offer("later", delay=time(2))
         delivery = yield from jobs.receive("worker")
         delivery.extend(time(3))

@@ -1,6 +1,5 @@
 """The mistakes of someone who builds a first model are named, with a remedy."""
 
-import pickle
 import re
 from contextlib import nullcontext
 
@@ -9,9 +8,7 @@ import pytest
 
 from foundation_lab import (
     Backend,
-    CapacityLoss,
     CircuitBreaker,
-    ErrorRate,
     Simulation,
     Window,
     Workload,
@@ -83,51 +80,6 @@ def test_a_correct_name_of_an_event_is_not_taken_for_a_typo():
     assert "did you mean" not in str(failure.value)
 
 
-@pytest.fixture(scope="module")
-def names():
-    run = lab.run(shop(guarded), until=20)
-    trend = analytics.trend(run)
-    results = {"trend": trend, "result": trend, "changes": lab.compare(run, run)}
-    modules = {"lab": lab, "analytics": analytics, "reporting": reporting}
-    return {"run": run, "other_run": run, **results, **modules}
-
-
-@pytest.mark.parametrize(
-    ("guess", "call"),
-    [
-        ("run.chart", "lab.plot(run)"),
-        ("run.to_html", "lab.report(run, 'report.html')"),
-        ("run.stats", "run.summary()"),
-        ("run.percentiles", "lab.percentiles(run)"),
-        ("run.failures", "run.requests.remove(outcome='ok')"),
-        ("run.phases", "run.periods"),
-        ("run.caches", "run.frame('caches')"),
-        ("analytics.attempts_per_call", "run.retries"),
-        ("run.dead_letters", "run.queues"),
-        ("analytics.retries", "run.retries"),
-        ("lab.circuit_breakers", "run.breakers"),
-        ("analytics.breakdown", "lab.breakdown(run)"),
-        ("analytics.time_spent", "analytics.critical_path(run)"),
-        ("trend.plot", "lab.plot(result)"),
-        ("changes.chart", "lab.plot(result)"),
-        ("analytics.rolling", "lab.percentiles(run, window=60, every=10)"),
-        ("analytics.throughput", "lab.percentiles(run)"),
-        ("analytics.error_rate", "lab.percentiles(run)"),
-        ("analytics.sweep", "lab.sweep"),
-        ("lab.diff", "lab.compare(run, other_run)"),
-        ("lab.open", "lab.load"),
-    ],
-)
-def test_a_natural_guess_is_refused_with_a_call_that_works(
-    names, guess, call, tmp_path, monkeypatch
-):
-    monkeypatch.chdir(tmp_path)
-    with pytest.raises(AttributeError, match=re.escape(call)) as refusal:
-        eval(guess, dict(names))
-    assert eval(call, dict(names)) is not None
-    assert call in str(pickle.loads(pickle.dumps(refusal.value)))
-
-
 def test_the_package_leaves_the_frames_of_polars_as_they_are():
     members = [getattr(each, "fget", each) for each in vars(pl.DataFrame).values()]
     modules = {getattr(each, "__module__", "") for each in members}
@@ -142,9 +94,6 @@ def test_lab_offers_plots_and_reports():
     ("call", "remedy"),
     [
         (lambda: Backend(Simulation(), "db", servicetime=1), "did you mean service_time"),
-        (lambda: Backend(Simulation(), "db", capacity=2), "did you mean concurrency"),
-        (lambda: ErrorRate(probability=0.5), "did you mean rate"),
-        (lambda: CapacityLoss(fraction=0.5), "did you mean share"),
         (lambda: Window(start=1, end=5), "valid arguments: duration, start"),
     ],
 )
@@ -179,36 +128,11 @@ def refusal(call):
     return str(raised.value).partition("; ")[2]
 
 
-def test_an_internal_module_that_is_called_says_what_works(names):
-    assert refusal(lambda: analytics.queues(names["run"])) == "did you mean run.queues?"
-    assert refusal(lambda: lab.sequence).startswith("use lab.plot(run, request=session_id)")
-    assert refusal(lambda: charts.usage(names["run"])).startswith("use analytics.resource_usage")
-
-
 def test_a_name_that_only_looks_like_another_is_not_taken_for_it():
     assert refusal(lambda: lab.eventually_sequence) == refusal(lambda: analytics.readiness) == ""
 
 
-def test_a_keyword_of_a_verb_may_be_ours_or_the_models(names):
-    assert refusal(lambda: lab.run("first_run", duration=5)) == (
-        "did you mean until? To change a model parameter, pass overrides={'duration': value}"
-    )
-    assert refusal(lambda: lab.sweep("first_run", runs=5)) == (
-        "did you mean seeds? To change a model parameter, pass its values, as in "
-        "lab.sweep(model, {'runs': [1, 2]})"
-    )
-    assert (
-        refusal(lambda: lab.aggregate("first_run", slots=5))
-        == "to change a model parameter, pass overrides={'slots': value}"
-    )
-    assert (
-        refusal(lambda: lab.reproduce(names["run"], seed=5))
-        == "to replay a run with a change, call lab.replay(run, seed=value)"
-    )
-
-
-def test_a_name_from_elsewhere_is_answered_with_its_import_and_an_odd_one_with_nothing(names):
-    assert refusal(lambda: lab.Workload) == "use: from foundation_lab import Workload"
-    assert refusal(lambda: names["run"].reqests) == "did you mean requests?"
-    assert "import" not in refusal(lambda: names["run"].Workload)
-    assert refusal(lambda: lab.qqqq) == ""
+def test_a_misspelt_attribute_of_a_run_gets_a_suggestion():
+    run = lab.run(shop(guarded), until=2)
+    assert refusal(lambda: run.reqests) == "did you mean requests?"
+    assert refusal(lambda: run.qqqq) == ""

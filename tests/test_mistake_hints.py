@@ -158,20 +158,9 @@ def test_looking_for_a_hint_does_not_mask_the_error():
 @pytest.mark.parametrize(
     ("mistake", "error", "hint"),
     [
-        (lambda _: fl.Workload(fl.Simulation(), "a", rate=5), TypeError, "poisson(5)"),
-        (lambda _: fl.Workload(fl.Simulation(), "a", vus=5), TypeError, "users=5"),
-        (lambda _: fl.Workload(fl.Simulation(), "a", target=id), TypeError, "call?"),
-        (lambda _: fl.Queue(fl.Simulation(), "a", maxsize=5), TypeError, "capacity?"),
-        (
-            lambda _: lab.gate(lambda seed: fl.Simulation(seed=seed), until=1, thresholds={}),
-            TypeError,
-            "add_objectives",
-        ),
-        (lambda _: fl.Queue(fl.Simulation(), "a", workers=2), TypeError, "Consumer("),
         (lambda _: fl.poisson(5) * 2, TypeError, "rate * 2"),
         (lambda _: 3 * fl.constant_rate(5), TypeError, "rate * 3"),
         (lambda run: run.with_objectives({}), TypeError, "at_most"),
-        (lambda run: run.metrics, AttributeError, "lab.percentiles"),
         (lambda run: lab.trends(run, stream="web, orders"), ValueError, "['web', 'orders']"),
         (lambda run: lab.trends(run, stream=["web", "db"]), ValueError, 'by="service"'),
     ],
@@ -184,8 +173,6 @@ def test_guesses_from_other_tools(mistake, error, hint):
 
 def test_mistakes_with_results(tmp_path):
     run = lab.run(built(lambda s: s.send(s.db.request)), until=2)
-    with pytest.raises(TypeError, match=r"result\.frame"):
-        assert lab.percentiles(run) < 0.5
     with pytest.raises(TypeError, match="run first"):
         lab.report("report.html", run)
     with pytest.warns(UserWarning, match="'trends'"):
@@ -224,14 +211,11 @@ def shop(seed=1, *, fault=False, label="false"):
     [
         (lambda run: lab.percentiles(shop().run(2)), TypeError, "sim.recording"),
         (lambda run: lab.impact(run, run), TypeError, "lab.compare"),
-        (lambda run: lab.trends(run, metric="latency"), TypeError, r"\.frame"),
         (lambda run: lab.trends(run, column="latency"), ValueError, "'duration'"),
         (lambda run: lab.trends(run, series="web.p99"), UnknownName, "stream="),
-        (lambda run: lab.plot(run, kind="hist"), TypeError, "histogram"),
         (lambda run: lab.gate(run, at_most={"vus": 5}, workers=0), UnknownName, "'p99'"),
         (lambda _: lab.run("first_run", warm_up=1), ValueError, "start="),
         (lambda run: lab.run(run, arguments=["-v"]), ValueError, "script"),
-        (lambda run: fl.MessageQueue, AttributeError, "Consumer"),
     ],
 )
 def test_mistakes_with_a_run_name_the_remedy(mistake, error, hint):

@@ -100,22 +100,6 @@ def test_completion_of_lab_shows_the_line_of_use_and_nothing_else() -> None:
 
 
 @pytest.mark.parametrize(
-    ("wanted", "suggested"),
-    [
-        ("sweep", "lab.sweep"),
-        ("swep", "lab.sweep"),
-        ("learn", "lab.learn"),
-        ("read", "lab.read"),
-        ("Results", "lab.Results"),
-        ("assert_event", "testing.assert_event"),
-    ],
-)
-def test_name_that_lives_in_a_subpackage_is_suggested_with_its_path(wanted, suggested) -> None:
-    with pytest.raises(AttributeError, match=rf"did you mean {suggested}\b"):
-        getattr(foundation_lab, wanted)
-
-
-@pytest.mark.parametrize(
     "name",
     [
         *(name for name in dir(foundation_lab) if name in PARTS),

@@ -29,8 +29,7 @@ def test_reference_has_every_public_class_and_function():
     ("current", "alias"),
     [
         ("analytics.compare_samples", "analytics.compare"),
-        ("analytics.QueueFigures", "analytics.Queue"),
-        ("testing.SweepVerdicts", "testing.Sweep"),
+        ("testing.assert_event", "testing.assert_telemetry_event"),
         ("reporting.write_report", "lab.report"),
     ],
 )

@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING, Any, Final, NamedTuple, cast
 
 from foundation_lab.alerting.history import AlertHistory
 from foundation_lab.alerting.notifying.notifiers import Receiver
-from foundation_lab.alerting.notifying.routing import Delivery
+from foundation_lab.alerting.notifying.routing import AlertDelivery
 from foundation_lab.clock import Clock
 from foundation_lab.instants import passed, reached
 from foundation_lab.presentation.card import Card
@@ -281,7 +281,7 @@ def _pages(history: AlertHistory, alerts: Sequence[_Alert]) -> list[set[str]]:
     pages = {
         (step.time, step.group or step.transition.alert_id): {each.rule for each in step.firing}
         for step in history.steps
-        if isinstance(step, Delivery) and step.firing and step.notifier not in nobody
+        if isinstance(step, AlertDelivery) and step.firing and step.notifier not in nobody
     }
     return list(pages.values())
 

@@ -22,7 +22,7 @@ from itertools import count
 
 from foundation_lab.alerting.notifying.recipients import Recipients, recipients_of
 from foundation_lab.alerting.notifying.routes import Inhibit, Route, Silence
-from foundation_lab.alerting.notifying.routing import Delivery, Router
+from foundation_lab.alerting.notifying.routing import AlertDelivery, Router
 from foundation_lab.alerting.on_events.alert import Alert, State, Transition
 from foundation_lab.alerting.on_events.conditions import NEVER, condition_of, signal_of
 from foundation_lab.alerting.on_events.observation import (
@@ -185,7 +185,7 @@ class _RuleAlerts:
 # -- Pager: evaluation and routing -----------------------------------------------------------------
 
 
-Step = Transition | Delivery
+Step = Transition | AlertDelivery
 """An alert's change of state, or a notification to deliver."""
 
 

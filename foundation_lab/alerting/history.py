@@ -7,7 +7,7 @@ from functools import cached_property
 from operator import attrgetter
 from typing import TYPE_CHECKING, Any
 
-from foundation_lab.alerting.notifying.routing import Delivery
+from foundation_lab.alerting.notifying.routing import AlertDelivery
 from foundation_lab.alerting.on_events.alert import Transition
 from foundation_lab.alerting.promql import PROMETHEUS
 from foundation_lab.clock import Clock
@@ -146,7 +146,7 @@ class AlertHistory(Result):
         """
         rows = []
         for step in self.steps:
-            if isinstance(step, Delivery):
+            if isinstance(step, AlertDelivery):
                 alert = step.transition
                 sent = (step.time, alert.rule, alert.alert_id, step.notifier, alert.state)
                 rows.append((*sent, step.level, step.reminder, step.group, len(step.alerts) or 1))
@@ -163,7 +163,7 @@ class AlertHistory(Result):
         columns = ("rule", "pending", "firing", "resolved", "inactive", "notified", "escalated")
         found: Counter[tuple[str, str]] = Counter((s.rule, s.state) for s in self._transitions)
         for step in self.steps:
-            if isinstance(step, Delivery):
+            if isinstance(step, AlertDelivery):
                 found[step.transition.rule, "notified"] += 1
                 if step.level and not step.reminder and step.transition.state == "firing":
                     found[step.transition.rule, "escalated"] += 1

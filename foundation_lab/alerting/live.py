@@ -29,7 +29,7 @@ if TYPE_CHECKING:
     from foundation_lab.alerting.evaluator import Step
     from foundation_lab.alerting.notifying.notifiers import Notifier
     from foundation_lab.alerting.notifying.routes import Inhibit, Route, Silence
-    from foundation_lab.alerting.notifying.routing import Delivery
+    from foundation_lab.alerting.notifying.routing import AlertDelivery
     from foundation_lab.alerting.on_events.alert import State
     from foundation_lab.alerting.on_events.rules import PatternRule, ThresholdRule
     from foundation_lab.alerting.on_series.evaluator import SeriesEvaluator
@@ -366,7 +366,7 @@ class Watch:
         cause = NO_CAUSE if step.cause is None else step.cause
         self._sequences[step.alert_id] = self._emit(event, cause)
 
-    def _deliver(self, step: Delivery) -> None:
+    def _deliver(self, step: AlertDelivery) -> None:
         about = step.transition
         cause = self._sequences.get(about.alert_id, NO_CAUSE)
         if step.level and about.state == "firing" and not step.reminder:

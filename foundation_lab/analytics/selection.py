@@ -16,7 +16,7 @@ from collections.abc import Callable, Mapping, Sequence
 from dataclasses import replace
 from functools import wraps
 from inspect import signature
-from typing import Any, Final, TypedDict, cast
+from typing import Any, Final, cast
 
 import polars as pl
 
@@ -31,7 +31,6 @@ from foundation_lab.analytics.subjects import (
     with_scope,
 )
 from foundation_lab.analytics.unparsed_columns import cautions_on_columns
-from foundation_lab.clock import Moment
 from foundation_lab.errors import UnknownName
 from foundation_lab.instants import latest
 from foundation_lab.recording import dataframes
@@ -43,24 +42,6 @@ KEYWORDS: Final = ("client", "outcome", "start", "end")
 
 _NAMING_COLUMNS: Final = ("column", "by", "first", "second")
 """The arguments with which analyses name columns."""
-
-
-class Selection(TypedDict, total=False):
-    """The selection keywords, for an analysis that uses `selects_rows`."""
-
-    client: str | None
-    outcome: str | None
-    start: Moment | None
-    end: Moment | None
-
-
-def selects_rows(analysis: Function) -> Function:
-    """Decorate an analysis that takes the keywords it does not name as ``**_: Unpack[Selection]``.
-
-    The manual of version 0.6.0 showed this form. Prefer `selects` with explicit keywords.
-    """
-    named = signature(analysis).parameters
-    return selects(rows=[name for name in KEYWORDS if name not in named])(analysis)
 
 
 def selects_values(analysis: Function) -> Function:

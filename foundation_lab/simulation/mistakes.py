@@ -29,12 +29,12 @@ _BY_MESSAGE: Final = {
     r"\.run\(\) missing 1 required positional argument: 'session'": (
         "Pass a protocol instance instead of its class, as in MajorityVote(question, choices)."
     ),
-    r"'Message' object has no attribute 'n?ack'": (
+    r"'QueueMessage' object has no attribute 'n?ack'": (
         "A consumer acknowledges a message when the handler returns, and requeues it when the "
         "handler raises a ServiceError. Remove this call."
     ),
-    r"'Message' object (is not subscriptable|has no attribute)": (
-        "A handler receives a Message. Use message.body to get the value that was sent."
+    r"'(Queue)?Message' object (is not subscriptable|has no attribute)": (
+        "A handler receives a message. Use message.body to get the value that was sent."
     ),
     r"'method' object does not support the context manager": (
         "Call the method, as in 'with resource.request() as request:'."

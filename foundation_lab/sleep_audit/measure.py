@@ -29,7 +29,7 @@ class Changed(msgspec.Struct, frozen=True):
     after: str
 
 
-class Measurement(msgspec.Struct, frozen=True):
+class SuiteTiming(msgspec.Struct, frozen=True):
     """The result of one run in real time and one in virtual time.
 
     Attributes:
@@ -53,15 +53,11 @@ class Measurement(msgspec.Struct, frozen=True):
     note: str | None
 
 
-SuiteTiming = Measurement
-"""The name that distinguishes this class from `telemetry.Measurement`."""
-
-
 class SuiteFailed(RuntimeError):
     """pytest could not run the suite; the message ends with the last lines of its output."""
 
 
-def measure(paths: Sequence[str | Path], folder: Path | None = None) -> Measurement:
+def measure(paths: Sequence[str | Path], folder: Path | None = None) -> SuiteTiming:
     """Run a test suite in real time, and again in virtual time.
 
     Each run is a separate pytest process.
@@ -84,7 +80,7 @@ def measure(paths: Sequence[str | Path], folder: Path | None = None) -> Measurem
         again = _run(paths, [VIRTUAL], folder)
     except SuiteFailed as error:
         note = f"the run with {VIRTUAL} failed: {error}"
-    return Measurement(
+    return SuiteTiming(
         tests=len(first["outcomes"]),
         seconds=round(first["seconds"], 3),
         slept=round(sum(slept.values()), 3),

@@ -16,7 +16,7 @@ if TYPE_CHECKING:
     from rich.table import Table
 
     from foundation_lab.sleep_audit.finding import Audit, Finding, Sum
-    from foundation_lab.sleep_audit.measure import Measurement
+    from foundation_lab.sleep_audit.measure import SuiteTiming
 
 MAX_ROWS = 15
 """Largest number of rows in the sums and in the measurement of a terminal report."""
@@ -58,7 +58,7 @@ def table(audit: Audit, most: int | None = None) -> RenderableType:
     return Group(*parts)
 
 
-def measured(result: Measurement) -> RenderableType:
+def measured(result: SuiteTiming) -> RenderableType:
     """Return a measurement as a table."""
     from rich.console import Group  # noqa: PLC0415
     from rich.text import Text  # noqa: PLC0415

@@ -2,14 +2,12 @@
 
 import inspect
 from datetime import timedelta
-from typing import Unpack
 
 import polars as pl
 import pytest
 from polars.testing import assert_frame_equal
 
 from foundation_lab import analytics, lab
-from foundation_lab.analytics.selection import Selection, selects_rows
 from foundation_lab.errors import UnknownName
 from foundation_lab.reporting import charts, views
 from tests.food_delivery import food_delivery
@@ -151,33 +149,3 @@ def test_charts_of_requests_take_the_same_selection():
     assert 30 < min(times) < max(times) < 50
     with pytest.raises(TypeError, match=r"run\.between"):
         charts.breakers(run, start=30)
-
-
-def test_released_words_mean_the_same_as_the_common_ones():
-    run = food_delivery()
-    request = run.requests["correlation_id"][5]
-
-    assert charts.throughput(run, width=13).data == charts.throughput(run, window=13).data
-    assert len(charts.throughput(run, window=13).data[0].x) == 10
-    assert_same(analytics.causes(run, sequence=request), analytics.causes(run, request=request))
-    path = analytics.critical_path(run, request=request)
-    assert_same(path, analytics.critical_path(run, correlation_id=request))
-    assert path["duration"].sum() == pytest.approx(run.requests["duration"][5])
-    with pytest.raises(TypeError, match="width is an older name for window"):
-        analytics.tumbling(run.requests, 5, width=5)
-
-
-def test_analysis_written_for_0_6_0_gets_the_keywords_that_it_does_not_name():
-    @selects_rows
-    def count(frame, start=0, **_: Unpack[Selection]):
-        return len(frame) + start
-
-    rows = pl.DataFrame({"client": ["web", "web", "app"], "outcome": ["ok", "error", "ok"]})
-    assert (count(rows), count(rows, client="web"), count(rows, client="web", outcome="ok")) == (
-        3,
-        2,
-        1,
-    )
-    assert count(rows, start=10) == 13
-    with pytest.raises(TypeError, match="clint"):
-        count(rows, clint="web")

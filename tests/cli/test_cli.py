@@ -72,7 +72,7 @@ def test_version_is_printed(tmp_path: Path) -> None:
 def test_help_lists_every_command(tmp_path: Path) -> None:
     done = command_line("--help", folder=tmp_path)
     assert done.returncode == 0
-    assert all(re.search(rf"\b{command}\b", done.stdout) for command in {*COMMANDS} - {"replay"})
+    assert all(re.search(rf"\b{command}\b", done.stdout) for command in COMMANDS)
 
 
 @pytest.mark.parametrize("command", COMMANDS)
@@ -444,7 +444,7 @@ def test_options_that_need_events_are_rejected_before_the_run(
 
 @pytest.mark.parametrize(
     "command",
-    [("report",), ("export", "--format", "csv"), ("reproduce",), ("replay",), ("alerts",)],
+    [("report",), ("export", "--format", "csv"), ("reproduce",), ("print-events",), ("alerts",)],
     ids=" ".join,
 )
 def test_aggregates_in_place_of_a_recording_are_reported_with_remedy(
@@ -637,7 +637,7 @@ def test_invalid_override_is_reported_in_one_message(path: Path, tmp_path: Path)
     assert "Did you mean 'concurrency'?" in message
 
 
-@pytest.mark.parametrize("command", ["report", "reproduce", "replay", "alerts", "export"])
+@pytest.mark.parametrize("command", ["report", "reproduce", "print-events", "alerts", "export"])
 def test_every_command_rejects_a_folder_without_recording(command: str, tmp_path: Path) -> None:
     options = ("--format", "csv") if command == "export" else ()
     message = refused(command_line(command, "nothing", *options, folder=tmp_path))
@@ -683,7 +683,7 @@ def test_damaged_recording_is_reported_in_one_message(
 ) -> None:
     damage(copy)
     before = sorted(copy.rglob("*"))
-    for command in ("report", "reproduce", "replay"):
+    for command in ("report", "reproduce", "print-events"):
         assert says in refused(command_line(command, "copy", folder=tmp_path))
     assert sorted(copy.rglob("*")) == before
 
@@ -841,20 +841,22 @@ def test_reproduce_reports_whether_the_recordings_are_equal(copy: Path, tmp_path
     assert told["difference"].startswith("event ")
 
 
-def test_replay_prints_events_in_order(saved: Path, recording: Recording, tmp_path: Path) -> None:
-    done = command_line("replay", saved, "retry", "--json", folder=tmp_path)
+def test_print_events_prints_them_in_order(
+    saved: Path, recording: Recording, tmp_path: Path
+) -> None:
+    done = command_line("print-events", saved, "retry", "--json", folder=tmp_path)
     lines = [json.loads(line) for line in done.stdout.splitlines()]
     assert len(lines) == sum(
         count for name, count in recording.counts.items() if name.startswith("foundation.retry.")
     )
     assert [line["sequence"] for line in lines] == sorted(line["sequence"] for line in lines)
     assert {"sequence", "time", "event", "service_id"} <= lines[0].keys()
-    done = command_line("replay", saved, "--limit", 2, folder=tmp_path)
+    done = command_line("print-events", saved, "--limit", 2, folder=tmp_path)
     assert len(done.stdout.splitlines()) == 2
     assert "No event matches 'zzz'" in refused(
-        command_line("replay", saved, "zzz", folder=tmp_path)
+        command_line("print-events", saved, "zzz", folder=tmp_path)
     )
-    quiet = command_line("replay", saved, "signal", folder=tmp_path)
+    quiet = command_line("print-events", saved, "signal", folder=tmp_path)
     assert (quiet.returncode, quiet.stdout) == (0, "")
 
 
@@ -883,7 +885,7 @@ def test_alerts_requires_a_rule_file_if_the_recording_has_none(path: Path, tmp_p
 @pytest.mark.parametrize(
     "arguments",
     [
-        ("replay",),
+        ("print-events",),
         ("events",),
         ("events", "--json"),
     ],
@@ -893,7 +895,7 @@ def test_closed_pipe_is_not_an_error(
     arguments: tuple[str, ...], saved: Path, tmp_path: Path
 ) -> None:
     command, *options = arguments
-    where = [str(saved)] if command == "replay" else []
+    where = [str(saved)] if command == "print-events" else []
     running = subprocess.Popen(
         [sys.executable, "-m", "foundation_lab.cli", command, *where, *options],
         cwd=tmp_path,

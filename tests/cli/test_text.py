@@ -33,7 +33,7 @@ def test_control_characters_are_escaped(tmp_path: Path) -> None:
     assert f"A {RED} trace." in command_line("list", ".", folder=tmp_path).stdout
     run = command_line("run", "a.yaml", "--no-report", "--out", "r", folder=tmp_path)
     assert run.returncode == 0
-    lines = command_line("replay", "r", "cache.miss", folder=tmp_path).stdout.splitlines()
+    lines = command_line("print-events", "r", "cache.miss", folder=tmp_path).stdout.splitlines()
     assert [line.partition("key=")[2] for line in lines] == [
         "\\x1b[2Jgone joined=False",
         "two\\nlines joined=False",

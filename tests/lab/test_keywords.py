@@ -1,4 +1,4 @@
-"""The verbs of `lab` refuse a wrong keyword with the call that works."""
+"""The verbs of `lab` refuse a wrong keyword, and suggest a similar one or list the valid ones."""
 
 import re
 from itertools import count
@@ -6,19 +6,15 @@ from itertools import count
 import pytest
 
 from foundation_lab import Simulation, lab
-from foundation_lab._interface.suggestions import explains_keywords
 
 
 @pytest.mark.parametrize(
     ("call", "remedy"),
     [
-        (lambda: lab.run(abs, duration=5), "did you mean until?"),
+        (lambda: lab.run(abs, untill=5), "did you mean until?"),
+        (lambda: lab.run(abs, duration=5), "valid arguments: "),
         (lambda: lab.run(abs, concurrency=4), "pass overrides={'concurrency': value}"),
-        (lambda: lab.aggregate(abs, horizon=5), "did you mean until?"),
-        (lambda: lab.finish(Simulation(), duration=5), "did you mean until?"),
         (lambda: lab.replay("runs/a", x=1), "pass overrides={'x': value}"),
-        (lambda: lab.reproduce("runs/a", x=1), "call lab.replay(run, overrides={'x': value})"),
-        (lambda: lab.sweep(abs, rate=[1, 2]), "lab.sweep(model, {'rate': [1, 2]})"),
         (lambda: lab.sweep(abs, seed=3), "did you mean seeds"),
         (lambda: lab.read("access.log", units="ms"), "did you mean unit"),
         (lambda: lab.backtest(None, [], recipient=None), "did you mean recipients?"),
@@ -28,13 +24,11 @@ from foundation_lab._interface.suggestions import explains_keywords
         (lambda: lab.read_rules("rules.yaml", notes=print), "did you mean note?"),
         (lambda: lab.read_alertmanager("routes.yaml", notes=print), "did you mean note?"),
         (lambda: lab.report(None, "report.html", section={}), "did you mean sections?"),
-        (lambda: lab.plot(None, group_by="service"), "did you mean by?"),
-        (lambda: lab.plot(None, client="web"), "use run.plot('web')"),
         (lambda: lab.plot(None, height=300), "valid arguments: result, series, column, by, time"),
     ],
     ids=count(),
 )
-def test_wrong_keyword_is_refused_with_the_call_that_works(call, remedy):
+def test_wrong_keyword_is_refused_with_a_remedy(call, remedy):
     with pytest.raises(TypeError, match=re.escape(remedy)):
         call()
 
@@ -43,12 +37,6 @@ def test_plot_of_a_sweep_refuses_a_wrong_keyword_with_an_option_of_sweeps():
     results = lab.sweep(lambda seed, size: seed + size, {"size": [1, 2]}, seeds=2, workers=1)
     with pytest.raises(TypeError, match=r"'logx'; did you mean log_x"):
         lab.plot(results, x="size", logx=True)
-
-
-@pytest.mark.parametrize("name", ["Simulation", "Backend", "poisson"])
-def test_name_of_the_package_is_refused_with_its_import(name):
-    with pytest.raises(AttributeError, match=f"use: from foundation_lab import {name}$"):
-        getattr(lab, name)
 
 
 def test_type_error_of_a_model_is_not_taken_for_a_wrong_keyword():
@@ -65,13 +53,8 @@ def test_warning_of_a_verb_names_the_line_of_its_caller():
 @pytest.mark.parametrize(
     ("call", "remedy"),
     [
-        (lambda: lab.feed_events("runs/a", overrides={}), "lab.replay(run, overrides=value)"),
-        (lambda: lab.reproduce("runs/a", seed=2), "call lab.replay(run, seed=value)"),
-        (lambda: lab.sweep(abs, concurrency=[1]), "'concurrency'; to change a model parameter"),
-        (lambda: lab.sweep(abs, replications=5), "did you mean seeds?"),
-        (lambda: lab.run(abs, speed=5), "did you mean seed? To change a model parameter"),
-        (lambda: lab.find(abs, "x", [1], duration=5), "did you mean until?"),
-        (lambda: lab.find(abs, "x", [1], seeds=5), "did you mean max_runs?"),
+        (lambda: lab.sweep(abs, concurrency=[1]), "pass overrides={'concurrency': value}"),
+        (lambda: lab.run(abs, speed=5), "did you mean seed? To set a model parameter"),
         (lambda: lab.sensitivity(abs, {"x": (1, 2)}, rate=5), "overrides={'rate': value}"),
         (lambda: lab.gate(abs, at_most={"value": 1}, rate=5), "overrides={'rate': value}"),
     ],
@@ -80,12 +63,3 @@ def test_warning_of_a_verb_names_the_line_of_its_caller():
 def test_options_and_parameters_of_the_model_are_told_apart(call, remedy):
     with pytest.raises(TypeError, match=re.escape(remedy)):
         call()
-
-
-def test_only_the_first_synonym_that_a_function_has_is_suggested():
-    @explains_keywords
-    def pool(size=1, concurrency=1):
-        return size, concurrency
-
-    with pytest.raises(TypeError, match=r"'slots'; did you mean concurrency\?$"):
-        pool(slots=2)

@@ -85,9 +85,6 @@ def test_run_shows_its_parameters_everywhere(folder, tmp_path):
     header = lab.report(run, tmp_path / "page.html").read_text("utf-8").partition("</header>")[0]
     for shown in (str(run), run._repr_html_(), reporting.summarise(run)._repr_html_(), header):
         assert "shop(tills=3, rate=7, " in shown
-    for guess in ("params", "arguments", "overrides", "config", "metadata"):
-        with pytest.raises(AttributeError, match=r"use run\.parameters"):
-            getattr(run, guess)
     changes = {"services.db.concurrency": 9}
     assert changes.items() <= lab.run("first_run", until=1, overrides=changes).parameters.items()
 

@@ -5,7 +5,6 @@ import simpy
 
 from foundation_lab import lab
 from foundation_lab.errors import InvalidRecording
-from tests.cli.running import command_line
 from tests.scenario.bakery import TEXT
 
 RATE = "workloads.orders.arrivals.rate"
@@ -77,9 +76,3 @@ def test_sweep_refuses_what_it_cannot_change(tmp_path):
             lab.replay(results, **change)
     with pytest.raises(InvalidRecording, match=r"lab\.sweep"):
         lab.replay(tmp_path, until=2)
-
-
-def test_replay_command_with_a_change_points_to_run(tmp_path):
-    result = command_line("replay", "saved", "--set=a=1", folder=tmp_path)
-    assert result.returncode == 2
-    assert "run DIR --set" in result.stderr

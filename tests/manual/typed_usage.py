@@ -76,13 +76,6 @@ def result_of_trend_depends_on_its_input(run: Recording, sweep: lab.Results, fra
     return analytics.trend(run.requests).direction
 
 
-def older_aliases_are_accepted(sim: Simulation, run: Recording):
-    Backend(sim, "db", service_time=1, line=None)
-    Timeout(sim, "timeout", 1, abandon="ghost")
-    analytics.tumbling(run, width="5s")
-    analytics.causes(run, sequence=5)
-
-
 def mistakes_are_rejected(sim: Simulation, run: Recording):
     Backend(sim, "db", service_time=1, capacity=2)  # pyright: ignore[reportCallIssue]
     Backend(sim, "db", service_time=1, concurrency="2")  # pyright: ignore[reportArgumentType]

@@ -29,16 +29,19 @@ def calls(last, *, dated=False):
     ("until", "last_width"), [(30, 10), (30.01, 10.01), (34, 14), (36, 6), (3, 3)]
 )
 def test_short_remainder_belongs_to_the_window_before_it(until, last_width):
-    (bars,) = throughput(steady(until), width=10).marks
+    (bars,) = throughput(steady(until), window=10).marks
     assert bars.lengths == pytest.approx(1, abs=0.01)
     assert (bars.width[-1], bars.width.sum()) == pytest.approx((last_width, until))
-    for chart in (event_rates(steady(until), width=10), comparison({"a": steady(until)}, width=10)):
+    for chart in (
+        event_rates(steady(until), window=10),
+        comparison({"a": steady(until)}, window=10),
+    ):
         assert chart.marks[0].y == pytest.approx(1, abs=0.01)
 
 
 @pytest.mark.parametrize("ends", [(20, 40), (40, 20)])
 def test_each_line_of_a_comparison_ends_with_its_run(ends):
-    chart = comparison({str(end): steady(end) for end in ends}, width=10)
+    chart = comparison({str(end): steady(end) for end in ends}, window=10)
     rates = {line.name: line.y.tolist() for line in chart.marks if line.panel == 0}
     assert rates == {"20": [1, 1], "40": [1, 1, 1, 1]}
     assert chart.panels[0].x.range == (0, 40)

@@ -226,5 +226,5 @@ def test_plots_show_the_items_of_a_queue_as_those_that_wait():
     recording = stores.recorded(stores.overloaded)
     bars = {each.name: each.x[0] for each in lab.plot(analytics.resource_usage(recording)).data}
     assert (bars["mean wait"], bars["mean queue"]) == (24.5, 25)
-    _, queue, _ = charts.utilisation(recording, width=50).data
+    _, queue, _ = charts.utilisation(recording, window=50).data
     assert list(queue.y) == [12.5, 37.5]

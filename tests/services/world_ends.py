@@ -260,6 +260,6 @@ def a_queue(world: World) -> Callable[[], Generator[Any, Any, Any]]:
     def publish() -> Generator[Any, Any, Any]:
         key = None if keys == 1 else str(world.turn(keys))
         delay, priority = 0.5 * world.turn(delays), world.turn(priorities)
-        return queue.publish("a message", key=key, delay=delay, priority=priority)
+        return queue.publish("a message", key=key, delay=delay, importance=priority)
 
     return publish

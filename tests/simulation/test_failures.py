@@ -192,7 +192,7 @@ def test_fallback_replaces_and_cache_remembers_a_declared_failure(sim: Simulatio
 def test_unawaited_requests_may_fail_without_ending_the_run(
     sim: Simulation,
 ) -> None:
-    timeout = Timeout(sim, "t", 0.5, abandon="ghost")
+    timeout = Timeout(sim, "t", 0.5, unfinished_work="ghost")
     hedge = Hedge(sim, "h", delay=0.25, max_attempts=2)
     attempts: Iterator[Callable[[], Any]] = iter([failing(Declined()), lambda: "won"])
     ends: list[Any] = []

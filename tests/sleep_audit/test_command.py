@@ -15,7 +15,7 @@ from typing import TYPE_CHECKING
 import pytest
 from rich.console import Console
 
-from foundation_lab.sleep_audit import Changed, Measurement, SuiteFailed, measure, pages, recorder
+from foundation_lab.sleep_audit import Changed, SuiteFailed, SuiteTiming, measure, pages, recorder
 from foundation_lab.sleep_audit.measure import differences
 from tests.cli.running import command_line, refused
 from tests.plugins import RARE_COLLECTIONS
@@ -186,7 +186,7 @@ def test_differences_lists_tests_with_changed_outcomes() -> None:
 
 
 def test_measurement_shows_the_seconds_saved_by_virtual_time() -> None:
-    result = Measurement(
+    result = SuiteTiming(
         2, 9.5, 8.0, (("t.py::a", 8.0),), 1.5, 8.0, (Changed("t.py::b", "passed", "failed"),), None
     )
     page = StringIO()

@@ -15,7 +15,7 @@ if TYPE_CHECKING:
 
     from foundation_lab.alerting.notifying.http_notifier import Posted
     from foundation_lab.alerting.notifying.notifiers import Notifier
-    from foundation_lab.alerting.notifying.routing import Delivery
+    from foundation_lab.alerting.notifying.routing import AlertDelivery
     from foundation_lab.alerting.on_events.rules import Rule
     from foundation_lab.alerting.on_series.rules import AlertRule
     from foundation_lab.recording.schema import SentNotification
@@ -49,7 +49,7 @@ class Dispatcher:
             getattr(notifier, "begin", lambda: None)()
         self._earlier = {notifier.name: len(_results(notifier)) for notifier in notifiers}
 
-    def deliver(self, delivery: Delivery, rules: Mapping[str, Rule | AlertRule]) -> bool:
+    def deliver(self, delivery: AlertDelivery, rules: Mapping[str, Rule | AlertRule]) -> bool:
         """Return whether the notifier exists and has accepted the notification."""
         notifier = self._notifiers.get(delivery.notifier)
         notification = notification_of(delivery, rules, self._epoch)
@@ -102,7 +102,7 @@ class Dispatcher:
 
 
 def notification_of(
-    delivery: Delivery, rules: Mapping[str, Rule | AlertRule], epoch: float | None = None
+    delivery: AlertDelivery, rules: Mapping[str, Rule | AlertRule], epoch: float | None = None
 ) -> Notification:
     """Return the notification of a delivery; `epoch` is the Unix time of virtual time 0."""
     alone = [

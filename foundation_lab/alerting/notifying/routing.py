@@ -37,11 +37,11 @@ if TYPE_CHECKING:
     from foundation_lab.alerting.on_events.rules import PatternRule, Rule, ThresholdRule
     from foundation_lab.alerting.on_series.rules import AlertRule
 
-__all__ = ["AlertDelivery", "Delivery", "Route", "Router"]
+__all__ = ["AlertDelivery", "Route", "Router"]
 
 
 @dataclass(frozen=True, slots=True)
-class Delivery:
+class AlertDelivery:
     """A notification to one notifier, about one alert or a group of alerts.
 
     Attributes:
@@ -74,10 +74,6 @@ class Delivery:
     def firing(self) -> list[Transition]:
         """The alerts in the notification that fire."""
         return [each for each in self.alerts or [self.transition] if each.state == "firing"]
-
-
-AlertDelivery = Delivery
-"""The name that distinguishes this class from `services.Delivery`."""
 
 
 class Router:
@@ -130,7 +126,7 @@ class Router:
             heappop(heap)
         return heap[0][0] if heap else None
 
-    def route(self, transition: Transition) -> list[Delivery]:
+    def route(self, transition: Transition) -> list[AlertDelivery]:
         """Return the deliveries that a transition causes immediately."""
         alert_id, time = transition.alert_id, transition.time
         if transition.state == "firing" and alert_id not in self._firing:
@@ -152,9 +148,9 @@ class Router:
             return deliveries
         return []
 
-    def advance(self, time: float) -> list[Delivery]:
+    def advance(self, time: float) -> list[AlertDelivery]:
         """Return the notifications that are due by `time`, with their due times."""
-        deliveries: list[Delivery] = []
+        deliveries: list[AlertDelivery] = []
         due = self.next_deadline
         while due is not None and reached(due, time):
             scheduled = heappop(self._heap)[2]
@@ -195,7 +191,7 @@ class Router:
 
     def _put(
         self, transition: Transition, labels: Labels, joined: Iterable[tuple[_Scheduled, str]]
-    ) -> list[Delivery]:
+    ) -> list[AlertDelivery]:
         member = Member(transition, labels)
         return [
             delivery
@@ -281,7 +277,7 @@ class Router:
             )
         return self._groups[key]
 
-    def _sent(self, scheduled: _Scheduled, notices: Iterable[Notice]) -> list[Delivery]:
+    def _sent(self, scheduled: _Scheduled, notices: Iterable[Notice]) -> list[AlertDelivery]:
         self._schedule(scheduled)
         group = scheduled.group.name
         labels = scheduled.labels, scheduled.group.policy.labels
@@ -289,7 +285,7 @@ class Router:
         for time, levels, alerts, reminder, reason in notices:
             about = next((each for each in alerts if each.state == "firing"), alerts[0])
             deliveries += [
-                Delivery(
+                AlertDelivery(
                     time,
                     about,
                     name,

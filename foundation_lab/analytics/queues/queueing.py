@@ -18,7 +18,7 @@ from foundation_lab.analytics.display import as_table
 from foundation_lab.quantities import seconds
 
 
-class Queue(NamedTuple):
+class QueueFigures(NamedTuple):
     """Steady state of a queue.
 
     Attributes:
@@ -39,10 +39,6 @@ class Queue(NamedTuple):
 
     def _repr_html_(self) -> str:
         return as_table(self, "The steady state of the queue, by theory.")
-
-
-QueueFigures = Queue
-"""The name that distinguishes this class from `services.Queue`."""
 
 
 @explains_keywords
@@ -101,7 +97,7 @@ def erlang_c(offered_load: float, servers: int) -> float:
 
 
 @explains_keywords
-def mmc(arrival_rate: float, service_rate: float, servers: int) -> Queue:
+def mmc(arrival_rate: float, service_rate: float, servers: int) -> QueueFigures:
     """Return the steady state of M/M/c: Poisson arrivals, exponential service, unlimited queue.
 
     Source: Kleinrock, "Queueing Systems" volume 1 (1975): W_q = C / (c mu - lambda), and Little's
@@ -130,7 +126,7 @@ def mmc(arrival_rate: float, service_rate: float, servers: int) -> Queue:
 
 
 @explains_keywords
-def mm1(arrival_rate: float, service_rate: float) -> Queue:
+def mm1(arrival_rate: float, service_rate: float) -> QueueFigures:
     """Return the steady state of M/M/1: M/M/c with one server.
 
     Source: Kleinrock, "Queueing Systems" volume 1 (1975): the mean number is rho / (1 - rho).
@@ -153,7 +149,7 @@ def mm1(arrival_rate: float, service_rate: float) -> Queue:
 @explains_keywords
 def mg1(
     arrival_rate: float, mean_service: float | str | timedelta, squared_variation: float
-) -> Queue:
+) -> QueueFigures:
     """Return the steady state of M/G/1: Poisson arrivals, one server, any distribution of service.
 
     The means hold for every non-preemptive queue discipline that ignores service times: first in
@@ -184,7 +180,7 @@ def mg1(
 
 
 @explains_keywords
-def md1(arrival_rate: float, service_time: float | str | timedelta) -> Queue:
+def md1(arrival_rate: float, service_time: float | str | timedelta) -> QueueFigures:
     """Return the steady state of M/D/1: M/G/1 with a constant service time.
 
     Source: Pollaczek and Khinchine, see `mg1`.
@@ -278,9 +274,13 @@ def priority_waits(
     return waits
 
 
-def _queue(rate: float, utilisation: float, waits: float, wait: float, service: float) -> Queue:
+def _queue(
+    rate: float, utilisation: float, waits: float, wait: float, service: float
+) -> QueueFigures:
     """Return the steady state for a mean wait and service time; Little's law gives the lengths."""
-    return Queue(utilisation, waits, wait, wait + service, rate * wait, rate * (wait + service))
+    return QueueFigures(
+        utilisation, waits, wait, wait + service, rate * wait, rate * (wait + service)
+    )
 
 
 def _load(arrival_rate: float, mean_service: float) -> float:

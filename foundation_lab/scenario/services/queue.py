@@ -21,7 +21,7 @@ from foundation_lab.scenario.services.service import (
 if TYPE_CHECKING:
     from collections.abc import Generator, Hashable
 
-    from foundation_lab.services.queue.message import Message
+    from foundation_lab.services.queue.message import QueueMessage
     from foundation_lab.simulation.engine import Simulation
 
 
@@ -44,7 +44,7 @@ class RepublishingConsumer(classes.Consumer):
     After 100 such rounds in which no time passes, the consumer pauses, so that time moves on.
     """
 
-    def _loop_key(self, message: Message) -> Hashable:
+    def _loop_key(self, message: QueueMessage) -> Hashable:
         return (message.correlation_id,)
 
 
@@ -105,7 +105,7 @@ class ConsumerSpec(ServiceSection, of=classes.Consumer, without=("handler",)):
         """Return the arguments, including `handler`."""
         make = route(self.call, services.specs, services)
 
-        def handle(message: Message) -> Any:
+        def handle(message: QueueMessage) -> Any:
             known: dict[str, Any] = {"priority": -message.importance}
             if message.key is not None:
                 known["key"] = message.key

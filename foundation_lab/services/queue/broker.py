@@ -13,7 +13,7 @@ from foundation_lab.simulation.kernel.waiting import Changes
 if TYPE_CHECKING:
     from collections.abc import Generator
 
-    from foundation_lab.services.queue.message import Message
+    from foundation_lab.services.queue.message import QueueMessage
     from foundation_lab.simulation.engine import Simulation
 
 
@@ -59,7 +59,7 @@ class Broker(Service):
         self.queues[queue.name] = queue
         queue.when_it_exits(lambda _reason: self._changes.notify())
 
-    def publish(self, queue: str, body: Any, **options: Any) -> Generator[Any, Any, Message]:
+    def publish(self, queue: str, body: Any, **options: Any) -> Generator[Any, Any, QueueMessage]:
         """Publish a message to a queue (``yield from``); options as for `Queue.publish`.
 
         Raises:

@@ -28,7 +28,7 @@ from foundation_lab.telemetry.resource_facts import BUFFERED, HOLDING
 if TYPE_CHECKING:
     from collections.abc import Callable, Generator, Hashable
 
-    from foundation_lab.services.queue.message import Delivery, Message
+    from foundation_lab.services.queue.message import Delivery, QueueMessage
     from foundation_lab.services.queue.queue import Queue
     from foundation_lab.simulation.engine import Simulation
     from foundation_lab.simulation.kernel.process import Process
@@ -68,7 +68,7 @@ class Consumer(Service):
         sim: The simulation.
         name: Name of the consumer, which also appears in the queue's events.
         queue: The queue to receive messages from.
-        handler: Function called with each `Message`. Returns a generator, an event or a plain
+        handler: Function called with each `QueueMessage`. Returns a generator, an event or a plain
             value.
         concurrency: Maximum number of messages handled concurrently. With 0, the consumer takes no
             messages until it is scaled up.
@@ -101,7 +101,7 @@ class Consumer(Service):
         sim: Simulation,
         name: str,
         queue: Queue,
-        handler: Callable[[Message], Any],
+        handler: Callable[[QueueMessage], Any],
         *,
         concurrency: ManyOrZero = 1,
         prefetch: Many | None = None,
@@ -362,7 +362,7 @@ class Consumer(Service):
             warn_if_uncalled(self.sim, subject, result, "lambda message: db.request()")
         return waiting_for(result)
 
-    def _loop_key(self, message: Message) -> Hashable | None:
+    def _loop_key(self, message: QueueMessage) -> Hashable | None:
         """Return what identifies a handled message if it can return at once, again and again."""
         is_delayed = message.state == "delayed" and passed(self.sim.now, message.available_at)
         if message.state == "done" or is_delayed:

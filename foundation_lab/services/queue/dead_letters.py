@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING, Any, Protocol
 
 from foundation_lab.instants import reached
 from foundation_lab.quantities import positive
-from foundation_lab.services.queue.message import Message
+from foundation_lab.services.queue.message import QueueMessage
 from foundation_lab.simulation.arguments import positive_or_none, with_method
 from foundation_lab.simulation.kernel.timer import Timer
 from foundation_lab.simulation.kernel.waiting import Changes
@@ -33,7 +33,7 @@ class DeadLetterTarget(Protocol):
     def takes_more(self) -> bool:
         """Whether a new dead letter would be accepted."""
 
-    def take_letter(self, letter: Message) -> None:
+    def take_letter(self, letter: QueueMessage) -> None:
         """Accept a dead letter; the caller emits the events."""
 
 
@@ -65,7 +65,7 @@ class DeadLetterPolicy:
         self._delays = self.sim.stream(f"queue.{self.name}.retry_delay")
         self._redelivers = self.sim.telemetry.emitting(events.queue.Redelivered)
 
-    def delay(self, message: Message) -> float:
+    def delay(self, message: QueueMessage) -> float:
         """Return the seconds until a rejected message can be delivered again."""
         if isinstance(self.retry_delay, int | float):
             return self.retry_delay
@@ -76,7 +76,7 @@ class DeadLetterPolicy:
         )
         return message.retry_delay
 
-    def requeue(self, message: Message, reason: str, delay: float) -> None:
+    def requeue(self, message: QueueMessage, reason: str, delay: float) -> None:
         """Requeue a message after a failed delivery.
 
         A message that has expired or reached `max_deliveries` becomes a dead letter instead.
@@ -90,7 +90,7 @@ class DeadLetterPolicy:
             fields = self.name, message.message_id, reason, message.deliveries, delay
             self.message_events.on_behalf(message, self._redelivers, fields, None)
 
-    def expire(self, message: Message) -> None:
+    def expire(self, message: QueueMessage) -> None:
         """Dead-letter a message whose time to live has ended."""
         self.store.withdraw(message)
         expired = events.queue.Expired
@@ -100,7 +100,7 @@ class DeadLetterPolicy:
         )
         self.dead_letter(message, "expired")
 
-    def dead_letter(self, message: Message, reason: str) -> None:
+    def dead_letter(self, message: QueueMessage, reason: str) -> None:
         """Move a message to the queue for dead letters, or drop it if no queue accepts it."""
         dead_letters = self.dead_letters
         if dead_letters is None or not dead_letters.takes_more:
@@ -111,7 +111,7 @@ class DeadLetterPolicy:
         name, age = message.message_id, self._age(message)
         dead = events.queue.DeadLettered
         history = (*message.history, (self.name, reason))
-        letter = Message("", 0, message.body, message.key, message.priority, history=history)
+        letter = QueueMessage("", 0, message.body, message.key, message.priority, history=history)
         letter.correlation_id = message.correlation_id
         self.message_events.of_queue(
             message,
@@ -120,7 +120,7 @@ class DeadLetterPolicy:
         )
         dead_letters.take_letter(letter)
 
-    def drop(self, message: Message, reason: str) -> None:
+    def drop(self, message: QueueMessage, reason: str) -> None:
         """Remove a message without making it a dead letter."""
         self.store.remove(message)
         self.dropped += 1
@@ -130,7 +130,7 @@ class DeadLetterPolicy:
             message, dropped(self.name, name, reason, message.deliveries, age)
         )
 
-    def _age(self, message: Message) -> float:
+    def _age(self, message: QueueMessage) -> float:
         return self.sim.now - message.published_at
 
 
@@ -276,7 +276,7 @@ class Redrive:
                 self._timer = Timer(self._sim, due, self._continue)
                 return
 
-    def _next(self) -> Message | None:
+    def _next(self) -> QueueMessage | None:
         """Return the oldest remaining message that is still in the queue and not in flight."""
         while self._letters:
             letter = self._letters.popleft()
@@ -284,7 +284,7 @@ class Redrive:
                 return letter
         return None
 
-    def _target(self, letter: Message) -> Queue | None:
+    def _target(self, letter: QueueMessage) -> Queue | None:
         """Return the destination of a message: `to`, or the queue that it came from last."""
         if self.to is not None:
             return self.to
@@ -303,13 +303,15 @@ class Redrive:
             return None
         return "destination_full" if target.up and not target.stopping else "destination_down"
 
-    def _move(self, letter: Message, target: Queue) -> None:
+    def _move(self, letter: QueueMessage, target: Queue) -> None:
         queue, redriven = self._queue, events.queue.Redriven
         self._store.remove(letter)
         queue.redriven += 1
         self.moved += 1
         age = self._sim.now - letter.published_at
-        again = Message("", 0, letter.body, letter.key, letter.priority, history=letter.history)
+        again = QueueMessage(
+            "", 0, letter.body, letter.key, letter.priority, history=letter.history
+        )
         again.correlation_id = letter.correlation_id
         moved = redriven(queue.name, letter.message_id, target.name, age)
         self._events.of_queue(letter, moved, again)

@@ -24,7 +24,7 @@ if TYPE_CHECKING:
 
     from foundation_lab.errors import ServiceError
     from foundation_lab.services.queue.dead_letters import DeadLetterPolicy
-    from foundation_lab.services.queue.message import Message, MessageEvents
+    from foundation_lab.services.queue.message import MessageEvents, QueueMessage
     from foundation_lab.services.queue.message_store import MessageStore
     from foundation_lab.services.queue.queue import Queue
     from foundation_lab.simulation.engine import Simulation
@@ -238,7 +238,7 @@ class Deliveries:
 
     # -- private -------------------------------------------------------------------------------
 
-    def _expires(self, message: Message) -> bool:
+    def _expires(self, message: QueueMessage) -> bool:
         """Expire a message if its time has come, and return whether it has."""
         if has_expired := reached(message.expires_at, self._sim.now):
             self.policy.expire(message)

@@ -33,7 +33,7 @@ Fields = tuple[Any, ...]
 """The fields of an event, in the order of its class."""
 
 
-class Message(msgspec.Struct, eq=False):
+class QueueMessage(msgspec.Struct, eq=False):
     """A message, as passed to a consumer's handler.
 
     All times are virtual times in seconds.
@@ -82,10 +82,6 @@ class Message(msgspec.Struct, eq=False):
         return self.priority
 
 
-QueueMessage = Message
-"""The name that distinguishes this class from `agents.Message`."""
-
-
 class Delivery(msgspec.Struct, eq=False):
     """A message delivered to a consumer, which must call `ack` or `nack`.
 
@@ -113,7 +109,7 @@ class Delivery(msgspec.Struct, eq=False):
     """
 
     queue: Queue
-    message: Message
+    message: QueueMessage
     consumer: str
     number: int
     since: float
@@ -175,7 +171,7 @@ def _(delivery: Delivery) -> bool:
 
 @accelerated(Context=Context)
 def begin_on_behalf(
-    telemetry: Telemetry, message: Message, cause: int
+    telemetry: Telemetry, message: QueueMessage, cause: int
 ) -> tuple[Emitter, Context, int, int]:
     """Give the next events of the running process the correlation id of a message, or none.
 
@@ -212,7 +208,7 @@ class _Handling:
 
     __slots__ = ("_before", "_cause", "_message", "_telemetry")
 
-    def __init__(self, telemetry: Telemetry, message: Message, cause: int) -> None:
+    def __init__(self, telemetry: Telemetry, message: QueueMessage, cause: int) -> None:
         self._telemetry, self._message, self._cause = telemetry, message, cause
 
     def __enter__(self) -> None:
@@ -262,7 +258,7 @@ class MessageEvents:
         self._always_waits = dead_letters is not None and dead_letters.displaces
         self.displaces: bool = drops_oldest or self._always_waits
 
-    def by_caller(self, message: Message, emit: Callable[..., int], fields: Fields) -> None:
+    def by_caller(self, message: QueueMessage, emit: Callable[..., int], fields: Fields) -> None:
         """Add an event about a message, with the correlation id of the running process.
 
         `emit` is the result of `Telemetry.emitting` for the class of the event.
@@ -276,7 +272,9 @@ class MessageEvents:
         """Add an event of the running process that does not become the `cause` of a message."""
         self.outbox.append(partial(self._emit_as_caller, self._caller(), self._emit, (event,)))
 
-    def of_queue(self, message: Message, event: Event, successor: Message | None = None) -> None:
+    def of_queue(
+        self, message: QueueMessage, event: Event, successor: QueueMessage | None = None
+    ) -> None:
         """Add an event about a message, with the correlation id of its publisher.
 
         `successor` is the message that replaces it in another queue, if any.
@@ -284,7 +282,11 @@ class MessageEvents:
         self.outbox.append(partial(self._emit_on_behalf, message, self._emit, (event,), successor))
 
     def on_behalf(
-        self, message: Message, emit: Callable[..., int], fields: Fields, effect: Delivery | None
+        self,
+        message: QueueMessage,
+        emit: Callable[..., int],
+        fields: Fields,
+        effect: Delivery | None,
     ) -> None:
         """Add a frequent event as `of_queue` does; it becomes the cause of `effect`, if given."""
         if self.outbox or self._telemetry._attached:
@@ -306,7 +308,7 @@ class MessageEvents:
         caller: Context,
         emit: Callable[..., int],
         fields: Fields,
-        message: Message | None = None,
+        message: QueueMessage | None = None,
     ) -> None:
         telemetry = self._telemetry
         if message is not None:
@@ -324,10 +326,10 @@ class MessageEvents:
 
     def _emit_on_behalf(
         self,
-        message: Message,
+        message: QueueMessage,
         emit: Callable[..., int],
         fields: Fields,
-        effect: Message | Delivery | None,
+        effect: QueueMessage | Delivery | None,
     ) -> None:
         telemetry = self._telemetry
         before = begin_on_behalf(telemetry, message, message.cause)

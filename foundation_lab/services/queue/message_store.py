@@ -18,7 +18,7 @@ from foundation_lab.telemetry.resource_facts import WITHDRAWN
 if TYPE_CHECKING:
     from collections.abc import Callable
 
-    from foundation_lab.services.queue.message import Message
+    from foundation_lab.services.queue.message import QueueMessage
     from foundation_lab.simulation.engine import Simulation
 
 
@@ -46,14 +46,14 @@ class MessageStore:
     capacity: int | None
     _: KW_ONLY
     on_due: Callable[[], object]
-    on_expiry: Callable[[Message], object]
+    on_expiry: Callable[[QueueMessage], object]
     on_removal: Callable[[], object]
     ready: ReadyMessages = field(init=False)
     room: Slots | None = field(init=False, default=None)
     usage: UsageLog = field(init=False)
     delayed: int = field(init=False, default=0)
     in_flight: int = field(init=False, default=0)
-    _kept: dict[int, Message] = field(init=False, default_factory=dict)
+    _kept: dict[int, QueueMessage] = field(init=False, default_factory=dict)
 
     def __post_init__(self) -> None:
         self.ready = ReadyMessages()
@@ -66,15 +66,15 @@ class MessageStore:
         """Return the number of messages."""
         return len(self._kept)
 
-    def messages(self) -> list[Message]:
+    def messages(self) -> list[QueueMessage]:
         """Return all messages, the oldest first."""
         return list(self._kept.values())
 
-    def oldest(self) -> Message:
+    def oldest(self) -> QueueMessage:
         """Return the oldest message that is not in flight."""
         return next(m for m in self._kept.values() if m.state in {"waiting", "delayed"})
 
-    def add(self, message: Message, delay: float) -> int:
+    def add(self, message: QueueMessage, delay: float) -> int:
         """Add a new message, for which the caller has taken a slot; return the number of all."""
         self._kept[message.number] = message
         if delay or message.expires_at < math.inf:
@@ -84,13 +84,13 @@ class MessageStore:
             self.ready.put(message)
         return len(self._kept)
 
-    def requeue(self, message: Message, delay: float) -> None:
+    def requeue(self, message: QueueMessage, delay: float) -> None:
         """Requeue a message that was taken out, even if the queue is full."""
         if self.room is not None:
             self.room.used += 1  # may exceed the capacity
         self._enqueue(message, delay)
 
-    def stop_waiting(self, message: Message) -> None:
+    def stop_waiting(self, message: QueueMessage) -> None:
         """Cancel the timers and release the slot of a waiting or delayed message."""
         if message.expiry is not None:
             message.expiry.cancel()
@@ -102,7 +102,7 @@ class MessageStore:
         if self.room is not None:
             self.room.release()
 
-    def withdraw(self, message: Message) -> None:
+    def withdraw(self, message: QueueMessage) -> None:
         """Take out a message if it is waiting or delayed; it stays in the store."""
         if message.state == "waiting":
             self.usage.add(WITHDRAWN, message.available_at, self.sim.now)
@@ -110,7 +110,7 @@ class MessageStore:
             self.stop_waiting(message)
             self.ready.remove(message)
 
-    def remove(self, message: Message) -> None:
+    def remove(self, message: QueueMessage) -> None:
         """Remove a message in any state from the store."""
         if message.state != "out":
             self.withdraw(message)
@@ -143,7 +143,7 @@ class MessageStore:
 
     # -- private -------------------------------------------------------------------------------
 
-    def _enqueue(self, message: Message, delay: float) -> None:
+    def _enqueue(self, message: QueueMessage, delay: float) -> None:
         now = self.sim.now
         if message.expires_at < math.inf:
             left = max(0.0, message.expires_at - now)
@@ -156,13 +156,13 @@ class MessageStore:
         else:
             self.ready.put(message)
 
-    def _due(self, message: Message) -> None:
+    def _due(self, message: QueueMessage) -> None:
         self.delayed -= 1
         message.timer = None
         self.ready.put(message)
         self.on_due()
 
-    def _expire(self, message: Message) -> None:
+    def _expire(self, message: QueueMessage) -> None:
         message.expiry = None
         self.on_expiry(message)
 
@@ -186,7 +186,7 @@ class ReadyMessages:
     def __init__(self) -> None:
         self._waiting = 0
         self._ranks = count(1)
-        self.candidates: list[tuple[int, int, Message]] = []
+        self.candidates: list[tuple[int, int, QueueMessage]] = []
         self._key_queues: dict[str, KeyQueue] = {}
 
     def __len__(self) -> int:
@@ -197,7 +197,7 @@ class ReadyMessages:
         """Return whether a message can be delivered."""
         return any(message.state == "waiting" for _, _, message in self.candidates)
 
-    def put(self, message: Message) -> None:
+    def put(self, message: QueueMessage) -> None:
         """Add a new message, or return one that was taken out."""
         if message.rank == 0:
             message.rank = next(self._ranks)
@@ -214,7 +214,7 @@ class ReadyMessages:
             key_queue.in_flight = None
         self._offer_candidate(key_queue)
 
-    def take(self) -> Message | None:
+    def take(self) -> QueueMessage | None:
         """Remove and return the next message, or ``None`` if none can be delivered."""
         while self.candidates:
             message = heappop(self.candidates)[2]
@@ -229,7 +229,7 @@ class ReadyMessages:
             return message
         return None
 
-    def remove(self, message: Message) -> None:
+    def remove(self, message: QueueMessage) -> None:
         """Remove a message, whether it is waiting, taken out, or delayed before its return."""
         if message.state == "waiting":
             self._waiting -= 1
@@ -270,6 +270,6 @@ class KeyQueue:
     """
 
     def __init__(self) -> None:
-        self.messages: list[tuple[int, Message]] = []
-        self.candidate: Message | None = None
-        self.in_flight: Message | None = None
+        self.messages: list[tuple[int, QueueMessage]] = []
+        self.candidate: QueueMessage | None = None
+        self.in_flight: QueueMessage | None = None

@@ -16,7 +16,7 @@ if TYPE_CHECKING:
     from collections.abc import Callable, Generator
 
     from foundation_lab.services.queue.dead_letters import DeadLetterPolicy
-    from foundation_lab.services.queue.message import Fields, Message, MessageEvents
+    from foundation_lab.services.queue.message import Fields, MessageEvents, QueueMessage
     from foundation_lab.services.queue.message_store import MessageStore
     from foundation_lab.services.queue.queue import Queue
     from foundation_lab.simulation.engine import Simulation
@@ -96,7 +96,9 @@ class PublisherSide:
             raise
 
     @accelerated(heappush=heappush, WAITING="waiting", DASH="-")
-    def accept(self, message: Message, delay: float, ttl: float | None, waited: float) -> Message:
+    def accept(
+        self, message: QueueMessage, delay: float, ttl: float | None, waited: float
+    ) -> QueueMessage:
         """Accept a message of the running process, for which room is reserved."""
         message_events = self.message_events
         message.correlation_id = self._sim.telemetry.running.context.correlation_id
@@ -106,7 +108,7 @@ class PublisherSide:
             message_events.flush()
         return message
 
-    def take_letter(self, letter: Message) -> None:
+    def take_letter(self, letter: QueueMessage) -> None:
         """Accept a dead letter; the caller emits the events."""
         self._reserve_capacity(partial(self.message_events.of_queue, letter))
         published = events.queue.Published(*self._take(letter, 0.0, None, 0.0))
@@ -149,7 +151,9 @@ class PublisherSide:
         self.message_events.without_message(refused)
         self.message_events.flush()
 
-    def _take(self, message: Message, delay: float, ttl: float | None, waited: float) -> Fields:
+    def _take(
+        self, message: QueueMessage, delay: float, ttl: float | None, waited: float
+    ) -> Fields:
         """Store a message, for which room is reserved, and return the fields of `Published`."""
         queue, now = self.queue, self._sim.now
         message.number = self.published = self.published + 1

@@ -3,8 +3,8 @@ from typing import Any
 import pytest
 
 from foundation_lab.alerting import (
+    AlertDelivery,
     AlertRule,
-    Delivery,
     Observation,
     Pager,
     PatternRule,
@@ -34,7 +34,7 @@ def deliveries(pager: Pager, *script: tuple[float, str], until: float = 1000.0) 
     return [
         (step.time, step.notifier, step.transition.state, step.level, step.reminder)
         for step in steps
-        if isinstance(step, Delivery)
+        if isinstance(step, AlertDelivery)
     ]
 
 
@@ -82,7 +82,7 @@ def test_routes_match_by_severity_and_rule() -> None:
     ]
     pager = Pager(rules, routes)
     steps = pager.feed(Observation(0, 1, BREAKER, {"to": "open"}))
-    found = [(s.transition.rule, s.notifier) for s in steps if isinstance(s, Delivery)]
+    found = [(s.transition.rule, s.notifier) for s in steps if isinstance(s, AlertDelivery)]
     assert found == [
         ("db-open", "pager"),
         ("db-open", "db-team"),
@@ -177,6 +177,6 @@ def test_pager_processes_deadlines_of_evaluator_and_router_in_time_order() -> No
     pager.feed(Observation(0, 1, BREAKER, {"to": "open"}))
     steps = pager.advance(50)
     assert [(step.time, type(step).__name__) for step in steps] == [
-        (3, "Delivery"),
+        (3, "AlertDelivery"),
         (4, "Transition"),
     ]

@@ -114,7 +114,7 @@ def test_windows_are_drawn_as_they_are_computed():
     for figure in (
         lab.plot(usage),
         lab.plot(usage.head(9)),
-        charts.utilisation(recording, width=5),
+        charts.utilisation(recording, window=5),
     ):
         assert [list(line.y)[:2] for line in figure.data] == [[100, 100], [0.6, 0.4], [1.5, 2]]
     assert max(charts.queue_depth(recording).data[1].y) == pytest.approx(1)

@@ -30,7 +30,7 @@ def test_picture_has_the_title_and_legend_and_an_edit_changes_nothing_else(name)
 
 
 def test_picture_shows_edited_values_axes_and_additions():
-    figure = charts.throughput(RECORDING, width=5)
+    figure = charts.throughput(RECORDING, window=5)
     figure.svg()
     figure.data[0].y = [1, 10]
     figure.data[1].visible = "legendonly"
@@ -46,7 +46,7 @@ def test_picture_shows_edited_values_axes_and_additions():
 
 
 def test_picture_follows_an_edit_of_the_data_alone():
-    figure = charts.throughput(RECORDING, width=5)
+    figure = charts.throughput(RECORDING, window=5)
     figure.data[0].y = [3, 4]
     assert_near(Picture(figure.svg()).boxes("ok"), [(0, 5, 0, 3), (5, 10, 0, 4)])
 

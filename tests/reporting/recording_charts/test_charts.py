@@ -79,7 +79,7 @@ def test_latency_chart_shows_percentiles_per_window() -> None:
         (11.0, e.request.Finished("web", "ok", None, 0.5)),
         (25.0, e.request.Finished("app", "ok", None, 9.0)),
     ]
-    figure = charts.latency(play(script, until=30.0), client="web", width=10.0)
+    figure = charts.latency(play(script, until=30.0), client="web", window=10.0)
     p50 = traces(figure)["p50"]
     assert list(p50.x) == [5.0, 15.0, 25.0]
     assert list(p50.y[:2]) == pytest.approx([200.0, 500.0])
@@ -99,7 +99,7 @@ def test_throughput_adds_up_to_all_finished_requests() -> None:
     for time, event in script:
         sim.call_at(time, lambda event=event: sim.telemetry.emit(event))  # type: ignore[misc]
     sim.run()
-    figure = charts.throughput(sim.recording, width=10.0)
+    figure = charts.throughput(sim.recording, window=10.0)
     assert sim.recording.facts.until == 20.0
     assert list(traces(figure)["ok"].y) == pytest.approx([0.1, 0.1])
     assert list(traces(figure)["error"].y) == pytest.approx([0.1, 0.0])
@@ -119,9 +119,9 @@ def test_too_narrow_window_is_rejected_with_the_minimum(
     shop: Recording,
 ) -> None:
     with pytest.raises(ValueError, match=r"window=0\.5 .* Use at least 5"):
-        charts.throughput(shop, width=0.5)
+        charts.throughput(shop, window=0.5)
     with pytest.raises(ValueError, match=r"window=0 "):
-        charts.latency(shop, width=0)
+        charts.latency(shop, window=0)
 
 
 def test_breaker_chart_has_a_row_per_breaker_and_a_bar_per_state() -> None:
@@ -275,7 +275,7 @@ def test_time_axis_counts_seconds_as_sentences_do() -> None:
 def test_faults_and_alerts_are_named_above_the_plot_without_overlap() -> None:
     changes = ["faults[0].start=5", "faults[1].start=39", "alerts[0].for=0"]
     recording = lab.run("failing_database", until=40, overrides=changes)
-    figure = charts.throughput(recording, width="2s")
+    figure = charts.throughput(recording, window="2s")
     names = {note.text: note for note in figure.layout.annotations}
     assert set(names) == {"db outage", "db slowdown", "errors_high", "breaker_open"}
     assert {(note.y, note.yanchor) for note in names.values()} == {(1, "bottom")}

@@ -23,7 +23,7 @@ SLOW = play(
 
 
 def test_each_run_has_a_goodput_line_and_a_latency_line() -> None:
-    figure = charts.comparison({"fast": FAST, "slow": SLOW}, client="web", width=2.0)
+    figure = charts.comparison({"fast": FAST, "slow": SLOW}, client="web", window=2.0)
     lines = [(trace.name, trace.yaxis, trace.y.tolist()) for trace in figure.data]
     assert lines == [
         ("fast", "y", [2.0]),  # four in two seconds
@@ -31,17 +31,17 @@ def test_each_run_has_a_goodput_line_and_a_latency_line() -> None:
         ("slow", "y", [0.5]),
         ("slow", "y2", [1.0]),
     ]
-    all_clients = charts.comparison({"slow": SLOW}, width=2.0)
+    all_clients = charts.comparison({"slow": SLOW}, window=2.0)
     assert all_clients.data[0].y.tolist() == [1.0]
 
 
 def test_isolated_latency_value_has_a_marker() -> None:
     ends = [(at, e.request.Finished("web", "ok", None, 0.5)) for at in (1.0, 3.0, 7.0, 9.0)]
-    figure = charts.comparison({"gaps": play(ends, until=10.0)}, width=2.0)
+    figure = charts.comparison({"gaps": play(ends, until=10.0)}, window=2.0)
     rate, tail = figure.data
     assert rate.marker.size == (0, 0, 0, 0, 0)
     assert tail.marker.size == (0, 0, 0, 0, 0)  # two pairs of points, each joined by a line
-    figure = charts.comparison({"gaps": play([*ends[:1], *ends[2:]], until=10.0)}, width=2.0)
+    figure = charts.comparison({"gaps": play([*ends[:1], *ends[2:]], until=10.0)}, window=2.0)
     assert figure.data[1].marker.size == (6, 0, 0, 0, 0)
 
 

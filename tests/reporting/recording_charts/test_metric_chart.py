@@ -17,7 +17,7 @@ def recording() -> Recording:
 
 
 def test_counter_is_drawn_as_its_increase_per_second(recording: Recording) -> None:
-    figure = charts.metric(recording, REQUESTS(client="web"), width=2)
+    figure = charts.metric(recording, REQUESTS(client="web"), window=2)
     by_name = {trace.name: trace for trace in figure.data}
     finished = recording.frame("request.finished").filter(client="web", outcome="ok")
     ok = by_name["web, ok"]

@@ -31,7 +31,7 @@ def backends(*calls):
 
 @BOTH
 def test_the_six_longest_queues_are_drawn_in_three_panels(draw):
-    chart = draw(backends(*range(1, 8)), width=1)
+    chart = draw(backends(*range(1, 8)), window=1)
     assert [each.name for each in chart.marks if each.panel == 0] == [
         f"db{n}" for n in range(7, 1, -1)
     ]
@@ -47,7 +47,7 @@ def test_the_six_longest_queues_are_drawn_in_three_panels(draw):
 
 
 def test_used_resources_are_drawn_at_the_middles_of_the_windows():
-    busy, _, wait = utilisation(backends(0, 1), width=0.5).marks
+    busy, _, wait = utilisation(backends(0, 1), window=0.5).marks
     assert list(busy.x) == [0.25, 0.75]
     assert (busy.marker is None, wait.marker is None) == (True, False)
     assert not utilisation(backends(0)).marks
@@ -62,7 +62,7 @@ def test_a_simpy_model_is_drawn_in_its_own_unit(draw):
         env.run(until=600)
         desk.release(first)
         env.run(until=8000)
-    chart = draw(runs[0], width=8000)
+    chart = draw(runs[0], window=8000)
     assert list(chart.marks[-1].y) == [300]
     assert chart.marks[-1].x[0] in {0, 4000}  # the start or the middle of the window
     assert "model" in chart.panels[-1].y.title
@@ -72,4 +72,4 @@ def test_a_simpy_model_is_drawn_in_its_own_unit(draw):
 def test_a_dated_run_can_be_drawn_in_seconds():
     sim = fl.Simulation(start=datetime(2026, 3, 2, tzinfo=UTC))
     sim.run(sim.process(fl.Backend(sim, "db", service_time=2).request()))
-    assert list(utilisation(sim.recording, width=2, wall_clock=False).marks[0].x) == [1]
+    assert list(utilisation(sim.recording, window=2, wall_clock=False).marks[0].x) == [1]

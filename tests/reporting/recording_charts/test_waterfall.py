@@ -87,7 +87,7 @@ def test_a_call_that_is_rejected_at_once_is_a_diamond(before):
 def test_request_can_be_selected_and_must_exist(recording):
     (correlation_id,) = recording.calls["correlation_id"].unique()
     assert charts.waterfall(recording, correlation_id).data
-    assert charts.waterfall(recording, correlation_id=correlation_id).data
+    assert charts.waterfall(recording, request=correlation_id).data
     with pytest.raises(ValueError, match="No calls found"):
         charts.waterfall(recording, "unknown")
 

@@ -24,7 +24,7 @@ def draw(request):
 
 
 def test_failures_are_stacked_on_successes(draw):
-    drawn = draw(line_charts.throughput(RECORDING, width=5))
+    drawn = draw(line_charts.throughput(RECORDING, window=5))
     assert_near(drawn.boxes("ok"), [(0, 5, 0, 0.2), (5, 10, 0, 0.2)], within=0.005)
     assert_near(drawn.boxes("error"), [(0, 5, 0.2, 0.6)], within=0.005)
 

@@ -9,7 +9,7 @@ import pytest
 from foundation_lab import lab
 from foundation_lab.alerting import AlertmanagerWebhookNotifier, AlertRule, backtest_series
 from foundation_lab.alerting.notifying.dispatch import notification_of
-from foundation_lab.alerting.notifying.routing import Delivery
+from foundation_lab.alerting.notifying.routing import AlertDelivery
 from foundation_lab.scenario.load import load_scenario
 from foundation_lab.telemetry.metrics import Series
 from tests.alerting.promql.promtool import needs_promtool
@@ -143,7 +143,9 @@ def test_webhook_has_the_key_order_and_reasons_of_alertmanager(tmp_path):
     series = [Series("down", n, times, [a <= t < b for t in times]) for n, a, b in given]
     steps = backtest_series(series, [rule], until=1900, recipients=to).steps
     hook = AlertmanagerWebhookNotifier("https://bot.example/hook")
-    sent = [notification_of(each, {"Down": rule}) for each in steps if isinstance(each, Delivery)]
+    sent = [
+        notification_of(each, {"Down": rule}) for each in steps if isinstance(each, AlertDelivery)
+    ]
     bodies = [hook.body(each) for each in sent]
     assert bodies[0]["groupKey"] == '{}/{alertname=~"^(?:D.*)$"}:{}'
     names = [min(each["labels"].keys() - {"alertname"}) for each in bodies[1]["alerts"]]

@@ -63,8 +63,7 @@ def steady(rate: float, *call: str, **more: Any) -> dict[str, Any]:
 @pytest.mark.parametrize("kind", KINDS)
 def test_every_data_argument_of_a_service_has_a_scenario_key(kind: str) -> None:
     arguments = set(inspect.signature(CLASSES[kind].__init__).parameters)
-    older = getattr(CLASSES[kind], "older_names", ())
-    arguments -= {"self", "sim", "name", *older, *OTHERWISE_SAID.get(kind, ())}
+    arguments -= {"self", "sim", "name", *OTHERWISE_SAID.get(kind, ())}
     advice = f"declare the key in a section, or add the argument to OTHERWISE_SAID in {__file__}"
     assert arguments <= KINDS[kind].model_fields.keys(), advice
 

@@ -325,21 +325,3 @@ def test_requests_end_at_the_same_times_without_telemetry(kind: str) -> None:
         return ended
 
     assert ends(telemetry=True) == ends(telemetry=False)
-
-
-@pytest.mark.parametrize(
-    ("make", "needed"),
-    [
-        (Backend, {"service_time": 1}),
-        (ProcessorSharing, {"service_time": 1}),
-        (LoadShedder, {"max_concurrent": 1}),
-        (Slots, {"capacity": 1}),
-    ],
-)
-def test_line_is_an_older_name_of_discipline(make: Any, needed: dict[str, Any]) -> None:
-    sim, newest_first = Simulation(seed=1), Lifo()
-    name = {} if make is Slots else {"name": "one"}
-    service = make(sim, **name, **needed, line=newest_first)
-    assert service.line is service.discipline is newest_first
-    with pytest.raises(TypeError, match=r"line is an older name for discipline. Pass only"):
-        make(sim, **name, **needed, line=Lifo(), discipline=Lifo())

@@ -85,7 +85,7 @@ def test_publish_returns_at_once_if_the_queue_has_room() -> None:
 
     def publisher() -> Generator[Any, Any, Any]:
         yield 1
-        message = yield from queue.publish("a", priority=3)
+        message = yield from queue.publish("a", importance=3)
         return sim.now, message.message_id, message.priority
 
     process = sim.process(publisher())
@@ -280,7 +280,7 @@ def test_dead_letter_events_show_source_reason_and_destination() -> None:
     bin_ = Queue(sim, "bin")
     middle = Queue(sim, "middle", dead_letters=bin_, ttl=5)
     first = Queue(sim, "first", dead_letters=middle, max_deliveries=2)
-    first.offer("a", key="k", priority=2)
+    first.offer("a", key="k", importance=2)
     take(sim, first, answer=lambda d: d.nack())
     taker = take(sim, bin_)
     sim.run()
@@ -300,7 +300,7 @@ def test_dead_letter_keeps_its_history_key_and_priority() -> None:
     sim = Simulation(seed=17)
     bin_ = Queue(sim, "bin")
     jobs = Queue(sim, "jobs", dead_letters=bin_)
-    jobs.offer("a", key="k", priority=2)
+    jobs.offer("a", key="k", importance=2)
     take(sim, jobs, answer=lambda d: d.nack(requeue=False))
     letters: list[Any] = []
     take(sim, bin_, answer=lambda d: letters.append(d.message))

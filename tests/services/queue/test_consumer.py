@@ -29,13 +29,13 @@ from tests.sizes import examples
 if TYPE_CHECKING:
     from collections.abc import Callable, Generator, Sequence
 
-    from foundation_lab.services import Message
+    from foundation_lab.services import QueueMessage
 
 
-def work(seconds: float) -> Callable[[Message], float]:
+def work(seconds: float) -> Callable[[QueueMessage], float]:
     """Return a handler that takes `seconds`."""
 
-    def handle(_message: Message) -> Generator[Any, Any, None]:
+    def handle(_message: QueueMessage) -> Generator[Any, Any, None]:
         yield seconds
 
     return handle  # type: ignore[return-value]
@@ -118,7 +118,7 @@ def test_failed_message_is_redelivered_unless_reject_on_matches_the_error() -> N
     bin_ = Queue(sim, "bin")
     queue = Queue(sim, "jobs", dead_letters=bin_, max_deliveries=3)
 
-    def handle(message: Message) -> None:
+    def handle(message: QueueMessage) -> None:
         if message.body == "broken":
             raise BackendError
         if message.body == "slow":
@@ -144,7 +144,7 @@ def test_interrupted_handler_returns_its_message() -> None:
     queue = Queue(sim, "jobs")
     handlers: list[Any] = []
 
-    def handle(_message: Message) -> Generator[Any, Any, None]:
+    def handle(_message: QueueMessage) -> Generator[Any, Any, None]:
         handlers.append(sim.active_process)
         yield 5
 
@@ -238,7 +238,7 @@ def test_handler_that_restarts_its_consumer_does_not_reject_its_message() -> Non
     sim = Simulation(seed=13)
     queue = Queue(sim, "jobs")
 
-    def handle(message: Message) -> Generator[Any, Any, None]:
+    def handle(message: QueueMessage) -> Generator[Any, Any, None]:
         if message.deliveries == 1:
             consumer.kill()
             consumer.restart()
@@ -407,7 +407,7 @@ def run(  # noqa: C901  (an operator who does all kinds of things)
     luck = sim.stream("test.luck")
     handled: dict[str, int] = {}
 
-    def handle(message: Message) -> Generator[Any, Any, None]:
+    def handle(message: QueueMessage) -> Generator[Any, Any, None]:
         if message.key is not None:
             handled[message.key] = handled.get(message.key, 0) + 1
         yield luck.randrange(5)
@@ -425,7 +425,7 @@ def run(  # noqa: C901  (an operator who does all kinds of things)
 
     def publisher(key: str | None, number: int) -> Generator[Any, Any, None]:
         try:
-            yield from queue.publish(number, key=key, priority=number, delay=number)
+            yield from queue.publish(number, key=key, importance=number, delay=number)
         except (QueueFull, ServiceDown, simpy.Interrupt):
             return
 
@@ -508,8 +508,8 @@ def test_same_seed_gives_the_same_recording() -> None:
     assert first == second
 
 
-def failing_until(sim: Simulation, end: float, done: list[Any]) -> Callable[[Message], None]:
-    def handle(message: Message) -> None:
+def failing_until(sim: Simulation, end: float, done: list[Any]) -> Callable[[QueueMessage], None]:
+    def handle(message: QueueMessage) -> None:
         if sim.now < end:
             raise ServiceDown("down")
         done.append(message.body)
@@ -548,7 +548,7 @@ def test_consumer_that_is_killed_in_its_own_process_does_not_finish_the_work(
 ) -> None:
     jobs, done = Queue(sim, "jobs", visibility_timeout=visibility_timeout), []
 
-    def handle(_message: Message) -> Generator[Any, Any, None]:
+    def handle(_message: QueueMessage) -> Generator[Any, Any, None]:
         first.kill()
         yield 1
         done.append(sim.now)
@@ -564,7 +564,7 @@ def test_consumer_that_is_killed_in_its_own_process_does_not_finish_the_work(
 
 def test_message_of_an_abandoned_publisher_keeps_its_room(sim: Simulation) -> None:
     jobs = Queue(sim, "jobs", capacity=1, overflow="block")
-    limit = Timeout(sim, "limit", seconds=1, abandon="ghost")
+    limit = Timeout(sim, "limit", seconds=1, unfinished_work="ghost")
     Consumer(sim, "worker", jobs, work(5))
 
     def publish() -> Generator[Any, Any, None]:

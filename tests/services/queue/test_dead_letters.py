@@ -33,7 +33,7 @@ def buried(sim: Simulation, name: str, letters: Queue, *bodies: str, **options: 
 
     def publish() -> Generator[Any, Any, None]:
         for body in bodies:
-            yield from queue.publish(body, key=f"key-{body}", priority=3)
+            yield from queue.publish(body, key=f"key-{body}", importance=3)
 
     sim.process(reject())
     sim.process(publish())

@@ -5,13 +5,13 @@ from __future__ import annotations
 import pytest
 from hypothesis import given, strategies as st
 
-from foundation_lab.services.queue.message import Message
+from foundation_lab.services.queue.message import QueueMessage
 from foundation_lab.services.queue.message_store import ReadyMessages
 from tests.sizes import examples
 
 
-def message(number: int, key: str | None = None, priority: int = 0) -> Message:
-    return Message(f"m-{number}", number, None, key, priority)
+def message(number: int, key: str | None = None, priority: int = 0) -> QueueMessage:
+    return QueueMessage(f"m-{number}", number, None, key, priority)
 
 
 def taken(ready: ReadyMessages) -> list[int]:
@@ -59,7 +59,7 @@ def test_only_one_message_per_key_is_taken_and_a_returned_one_comes_first() -> N
 @examples(100)
 @given(st.data())
 def test_message_store_agrees_with_a_linear_search(data: st.DataObject) -> None:
-    ready, waiting, out = ReadyMessages(), list[Message](), list[Message]()
+    ready, waiting, out = ReadyMessages(), list[QueueMessage](), list[QueueMessage]()
     for number in range(1, data.draw(st.integers(1, 40)) + 1):
         action = data.draw(st.sampled_from(["put", "put", "take", "back", "end", "remove"]))
         if action == "put":
@@ -68,7 +68,7 @@ def test_message_store_agrees_with_a_linear_search(data: st.DataObject) -> None:
             ready.put(new)
             waiting.append(new)
         elif action == "take":
-            heads: dict[str | None, Message] = {}
+            heads: dict[str | None, QueueMessage] = {}
             busy = {m.key for m in out}
             deliverable = []
             for each in sorted(waiting, key=lambda m: m.rank):

@@ -17,7 +17,7 @@ from foundation_lab.simulation.engine import Simulation
 if TYPE_CHECKING:
     from collections.abc import Callable, Generator, Sequence
 
-    from foundation_lab.services import Message
+    from foundation_lab.services import QueueMessage
     from foundation_lab.telemetry import Record
     from foundation_lab.telemetry.event import Event
 
@@ -61,7 +61,7 @@ class World:
             durable=self.either(),
         )
 
-    def handle(self, _message: Message) -> Generator[Any, Any, None]:
+    def handle(self, _message: QueueMessage) -> Generator[Any, Any, None]:
         yield self.pick((0.0, 0.5, 3.0))
         if self.either():
             raise BackendError

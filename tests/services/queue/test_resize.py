@@ -13,7 +13,7 @@ from foundation_lab.simulation.engine import Simulation
 if TYPE_CHECKING:
     from collections.abc import Generator
 
-    from foundation_lab.services import Message
+    from foundation_lab.services import QueueMessage
     from foundation_lab.telemetry import Record
 
 
@@ -29,7 +29,7 @@ class Shop:
         for number in range(messages):
             self.queue.offer(number)
 
-    def handle(self, message: Message) -> Generator[Any, Any, None]:
+    def handle(self, message: QueueMessage) -> Generator[Any, Any, None]:
         self.began.append((self.sim.now, message.body))
         yield 2 + (message.key is not None)
 
@@ -193,7 +193,7 @@ class World:
         if self.queue.takes_more:
             self.queue.offer(None, key=self.dice.choice([None, None, "a"]))
 
-    def handle(self, message: Message) -> Generator[Any, Any, None]:
+    def handle(self, message: QueueMessage) -> Generator[Any, Any, None]:
         self.began[message.number] += 1
         self.act(0.1)
         if self.dice.random() < 0.9:

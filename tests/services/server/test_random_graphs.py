@@ -77,7 +77,7 @@ class Graph:
                 partial(fl.Retry, max_attempts=2, backoff=fl.fixed_backoff(self.time(1))),
                 partial(fl.Hedge, delay=self.time(2), max_attempts=3),
                 partial(fl.Timeout, seconds=limit),
-                partial(fl.Timeout, seconds=limit, abandon="ghost"),
+                partial(fl.Timeout, seconds=limit, unfinished_work="ghost"),
                 partial(fl.CircuitBreaker, call_timeout=limit),
                 partial(fl.Bulkhead, max_concurrent=1),
             ]
