@@ -88,14 +88,6 @@ def has_unit(time: object) -> bool:
     return hasattr(time, "total_seconds") or str(getattr(time, "dtype", "")).startswith("timedelta")
 
 
-def needs_known_unit(time: object) -> bool:
-    """Return whether an objective refuses a duration for a model whose unit is unknown.
-
-    A `numpy.timedelta64` only warns, because released programs pass it for models in seconds.
-    """
-    return has_unit(time) and not hasattr(time, "dtype")
-
-
 def in_seconds(time: object, argument: str, unit: TimeUnit | None) -> float:
     """Return a user's duration on the scale of a run's frames.
 

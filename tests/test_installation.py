@@ -79,7 +79,7 @@ def test_command_for_windows_has_double_quotes(environment, monkeypatch):
     assert how_to_install("a>=1") == r'run: "C:\My Work\python.exe" -m pip install "a>=1"'
 
 
-@pytest.mark.parametrize("extra", sorted(EXTRAS.keys() - {"dev", "threads"}))
+@pytest.mark.parametrize("extra", sorted(EXTRAS.keys() - {"dev"}))
 def test_error_names_the_requirements_of_the_extra(environment, extra):
     environment("pip")
     assert sorted(words(str(MissingExtra.of("any", extra)))[4:]) == sorted(EXTRAS[extra])

@@ -80,7 +80,7 @@ def test_constraints_contain_no_urls_or_options() -> None:
 def test_imported_packages_match_the_declared_dependencies() -> None:
     core = {Requirement(line).name for line in PROJECT["dependencies"]}
     extras = PROJECT["optional-dependencies"]
-    wanted = ("cluster", "excel", "fix", "hypothesis", "process", "sensitivity", "threads")
+    wanted = ("cluster", "excel", "fix", "hypothesis", "process", "sensitivity")
     extra = {Requirement(line).name for name in wanted for line in extras[name]}
     imported = {DISTRIBUTIONS.get(name, name) for name in third_party_imports()}
     assert imported - core - extra == set(), "imported, not declared"

@@ -5,7 +5,7 @@ the next event, `advance` moves time forward, and `next_deadline` is the first i
 alert may change without an event.
 
 `on_series` can't replace it: rules over series change at ticks, whereas these change at the
-time of an event or a deadline, which recordings and tests of released versions contain.
+time of an event or a deadline.
 
 **Order within an instant**: deadlines come first, then events in their order. An alert whose `for_`
 ends at t therefore fires at t even if an event at t ends the condition; it is then resolved at t

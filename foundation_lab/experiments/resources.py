@@ -161,15 +161,6 @@ def overload_cautions(settings: Mapping[str, Sequence[Mapping[str, Any]]]) -> li
     return cautions
 
 
-def usual_of_idle_workers(names: Sequence[str]) -> list[str]:
-    """Return the metrics that `is_further` leaves out only because their store is a queue."""
-    of_queues = {name.rpartition(".")[0] for name in names if name.endswith(f".{ITEMS.share}")}
-    parts = (name.rpartition(".") for name in names)
-    return [
-        f"{store}.{figure}" for store, _, figure in parts if store in of_queues and figure in USUAL
-    ]
-
-
 def is_further(name: str, names: set[str]) -> bool:
     """Return whether a metric is a figure of a resource that is shown only on request."""
     resource, _, figure = name.rpartition(".")

@@ -50,7 +50,6 @@ from foundation_lab.experiments.metrics import (
 )
 from foundation_lab.experiments.models.source import ModelFunction, function_of
 from foundation_lab.experiments.outcome import LATENCY, RESULT, RUN_COLUMNS, has_digest
-from foundation_lab.experiments.resources import usual_of_idle_workers
 from foundation_lab.experiments.reuse import store
 from foundation_lab.experiments.running.pool import Workers
 from foundation_lab.experiments.selection.best import Best
@@ -386,7 +385,7 @@ class Results(Result):
             test for Boolean metrics, and a t-test otherwise. `significant` applies Holm's
             correction across all rows, but the intervals do not.
         """
-        return self._summary(self._metrics_of_frames(*names_in(metrics)), baseline, confidence)
+        return self._summary(self.metrics(*names_in(metrics)), baseline, confidence)
 
     def objective_table(self) -> pl.DataFrame:
         """Return which settings meet which objectives and limits. Nothing is rerun.
@@ -868,11 +867,6 @@ class Results(Result):
     @cached_property
     def _figure_names(self) -> list[str]:
         return list(dict.fromkeys(name for each in self._outcomes for name in each.figures))
-
-    def _metrics_of_frames(self, *names: str) -> list[Metric]:
-        """Return `metrics`, by default with those that programs may read although none is shown."""
-        unshown = [] if names or self.chosen else usual_of_idle_workers(self._figure_names)
-        return list(dict.fromkeys([*self.metrics(*names), *map(self._metric, unshown)]))
 
     def _shown_figures(self) -> list[str]:
         """Return the figures that get a column in `frame`."""

@@ -114,7 +114,7 @@ def sensitivity(
     for message in _left_out(results):
         warn(printable(message), RunsFailed)
     rows = []
-    for metric in results._metrics_of_frames():
+    for metric in results.metrics():
         of_metric = [_row(metric, name, ends, steps) for name, ends in bounds.items()]
         rows += sorted(of_metric, key=lambda row: row["effect"] or 0, reverse=True)
     return pl.DataFrame(rows, schema=_SCHEMA)

@@ -111,7 +111,7 @@ def inject(
         Faults at the same instant start and end in the order in which they were scheduled. Times of
         day in a schedule use the UTC offset of the simulation's `start` for the whole run.
 
-        ``Outage(service="db", start=5, duration=2)`` without `when` is an older form of
+        ``Outage(service="db", start=5, duration=2)`` without `when` means the same as
         ``Outage()`` with ``when=Window(start=5, duration=2)``.
 
     See Also:

@@ -148,8 +148,7 @@ class Caution(msgspec.Struct, frozen=True):
     """A sign that a run is not what its author meant. Unlike a defect, it fails nothing.
 
     Attributes:
-        kind: In `Facts.cautions`, one of ``late_fault``, ``ineffective_fault``, ``real_sleep`` and
-            ``unused_timeout``. Results also show cautions of other kinds.
+        kind: Such as ``late_fault``, ``real_sleep`` or ``interrupted``.
         text: What was found.
         advice: What to do about it.
     """
@@ -178,9 +177,6 @@ class Caution(msgspec.Struct, frozen=True):
         """The caution as results show it."""
         return Note(self.text, self.advice)
 
-
-_ASSERTED_KINDS: Final = {"late_fault", "ineffective_fault", "real_sleep", "unused_timeout"}
-"""The kinds in `Facts.cautions`. Tests assert that it is empty, so a new kind would fail them."""
 
 CHECKPOINT: Final = Caution(
     "checkpoint",
@@ -344,7 +340,7 @@ class Facts(msgspec.Struct, frozen=True):
             of version 0.6.0 and earlier.
         is_of_application: Whether `lab.record` took the events from a real application.
         objectives: The SLOs that were added in Python. Those of a scenario are in `scenario`.
-        cautions: The faults that never acted and the waits that took no time, one entry per kind.
+        cautions: Signs of missing data, or that the run is not what its author meant.
         failures: The outcomes that the user declared, which replace the recorded ones.
         time_unit: The unit that a SimPy model declared. The recording's own times are then seconds.
     """
@@ -391,20 +387,21 @@ class Facts(msgspec.Struct, frozen=True):
     _rules: dict[str, int | None] = msgspec.field(default={}, name="rules")  # see `Ending.rules`
     _dropped_share: float = msgspec.field(default=0.0, name="dropped_share")
 
+    def __post_init__(self) -> None:
+        """Join the two lists of cautions that manifests up to version 0.10.0 have."""
+        if self._further_cautions:
+            msgspec.structs.force_setattr(self, "cautions", self.cautions + self._further_cautions)
+            msgspec.structs.force_setattr(self, "_further_cautions", ())
+
     @property
     def _all_cautions(self) -> tuple[Caution, ...]:
         """The cautions that results show."""
         on_status = (CHECKPOINT,) if self.status == INCOMPLETE else ()
-        return on_status + self.cautions + self._further_cautions
+        return on_status + self.cautions
 
     def _with_cautions(self, *added: Caution) -> Facts:
-        """Return the facts with more cautions, each in the field for its kind."""
-        every = (*self.cautions, *self._further_cautions, *added)
-        return msgspec.structs.replace(
-            self,
-            cautions=tuple(each for each in every if each.kind in _ASSERTED_KINDS),
-            _further_cautions=tuple(each for each in every if each.kind not in _ASSERTED_KINDS),
-        )
+        """Return the facts with more cautions."""
+        return msgspec.structs.replace(self, cautions=(*self.cautions, *added))
 
     @property
     def is_simulated(self) -> bool:

@@ -33,7 +33,7 @@ from foundation_lab.recording.exports.files import write_chrome, write_otlp
 from foundation_lab.recording.inputs import opened
 from foundation_lab.recording.recording import Recording
 from foundation_lab.recording.storage.batches import written
-from foundation_lab.reporting.tables import Table, tables
+from foundation_lab.reporting.tables import tables
 from foundation_lab.reporting.workbook import workbook
 from foundation_lab.summary.summary import summarise
 from foundation_lab.telemetry.pattern import StoredName
@@ -139,22 +139,8 @@ def _write_chrome(recording: Recording, folder: Path) -> None:
 def _write_xlsx(recording: Recording, folder: Path) -> None:
     summary = summarise(recording)
     run = list(msgspec.to_builtins(summary.run).items())
-    sheets = [_as_released(table) for table in tables(summary)]
+    sheets = list(tables(summary))
     (folder / "summary.xlsx").write_bytes(workbook({"run": run}, sheets, is_report=False))
-
-
-_OLDER_COLUMNS = {"backends": ("places", "concurrency")}
-"""By sheet: the name that a column had in the first release, and its name today."""
-
-
-def _as_released(table: Table) -> Table:
-    """Return a table that repeats a renamed column at its end, for programs that read it."""
-    if table.name not in _OLDER_COLUMNS:
-        return table
-    older, current = _OLDER_COLUMNS[table.name]
-    place = [column.name for column in table.columns].index(current)
-    columns = (*table.columns, table.columns[place]._replace(name=older))
-    return table._replace(columns=columns, rows=tuple((*row, row[place]) for row in table.rows))
 
 
 def _tables(recording: Recording) -> Iterator[tuple[str, Iterator[pl.DataFrame]]]:

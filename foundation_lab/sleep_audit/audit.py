@@ -38,17 +38,6 @@ def audit(paths: Iterable[str | Path]) -> Audit:
             gc.enable()
 
 
-def audit_text(text: str, name: str = "test_it.py") -> Audit:
-    r"""Find the sleeps in source code, as if it were in a file with this name.
-
-    Examples:
-        >>> (found,) = audit_text("import time\nwhile not ready(): time.sleep(0.1)").findings
-        >>> found.seconds, str(found.purpose)
-        (0.1, 'polling')
-    """
-    return _audit({name: text}, [])
-
-
 def _audit(texts: dict[str, str], unreadable: list[Problem]) -> Audit:
     project = Project(texts, SLEEPERS)
     places = find_places(project)

@@ -48,19 +48,15 @@ class Counterfactual(NamedTuple):
     separate_faults: int = 1
 
 
-class _FindingPlaces(NamedTuple):
+class Finding(NamedTuple):
+    """An episode, how the system reacted to it, and whether its faults struck any call.
+
+    `is_on_agent` says whether the target of a fault is an agent.
+    """
+
     episode: Episode
     reactions: list[Reaction]
     has_struck: bool
-
-
-class Finding(_FindingPlaces):
-    """An episode, how the system reacted to it, and whether its faults struck any call.
-
-    `is_on_agent` says whether the target of a fault is an agent. It is no place of the tuple, which
-    programs unpack into three names.
-    """
-
     is_on_agent: bool = False
 
 
@@ -125,8 +121,6 @@ class FaultEffects:
         start = episode.period.start
         added = added_reactions(usual, self._reactions, start, end)
         reactions = [with_effect(self._run, reaction, start, end) for reaction in added]
-        finding = Finding(episode, reactions, self._strikes.is_between(start, end).any())
-        finding.is_on_agent = any(
-            occurrence.target in self._agents for occurrence in episode.faults
-        )
-        return finding
+        has_struck = self._strikes.is_between(start, end).any()
+        is_on_agent = any(occurrence.target in self._agents for occurrence in episode.faults)
+        return Finding(episode, reactions, has_struck, is_on_agent)

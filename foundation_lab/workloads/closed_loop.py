@@ -113,7 +113,7 @@ class ClosedLoop(Sender):
         self.call = call
         self.think_first = think_first
         self._stream = sim.stream(f"workload.{name}.think_time")
-        self.__numbers = count()
+        self._numbers = count()
         self._users: list[_User] = []
         self._leaving = 0
         self._wanted = users
@@ -230,7 +230,7 @@ class ClosedLoop(Sender):
             )
 
     def _live(self, user: _User) -> Generator[Any, Any, None]:
-        next_id = self.sim._request_ids(self.name, next(self.__numbers))
+        next_id = self.sim._request_ids(self.name, next(self._numbers))
         try:
             if self.think_first and not user.leaving:
                 yield from self._think(user)

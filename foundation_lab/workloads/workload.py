@@ -104,7 +104,7 @@ class Workload(Sender):
         self.call = call
         self._arrivals = arrivals
         self._stream = sim.stream(f"workload.{name}.arrivals")
-        self.__next_id = sim._request_ids(name)
+        self._next_id = sim._request_ids(name)
         self._pace: Pace | None = None
         self._begun = False
         self._turn: Wait | None = None
@@ -196,7 +196,7 @@ class Workload(Sender):
             call = partial(over, line, self.sim, call, self._delays)
         sim, ledger = self.sim, self._ledger
         process = sim.process(entered(ledger, call), name=self.name)
-        process._context = Context(self._node, self.__next_id())  # it has not emitted yet
+        process._context = Context(self._node, self._next_id())  # it has not emitted yet
         process.cause = NO_CAUSE
         ledger.sent += 1
 

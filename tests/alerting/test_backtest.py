@@ -10,21 +10,16 @@ from foundation_lab.alerting import (
     AlertRule,
     InMemoryNotifier,
     PatternRule,
-    Recipients,
     Route,
     RuleGroup,
-    Silence,
     ThresholdRule,
     backtest,
-    backtest_series,
     watch,
 )
-from foundation_lab.alerting.notifying.notifiers import Receiver
 from foundation_lab.alerting.on_events.recorded_events import observations
 from foundation_lab.recording.recording import Recording
 from foundation_lab.simulation.engine import Simulation
 from foundation_lab.telemetry import Event, events
-from foundation_lab.telemetry.metrics import Series
 from tests.alerting.driving import BREAKER, REQUEST, closed, finished, opened, playing
 
 NOTIFIERS = ("mail", "boss")
@@ -330,42 +325,3 @@ def test_group_is_evaluated_after_the_last_sample(interval: int, until: int) -> 
     sim.run(until=until)
     rules = [RuleGroup("g", [AlertRule("Disk", "disk_failed_total > 0")], interval=interval)]
     assert backtest(sim.recording, rules, every=15).episodes["firing_at"].to_list() == [20]
-
-
-@pytest.mark.parametrize(("severities", "warnings"), [(["warning"], 1), (["critical"], 0), ([], 0)])
-def test_rule_without_severity_warns_if_only_a_route_for_warnings_could_take_it(
-    severities: list[str], warnings: int, recwarn: pytest.WarningsRecorder
-) -> None:
-    depths = [Series("depth", {"queue": name}, [0], [9]) for name in "ab"]
-    routes = [Route(notifiers=["team"], severities=severities)]
-    backtest_series(depths, [AlertRule("Deep", "depth > 5")], until=0, routes=routes)
-    assert ["'Deep' has no severity" in str(each.message) for each in recwarn] == [True] * warnings
-
-
-FOR_WARNINGS = Route(notifiers=["chat"], matchers="severity=warning")
-
-
-@pytest.mark.parametrize(
-    ("to", "warns"),
-    [
-        (Recipients(routes=[Route(notifiers=["mail"], routes=[FOR_WARNINGS])]), True),
-        (Recipients(routes=[Route(notifiers=["mail"]), FOR_WARNINGS]), True),
-        (Recipients(routes=[Route(notifiers=["pager"], matchers="severity!=warning")]), True),
-        (Recipients(["mail"], silences=[Silence(matchers="severity=warning")]), True),
-        (Recipients(["mail"], silences=[Silence(matchers="severity=info")]), False),
-        (Recipients(routes=[Route(notifiers=["chat"], routes=[FOR_WARNINGS])]), False),
-        (
-            Recipients(
-                [Receiver(name, ["slack"]) for name in ("mail", "chat")],
-                [Route(notifiers=["mail"], routes=[FOR_WARNINGS])],
-            ),
-            False,
-        ),
-    ],
-    ids=["parent", "one of two", "excluded", "silence", "other silence", "same", "Alertmanager"],
-)
-def test_rule_without_severity_warns_if_a_warning_would_reach_other_notifiers(
-    to: Recipients, *, warns: bool, recwarn: pytest.WarningsRecorder
-) -> None:
-    backtest_series([], [AlertRule("Down", "vector(1)")], until=0, recipients=to)
-    assert ["'Down' has no severity" in str(each.message) for each in recwarn] == [True] * warns

@@ -71,7 +71,7 @@ def test_note_on_a_rule_is_a_caution_whether_or_not_it_fired(expression, tmp_pat
 
 def test_missing_data_is_a_caution_but_no_failure_of_a_rule():
     run = lab.run("first_run", until=1)
-    run.facts = msgspec.structs.replace(run.facts, _further_cautions=(INTERRUPTED,))
+    run.facts = msgspec.structs.replace(run.facts, cautions=(INTERRUPTED,))
     history = lab.backtest(run, [AlertRule("Always", "vector(1)")])
     assert (history.cautions, history.failures) == ((INTERRUPTED.note,), ())
 

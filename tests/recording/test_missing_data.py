@@ -100,7 +100,6 @@ def test_every_result_on_a_saved_run_repeats_the_caution(kind, tmp_path):
     partial_run(kind, tmp_path).save(tmp_path / "run")
     run = lab.load(tmp_path / "run")
     assert list(gaps_in(run.facts)) == [kind]
-    assert not run.facts.cautions
     wanted = plain(statement_of(gaps_in(run.facts)[kind]))[1:]
     analyses = lab.percentiles, lab.histogram, lab.trends, lab.anomalies, lab.correlations
     results = [analyse(run) for analyse in (*analyses, lab.overview)]
@@ -260,3 +259,13 @@ def test_a_gate_warns_if_dropped_iterations_could_change_its_verdict(load, limit
         assert lab.gate(run, **limits)
     assert len(caught) == warns
     assert run.facts._dropped_share == load["dropped"] / 1000
+
+
+def test_both_lists_of_cautions_in_a_stored_manifest_are_read(tmp_path):
+    folder = lab.run(shop, until=2).save(tmp_path / "run")
+    manifest = json.loads((folder / "manifest.json").read_text("utf-8"))
+    assert [each["kind"] for each in manifest["facts"]["cautions"]] == ["late_fault"]
+    manifest["facts"]["further_cautions"] = [{"kind": "interrupted", "text": "a", "advice": "b"}]
+    (folder / "manifest.json").write_text(json.dumps(manifest), "utf-8")
+    for run in (lab.load(folder), lab.load(lab.load(folder).save(tmp_path / "again"))):
+        assert [each.kind for each in run.facts.cautions] == ["late_fault", "interrupted"]

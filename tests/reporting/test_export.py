@@ -9,7 +9,6 @@ from pathlib import Path
 import polars as pl
 import pytest
 
-from foundation_lab import lab
 from foundation_lab.errors import MissingExtra
 from foundation_lab.recording.recording import Recording
 from foundation_lab.reporting import FORMATS, export, summarise
@@ -101,15 +100,6 @@ def test_workbook_has_one_sheet_per_table_and_no_formulas(
     assert 'name="errors"' in names
     assert "<f>" not in sheets
     assert "=cmd|" in texts
-
-
-def test_workbook_keeps_the_column_places_of_the_first_release(tmp_path: Path) -> None:
-    calamine = pytest.importorskip("python_calamine")
-    folder = export(lab.run("first_run", until=1), tmp_path / "out", "xlsx")
-    with calamine.CalamineWorkbook.from_path(folder / "summary.xlsx") as book:
-        headings, row = book.get_sheet_by_name("backends", load_merged_cells=False).to_python()
-    backend = dict(zip(headings, row, strict=True))
-    assert backend["places"] == backend["concurrency"] == 4
 
 
 def test_workbooks_of_the_same_recording_are_identical(

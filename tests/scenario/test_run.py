@@ -89,16 +89,6 @@ def test_complete_run_is_replayed_with_its_own_length():
     assert lab.run(run).digest == run.digest
 
 
-def test_objective_that_was_pickled_without_a_dating_still_runs():
-    changes = "horizon=0.1", "objectives=[{client: web, metric: p99, at_most: 1}]"
-    current, (earlier,) = small(*changes), small(*changes).objectives
-    del vars(earlier)["dated_by"]
-    loaded = pickle.loads(pickle.dumps(earlier))
-    assert loaded == current.objectives[0]
-    run = lab.run(current.model_copy(update={"objectives": [loaded]}))
-    assert run.facts.scenario == lab.run(current).facts.scenario
-
-
 def test_memory_of_a_what_if_does_not_tell_equal_scenarios_apart(tmp_path):
     asked = with_what_ifs(small("what_if.load=2", "horizon=0.1"))
     written = type(asked).model_validate(asked.model_dump())

@@ -2,15 +2,23 @@
 
 from __future__ import annotations
 
+from contextlib import chdir
+from pathlib import Path
+from tempfile import TemporaryDirectory
 from textwrap import dedent
 from typing import TYPE_CHECKING
 
-from foundation_lab.sleep_audit import audit_text
+from foundation_lab.sleep_audit import Audit, audit
 
 if TYPE_CHECKING:
-    from pathlib import Path
-
     from foundation_lab.sleep_audit import Finding
+
+
+def audit_text(text: str, name: str = "test_it.py") -> Audit:
+    """Return the audit of a file with this text and name."""
+    with TemporaryDirectory() as folder, chdir(folder):
+        Path(name).write_text(text, encoding="utf-8", newline="")
+        return audit([name])
 
 
 def findings(code: str) -> tuple[Finding, ...]:

@@ -13,8 +13,9 @@ from zipfile import ZipFile
 
 import pytest
 
-from foundation_lab.sleep_audit import Purpose, audit_text
+from foundation_lab.sleep_audit import Purpose
 from tests import downloads
+from tests.sleep_audit.suites import audit_text
 
 if TYPE_CHECKING:
     from foundation_lab.sleep_audit import Finding

@@ -6,9 +6,9 @@ import ast
 
 import pytest
 
-from foundation_lab.sleep_audit import MEANINGS, Purpose, audit_text
+from foundation_lab.sleep_audit import MEANINGS, Purpose
 from tests.sleep_audit.purposes import SAYS
-from tests.sleep_audit.suites import findings, only
+from tests.sleep_audit.suites import audit_text, findings, only
 
 
 @pytest.mark.parametrize("purpose", Purpose)

@@ -4,7 +4,8 @@ from textwrap import dedent
 
 import pytest
 
-from foundation_lab.sleep_audit import Audit, audit_text
+from foundation_lab.sleep_audit import Audit
+from tests.sleep_audit.suites import audit_text
 
 
 def audited(code: str) -> Audit:

@@ -11,37 +11,24 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Mapping, Sequence
 from math import isfinite
-from types import MappingProxyType
-from typing import Any, NamedTuple, Protocol, Self
+from typing import Any, NamedTuple, Protocol
 
 from foundation_lab.telemetry.metrics.notation import number_text
 
 SEVERITIES = ("", "none", "debug", "info", "ticket", "warning", "error", "page", "critical")
 """Severities in ascending order; any other one ranks between ``warning`` and ``error``."""
 
-
-class _Fields(NamedTuple):
-    state: str
-    alert_id: str
-    rule: str
-    key: str
-    severity: str
-    description: str
-    value: float | None
-    time: float
-    level: int = 0
-    reminder: int = 0
-    group: str = ""
-    alerts: tuple[Notification, ...] = ()
+_PAYLOAD_FIELDS = (
+    "state", "alert_id", "rule", "key", "severity", "description", "value", "time", "level",
+    "reminder", "group", "alerts",
+)  # fmt: skip
 
 
-class Notification(_Fields):
+class Notification(NamedTuple):
     """A message about a firing or resolved alert, or about a group of alerts.
 
     In a message about a group, `rule`, `key`, `description`, `labels` and `annotations` hold what
-    all alerts share, and `severity` is the highest one. A notification is a named tuple of the
-    attributes from `state` to `alerts`. The remaining attributes are given by keyword, and
-    comparisons ignore them.
+    all alerts share, and `severity` is the highest one.
 
     Severities ascend from ``info`` over ``ticket``, ``warning``, unknown ones, ``error`` and
     ``page`` to ``critical``.
@@ -69,26 +56,26 @@ class Notification(_Fields):
         reason: Why it is sent, in the words of Alertmanager, such as ``new alerts added``.
     """
 
-    labels: Mapping[str, str] = MappingProxyType({})
-    annotations: Mapping[str, str] = MappingProxyType({})
+    state: str
+    alert_id: str
+    rule: str
+    key: str
+    severity: str
+    description: str
+    value: float | None
+    time: float
+    level: int = 0
+    reminder: int = 0
+    group: str = ""
+    alerts: tuple[Notification, ...] = ()
+    labels: Mapping[str, str] = {}
+    annotations: Mapping[str, str] = {}
     firing_at: float | None = None
     resolved_at: float | None = None
     epoch: float | None = None
-    group_labels: Mapping[str, str] = MappingProxyType({})
-    route_labels: Mapping[str, str] = MappingProxyType({})
+    group_labels: Mapping[str, str] = {}
+    route_labels: Mapping[str, str] = {}
     reason: str = ""
-
-    def __new__(cls, *values: Any, **named: Any) -> Self:
-        """Keep the further attributes outside the tuple, which programs unpack."""
-        details = {name: named.pop(name) for name in Notification.__annotations__ if name in named}
-        made = super().__new__(cls, *values, **named)
-        vars(made).update(details)
-        return made
-
-    def _replace(self, **changes: Any) -> Self:
-        return type(self)(**self._asdict() | vars(self) | changes)
-
-    __replace__ = _replace
 
 
 def grouped(alerts: Sequence[Notification], group: str) -> Notification:
@@ -113,7 +100,7 @@ def payload(notification: Notification) -> dict[str, Any]:
 
     JSON has no infinity and no NaN. Such a value is a text, as in the answers of Prometheus.
     """
-    fields = {"version": 1, **notification._asdict()}
+    fields = {"version": 1} | {name: getattr(notification, name) for name in _PAYLOAD_FIELDS}
     for name in ("labels", "annotations", "route_labels"):
         if texts := getattr(notification, name):
             fields[name] = dict(texts)

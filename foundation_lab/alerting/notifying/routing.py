@@ -8,13 +8,11 @@ notifiers receives one notification when it fires and one when it is resolved.
 
 from __future__ import annotations
 
-import warnings
 from dataclasses import dataclass, field, replace
 from heapq import heappop, heappush
 from typing import TYPE_CHECKING
 
 from foundation_lab.alerting.notifying.groups import NEVER, Group, Member, Muting
-from foundation_lab.alerting.notifying.notifiers import Receiver
 from foundation_lab.alerting.notifying.recipients import Recipients, recipients_of, unix_time
 from foundation_lab.alerting.notifying.routes import (
     ALL_LABELS,
@@ -23,9 +21,9 @@ from foundation_lab.alerting.notifying.routes import (
     Route,
     RouteTree,
 )
-from foundation_lab.alerting.on_events.alert import known_notifiers, labels_of, matchers, shown
+from foundation_lab.alerting.on_events.alert import known_notifiers, labels_of, shown
 from foundation_lab.alerting.on_events.rules import unique
-from foundation_lab.errors import UnknownName, doubtful
+from foundation_lab.errors import UnknownName
 from foundation_lab.instants import reached
 
 if TYPE_CHECKING:
@@ -113,8 +111,6 @@ class Router:
         self._firing: dict[str, _Routed] = {}
         self._heap: list[tuple[float, int, _Scheduled]] = []
         self._opened = 0
-        self._warned: set[str] = set()
-        self._expects_no_severity = _expects_no_severity(to)
         if to.names:
             known_notifiers(_named(rules, self._trees), to.names)
 
@@ -205,8 +201,6 @@ class Router:
         policies = [policy for tree in self._trees for policy in tree.policies(labels)]
         if rule.notifiers:
             policies = []
-        if "severity" not in labels:
-            self._warn_of_missing_severity(rule, labels, transition.time)
         alert_id, joined = transition.alert_id, []
         plain = [policy for policy in policies if policy.is_plain]
         if plain or rule.notifiers or rule.escalate_to or (self._notifiers and not self._trees):
@@ -221,34 +215,6 @@ class Router:
                 own = replace(policy, repeat=rule.repeat_interval, limit=rule.repeat_limit)
                 joined.append((self._group((alert_id, str(number)), own, {}), alert_id))
         return joined
-
-    def _warn_of_missing_severity(
-        self, rule: Rule | AlertRule, labels: Labels, time: float
-    ) -> None:
-        """Warn once for a rule whose alert would reach other notifiers as a ``warning``.
-
-        That was the severity of such a rule in an earlier release. There is no warning if the
-        routes come from an `alertmanager.yml`, or if one of them matches ``severity=""``.
-        """
-        if rule.name in self._warned or self._expects_no_severity:
-            return
-        now = self._reached(rule, labels, time)
-        earlier = self._reached(rule, {**labels, "severity": "warning"}, time)
-        if now != earlier:
-            self._warned.add(rule.name)
-            message = (
-                f"Rule {rule.name!r} has no severity, so its alerts go to {_listed(now)}, whereas "
-                f"warnings go to {_listed(earlier)}. Add a severity label, such as "
-                "labels={'severity': 'warning'}."
-            )
-            warnings.warn(message, doubtful(UserWarning), stacklevel=1)
-
-    def _reached(self, rule: Rule | AlertRule, labels: Labels, time: float) -> set[str]:
-        """Return the notifiers of an alert with these labels; none if it is muted."""
-        if self._muting.until(labels, time) is not None:
-            return set()
-        policies = [policy for tree in self._trees for policy in tree.policies(labels)]
-        return set(self._own(rule, policies).notifiers)
 
     def _own(self, rule: Rule | AlertRule, at_once: Sequence[Policy]) -> Policy:
         """Return the policy for the notifications that an alert's changes cause at once."""
@@ -335,16 +301,3 @@ def _named(rules: Iterable[Rule | AlertRule], trees: Iterable[RouteTree]) -> lis
     named = [name for rule in rules for name in rule.notifiers]
     named += [rule.escalate_to for rule in rules if rule.escalate_to is not None]
     return named + [name for tree in trees for name in tree.names()]
-
-
-def _expects_no_severity(to: Recipients) -> bool:
-    """Return whether the routes are of Alertmanager, or one selects alerts without a severity."""
-    routes = list(to.routes)
-    for route in routes:
-        routes += route.routes
-    written = {str(each) for route in routes for each in matchers(route.matchers)}
-    return 'severity=""' in written or any(isinstance(each, Receiver) for each in to.notifiers)
-
-
-def _listed(notifiers: set[str]) -> str:
-    return ", ".join(map(repr, sorted(notifiers))) or "no notifier"

@@ -1,15 +1,14 @@
 """Alert rules as validated, immutable data.
 
 A `ThresholdRule` compares a metric over a trailing window with a threshold; a `PatternRule` fires
-on events and is resolved by another event or a quiet period. Their arguments are plain values, so
-rules can be loaded from files with `rule_from`. The module `observation` describes the
-syntax of filters (`where`).
+on events and is resolved by another event or a quiet period. The module `observation` describes
+the syntax of filters (`where`).
 """
 
 from __future__ import annotations
 
 import math
-from dataclasses import dataclass, field, fields
+from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, Any, Literal, TypeVar, get_args
 
 from foundation_lab.alerting.arguments import as_length, check_name, is_whole, set_fields
@@ -21,7 +20,6 @@ from foundation_lab.alerting.on_events.observation import (
     plain,
     tests_of,
 )
-from foundation_lab.errors import UnknownName
 from foundation_lab.quantities import (
     PositiveSeconds,
     Seconds,
@@ -382,44 +380,6 @@ def check_against_classes(rule: ThresholdRule | PatternRule, *, in_scenario: boo
         if in_scenario or declared_class(selection.event) is not None:
             check_fields(selection.event, selection.optional)
             check_fields(selection.event, selection.required, numeric=True)
-
-
-def rule_from(data: Mapping[str, Any]) -> ThresholdRule | PatternRule:
-    """Return the rule that a mapping describes, such as one loaded from a file.
-
-    Args:
-        data: The arguments of the rule by name, and its ``kind``: ``threshold`` or ``pattern``.
-            ``for`` is accepted for `for_`.
-
-    Raises:
-        ValueError: The kind or a value is invalid, or an argument is missing.
-        UnknownName: An argument, event or field does not exist; the message lists the nearest
-            names.
-    """
-    kinds: dict[Any, type[ThresholdRule | PatternRule]] = {
-        "threshold": ThresholdRule,
-        "pattern": PatternRule,
-    }
-    kind = data.get("kind")
-    if kind not in kinds:
-        message = (
-            f"Rule {data.get('name')!r}: kind={kind!r} is invalid. Use 'threshold' or 'pattern'."
-        )
-        raise ValueError(message)
-    cls = kinds[kind]
-    arguments = {"for_" if key == "for" else key: value for key, value in data.items()}
-    del arguments["kind"]
-    known = {each.name for each in fields(cls)}
-    for argument in arguments:
-        if argument not in known:
-            raise UnknownName.among(f"{kind} rule argument", argument, known)
-    needed = {"name", "event", *(("window", "threshold") if cls is ThresholdRule else ())}
-    missing = sorted(needed - set(arguments))
-    if missing:
-        raise ValueError(
-            f"Rule {data.get('name')!r} is missing required keys: {', '.join(missing)}."
-        )
-    return cls(**arguments)
 
 
 def unique(rules: Sequence[AnyRule]) -> tuple[AnyRule, ...]:

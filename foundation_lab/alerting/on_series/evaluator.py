@@ -217,7 +217,7 @@ class SeriesEvaluator:
         """Evaluate the groups that are due exactly when a run ends; return the changes.
 
         A run takes no sample at its end, so they are evaluated on the last samples, which they
-        would never see otherwise. Version 2 leaves this tick out, as earlier releases did.
+        would never see otherwise. Version 2 leaves this tick out.
         """
         end, self._late = round(until * 1000), self._every
         if self._store.version == 2 or end < self._every:

@@ -239,7 +239,7 @@ def default_interval(every: float, prometheus: int) -> float:
     """Return the seconds between the ticks of groups, and the steps of subqueries, that name none.
 
     That is one minute, rounded up to a multiple of the time between two samples. For version 2 it
-    is the time between two samples, as in earlier releases.
+    is the time between two samples.
     """
     return every if prometheus == 2 else every * ceil(round(60 / every, 9))
 

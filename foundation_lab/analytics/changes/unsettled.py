@@ -48,10 +48,7 @@ def _of_known_outcomes(stream: Contrast, metric: str) -> list[Numbers]:
 
     def by_section(name: str) -> Numbers:  # with the axes seed, section and side
         seeds = [zip(old.sections, new.sections, strict=True) for old, new in stream.runs]
-        # Results pickled by 0.9.0 lack `cut_off`.
-        return np.array(
-            [[[one.values.get(name, 0) for one in two] for two in own] for own in seeds]
-        )
+        return np.array([[[one.values[name] for one in two] for two in own] for own in seeds])
 
     cut_off = by_section("cut_off")
     if np.sum(cut_off * is_worse) < SMALLEST_BACKLOG * len(stream.runs) or not min(before, after):

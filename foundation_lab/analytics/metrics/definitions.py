@@ -134,10 +134,7 @@ class Interval(NamedTuple):
 
 
 def _with_all_metrics(declared: Any) -> Any:
-    """Extend a named tuple with the metrics that only the table lists.
-
-    They come last and default to NaN, so results pickled before a metric was added still load.
-    """
+    """Extend a named tuple with the metrics that only the table lists. They default to NaN."""
     added = [name for name in METRICS if name not in declared._fields]
     fields = [*declared._fields, *added]
     defaults = [*declared._field_defaults.values(), *[math.nan] * len(added)]

@@ -190,20 +190,16 @@ class Effect(_EffectPlaces):
         return bool(self.harmed) or any(each.is_clear(DEVIATIONS).item() for each in differences)
 
 
-class _EpisodePlaces(NamedTuple):
-    faults: tuple[Occurrence, ...]
-    period: Period
-    effects: tuple[Effect, ...]
-
-
-class Episode(_EpisodePlaces):
+class Episode(NamedTuple):
     """Some faults, and their `effects` on each kind of work, the worst first.
 
     `of_pairs` has the effect on each pair that was compared, and so also on each client.
     `end_to_end` has that on each end-to-end stream; `effects` includes those that reveal more harm.
-    Neither is an item of the tuple, which programs unpack into three names.
     """
 
+    faults: tuple[Occurrence, ...]
+    period: Period
+    effects: tuple[Effect, ...]
     of_pairs: tuple[Effect, ...] = ()
     end_to_end: tuple[Effect, ...] = ()
 
@@ -288,8 +284,7 @@ def episode_of(
     ]
     for journeys in further:
         effects = _with_delay_of(journeys, effects, period)
-    episode = Episode(tuple(faults), period, by_kind(effects, period))
-    episode.of_pairs = tuple(effects)
+    episode = Episode(tuple(faults), period, by_kind(effects, period), tuple(effects))
     ends = (lateness(effect)[1] for effect in (*effects, *further) if effect.harmed)
     end = max(ends, default=math.inf)
     return with_end_to_end(episode, further, lambda effect: effect.pair.begun_in(-math.inf, end))
@@ -311,9 +306,7 @@ def with_end_to_end(
         streams = sorted((_unless_unfinished(each, episode.period) for each in own), key=lateness)
         effects.append(streams[-1].changed(of_streams=tuple(streams)))
     effects.sort(key=lambda each: (each.is_trouble, bool(each.harmed)), reverse=True)
-    extended = episode._replace(effects=tuple(effects))
-    extended.of_pairs, extended.end_to_end = episode.of_pairs, tuple(further)
-    return extended
+    return episode._replace(effects=tuple(effects), end_to_end=tuple(further))
 
 
 def effect_within(effect: Effect, period: Period) -> Effect:

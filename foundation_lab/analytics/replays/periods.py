@@ -74,8 +74,7 @@ def episodes_within(
         if all(effect.harmed in {(), ("rate",)} for effect in effects):
             # Load varies by itself, so a drop counts only beside other harm.
             effects = [effect.changed(harmed=(), recovery=Recovery(None)) for effect in effects]
-        episode = Episode(own, period, by_kind(effects, period))
-        episode.of_pairs = tuple(effects)
+        episode = Episode(own, period, by_kind(effects, period), tuple(effects))
         further = [
             _effect(pair, usual[pair], period, spans, first).changed(of_kind=of_kind)
             for pair, of_kind in end_to_end

@@ -11,7 +11,7 @@ import msgspec
 
 from foundation_lab.quantities import as_seconds, from_percentage, per_second
 from foundation_lab.recording.objectives import names
-from foundation_lab.time_units import TimeUnit, from_seconds, has_unit, needs_known_unit, to_seconds
+from foundation_lab.time_units import TimeUnit, from_seconds, has_unit, to_seconds
 
 Limits: TypeAlias = "Mapping[str, float | str | timedelta]"
 """Limits by metric, with or without a unit, as in ``{"p99": "200ms", "error_rate": "1%"}``."""
@@ -141,7 +141,7 @@ def declare(
         if value is None or value < 0 or (unit == "share" and value > 1):
             raise invalid_limit(name, limit, unit)
         value = value if has_unit(limit) else limit_in_seconds(value, unit, time_unit)
-        has_units = needs_known_unit(limit) or time_unit is not None
+        has_units = has_unit(limit) or time_unit is not None
         period = {"start": start, "until": until, "dated_by": dated_by}
         objectives.append(Objective.named(name, **{side: value}, **period, has_units=has_units))
     return tuple(objectives)

@@ -130,7 +130,7 @@ def reaction_lines(findings: Sequence[Finding], write: Formatter) -> list[str]:
 def _ignored_failures(run: Recording, findings: Sequence[Finding]) -> Counter[str]:
     """Return the failed calls to the targets of harmless faults, in a run with journeys."""
     found = Counter[str]()
-    for episode, _, has_struck in findings:
+    for episode, _, has_struck, _ in findings:
         if has_struck and episode.end_to_end and not episode.harms:
             start, end = episode.period.start, max(fault.end for fault in episode.faults)
             # A service that failed as often just before the fault is not worth mentioning.

@@ -177,9 +177,6 @@ def _points(points: Points, panel: Panel) -> Attributes:
     trace["mode"] = "markers"
     trace["marker"] = _marker(points.marker, points.colour)
     trace["cliponaxis"] = False
-    if points.texts:  # also as `hovertext`, which programs may read
-        texts = [escaped(each) for each in points.texts]
-        trace["hovertext"] = texts[0] if len(texts) == 1 else texts
     if points.labels:
         trace["mode"] = "markers+text"
         trace["text"] = [escaped(each) for each in points.labels]

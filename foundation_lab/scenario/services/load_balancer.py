@@ -208,7 +208,7 @@ class ReplicaSetSpec(BalancingSection, of=classes.ReplicaSet, without=("make", "
     @model_validator(mode="before")
     @classmethod
     def _workers_are_those_of_all_replicas(cls, data: Any) -> Any:
-        """Accept `workers`, as for the single server that `learn` used to make of several hosts."""
+        """Accept `workers`, so that one override fits a learned server with or without replicas."""
         backend = data.get("backend") if isinstance(data, dict) else None
         if not isinstance(backend, dict) or backend.get("kind") != "server":
             return data

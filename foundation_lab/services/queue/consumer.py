@@ -111,21 +111,21 @@ class Consumer(Service):
         warn_if_foreign(sim, queue)
         if prefetch is not None and prefetch < concurrency:
             raise ValueError(f"prefetch={prefetch!r} must be at least concurrency={concurrency!r}.")
-        self.__prefetch_ratio = (1, 1) if prefetch is None else (prefetch, max(concurrency, 1))
-        self.prefetch = self.__prefetch_for(concurrency)
+        self._prefetch_ratio = (1, 1) if prefetch is None else (prefetch, max(concurrency, 1))
+        self.prefetch = self._prefetch_for(concurrency)
         self.queue = with_method("queue", queue, "offer", "Pass the Queue object to consume from.")
         self.handler = a_function("handler", handler, "Pass a function that takes a message.")
         self.connection_bound = connection_bound
         self._is_final = classifier("reject_on", reject_on)
         self._handler_slots = _new_slots(sim, name, concurrency)
         self._workers: dict[Process, None] = {}
-        self.__receiving: set[Process] = set()  # the workers that a resize has not retired
+        self._receiving: set[Process] = set()  # the workers that a resize has not retired
         self._held: dict[Process, Delivery] = {}
         self._handled: dict[Process, None] = {}
         self._changes = Changes(sim)
         self._backoff = _LoopBackoff()
         self._usage = queue._store.usage
-        self.__slots_in_log = 0
+        self._slots_in_log = 0
         super().__init__(sim, name)
         queue._consumers.append(self._open_spans)
         self._start_workers()
@@ -175,10 +175,10 @@ class Consumer(Service):
         before = self.concurrency
         if concurrency == before:
             return
-        self.prefetch = self.__prefetch_for(concurrency)
-        prefetched = self.__retire_workers() if concurrency < before else []
+        self.prefetch = self._prefetch_for(concurrency)
+        prefetched = self._retire_workers() if concurrency < before else []
         self._handler_slots.resize(concurrency)
-        self.__fill_up()
+        self._fill_up()
         self._emit(events.consumer.Resized(self.name, before, concurrency))
         if prefetched:
             self.queue.deliveries.revoke(prefetched)
@@ -196,7 +196,7 @@ class Consumer(Service):
     def violations(self) -> list[str]:
         """Return a message for each invariant that does not hold."""
         broken = self._handler_slots.violations()
-        is_shrinking = bool(self._held) and self.__receiving.isdisjoint(self._held)
+        is_shrinking = bool(self._held) and self._receiving.isdisjoint(self._held)
         if self.handling > self.holding or (self.holding > self.prefetch and not is_shrinking):
             broken.append(f"{self.handling} handled of {self.holding} held, {self.prefetch} may be")
         return broken
@@ -215,7 +215,7 @@ class Consumer(Service):
         They return to the queue at once, or when their visibility timeout expires; see
         `connection_bound`.
         """
-        self.__log_slots()
+        self._log_slots()
         self._stop_workers(list(self._workers), give_back=self.connection_bound)
 
     def on_restart(self) -> None:
@@ -225,8 +225,8 @@ class Consumer(Service):
 
     # -- private -------------------------------------------------------------------------------
 
-    def __prefetch_for(self, concurrency: int) -> int:
-        messages, slots = self.__prefetch_ratio
+    def _prefetch_for(self, concurrency: int) -> int:
+        messages, slots = self._prefetch_ratio
         return math.ceil(concurrency * messages / slots)
 
     def _open_spans(self) -> list[Span]:
@@ -241,37 +241,37 @@ class Consumer(Service):
 
     def _start_workers(self) -> None:
         # Later workers must not inherit the node or the request of whoever resizes the consumer.
-        self.__context = self.sim.telemetry.running.context
-        self.__numbers = count(1)
-        self.__fill_up()
+        self._context = self.sim.telemetry.running.context
+        self._numbers = count(1)
+        self._fill_up()
 
-    def __fill_up(self) -> None:
+    def _fill_up(self) -> None:
         """Start a worker process for each further message that the consumer may hold."""
-        self.__log_slots()
+        self._log_slots()
         if not self.up or self.stopping:
             return
         for _ in range(self.prefetch - len(self._workers)):
-            name = self.name if self.prefetch == 1 else f"{self.name}-{next(self.__numbers)}"
+            name = self.name if self.prefetch == 1 else f"{self.name}-{next(self._numbers)}"
             worker = self.sim.process(self._work(), name=name, daemon=True)
-            worker.context = self.__context
+            worker.context = self._context
             self._workers[worker] = None
-            self.__receiving.add(worker)
+            self._receiving.add(worker)
 
-    def __log_slots(self) -> None:
+    def _log_slots(self) -> None:
         """Update the capacity behind the utilisation. A removed slot counts until it is free."""
         slots = max(self.concurrency, self.handling) if self.up else 0
-        self._usage.add_slots(slots - self.__slots_in_log)
-        self.__slots_in_log = slots
+        self._usage.add_slots(slots - self._slots_in_log)
+        self._slots_in_log = slots
         if not self.concurrency:
             self._usage.scale_to_zero()
 
-    def __retire_workers(self) -> list[Delivery]:
+    def _retire_workers(self) -> list[Delivery]:
         """Let no present worker take another message; return those that wait for a slot.
 
         Nobody knows which handlers will finish first, so all workers retire, and each is replaced
         if there is room when it leaves. This also keeps checks of the size out of their loop.
         """
-        self.__receiving.clear()
+        self._receiving.clear()
         prefetched = {
             worker: delivery
             for worker, delivery in self._held.items()
@@ -285,7 +285,7 @@ class Consumer(Service):
         """End worker processes, each at its next ``yield`` at the latest."""
         for worker in workers:  # all at once, since ending one can run event handlers
             del self._workers[worker]
-            self.__receiving.discard(worker)
+            self._receiving.discard(worker)
         for worker in workers:
             self.queue.leave(worker)  # first, or it would receive a returned message
             for span in self._spans_of(worker, self.sim.now):
@@ -303,7 +303,7 @@ class Consumer(Service):
     def _work(self) -> Generator[Any, Any, None]:  # noqa: C901, PLR0912  (more generators would be slow)
         sim, slots, workers = self.sim, self._handler_slots, self._workers
         worker, telemetry = sim.running_process("a consumer"), sim.telemetry
-        receiving = self.__receiving
+        receiving = self._receiving
         try:
             while worker in receiving and self._winding_down is None:
                 try:
@@ -312,7 +312,7 @@ class Consumer(Service):
                     yield from self.queue.back()
                     continue
                 if worker not in receiving:
-                    self.__decline(worker, delivery)
+                    self._decline(worker, delivery)
                     break
                 self._held[worker] = delivery
                 if (waiter := slots.claim()) is not None:
@@ -346,9 +346,9 @@ class Consumer(Service):
             return
         if worker in workers and worker not in receiving:  # retired by a resize
             del workers[worker]
-            self.__fill_up()
+            self._fill_up()
 
-    def __decline(self, worker: Process, delivery: Delivery) -> None:
+    def _decline(self, worker: Process, delivery: Delivery) -> None:
         """Deal with a message that reached a worker just as it was retired or stopped."""
         if worker in self._workers:
             self.queue.deliveries.revoke([delivery])

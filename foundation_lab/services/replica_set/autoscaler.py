@@ -175,7 +175,7 @@ class Autoscaler(Service):
             "polling_interval": polling_interval,
             "cooldown": cooldown,
         }
-        self.__workers = _workers_of(replicas, minimum, options)
+        self._workers = _workers_of(replicas, minimum, options)
         self.replicas = replicas
         self.target = target
         self.minimum = minimum
@@ -191,8 +191,8 @@ class Autoscaler(Service):
         self._history = ScalingHistory(max(minimum, 1), maximum, scale_up, scale_down)
         super().__init__(sim, name)
         sim.process(self._watch(), name=f"{name}.watch", daemon=True)
-        if self.__workers is not None:
-            sim.process(self.__poll(self.__workers), name=f"{name}.poll", daemon=True)
+        if self._workers is not None:
+            sim.process(self._poll(self._workers), name=f"{name}.poll", daemon=True)
 
     def evaluate(self) -> int:
         """Scale the replica set if necessary, and return the desired number of replicas.
@@ -201,47 +201,47 @@ class Autoscaler(Service):
         Scaling the replica set to 0 by other means switches the autoscaler off. A consumer is
         scaled from and to 0 only by the polls.
         """
-        replicas, now = self.__scaled, self.sim.now
+        replicas, now = self._scaled, self.sim.now
         present = replicas.desired
         if not replicas.up or (not present and isinstance(replicas, ReplicaSet)):
             return present
         values = [(value, count) for value, count in self._values if math.isfinite(value)]
-        metric = self.__mean([value for value, _ in values]) if values else 0.0
+        metric = self._mean([value for value, _ in values]) if values else 0.0
         if not present:  # its event shows that there are still no workers
             recommended, verdict = 0, Verdict(0, "")
         elif present > self.maximum:
             recommended, verdict = self.maximum, Verdict(self.maximum, "maximum")
         elif present < self.minimum:
             recommended, verdict = self.minimum, Verdict(self.minimum, "minimum")
-        elif not self.__sharing or not values:
+        elif not self._sharing or not values:
             return present
         else:
             recommended = self._recommend(metric, values)
             verdict = self._history.judge(now, present, recommended)
-        self.__apply(metric, recommended, verdict)
+        self._apply(metric, recommended, verdict)
         return verdict.replicas
 
     def metrics(self) -> dict[str, float]:
         """Return the numbers that a health check reports."""
-        return {"desired": self.__scaled.desired, "ready": self.__scaled.ready}
+        return {"desired": self._scaled.desired, "ready": self._scaled.ready}
 
     def on_restart(self) -> None:
         """Discard all measurements, recommendations and changes."""
-        self.__forget()
+        self._forget()
 
     # -- private -------------------------------------------------------------------------------
 
     @property
-    def __scaled(self) -> ReplicaSet | ConsumerWorkers:
-        return self.__workers or cast("ReplicaSet", self.replicas)
+    def _scaled(self) -> ReplicaSet | ConsumerWorkers:
+        return self._workers or cast("ReplicaSet", self.replicas)
 
     @property
-    def __sharing(self) -> int:
+    def _sharing(self) -> int:
         """The number of replicas that the metric is a mean over."""
-        if isinstance(self.__scaled, ReplicaSet):
-            return self.__scaled.ready
+        if isinstance(self._scaled, ReplicaSet):
+            return self._scaled.ready
         # The backlog is there whether or not workers are ready, so those that start share it.
-        return max(self.__scaled.desired, 1)
+        return max(self._scaled.desired, 1)
 
     def _watch(self) -> Generator[Any, Any, None]:
         step = self.sync_period / self.samples
@@ -251,12 +251,12 @@ class Autoscaler(Service):
             yield self.sim.at(began + looked * step)  # adding steps would accumulate errors
             if not self.up:
                 continue
-            sharing = self.__sharing
+            sharing = self._sharing
             self._values.append((self._value() if sharing else math.nan, sharing))
             if looked % self.samples == 0 and self.up:  # the metric may have taken it down
                 self.evaluate()
 
-    def __poll(self, workers: ConsumerWorkers) -> Generator[Any, Any, None]:
+    def _poll(self, workers: ConsumerWorkers) -> Generator[Any, Any, None]:
         """Scale a consumer from and to zero."""
         sim, began = self.sim, self.sim.now
         for number in count():
@@ -269,12 +269,12 @@ class Autoscaler(Service):
             metric = self._value()
             wanted = workers.poll(metric, self.minimum)
             if wanted != workers.desired:
-                self.__apply(metric if math.isfinite(metric) else 0.0, wanted, Verdict(wanted, ""))
-                self.__forget()  # the rules start afresh after each activation
+                self._apply(metric if math.isfinite(metric) else 0.0, wanted, Verdict(wanted, ""))
+                self._forget()  # the rules start afresh after each activation
 
-    def __apply(self, metric: float, recommended: int, verdict: Verdict) -> None:
+    def _apply(self, metric: float, recommended: int, verdict: Verdict) -> None:
         """Emit a decision, and carry it out."""
-        replicas = self.__scaled
+        replicas = self._scaled
         present, ready, desired = replicas.desired, replicas.ready, verdict.replicas
         self._emit(
             events.autoscaler.Evaluated(
@@ -287,13 +287,13 @@ class Autoscaler(Service):
             replicas.scale(desired, f"autoscaler {self.name}: {reason}")
             self._emit(events.autoscaler.Scaled(self.name, present, desired, metric, reason))
 
-    def __mean(self, values: list[float]) -> float:
+    def _mean(self, values: list[float]) -> float:
         # Since Python 3.12, `sum` corrects rounding errors, which changes a run's digest. Replica
         # sets keep it, because their digests have been released for each version of Python.
-        total = sum(values) if self.__workers is None else reduce(add, values)
+        total = sum(values) if self._workers is None else reduce(add, values)
         return total / len(values)
 
-    def __forget(self) -> None:
+    def _forget(self) -> None:
         self._values.clear()
         self._history.forget()
 
@@ -307,7 +307,7 @@ class Autoscaler(Service):
                 f"{value!r}."
             )
             raise TypeError(message)
-        return number if isinstance(self.__scaled, ReplicaSet) else number / self.__sharing
+        return number if isinstance(self._scaled, ReplicaSet) else number / self._sharing
 
     def _recommend(self, metric: float, values: list[tuple[float, int]]) -> int:
         """Return the number of replicas for the measurements, whose mean is `metric`.
@@ -316,17 +316,17 @@ class Autoscaler(Service):
         also spread over the present number. Not every metric falls in proportion to the replicas,
         so the step is the smaller one of both means, and none if their directions differ.
         """
-        replicas = self.__scaled
-        unready = max(0, replicas.desired - self.__sharing)
+        replicas = self._scaled
+        unready = max(0, replicas.desired - self._sharing)
         ready = replicas.desired - unready
-        spread = self.__mean([value * (count / ready) for value, count in values])
+        spread = self._mean([value * (count / ready) for value, count in values])
         _, cautious, _ = sorted((metric, spread, self.target))
         return desired_replicas(
             ready, cautious, self.target, unready=unready, tolerance=self.tolerance
         )
 
     def _reason(self, verdict: Verdict, metric: float) -> str:
-        present = self.__scaled.desired
+        present = self._scaled.desired
         if not self.minimum <= present <= self.maximum:
             return f"outside of {self.minimum} to {self.maximum}"
         if not present or not verdict.replicas:

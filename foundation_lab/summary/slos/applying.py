@@ -8,14 +8,14 @@ from typing import TYPE_CHECKING
 
 from foundation_lab.errors import DoubtfulUserWarning, warn_without_failing
 from foundation_lab.recording.excerpt import copy_of
-from foundation_lab.recording.objectives.declaring import Dating, Limits, declare, entries_of
+from foundation_lab.recording.objectives.declaring import Dating, Limits, declare
 from foundation_lab.recording.objectives.stored import with_applied
 from foundation_lab.recording.origin import made_by, model_of
-from foundation_lab.recording.time_units import has_unknown_unit, unit_of_clock
+from foundation_lab.recording.time_units import has_unknown_unit
 from foundation_lab.summary.indicators.readings import UNKNOWN_UNIT, Meter
 from foundation_lab.summary.indicators.subjects import Unmeasurable
 from foundation_lab.summary.objectives import objectives as verdicts_of
-from foundation_lab.time_units import needs_known_unit, warn_if_unit_is_unknown, with_unit
+from foundation_lab.time_units import has_unit, with_unit
 
 if TYPE_CHECKING:
     from types import FrameType
@@ -44,8 +44,6 @@ def with_objectives(
             meter.read(objective)
         except Unmeasurable as error:
             raise ValueError(f"Cannot measure {objective.name!r}: {error}.") from None
-    for side, name, limit in entries_of(at_most, at_least):
-        warn_if_unit_is_unknown(f"{side}[{name!r}]", limit, unit_of_clock(run))
     model = model_of(run)
     return judged if model is None else made_by(model, judged)
 
@@ -67,7 +65,6 @@ def _time(run: Recording, moment: Moment | None, argument: str) -> float | None:
     if moment is None:
         return None
     time = run.clock.seconds(with_unit(moment, run.facts.time_unit), argument)
-    if has_unknown_unit(run) and needs_known_unit(moment):
+    if has_unknown_unit(run) and has_unit(moment):
         raise ValueError(f"Cannot use {argument}={moment!r}: {UNKNOWN_UNIT}.")
-    warn_if_unit_is_unknown(argument, moment, unit_of_clock(run))
     return time

@@ -1,5 +1,4 @@
 import json
-from copy import deepcopy
 
 import pytest
 
@@ -123,8 +122,6 @@ def test_notifications_have_labels_and_the_runbook_as_a_link() -> None:
         "<https://example.org/r|Runbook>",
         "<https://example.org/d?a=1&amp;b=%3C2%3E|Dashboard>",
     ]
-    assert {alert} == {FIRING}
-    assert alert != RESOLVED
 
 
 def test_huge_annotations_stay_within_the_limits() -> None:
@@ -143,14 +140,6 @@ def test_group_has_the_highest_severity_of_its_firing_alerts() -> None:
         together = grouped([*alerts, RESOLVED], "all")
         assert together.severity == severity
         assert PagerDutyNotifier("KEY", url=UNUSED).body(together)["payload"]["severity"] == "error"
-
-
-def test_notification_is_a_tuple_of_twelve_fields_and_keeps_its_details() -> None:
-    detailed = FIRING._replace(labels={"team": "shop"}, firing_at=60.0)
-    assert len(detailed) == len(detailed._asdict()) == 12
-    assert Notification(*detailed) == detailed
-    for same in (detailed._replace(time=90), deepcopy(detailed)):
-        assert (same.labels, same.firing_at, same.annotations) == ({"team": "shop"}, 60.0, {})
 
 
 @pytest.mark.parametrize("letter", ["x", "&", "語", "🔥"])

@@ -2,7 +2,7 @@ from typing import Any
 
 import pytest
 
-from foundation_lab.alerting import PatternRule, ThresholdRule, rule_from
+from foundation_lab.alerting import PatternRule, ThresholdRule
 from foundation_lab.errors import UnknownName
 from foundation_lab.telemetry import events
 from tests.alerting.driving import BREAKER
@@ -16,51 +16,10 @@ THRESHOLD: dict[str, Any] = {
 PATTERN: dict[str, Any] = {"name": "r", "event": BREAKER, "quiet_period": 60}
 
 
-def test_rule_can_be_created_from_plain_data() -> None:
-    data = {
-        "kind": "threshold",
-        "name": "errors",
-        "event": "request.finished",
-        "metric": "ratio",
-        "matching": {"outcome": {"not": "ok"}},
-        "by": ["client"],
-        "compare": ">=",
-        "threshold": 0.05,
-        "window": 300,
-        "for": 60,
-        "severity": "critical",
-        "notifiers": ["pager"],
-        "escalate_after": 900,
-        "escalate_to": "manager",
-    }
-    assert rule_from(data) == ThresholdRule(
-        name="errors",
-        event="request.finished",
-        metric="ratio",
-        matching={"outcome": {"not": "ok"}},
-        by="client",
-        compare=">=",
-        threshold=0.05,
-        window=300,
-        for_=60,
-        severity="critical",
-        notifiers="pager",
-        escalate_after=900,
-        escalate_to="manager",
-    )
-
-
 def test_resolve_on_defaults_to_the_event_of_the_rule() -> None:
-    rule = rule_from(
-        {
-            "kind": "pattern",
-            "name": "open",
-            "event": BREAKER,
-            "where": {"to": "open"},
-            "resolve_where": {"to": "closed"},
-        }
+    rule = PatternRule(
+        name="open", event=BREAKER, where={"to": "open"}, resolve_where={"to": "closed"}
     )
-    assert isinstance(rule, PatternRule)
     assert rule.resolve_on == BREAKER
 
 
@@ -156,19 +115,3 @@ def test_fields_of_events_without_a_class_are_not_checked() -> None:
 def test_stamps_can_be_used_in_filters_and_groups() -> None:
     rule = ThresholdRule(**THRESHOLD, by=["node", "service"], where={"process": "play"})
     assert rule.by == ("node", "service")
-
-
-@pytest.mark.parametrize(
-    ("data", "message"),
-    [
-        ({}, "'threshold' or 'pattern'"),
-        ({"kind": "threshold", "name": "r"}, "keys: event, threshold, window"),
-        (
-            {"kind": "pattern", "name": "r", "event": BREAKER, "treshold": 1},
-            "pattern rule argument",
-        ),
-    ],
-)
-def test_invalid_rule_data_is_rejected(data: dict[str, Any], message: str) -> None:
-    with pytest.raises(ValueError, match=message):
-        rule_from(data)

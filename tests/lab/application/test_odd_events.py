@@ -50,8 +50,7 @@ def format_of(folder):
 
 
 def kinds(run):
-    assert run.facts.cautions == ()
-    return [each.kind for each in run.facts._further_cautions]
+    return [each.kind for each in run.facts.cautions]
 
 
 @pytest.mark.parametrize(
@@ -162,9 +161,7 @@ def test_null_warns_at_once_and_is_in_every_checkpoint(usual, odd, checkpoint, t
         telemetry.emit("job", value=usual)
         run = checkpoint()
     assert run.frame("job")["value"].is_null().to_list() == [False, True, True, False]
-    assert [(each.kind, each.text[0]) for each in run.facts._further_cautions] == [
-        ("null_values", "2")
-    ]
+    assert [(each.kind, each.text[0]) for each in run.facts.cautions] == [("null_values", "2")]
 
 
 def test_span_ends_with_an_unprintable_exception():

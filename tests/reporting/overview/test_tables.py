@@ -63,7 +63,7 @@ def test_an_objective_without_a_verdict_is_listed_too():
         ({"defects": (Defect("bug", "A task died."),)}, "The model has a bug"),
         ({"status": "failed"}, "The run ended with an error"),
         ({"status": "incomplete"}, "The recording is incomplete"),
-        ({"_further_cautions": (on_unread_records(1),)}, "Some records"),
+        ({"cautions": (on_unread_records(1),)}, "Some records"),
     ],
 )
 def test_a_defect_or_missing_data_comes_first(facts, start):

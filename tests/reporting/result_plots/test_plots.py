@@ -83,7 +83,7 @@ def test_crowded_map_writes_only_the_figures_of_failing_calls():
     written = [each.text for each in figure.layout.annotations if "·" in each.text]
     assert written == ["10 · 50 %<br>100 ms"]
     tooltips = [f"web → {name}<br>10 · 0 %<br>100 ms" for name in "bcdefghijklm"]
-    assert [each.hovertext for each in figure.data[:-1] if each.hovertext] == tooltips
+    assert [each.text[0] for each in figure.data[:-1] if each.text] == tooltips
 
 
 def test_results_of_a_series_are_drawn_on_it():

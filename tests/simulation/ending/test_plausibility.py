@@ -236,10 +236,11 @@ def test_cache_that_is_never_given_a_key_gets_a_caution(values, expected):
     assert (kinds(run), seen) == (expected, [])
 
 
-def test_cache_without_keys_is_shown_but_leaves_the_cautions_of_the_facts_empty(tmp_path):
+def test_cache_without_keys_is_shown_and_saved(tmp_path):
     lab.run(cached, until=5).save(tmp_path / "run")
     run = lab.load(tmp_path / "run")
-    assert run.facts.cautions == lab.aggregate(cached, until=5).facts.cautions == ()
+    assert run.facts.cautions == lab.aggregate(cached, until=5).facts.cautions
+    assert kinds(run) == ["keyless_cache"]
     shown = str(run), run._repr_html_(), *lab.percentiles(run).cautions
     assert ["has a key" in text for text in shown] == [True] * 3
 

@@ -363,11 +363,7 @@ def test_sweep_shows_the_items_of_a_queue_and_not_its_idle_workers():
     of_workers = ["it.mean_wait", "it.p95_wait", "it.still_waiting"]
     assert [metric.name for metric in results.metrics()] == of_items
     assert not any(name in str(results) + results._repr_html_() for name in of_workers)
-    # Programs read the rows of the frame, so it keeps those that it has always had.
-    assert results.summary()["metric"].unique(maintain_order=True).to_list() == [
-        *of_items,
-        *of_workers,
-    ]
+    assert results.summary()["metric"].unique(maintain_order=True).to_list() == of_items
     assert "Only 40 % (clerks=1) of the items in it were taken" in results.cautions[0]
 
 

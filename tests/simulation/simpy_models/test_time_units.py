@@ -441,14 +441,13 @@ def test_limits_that_are_read_like_objectives_need_the_unit():
         undeclared().with_objectives(at_most={"visit.max": "2m"})
 
 
-def test_an_objective_accepts_a_numpy_duration_with_a_warning():
+def test_an_objective_needs_a_known_unit_for_a_numpy_duration():
     def table(run, time):
         return run.with_objectives(at_most={"visit.p99": time}, start=time).objective_table()
 
     minutes = np.timedelta64(20, "m")
-    assert len(warnings_of(lambda: table(undeclared("seconds"), minutes))) == 2
-    with warnings.catch_warnings(action="ignore"):
-        assert_same(table(undeclared("seconds"), minutes), table(undeclared("seconds"), 1200))
+    with pytest.raises(ValueError, match="unit"):
+        table(undeclared("seconds"), minutes)
     assert_same(table(declared(), minutes), table(declared(), 20))
 
 
