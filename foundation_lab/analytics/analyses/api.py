@@ -348,8 +348,9 @@ def anomalies(
     """Find the intervals in which a stream or time series deviates from its baseline.
 
     Streams are checked for stalls and for increases in error rate, typical latency and tail
-    latency. Stuck work counts as failed. Time series are checked for rises, and also for drops
-    unless they measure latency or errors.
+    latency. Stuck work counts as failed. Time series are checked for lasting shifts, and for values
+    unlike anything in their past, so a nightly job counts only the first time. Drops count unless
+    the series measures latency or errors.
 
     One run cannot always tell an incident from a backlog that formed by chance, and the outcome is
     then ``"undecided"``. Pass `seeds` or a sweep to decide by a randomisation test across seeds.
@@ -401,6 +402,10 @@ def anomalies(
         The stream ``all requests`` stands for an incident that shows only when small streams are
         pooled, and the metric ``throughput`` for a blocked stream. A sweep averages `baseline` and
         `value` over its seeds, and sums `count`.
+
+        An outlier in a time series has the values just before it as its `baseline`, and lasts
+        until the series is halfway back. A healthy series that wanders or has cycles may have one
+        such outlier in 1,000 values.
 
         With `seeds`, an unconfirmed backlog becomes a caution, while a clear incident stays
         ``found``. The reruns are serial, and send no notifications.

@@ -225,8 +225,13 @@ def examine(source: Source) -> Summary:
         if not label.noun or not (
             label.quantity == LATENCY or is_low_normal(label.quantity, label.unit)
         ):
-            only_rises = is_low_normal(label.quantity or label.name, label.unit)
-            found[label] = search_series(subject.work, horizon, count, only_rises=only_rises)
+            found[label] = search_series(
+                subject.work,
+                horizon,
+                count,
+                only_rises=is_low_normal(label.quantity or label.name, label.unit),
+                are_events=bool(label.noun or source.query.series),
+            )
             continue
         has_ends = label.unit == SECONDS or source.scope.write.in_model_time
         calls = calls_of(subject.work, route, has_ends=has_ends)

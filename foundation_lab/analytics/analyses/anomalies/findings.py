@@ -48,6 +48,7 @@ class Anomaly(NamedTuple):
         seed: A seed that shows the anomaly, if known.
         completed: For a drop in throughput, the completion rate if it differs materially.
         may_be_backlog: Whether the run shows no cause other than ordinary queueing.
+        may_be_chance: Whether it is an outlier of a kind that healthy series also have at times.
     """
 
     kind: str
@@ -60,6 +61,7 @@ class Anomaly(NamedTuple):
     seed: int | None = None
     completed: float | None = None
     may_be_backlog: bool = False
+    may_be_chance: bool = False
 
     @property
     def metric(self) -> str:

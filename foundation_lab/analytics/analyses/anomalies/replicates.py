@@ -83,6 +83,7 @@ def across_seeds(seeds: Sequence[Findings], subjects: int) -> list[Anomaly]:
         anomalies += [each for each in weaker if not any(map(each.overlaps, anomalies))]
     for spans in scattered:
         rest = [span for span in spans if not any(map(span.row.overlaps, anomalies))]
+        rest = [span for span in rest if not span.row.may_be_chance]
         # Every seed of a busy queue has backlogs, so they count only beside clear incidents.
         if not _are_mostly_clear(rest):
             rest = [span for span in rest if _is_clear(span) or span.row.has_cause]

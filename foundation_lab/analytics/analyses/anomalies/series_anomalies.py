@@ -1,10 +1,10 @@
-"""Finds anomalies in one series of one run: lasting rises, lasting drops and spikes."""
+"""Finds anomalies in one series of one run: lasting shifts, and periods that outliers begin."""
 
 from __future__ import annotations
 
 import math
 import re
-from typing import TYPE_CHECKING, Final
+from typing import TYPE_CHECKING, Final, NamedTuple
 
 import numpy as np
 
@@ -18,11 +18,17 @@ from foundation_lab.analytics.analyses.anomalies.findings import (
     measure_outside,
     strictness,
 )
+from foundation_lab.analytics.analyses.anomalies.novelty import SEGMENT
+from foundation_lab.analytics.analyses.anomalies.outliers import (
+    Outlier,
+    far_out,
+    find_outliers,
+    is_periodic,
+)
 from foundation_lab.analytics.analyses.anomalies.profiles import Profile
-from foundation_lab.analytics.metrics.definitions import measure
+from foundation_lab.analytics.metrics.definitions import Metrics, measure
 from foundation_lab.analytics.outcomes import Outcome
 from foundation_lab.analytics.stats.excursions import (
-    FEWEST_AFFECTED,
     FEWEST_VALUES,
     OF_LOGARITHMS,
     USUAL_SHARE,
@@ -36,6 +42,8 @@ from foundation_lab.analytics.stats.excursions import (
 from foundation_lab.presentation.values import SECONDS
 
 if TYPE_CHECKING:
+    from collections.abc import Iterator
+
     from foundation_lab.analytics.metrics.ledger import Pieces
     from foundation_lab.analytics.stats.floats import Numbers
 
@@ -55,12 +63,120 @@ _FINE: Final = OF_LOGARITHMS._replace(least_rise=math.log(1.05))
 """A finer scale for steady metrics such as availability, where changes far below 25 % matter."""
 
 
+class _Period(NamedTuple):
+    """Some `rows` of a series, and the `neighbours` to compare them with instead of all others."""
+
+    rows: slice
+    neighbours: slice | None = None
+    may_be_chance: bool = False
+
+
 def is_low_normal(name: str, unit: str) -> bool:
     """Return whether a series measures latency or errors, for which a drop is not an anomaly."""
     return unit == SECONDS or bool(_LATENCY_OR_ERRORS.search(name))
 
 
-def find_shifts(
+def search_series(
+    samples: Pieces, horizon: Interval, subjects: int, *, only_rises: bool, are_events: bool = False
+) -> Findings:
+    """Search one series, stored as the latencies of `samples`, out of `subjects` in total.
+
+    Its values `are_events` if each describes one event, instead of sampling a level.
+    """
+    samples = samples[samples.has_latency]
+    times, values, outcome = samples.start, samples.wait, Outcome.FOUND
+    shifts = _find_shifts(values, only_rises=only_rises) or _find_shifts(
+        values, _FINE, only_rises=only_rises
+    )
+    sides = _sides(values, shifts, subjects)
+    stretches = _runs(sides > 0) + _runs(sides < 0)
+    levels = [np.flatnonzero(sides == 0), *(np.arange(len(values))[rows] for rows in stretches)]
+    outliers = [
+        outlier
+        for outlier in find_outliers(values, times, levels, subjects, are_events=are_events)
+        if outlier.deviation > 0 or not only_rises
+        if not any(_is_edge(outlier, rows, sides[rows.start]) for rows in stretches)
+    ]
+    periods = [*map(_Period, stretches), *_periods_of(outliers, values)]
+    scaled = _scaled(values)
+    drift = float(fit_drift(scaled)[-1]) if len(values) else 0.0
+    is_level = not periods and not shifts and abs(drift) < math.log(2)
+    if is_level and (doubt := _undecided_shift(values, subjects, only_rises=only_rises)):
+        periods, outcome = [_Period(doubt)], Outcome.UNDECIDED
+
+    baseline, anomalies = _measured(samples, horizon, periods, outcome)
+    windows = min(max(len(values) // 2, 1), _MOST_WINDOWS)
+    signals = {RISE: scaled} if only_rises else {RISE: scaled, DROP: -scaled}
+    return Findings(
+        anomalies,
+        baseline,
+        len(values) >= FEWEST_VALUES or bool(anomalies),
+        drift if logarithms(values) is not None else 0.0,
+        Timeline.of(samples, horizon, anomalies, windows),
+        Profile.of(samples, horizon, times, signals),
+    )
+
+
+def _measured(
+    samples: Pieces, horizon: Interval, periods: list[_Period], outcome: Outcome
+) -> tuple[Metrics, list[Anomaly]]:
+    """Return the metrics outside all periods, and an anomaly for each period."""
+    times = samples.start
+    ends = np.append(times, horizon[1])[times.searchsorted(times, "right")]
+    intervals = [(float(times[own.rows.start]), float(ends[own.rows.stop - 1])) for own in periods]
+    whole = horizon[0], np.inf  # the last sample forms a separate interval
+    baseline, anomalies = measure_outside(samples, horizon, intervals), []
+    for (rows, neighbours, may_be_chance), interval in zip(periods, intervals, strict=True):
+        inside = measure(samples[rows], whole)
+        usual = baseline if neighbours is None else measure(samples[neighbours], whole)
+        kind = RISE if inside.mean > usual.p50 else DROP
+        anomaly = Anomaly(kind, *interval, [inside], [usual], outcome, is_of_series=True)
+        anomalies.append(anomaly._replace(may_be_chance=may_be_chance))
+    return baseline, anomalies
+
+
+# -- Outliers --------------------------------------------------------------------------------------
+
+
+def _is_edge(outlier: Outlier, shift: slice, side: float) -> bool:
+    """Return whether an outlier only marks the onset of a shift, or the recovery from it."""
+    if outlier.deviation * side > 0:
+        return bool(-1 <= outlier.row - shift.start < SEGMENT)
+    return bool(abs(outlier.row - shift.stop) < SEGMENT)
+
+
+def _periods_of(outliers: list[Outlier], values: Numbers) -> Iterator[_Period]:
+    """Yield the period that each outlier begins, until the series is halfway back to normal."""
+    onset_end = 0
+    for row, neighbours, deviation, is_far_out in outliers:
+        if row < onset_end:
+            continue
+        is_back = (values[row] - values[row:]) / deviation >= 1 / 2
+        end = row + int(np.append(is_back, values=True).argmax())
+        yield _Period(slice(row, end), neighbours, may_be_chance=not is_far_out)
+        onset_end = min(end, row + SEGMENT)
+
+
+# -- Lasting shifts --------------------------------------------------------------------------------
+
+
+def _sides(values: Numbers, shifts: list[Excursion], subjects: int) -> Numbers:
+    """Return 1 for the values in a rise, -1 for those in a drop, and else 0."""
+    sides = np.zeros(len(values))
+    for begin, end, score in shifts:
+        sides[begin:end] = np.sign(score)
+    with_flanks = sides.copy()
+    with_flanks[sides == 0] = far_out(values[sides == 0], subjects)
+    for side in (1, -1):
+        if is_periodic(sides == side):  # such as a nightly job, which is normal
+            sides[sides == side] = 0
+        for rows in _runs(with_flanks == side):
+            if sides[rows].any():
+                sides[rows] = side
+    return sides
+
+
+def _find_shifts(
     values: Numbers, scale: Scale = OF_LOGARITHMS, *, only_rises: bool
 ) -> list[Excursion]:
     """Return the lasting shifts of finite values from their baseline. Drops have negative scores.
@@ -89,53 +205,14 @@ def find_shifts(
     ]
 
 
-def find_undecided_shift(values: Numbers, subjects: int, *, only_rises: bool) -> slice | None:
-    """Look for a large, lasting shift in a series for which `find_shifts` found nothing."""
+def _undecided_shift(values: Numbers, subjects: int, *, only_rises: bool) -> slice | None:
+    """Look for a large, lasting shift in a series for which `_find_shifts` found nothing."""
     scaled = logarithms(values)
     if scaled is None:
         return None
     signs = (1,) if only_rises else (1, -1)
     found = (find_undecided(sign * scaled / strictness(subjects), OF_LOGARITHMS) for sign in signs)
     return max(filter(None, found), key=lambda own: own.start, default=None)
-
-
-def search_series(
-    samples: Pieces, horizon: Interval, subjects: int, *, only_rises: bool
-) -> Findings:
-    """Search one series, stored as the latencies of `samples`, out of `subjects` in total."""
-    samples = samples[samples.has_latency]
-    times, values, outcome = samples.start, samples.wait, Outcome.FOUND
-    sides = np.zeros(len(values))
-    for begin, end, score in find_shifts(values, only_rises=only_rises) or find_shifts(
-        values, _FINE, only_rises=only_rises
-    ):
-        sides[begin:end] = np.sign(score)
-    sides[sides == 0] = _spikes(values[sides == 0], subjects)
-    stretches = _runs(sides > 0) + ([] if only_rises else _runs(sides < 0))
-    scaled = _scaled(values)
-    drift = float(fit_drift(scaled)[-1]) if len(values) else 0.0
-    is_level = not stretches and abs(drift) < math.log(2)
-    if is_level and (doubt := find_undecided_shift(values, subjects, only_rises=only_rises)):
-        stretches, outcome = [doubt], Outcome.UNDECIDED
-
-    ends = np.append(times, horizon[1])[times.searchsorted(times, "right")]
-    intervals = [(float(times[own.start]), float(ends[own.stop - 1])) for own in stretches]
-    whole = horizon[0], np.inf  # the last sample forms a separate interval
-    baseline, anomalies = measure_outside(samples, horizon, intervals), []
-    for stretch, interval in zip(stretches, intervals, strict=True):
-        inside = measure(samples[stretch], whole)
-        kind = RISE if inside.mean > baseline.mean else DROP
-        anomalies.append(Anomaly(kind, *interval, [inside], [baseline], outcome, is_of_series=True))
-    windows = min(max(len(values) // 2, 1), _MOST_WINDOWS)
-    signals = {RISE: scaled} if only_rises else {RISE: scaled, DROP: -scaled}
-    return Findings(
-        anomalies,
-        baseline,
-        len(values) >= FEWEST_VALUES,
-        drift if logarithms(values) is not None else 0.0,
-        Timeline.of(samples, horizon, anomalies, windows),
-        Profile.of(samples, horizon, times, signals),
-    )
 
 
 def _scaled(values: Numbers) -> Numbers:
@@ -171,21 +248,6 @@ def _lasting_drop(values: Numbers, shifts: list[Excursion]) -> list[Excursion]:
     if is_opening and is_steady and (end > warm_up or second >= _COLLAPSE * abs(rest)):
         return [Excursion(end, len(values), -max(shift.score for shift in shifts))]
     return []
-
-
-def _spikes(values: Numbers, subjects: int) -> Numbers:
-    """Return 1 for values far above the bulk of the series, -1 for those far below, and else 0."""
-    if len(values) < FEWEST_VALUES:
-        return np.zeros(len(values))
-    trimmed = max(FEWEST_AFFECTED - 1, len(values) // 100)
-    low, middle, high = np.sort(values)[[trimmed, len(values) // 2, -1 - trimmed]]
-    is_rare_count = middle == 0 and np.array_equal(values, values.round())
-    spread = max(high - middle, middle - low, float(is_rare_count), _FINE.least_noise * abs(middle))
-    reach = 2 + strictness(subjects) / 2 + FEWEST_VALUES / len(values)
-    top, bottom = middle + reach * spread, middle - reach * spread
-    if low > 0:  # ratios describe the long tail of skewed values better than distances
-        top = max(top, middle * (high / middle) ** (reach - 1 / 2))
-    return np.asarray(1.0 * (values > top) - (values < bottom))
 
 
 def _runs(is_marked: Numbers) -> list[slice]:

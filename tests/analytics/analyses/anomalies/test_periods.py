@@ -96,9 +96,9 @@ def test_a_constant_series_has_no_anomaly(level):
 
 
 @pytest.mark.parametrize(
-    ("value", "kind"), [(102.5, None), (102.6, "rise"), (97.5, None), (97.4, "drop")]
+    ("value", "kind"), [(105.1, None), (105.2, "rise"), (94.9, None), (94.8, "drop")]
 )
-def test_a_spike_lies_far_outside_the_range_of_the_other_values(value, kind):
+def test_a_spike_lies_three_and_a_half_robust_deviations_from_its_neighbours(value, kind):
     values = np.where(during(301, 302), value, 99 + TIMES % 3)
     assert in_series(values) == ([(kind, 301, 302, 100, value)] if kind else [])
 
