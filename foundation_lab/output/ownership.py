@@ -34,7 +34,7 @@ REPORT_AUTHOR: Final = "foundation-lab"
 PDF_MARK: Final = b"% foundation-lab\n"
 """A comment at the end of a PDF file. A program that edits the file removes or buries it."""
 
-_MARKDOWN_MARK: Final = b"<!-- foundation-lab report "
+_CHECKSUM_MARK: Final = b"<!-- foundation-lab report "
 
 SEARCHED_BYTES: Final = 16_000_000
 """The number of bytes of a page that are searched for its mark, which may follow plotly.js."""
@@ -47,11 +47,14 @@ class Kind(NamedTuple):
         noun: ``file`` or ``folder``.
         objection: Returns why an existing path is not an output of this kind, or ``None``.
         by_force: Whether an earlier output is replaced only with `force`.
+        lacks_checksum: Returns whether a path is such an output from before they had checksums.
+            Since it may have been edited, it is replaced only with `force`.
     """
 
     noun: str
     objection: Callable[[Path], str | None]
     by_force: bool = True
+    lacks_checksum: Callable[[Path], bool] = lambda _: False
 
 
 def is_saved(folder: Path) -> bool:
@@ -77,7 +80,7 @@ def files_to_keep(folder: Path) -> list[Path]:
 
 def _belongs_to_recording(entry: Path) -> bool:
     if entry.name == REPORT_NAME:
-        return REPORT.objection(entry) is None
+        return REPORT.objection(entry) is None or REPORT.lacks_checksum(entry)
     if entry.name.startswith("export-"):
         return _is_unchanged(entry)
     return entry.name in {MANIFEST, "spine.parquet", "events", CHECKPOINT_PARTS}
@@ -132,24 +135,47 @@ def _no_page(file: Path, what: str, mark: bytes) -> str | None:
     objection = f"is not {_with_article(what)}, so it will not be replaced"
     if not file.is_file():
         return objection
-    with file.open("rb") as opened:
-        text = opened.read(SEARCHED_BYTES)
-    is_page = text[:5].lower() in {b"<!doc", b"<html"} and mark in text
+    text = _beginning_of(file)
+    if _is_html(text, mark):
+        if _has_right_checksum(file.read_bytes()):
+            return None
+        return "was edited, or comes from an older version, so it will not be replaced"
+    if _is_html(text):  # a page of another kind has a checksum, too
+        return objection
     is_document = _is_unedited_pdf(file, text) or _is_unedited_workbook(file, text)
-    return None if is_page or is_document or _is_unedited_markdown(text) or not text else objection
+    return None if is_document or _has_right_checksum(text) or not text else objection
 
 
-def with_checksum(markdown: bytes) -> bytes:
-    """Return a Markdown report with a last line that marks it as ours.
+def _lacks_checksum(file: Path, mark: bytes) -> bool:
+    is_page = file.is_file() and _is_html(_beginning_of(file), mark)
+    return is_page and _CHECKSUM_MARK not in file.read_bytes()
 
-    A fixed mark would not do, because reports are pasted into files such as a README.
+
+def _beginning_of(file: Path) -> bytes:
+    with file.open("rb") as opened:
+        return opened.read(SEARCHED_BYTES)
+
+
+def _is_html(text: bytes, mark: bytes = b"") -> bool:
+    return text[:5].lower() in {b"<!doc", b"<html"} and mark in text
+
+
+def with_checksum(text: bytes) -> bytes:
+    """Return HTML or Markdown with a last line that marks it as ours, and as unedited.
+
+    A fixed mark would not do, because reports are annotated, or pasted into files such as a README.
     """
-    return b"%s%s%08x -->\n" % (markdown, _MARKDOWN_MARK, zlib.crc32(markdown))
+    return text + _checksum_line(text)
 
 
-def _is_unedited_markdown(content: bytes) -> bool:
-    text = content.replace(b"\r\n", b"\n")  # Git converts line ends on Windows
-    return text == with_checksum(text.rpartition(_MARKDOWN_MARK)[0])
+def _checksum_line(text: bytes) -> bytes:
+    checksum = zlib.crc32(text.replace(b"\r\n", b"\n"))  # Git converts line ends on Windows
+    return b"%s%08x -->\n" % (_CHECKSUM_MARK, checksum)
+
+
+def _has_right_checksum(content: bytes) -> bool:
+    text, mark, rest = content.rpartition(_CHECKSUM_MARK)
+    return mark + rest.replace(b"\r\n", b"\n") == _checksum_line(text)
 
 
 def _is_unedited_pdf(file: Path, beginning: bytes) -> bool:
@@ -179,8 +205,7 @@ def _no_gate_summary(file: Path) -> str | None:
     objection = "is not a gate summary, so it will not be replaced"
     if not file.is_file():
         return objection
-    with file.open("rb") as opened:
-        lines = opened.read(SEARCHED_BYTES).splitlines()[:2]
+    lines = _beginning_of(file).splitlines()[:2]
     return None if GATE_MARK.encode() in lines or not lines else objection
 
 
@@ -214,7 +239,8 @@ def export_of(names: Collection[str]) -> Kind:
 
 
 def _page(what: str, mark: bytes, *, by_force: bool) -> Kind:
-    return Kind("file", partial(_no_page, what=what, mark=mark), by_force)
+    objection = partial(_no_page, what=what, mark=mark)
+    return Kind("file", objection, by_force, partial(_lacks_checksum, mark=mark))
 
 
 RECORDING: Final = Kind("folder", _no_recording)
@@ -227,10 +253,5 @@ AUDIT: Final = _page(
 VIEW: Final = _page(
     "view", b'<meta name="generator" content="foundation-lab view">', by_force=False
 )
-_older_comparison = partial(
-    _no_page, what="comparison", mark=b'<div id="comparison" class="plotly-graph-div"'
-)
-COMPARISON: Final = Kind(
-    "file", lambda file: VIEW.objection(file) and _older_comparison(file), by_force=True
-)
+COMPARISON: Final = VIEW._replace(by_force=True)
 ALERT_SETTINGS: Final = _page("alert settings chart", b'<div id="alert-settings"', by_force=False)

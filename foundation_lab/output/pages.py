@@ -85,17 +85,18 @@ def _content(
         problem = f"Cannot write {output.path}, because this page is not available as {ending}."
         raise UnsupportedFormat(f"{problem} {remedy}")
     text = page()
+    html = with_checksum(_encoded(f"{text.rstrip()}\n"))
     if ending in _OF_PAGES:
-        return _encoded(text), None
+        return html, None
     if ending != ".pdf":
-        return _encoded(text), f"{ending} output is not supported. {remedy}"
+        return html, f"{ending} output is not supported. {remedy}"
     from foundation_lab.output import browser  # noqa: PLC0415  (rarely needed)
 
     try:
         unfolded = text.replace(FOLDED, FOLDED.replace(">", " open>"))
         return browser.printed(_encoded(unfolded).decode(), output.new.parent), None
     except browser.NotPrinted as error:
-        return _encoded(text), (
+        return html, (
             f"{error}. Install Chrome, Edge or Chromium, or set {browser.BROWSER} to its path. "
             "Alternatively, save as .html and print the page to PDF."
         )

@@ -206,6 +206,8 @@ def require_replaceable(path: Path, kind: Kind, *, force: bool, cli: bool = Fals
         return
     if kind.noun == "file" and path.is_dir():
         raise FileExistsError(f"{path} is a folder. Choose {_alternative(kind, cli=cli)}.")
+    if force and kind.lacks_checksum(path):
+        return
     objection = kind.objection(path)
     if objection is not None:
         raise FileExistsError(f"{path} {objection}. Choose {_alternative(kind, cli=cli)}.")

@@ -736,7 +736,7 @@ def test_pages_are_written_and_replace_only_earlier_pages(saved: Path, tmp_path:
     assert printed["report"] == "report.html\n"
     page = (tmp_path / "report.html").read_text(encoding="utf-8")
     assert "shop" in page
-    assert page.rstrip().endswith("</html>")
+    assert page.splitlines()[-2].endswith("</html>")
 
 
 @pytest.mark.parametrize("form", ["parquet", "csv", "json"])
