@@ -15,6 +15,7 @@ from foundation_lab.quantities import PositiveSeconds, converts_arguments, whole
 from foundation_lab.simulation.invocation import error_name
 from foundation_lab.simulation.kernel.timer import Timer
 from foundation_lab.telemetry import events
+from foundation_lab.telemetry.masking import message_of
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Sequence
@@ -154,7 +155,7 @@ class PeerSession(Awaited):
             detail: What happened in this session, such as ``2 of 5 agents answered``.
         """
         if isinstance(reason, BaseException):
-            detail = str(reason) if detail is None else detail
+            detail = message_of(reason) if detail is None else detail
             outcome = self.sim.outcome_of(reason)
             reason = outcome if outcome in ("timeout", "cancelled") else error_name(reason)
         _word("reason", reason, "a short label such as 'no_quorum', or an exception")

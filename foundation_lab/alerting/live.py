@@ -22,6 +22,7 @@ from foundation_lab.alerting.promql import PROMETHEUS, checked_version
 from foundation_lab.clock import Clock
 from foundation_lab.telemetry.context import NO_CAUSE
 from foundation_lab.telemetry.events import alert as events
+from foundation_lab.telemetry.muting import may_notify, notifying
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Sequence
@@ -105,6 +106,7 @@ def watch(
     Returns:
         The watch. `lab.run` and the fixture `sim` send its alerts at the end. If you call
         ``sim.run`` yourself, call `finish` on it afterwards, or use it as a context manager.
+        Experiments and reruns send nothing either way.
 
     Raises:
         ValueError: Two rules, notifiers or handlers have the same name, or the interval of a group
@@ -258,10 +260,13 @@ class Watch:
     def _attached(self) -> bool:
         return any(handler.id == self._name for handler in self._sim.telemetry.handlers())
 
+    @property
+    def _may_notify(self) -> bool:
+        return may_notify() if self._ending is None else bool(self._ending.may_notify)
+
     def _send(self) -> None:
         """Flush the notifiers, and add the outcomes to those that the simulation has."""
-        if self._ending is not None and not self._ending.may_notify:
-            self._dispatcher.discard()
+        if not self._may_notify:
             return
         self._dispatcher.flush()
         if hasattr(self._sim, "sent"):
@@ -376,7 +381,8 @@ class Watch:
             )
             cause = self._emit(escalated, cause)
         is_after_the_run = self._ending is not None and self._ending.is_drained
-        delivered = is_after_the_run or self._dispatcher.deliver(step, self._rules)
+        with notifying(is_allowed=self._may_notify):
+            delivered = is_after_the_run or self._dispatcher.deliver(step, self._rules)
         sequence = self._emit(
             events.Notified(about.rule, about.alert_id, step.notifier, about.state, delivered),
             cause,

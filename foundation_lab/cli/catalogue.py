@@ -136,8 +136,9 @@ def _check_function(path: Path, overrides: list[str]) -> tuple[str, list[str], l
     from foundation_lab.experiments.failures import error_text
     from foundation_lab.experiments.models.function import FunctionSource
     from foundation_lab.experiments.models.source import function_of
+    from foundation_lab.telemetry.muting import notifying
 
-    with users_code():
+    with users_code(), notifying(is_allowed=False):
         source = FunctionSource(function_of(path)).changed(overrides, None, None, None)
         try:
             source = source.checked()

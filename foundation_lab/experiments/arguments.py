@@ -21,7 +21,6 @@ from functools import cache, lru_cache, partial
 from itertools import islice
 from pathlib import PurePath
 from typing import Any, Final, TypeVar, cast
-from urllib.parse import quote
 
 import msgspec
 
@@ -29,10 +28,9 @@ from foundation_lab.distributions.from_scipy import FromScipy, is_scipy, scipy_t
 from foundation_lab.recording.schema import LONGEST_LITERAL
 from foundation_lab.recording.texts.field_names import is_credential, words_of
 from foundation_lab.recording.texts.secrets import without_secrets
+from foundation_lab.telemetry.masking import MASK, SHORTEST_DISTINCTIVE, without_known
 
 _T = TypeVar("_T")
-
-MASK: Final = "***"
 
 _FREE_TEXTS: Final = frozenset(
     {
@@ -59,10 +57,6 @@ type is shown."""
 
 _MOST_SEARCHED: Final = 10_000
 """The search for secrets stops after this many members, because objects may form cycles."""
-
-_SHORTEST_QUOTED: Final = 6
-"""Shorter secrets, such as ``test``, are not removed from error messages, where they may occur by
-chance."""
 
 # These patterns match names in lower case, with a space between their words.
 _STRONG_NAMES: Final = re.compile(
@@ -172,6 +166,9 @@ def secrets_in(name: object, value: Any) -> dict[str, str]:
     pending, budget = deque([(name, value)]), _MOST_SEARCHED
     while pending:
         own_name, member = pending.popleft()
+        member = scalar(member)
+        if _is_secret_object(member):
+            found[member.reveal()] = MASK
         if isinstance(member, bytes):
             member = member.decode("latin-1")
         if (shown := _masked(own_name, member)) is not member:
@@ -190,20 +187,12 @@ def redacted(value: _T, arguments: Mapping[str, Any]) -> _T:
     """
 
     @cache  # most runs have no free text, and then their arguments need not be searched
-    def replacements() -> list[tuple[str, str]]:
+    def replacements() -> dict[str, str]:
         secrets = secrets_in(None, arguments)
         parts = {part: MASK for text in secrets for part in _secret_parts(text, secrets[text])}
-        secrets = parts | secrets
-        spelled = {form: shown for text, shown in secrets.items() for form in _spellings(text)}
-        longest_first = sorted(spelled, key=lambda form: (-len(form), form))
-        return [(form, spelled[form]) for form in longest_first if len(form) >= _SHORTEST_QUOTED]
+        return parts | secrets
 
-    def cleaned(text: str) -> str:
-        for secret, shown in replacements():
-            text = text.replace(secret, shown)
-        return text
-
-    return cast("_T", _with_free_texts(value, cleaned))
+    return cast("_T", _with_free_texts(value, lambda text: without_known(text, replacements())))
 
 
 def scalar(value: Any) -> Any:
@@ -217,14 +206,11 @@ def scalar(value: Any) -> Any:
 
 def _secret_parts(text: str, shown: str) -> list[str]:
     """Return what an error may quote by itself: the password of a URL, or the token of a header."""
-    words = (word for word in re.split(r"[\s:/@?&=;]+", text) if _unusual_parts(word))
-    return [part for part in (*_PASSWORD_OF_URL.findall(text), *words) if part not in shown]
-
-
-def _spellings(secret: str) -> set[str]:
-    """Return a secret as it is, as `repr` and a URL escape it, and on one line as in a defect."""
-    in_url = quote(secret, safe="", errors="replace")
-    return {secret, repr(secret)[1:-1], in_url, " ".join(secret.split())}
+    words = [word for word in re.split(r"[\s:/@?&=;]+", text) if _unusual_parts(word)]
+    # A short number among them is more likely a port or a page than a secret.
+    keys = [word for word in words if not word.isdigit() or len(word) >= SHORTEST_DISTINCTIVE]
+    passwords = _PASSWORD_OF_URL.findall(text)
+    return [part for part in (*passwords, *keys) if part not in shown]
 
 
 def _with_free_texts(value: Any, change: Callable[[str], str]) -> Any:
@@ -245,6 +231,11 @@ def _with_free_texts(value: Any, change: Callable[[str], str]) -> Any:
 
 
 # -- What is secret --------------------------------------------------------------------------------
+
+
+def _is_secret_object(value: object) -> bool:
+    module = sys.modules.get("foundation_lab.alerting.notifying.secret")  # slow to import
+    return isinstance(value, getattr(module, "Secret", ()))
 
 
 def _masked(name: object, value: Any) -> Any:
@@ -275,7 +266,7 @@ def _is_secret_under(words: str, text: str) -> bool:
         case _Suspicion.CREDENTIAL if text.isdigit():
             return _may_be_secret_number(words) or len(text) >= _SHORTEST_RANDOM
         case _Suspicion.CREDENTIAL if "://" not in text:  # the port of a URL is no secret
-            is_unusual = len(text) >= _SHORTEST_QUOTED and bool(_unusual_parts(text))
+            is_unusual = len(text) >= SHORTEST_DISTINCTIVE and bool(_unusual_parts(text))
             return is_unusual or bool(_SCHEME_WITH_TOKEN.match(text))
         case _Suspicion.CREDENTIAL | _Suspicion.KEY:
             return _looks_random(text)

@@ -14,6 +14,7 @@ from foundation_lab.errors import ModelFailed
 from foundation_lab.experiments.settings import labels, printable
 from foundation_lab.formatting import count_text
 from foundation_lab.recording.schema import Caution, Defect
+from foundation_lab.telemetry.masking import message_of
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
@@ -75,7 +76,7 @@ def own_line_of(error: BaseException) -> Line | None:
 def error_text(error: BaseException) -> str:
     """Return an exception with the user's line that raised it, in place of a traceback."""
     line = own_line_of(error)
-    return f"{type(error).__name__}: {error}" + (f" ({line})" if line else "")
+    return f"{type(error).__name__}: {message_of(error)}" + (f" ({line})" if line else "")
 
 
 def warn_of_failure(name: str, setting: Setting, seed: int, outcome: Outcome) -> None:

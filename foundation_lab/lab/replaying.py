@@ -252,6 +252,7 @@ def replay(
 
     Everything that you do not change stays as it was, including the seed, so `compare` shows the
     effect of the change. A sweep keeps its settings, seeds and limits, and is not saved to `out`.
+    No notifications are sent.
 
     If you pass none of the arguments from `overrides` to `faults`, a recording is not rerun.
     Its events are passed to `handlers` and `rules` instead, as by `feed_events`.

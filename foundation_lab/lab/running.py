@@ -17,9 +17,10 @@ from foundation_lab.recording.retention import require_events
 from foundation_lab.scenario.inline import is_inline
 from foundation_lab.simulation.ending.ending import warn_of_defects, warn_of_estimates
 from foundation_lab.simulation.ending.finished_runs import free_finished_runs
-from foundation_lab.simulation.ending.model_call import current_call, notifying
+from foundation_lab.simulation.ending.model_call import current_call
 from foundation_lab.simulation.ending.plausibility import warn_of_lost_waits, watching_waits
 from foundation_lab.simulation.engine import Simulation
+from foundation_lab.telemetry.muting import notifying
 from foundation_lab.time_units import TimeUnit, checked_unit, is_scaled
 
 if TYPE_CHECKING:
@@ -90,7 +91,7 @@ def run(
             ``False`` to hide it, or a callback to be called periodically with the virtual time.
         live: Whether to also show request rate, failures, latency and backlog during the run.
         notify: Whether the model's own notifiers actually send notifications. By default, they do
-            for a Python model but not for a scenario. Reruns of a function keep this setting.
+            for a Python model, but not for a scenario or for the rerun of a recording.
         recipients: Routes, inhibitions and silences to use instead of the scenario's. Any notifiers
             that it contains also replace the scenario's.
         arguments: Command-line arguments, for scripts only.

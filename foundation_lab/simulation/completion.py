@@ -11,6 +11,7 @@ from foundation_lab.output.reservation import at_first_interrupt
 from foundation_lab.simulation.invocation import advice_on_uncaught
 from foundation_lab.simulation.mistakes import hint_for
 from foundation_lab.telemetry.application.ownership import Scope
+from foundation_lab.telemetry.masking import message_of
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator
@@ -62,7 +63,7 @@ def complete(
         with sim.telemetry._guard:
             sim.recorder.flush()
     except Exception as error:  # any exception of a model; keep the recording
-        sim.failure = f"{type(error).__name__}: {error}"
+        sim.failure = f"{type(error).__name__}: {message_of(error)}"
         message = f"The simulation failed at t={sim.now:g} s: {sim.failure}"
         if isinstance(error, sim.failures):
             message += f". {advice_on_uncaught(error)}"

@@ -6,6 +6,7 @@ Start with `event`, then read `bus`.
 - `metrics`: derives time series from events.
 - `application`: `emit` and `span`, for code that has no reference to a simulation.
 - `pattern`, `unmatched`: decide which events a name selects, and warn about misspelt names.
+- `masking`, `muting`: keep secrets out of captured texts, and experiments from notifying anyone.
 - `call_parts`: how an event declares that it starts or ends a call.
 - `resource_facts`, `store_facts`, `entity_facts`: metadata that the events do not carry.
 """

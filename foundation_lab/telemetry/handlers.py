@@ -11,6 +11,7 @@ import msgspec
 
 from foundation_lab.errors import UnknownName, doubtful
 from foundation_lab.telemetry.event import RESERVED_FIELDS, Event, catalogue, fields_of
+from foundation_lab.telemetry.masking import message_of
 from foundation_lab.telemetry.pattern import EventName, declared_class, dotted, matcher
 from foundation_lab.telemetry.record import Record
 from foundation_lab.telemetry.shared_names import Reader, filtered_fields
@@ -107,7 +108,8 @@ def warn_of_failure(attached: Attached, record: Record, error: Exception) -> Non
     filename, line = places[-1] if places else (attached.id, 0)
     message = (
         f"Handler {attached.id!r} failed at t={record.time:g} and is detached from now on: "
-        f"{type(error).__name__}: {error}. Pass on_error='raise' to stop the run instead."
+        f"{type(error).__name__}: {message_of(error)}. Pass on_error='raise' to stop the run "
+        "instead."
     )
     try:
         warnings.warn_explicit(message, doubtful(RuntimeWarning), filename, line)

@@ -16,6 +16,7 @@ import numpy as np
 import pytest
 
 from foundation_lab import Simulation, exponential, lab
+from foundation_lab.alerting import Secret
 from foundation_lab.experiments.arguments import literal, noted, redacted, secrets_in
 from foundation_lab.experiments.settings import Masks, labels
 from tests.experiments.models import sweep_here
@@ -172,9 +173,39 @@ def test_value_decides_whether_an_argument_is_secret(name, plain, secret):
     assert (noted(name, plain), noted(name, secret)) == (repr(plain), "'***'")
 
 
-def test_error_loses_whole_secrets_but_not_words_that_equal_a_short_one():
-    arguments = {"password": "sesame", "api_key": "open-sesame", "secret": "wrong"}
+def test_error_loses_the_longest_secret_that_it_quotes():
+    arguments = {"password": "sesame", "api_key": "open-sesame"}
     assert redacted("wrong: sesame, open-sesame", arguments) == "wrong: ***, ***"
+
+
+@pytest.mark.parametrize(
+    ("arguments", "error", "shown"),
+    [
+        ({"password": "x7Qp2"}, "x7Qp2: bad login 'x7Qp2'.", "***: bad login '***'."),
+        ({"password": "x7Qp2"}, r"pw%3Dx7Qp2 b'\nx7Qp2' 密码x7Qp2", r"pw%3D*** b'\n***' 密码***"),
+        (
+            {"password": "db"},
+            "db_main, mongodb and dbs refuse db",
+            "db_main, mongodb and dbs refuse ***",
+        ),
+        ({"password": "a+$"}, "a+$ is not aa", "*** is not aa"),
+        ({"pin": 4821}, "pin=4821, 4821.0 or 4821,4822.", "pin=***, ***.0 or ***,4822."),
+        (
+            {"pin": np.int64(4821)},
+            "14821 at 0.4821 or 4821.05: 4821",
+            "14821 at 0.4821 or 4821.05: ***",
+        ),
+        ({"url": "redis://:k9@cache:6379/0"}, "k9 on port 6379", "*** on port 6379"),
+        ({"password": "ann:2024:x7Qp2"}, "x7Qp2 expired in 2024", "*** expired in 2024"),
+        (
+            {"hook": Secret("https://chat.test/a")},
+            "no route to https://chat.test/a",
+            "no route to ***",
+        ),
+    ],
+)
+def test_error_loses_a_short_secret_only_as_a_whole_word(arguments, error, shown):
+    assert redacted(error, arguments) == shown
 
 
 @pytest.mark.parametrize(

@@ -17,6 +17,7 @@ from foundation_lab.agents.model_server.routes import body_of, is_anthropic, loo
 from foundation_lab.agents.network.message import described
 from foundation_lab.telemetry import events
 from foundation_lab.telemetry.context import Context
+from foundation_lab.telemetry.masking import message_of
 
 if TYPE_CHECKING:
     from foundation_lab.agents.model_server.http_connection import HttpConnection, HttpRequest
@@ -67,7 +68,7 @@ class ModelCall:
         except Refusal as refusal:
             self._refuse(refusal.error, {})
         except Exception as error:  # a bug in the script: it ends the run, not only this call
-            text = f"The script of the model failed: {type(error).__name__}: {error}"
+            text = f"The script of the model failed: {type(error).__name__}: {message_of(error)}"
             self._refuse(ModelError(message=text, code="script_failed"), NO_RETRY)
             raise
         finally:

@@ -9,6 +9,7 @@ from foundation_lab.alerting.notifying.notifiers import InMemoryNotifier, Notifi
 from foundation_lab.alerting.notifying.recipients import Recipients, unix_time
 from foundation_lab.alerting.on_events.alert import description_of, labels_of
 from foundation_lab.alerting.templates import Template
+from foundation_lab.telemetry.masking import message_of
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Mapping, Sequence
@@ -62,12 +63,6 @@ class Dispatcher:
         for notifier in self._notifiers.values():
             self._succeeds(notifier, notifier.flush)
 
-    def discard(self) -> None:
-        """Drop what was kept for servers, so that no later run with the same notifiers sends it."""
-        for notifier in self._notifiers.values():
-            if isinstance(notifier, HttpNotifier):
-                notifier.pending.clear()
-
     def sent(self) -> tuple[SentNotification, ...]:
         """Return the outcome of each notification that was sent to a server during this run."""
         found = [
@@ -96,7 +91,7 @@ class Dispatcher:
         try:
             call()
         except Exception as error:  # noqa: BLE001  (isolation: no notifier breaks a simulation)
-            self.failures.append(f"{notifier.name}: {type(error).__name__}: {error}")
+            self.failures.append(f"{notifier.name}: {type(error).__name__}: {message_of(error)}")
             return False
         return True
 

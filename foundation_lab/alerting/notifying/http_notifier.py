@@ -10,9 +10,12 @@ from threading import Event, Thread
 from typing import TYPE_CHECKING, Any, NamedTuple
 
 from foundation_lab.alerting.notifying.notifiers import Notification, payload
-from foundation_lab.alerting.notifying.secret import Secret, redacted, revealed
+from foundation_lab.alerting.notifying.secret import Secret, revealed
 from foundation_lab.errors import with_tls_remedy
+from foundation_lab.output.http_logs import unlogged
 from foundation_lab.quantities import seconds
+from foundation_lab.telemetry.masking import MASK, without_known, without_passwords
+from foundation_lab.telemetry.muting import may_notify
 
 if TYPE_CHECKING:
     from collections.abc import Mapping
@@ -57,7 +60,8 @@ class Posted(NamedTuple):
 class HttpNotifier:
     """Posts a JSON object for each notification when it is flushed.
 
-    Failures raise no exception; they are listed in `results`. `resend` sends them again.
+    Failures raise no exception; they are listed in `results`. In an experiment or a rerun, the
+    notifier neither keeps nor sends anything.
 
     Notifications are sent in order. A notification is retried if it gets status 429, status 5xx or
     no response, so a server may receive it twice. The notifier waits as long as the header
@@ -115,11 +119,12 @@ class HttpNotifier:
 
     def notify(self, notification: Notification) -> None:
         """Keep a notification for the next flush."""
-        self.pending.append(notification)
+        if may_notify():  # or else a later run with this notifier would send it
+            self.pending.append(notification)
 
     def flush(self) -> None:
         """Post the pending notifications in order and append the outcomes to `results`."""
-        if not self.pending:
+        if not (self.pending and may_notify()):
             return
         import httpx  # noqa: PLC0415  (slow to import)
 
@@ -143,13 +148,6 @@ class HttpNotifier:
                         posted = posted._replace(error=f"given up after {failures} failures")
                 finally:
                     self.results.append(posted)
-
-    def resend(self) -> None:
-        """Send all notifications again that were not delivered."""
-        failed = [posted for posted in self.results if not posted.delivered]
-        self.results = [posted for posted in self.results if posted.delivered]
-        self.pending = [*(posted.notification for posted in failed), *self.pending]
-        self.flush()
 
     def __repr__(self) -> str:
         delivered = sum(posted.delivered for posted in self.results)
@@ -201,7 +199,8 @@ class HttpNotifier:
     def _answer(self, client: httpx.Client, body: bytes) -> _Answer:
         headers = {**self._headers, "Content-Type": "application/json"}
         try:
-            answer = client.post(revealed(self.url), content=body, headers=headers)
+            with unlogged():
+                answer = client.post(revealed(self.url), content=body, headers=headers)
         except Exception as error:  # noqa: BLE001  (a failure must not stop the remaining requests)
             return _Answer(None, self._explained(error), is_temporary=True)
         status = answer.status_code
@@ -226,9 +225,12 @@ class HttpNotifier:
         return with_tls_remedy(self._without_secrets(f"{type(error).__name__}: {error}"))
 
     def _without_secrets(self, text: str) -> str:
+        return without_passwords(without_known(text, dict.fromkeys(self._secrets(), MASK)))
+
+    def _secrets(self) -> list[str]:
         url = revealed(self.url)
         path = url.partition("://")[2].partition("/")[2]
-        return redacted(text, [url, path, *self._headers.values()])
+        return [url, path, *self._headers.values()]
 
 
 class WebhookNotifier(HttpNotifier):

@@ -13,8 +13,9 @@ from uuid import uuid4  # noqa: TID251  (keeps runs with the same seed apart at 
 
 from foundation_lab.alerting.notifying.http_notifier import HttpNotifier, WebhookNotifier
 from foundation_lab.alerting.notifying.notifiers import Notification, headline, payload, shortened
-from foundation_lab.alerting.notifying.secret import Secret, redacted, revealed
+from foundation_lab.alerting.notifying.secret import Secret, revealed
 from foundation_lab.alerting.on_events.alert import shown
+from foundation_lab.telemetry.muting import may_notify
 
 # -- PagerDuty -------------------------------------------------------------------------------------
 
@@ -84,11 +85,12 @@ class PagerDutyNotifier(HttpNotifier):
         super().__init__(url, name=name, timeout=timeout, patience=patience)
         self.source = source
         self._key = routing_key if isinstance(routing_key, Secret) else Secret(routing_key)
-        self.begin()
+        self._run = uuid4().hex
 
     def begin(self) -> None:
         """Begin a new run: later alerts have incidents of their own."""
-        self._run = uuid4().hex
+        if may_notify():  # an experiment must not change the keys that another thread is sending
+            self._run = uuid4().hex
 
     def body(self, notification: Notification) -> dict[str, Any]:
         """Return the event for a notification."""
@@ -137,8 +139,8 @@ class PagerDutyNotifier(HttpNotifier):
         texts = [refusal.get("message"), *(errors if isinstance(errors, list) else [errors])]
         return "; ".join(each for each in texts if each and isinstance(each, str))
 
-    def _without_secrets(self, text: str) -> str:
-        return redacted(super()._without_secrets(text), [revealed(self._key)])
+    def _secrets(self) -> list[str]:
+        return [*super()._secrets(), revealed(self._key)]
 
 
 def _severity(alert: Notification) -> str:

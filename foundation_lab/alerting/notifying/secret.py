@@ -7,7 +7,6 @@ import os
 import re
 from pathlib import Path
 from typing import NoReturn
-from urllib.parse import quote, unquote
 
 
 class Secret:
@@ -15,8 +14,8 @@ class Secret:
 
     `repr` and `str` name its origin. Notifiers accept a secret wherever they accept a text.
 
-    A secret never appears in a message, result, recording or report. If the secret is a URL, only
-    its host is shown.
+    A secret never appears in a message, log, result, recording or report. If the secret is a URL,
+    only its host is shown.
 
     Args:
         value: The text. Line ends after it are removed.
@@ -92,15 +91,3 @@ class Secret:
 def revealed(text: str | Secret) -> str:
     """Return a text that may be a secret."""
     return text.reveal() if isinstance(text, Secret) else text
-
-
-def redacted(text: str, secrets: list[str]) -> str:
-    """Return a text in which secrets, also in their URL-encoded form, are replaced by ``***``.
-
-    >>> redacted("bad token abc/1 or abc%2F1", ["abc/1"])
-    'bad token *** or ***'
-    """
-    forms = {form for each in secrets for form in (each, quote(each, safe=""), unquote(each))}
-    for form in sorted(filter(None, forms), key=len, reverse=True):
-        text = text.replace(form, "***")
-    return text

@@ -50,10 +50,11 @@ from foundation_lab.simulation.concurrency.turns import turn, turn_of_a_model
 from foundation_lab.simulation.creation import limiting_rows
 from foundation_lab.simulation.ending.drain import drained
 from foundation_lab.simulation.ending.ending import as_defects
-from foundation_lab.simulation.ending.model_call import ModelCall, Purpose, calling, notifying
+from foundation_lab.simulation.ending.model_call import ModelCall, Purpose, calling
 from foundation_lab.simulation.engine import Simulation
 from foundation_lab.simulation.overrides import warn_of_ignored_overrides
 from foundation_lab.simulation.simpy_models.block import Recordings, recorded
+from foundation_lab.telemetry.muting import notifying
 from foundation_lab.time_units import (
     TimeUnit,
     from_seconds,

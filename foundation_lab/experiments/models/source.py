@@ -153,7 +153,7 @@ def source_of(
         unit = unit or cast("Recording", given).facts.time_unit
         source = recorded.on_clock(until, unit).changed(overrides, None, seed, keep)
         source.warn_if_redefined()
-        return replace(source, objectives=objectives)
+        return replace(source, objectives=objectives, notify=False)
 
     _require_seconds(unit)
     warn_of_ignored_overrides(overrides, seed=seed, horizon=end)

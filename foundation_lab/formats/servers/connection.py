@@ -14,7 +14,10 @@ from foundation_lab.errors import FoundationLabError, InvalidFile, with_tls_reme
 from foundation_lab.formats.documents import failure_of
 from foundation_lab.formats.servers.cache import CACHE, Cache
 from foundation_lab.formats.servers.period import now
+from foundation_lab.output.http_logs import unlogged
+from foundation_lab.recording.texts.field_names import is_credential
 from foundation_lab.recording.texts.secrets import without_secrets
+from foundation_lab.telemetry.masking import MASK, SHORTEST_DISTINCTIVE, without_known
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Mapping
@@ -49,9 +52,6 @@ hang."""
 _TRANSIENT: Final = (429, 502, 503, 504)
 _LONGEST_QUERY: Final = 4000
 """Longer parameters are sent as a form, because proxies limit the length of a URL."""
-
-_SHORTEST_SECRET: Final = 6
-"""Shorter values of headers, such as a tenant's number, occur in any text by chance."""
 
 _QUOTED: Final = 300
 """The number of characters of a server's error that a message repeats."""
@@ -152,9 +152,12 @@ class Connection:
 
         address, self._headers = address_of(url), _headers()
         self.url, self.identity = str(address), ""
-        words = {word for value in self._headers.values() for word in (value, value.split()[-1])}
-        long_words = (word for word in words if len(word) >= _SHORTEST_SECRET)
-        self._secrets = sorted(long_words, key=len, reverse=True)
+        self._secrets = [
+            word
+            for name, value in self._headers.items()
+            for word in (value, value.split()[-1])
+            if len(word) >= SHORTEST_DISTINCTIVE or is_credential(name)  # not a tenant such as "1"
+        ]
         self._cache, self._reused, self._has_answered = Cache(), 0, False
         is_encrypted = address.scheme == "https"
         try:
@@ -228,8 +231,7 @@ class Connection:
 
     def shown(self, text: str) -> str:
         """Return a server's words for a message; a proxy may repeat the headers of a request."""
-        for secret in self._secrets:
-            text = text.replace(secret, "***")
+        text = without_known(text, dict.fromkeys(self._secrets, MASK))
         return without_secrets(" ".join(text.split())[:_QUOTED])
 
     def _body(self, path: str, query: str, document: Callable[[int, bytes], bytes | None]) -> bytes:
@@ -239,7 +241,8 @@ class Connection:
         for pause in (*_PAUSES, None):
             wanted = ""
             try:
-                status, body, wanted = self._reply(path, query)
+                with unlogged():
+                    status, body, wanted = self._reply(path, query)
             except httpx.RequestError as error:
                 problem = with_tls_remedy(self.shown(str(error))) or type(error).__name__
                 if not self._has_answered and isinstance(error, httpx.ConnectError):

@@ -17,6 +17,7 @@ from typing import Any, Final, get_args, get_origin
 
 from foundation_lab._core import accelerated
 from foundation_lab.errors import FoundationLabError
+from foundation_lab.telemetry.masking import without_passwords
 
 NO_CODE: Final = 2**32 - 1
 NO_FLAG: Final = -1
@@ -313,6 +314,8 @@ def _plain(value: Any) -> Any:
     if isinstance(value, Real):
         return int(value) if isinstance(value, Integral) else float(value)
     text = str(value)
+    if isinstance(value, BaseException):
+        text = without_passwords(text)
     if " at 0x" in text:
         raise TypeError(f"{text} contains a memory address, which changes from run to run")
     return text

@@ -12,6 +12,8 @@ import sys
 from importlib import import_module
 from typing import TYPE_CHECKING, Final
 
+from foundation_lab.telemetry.masking import PASSWORD_OF_URL, PRIVATE_NAME, USER_OF_URL
+
 if TYPE_CHECKING:
     import polars as pl
 
@@ -19,18 +21,14 @@ _NAME: Final = r"[[:word:]%.\[\]$:+~-]"
 """A character in the name of a parameter."""
 _REST: Final = r"""(?:[^\s"']|'[^\s"'):,])*"""
 """The rest of a URL. An apostrophe belongs to it, unless it closes a quotation."""
-_PRIVATE: Final = (
-    "(?i-u:token|secret|passw(?:or)?d|pwd|(?:api|access|secret|private)[_-]?key|authorization|"
-    "cookie|signature|credentials?|session_?id)"
-)
-"""The end of the name of a secret value."""
+_PRIVATE: Final = f"(?i-u:{PRIVATE_NAME})"
 _HIDDEN: Final = "${1}***"
 
 _PASSWORDS: Final = {
-    # User and password of a URL. A password may contain "/" and "?", but a port has only digits.
-    r"""(://)(?:[^\s/?":\[]*:[0-9]*[^0-9\s/?"][^\s"@]*@)?(?:[^\s/?"]*@)+""": "${1}",
-    r"""(://)[^\s/?":\[]*:[0-9]*[^0-9\s/?"][^\s"@]*@""": "${1}",
-    r"""(://[^\s/?":\[]*:)[0-9]*[A-Za-z][^\s/"']*(["']?)$""": "${1}***${2}",  # cut before the "@"
+    # User and password of a URL.
+    rf"""(://)(?:{USER_OF_URL}:{PASSWORD_OF_URL}@)?(?:[^\s/?"]*@)+""": "${1}",
+    rf"(://){USER_OF_URL}:{PASSWORD_OF_URL}@": "${1}",
+    rf"""(://{USER_OF_URL}:)[0-9]*[A-Za-z][^\s/"']*(["']?)$""": "${1}***${2}",  # cut before "@"
     r"""[^\s"'=:]+:[^\s"']+@((?:tcp|unix)\()""": "${1}",  # Go's driver of MySQL has no scheme
 }
 _QUERY_STRINGS: Final = {

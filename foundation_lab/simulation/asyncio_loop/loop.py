@@ -79,6 +79,7 @@ from foundation_lab.simulation.asyncio_loop.tasks import (
 from foundation_lab.simulation.kernel.events import GONE, Event
 from foundation_lab.simulation.kernel.run_loop import process_until_stopped
 from foundation_lab.simulation.kernel.waiting import Wait
+from foundation_lab.telemetry.masking import message_of
 
 if TYPE_CHECKING:
     from asyncio import BaseEventLoop as _Loop
@@ -1145,5 +1146,5 @@ def explain(context: dict[str, Any]) -> str:
     name = getattr(task, "get_name", None)
     error = context.get("exception")
     where = "" if name is None else f" (task {name()!r})"
-    what = "" if error is None else f": {type(error).__name__}: {error}"
+    what = "" if error is None else f": {type(error).__name__}: {message_of(error)}"
     return f"{context.get('message', 'something went wrong')}{where}{what}"

@@ -13,8 +13,10 @@ from typing import TYPE_CHECKING, Any, Final, Protocol
 
 from foundation_lab.errors import EstimatedSuccess, ModelDefect, warn, warn_without_failing
 from foundation_lab.simulation.ending.foreign import ForeignUse
-from foundation_lab.simulation.ending.model_call import current_call, may_notify
+from foundation_lab.simulation.ending.model_call import current_call
 from foundation_lab.simulation.ending.plausibility import Plausibility
+from foundation_lab.telemetry.masking import message_of
+from foundation_lab.telemetry.muting import may_notify
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterable, Iterator, Sequence
@@ -61,7 +63,7 @@ class Ending:
         self.defects: tuple[Defect, ...] = ()
         self.is_drained = False
         self.is_interrupted = False
-        self.is_silent = False
+        self.is_silent = not may_notify()  # for good, since the model may run it in another thread
         self.plausibility = Plausibility(sim)
         self.foreign_use = ForeignUse(sim)
         self._sim = sim
@@ -72,7 +74,7 @@ class Ending:
 
     @property
     def may_notify(self) -> bool:
-        """Whether watches may send their alerts now; ``notify=False`` forbids that."""
+        """Whether watches may send their alerts now; experiments and reruns forbid that."""
         return may_notify() and not self.is_silent
 
     @property
@@ -251,7 +253,7 @@ def _bug_in(error: Any, failures: tuple[type[Exception], ...]) -> Exception | No
 
 
 def _error_text(error: Exception) -> str:
-    return f"{type(error).__name__}: {error}".removesuffix(": ")
+    return f"{type(error).__name__}: {message_of(error)}".removesuffix(": ")
 
 
 def _where(error: Exception) -> str:

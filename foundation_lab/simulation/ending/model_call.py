@@ -8,6 +8,7 @@ from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, Any, Final, Literal
 
 from foundation_lab.simulation.ending.plausibility import watching_waits
+from foundation_lab.telemetry.muting import notifying
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -20,7 +21,7 @@ Purpose = Literal["run", "experiment", "reproduction", "repeat"]
 """Why a model runs, which decides what becomes of its alerts.
 
 A ``run`` sends them. In an ``experiment`` or a ``reproduction``, notifiers receive them, as the
-model may count them, but the ending sends nothing to servers. In a ``repeat``, which the user did
+model may count them, but nothing is sent to servers. In a ``repeat``, which the user did
 not ask for, no notifier receives anything.
 """
 
@@ -60,7 +61,7 @@ def calling(function: object, purpose: Purpose, package: str | None) -> Iterator
     call = _THREAD.call = ModelCall(purpose, CallWatch(package))
     try:
         call.calls.look_at(function)
-        with call.calls.watching(), watching_waits():
+        with notifying(is_allowed=purpose == "run"), call.calls.watching(), watching_waits():
             yield call
     finally:
         _THREAD.call = outer
@@ -70,22 +71,6 @@ def calling(function: object, purpose: Purpose, package: str | None) -> Iterator
             outer.defects += call.defects
 
 
-@contextmanager
-def notifying(*, is_allowed: bool) -> Iterator[None]:
-    """Keep all watches in the block from sending their alerts, unless that `is_allowed`."""
-    before = _THREAD.may_notify
-    _THREAD.may_notify = before and is_allowed
-    try:
-        yield
-    finally:
-        _THREAD.may_notify = before
-
-
-def may_notify() -> bool:
-    """Return whether this thread is outside any block of `notifying` that forbids it."""
-    return _THREAD.may_notify
-
-
 def current_call() -> ModelCall | None:
     """Return the call of the model function that this thread is in, if any."""
     return _THREAD.call
@@ -93,7 +78,6 @@ def current_call() -> ModelCall | None:
 
 class _Thread(threading.local):
     call: ModelCall | None = None
-    may_notify: bool = True
 
 
 _THREAD: Final = _Thread()

@@ -16,6 +16,7 @@ from foundation_lab.errors import EventsNotKept, SimulationFailed
 from foundation_lab.output.reservation import expanded, interrupts
 from foundation_lab.simulation.concurrency.turns import private_modules, replaced, turn_of_a_model
 from foundation_lab.simulation.simpy_models.block import Recordings, recorded_in
+from foundation_lab.telemetry.masking import message_of
 
 if TYPE_CHECKING:
     from collections.abc import Iterator, Sequence
@@ -135,7 +136,7 @@ def _failure_text(error: BaseException, file: Path) -> str:
     """Return an exception with the line of the model that raised it."""
     if isinstance(error, SystemExit):
         return f"sys.exit({error.code!r})"
-    text = f"{type(error).__name__}: {error}".removesuffix(": ")
+    text = f"{type(error).__name__}: {message_of(error)}".removesuffix(": ")
     # SimPy raises a copy of a process's exception, with the original as its cause.
     is_copy = type(error.__cause__) is type(error)
     original = error.__cause__ if error.__cause__ and is_copy else error

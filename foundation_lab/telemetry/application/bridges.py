@@ -7,6 +7,7 @@ from typing import Any
 
 from foundation_lab.telemetry.application.emitting import publish
 from foundation_lab.telemetry.application.listeners import SIMULATIONS, recorders
+from foundation_lab.telemetry.masking import without_passwords
 
 
 class LogEvents(logging.Handler):
@@ -43,7 +44,7 @@ class LogEvents(logging.Handler):
         labels = {
             "logger": record.name,
             "level": record.levelname,
-            "message": record.getMessage(),
+            "message": without_passwords(record.getMessage()),  # it often quotes an exception
         }
         if record.exc_info and record.exc_info[0] is not None:
             labels["error"] = record.exc_info[0].__name__
@@ -71,7 +72,10 @@ class SpanEvents:
         labels = {
             "span": span.name,
             "status": span.status.status_code.name.lower(),
-            "attributes": dict(span.attributes or {}),
+            "attributes": {
+                name: without_passwords(value) if isinstance(value, str) else value
+                for name, value in (span.attributes or {}).items()
+            },
         }
         duration = (span.end_time - span.start_time) / 1e9
         publish("otel.span", {"duration": duration}, labels, None, recorders())

@@ -13,6 +13,7 @@ from foundation_lab.telemetry.application.real_time_bus import RealTimeBus
 from foundation_lab.telemetry.bus import DISABLED
 from foundation_lab.telemetry.context import DEFAULT_NODE
 from foundation_lab.telemetry.event import Event, field_values
+from foundation_lab.telemetry.masking import message_of
 from foundation_lab.telemetry.pattern import dotted
 
 if TYPE_CHECKING:
@@ -89,6 +90,8 @@ def _logs_api() -> Any:
 def _attribute(given: Any) -> Any:
     """Return a value of a type that OpenTelemetry can encode."""
     value = plain(given) if hasattr(given, "dtype") else given
+    if isinstance(value, BaseException):
+        return message_of(value)
     if isinstance(value, dict):
         return {str(key): _attribute(each) for key, each in value.items()}
     if isinstance(value, list | tuple):

@@ -13,6 +13,7 @@ from typing import TYPE_CHECKING, Any, Concatenate, ParamSpec, TypeVar
 from foundation_lab.errors import MissingExtra, UnknownName
 from foundation_lab.telemetry.callbacks import start_work
 from foundation_lab.telemetry.events.telemetry import HandlerFailure
+from foundation_lab.telemetry.masking import message_of
 from foundation_lab.telemetry.pattern import dotted, full_name
 
 if TYPE_CHECKING:
@@ -78,7 +79,7 @@ class HandlerHealth:
             return handler(events)
         except Exception as error:
             self.errors += 1
-            self.last_error = f"{type(error).__name__}: {error}"
+            self.last_error = f"{type(error).__name__}: {message_of(error)}"
             raise
         finally:
             self.seconds += perf_counter() - begin

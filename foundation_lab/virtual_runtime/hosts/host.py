@@ -15,6 +15,7 @@ from foundation_lab.simulation.asyncio_loop.peers import is_loopback
 from foundation_lab.simulation.kernel.timer import Timer
 from foundation_lab.simulation.patching.patches import replaced
 from foundation_lab.telemetry.context import DEFAULT_NODE
+from foundation_lab.telemetry.masking import message_of
 from foundation_lab.virtual_runtime.hosts.program import RunningProgram, running_program
 from foundation_lab.virtual_runtime.hosts.resources import resource_patches
 from foundation_lab.virtual_runtime.threads.locks import VirtualLock
@@ -326,4 +327,4 @@ class _Hosts:
 
 
 def _explain(name: str, error: BaseException) -> str:
-    return f"The program on host {name!r} failed with {type(error).__name__}: {error}"
+    return f"The program on host {name!r} failed with {type(error).__name__}: {message_of(error)}"

@@ -1,3 +1,4 @@
+import logging
 import threading
 from collections.abc import Iterator
 from math import inf, nan
@@ -14,6 +15,7 @@ from foundation_lab.alerting import (
     PagerDutyNotifier,
     PatternRule,
     Secret,
+    SlackNotifier,
     WebhookNotifier,
     watch,
 )
@@ -128,7 +130,7 @@ def test_recording_tells_what_was_delivered(server: Server) -> None:
             ": Bad event; no source; ***",
         ),
         ("Unknown key\x1b[0m\n", ": Unknown key [0m"),
-        ("x" * 298 + "KEY7 and more", ": " + "x" * 298 + "**"),
+        ("x" * 297 + " KEY7 and more", ": " + "x" * 297 + " **"),
         ("<html>Bad Request</html>", ""),
         ("[]", ""),
     ],
@@ -178,7 +180,7 @@ def test_server_decides_when_a_notification_is_repeated(server: Server, waits: l
     assert http_notifier._retry_after(httpx.Response(503, headers=dates)) == 7
 
 
-def test_notifications_are_sent_later_if_the_server_asks_for_too_much_patience(
+def test_notification_is_given_up_if_the_server_asks_for_too_much_patience(
     server: Server, waits: list[float]
 ) -> None:
     server.next = [(429, {"Retry-After": "600"}, "")]
@@ -187,8 +189,6 @@ def test_notifications_are_sent_later_if_the_server_asks_for_too_much_patience(
     hook.notify(FIRING._replace(state="resolved"))
     hook.flush()
     assert [posted.error for posted in hook.results] == ["HTTP status 429, retry after 600 s", None]
-    hook.resend()
-    assert [posted.delivered for posted in hook.results] == [True, True]
     assert waits == []
 
 
@@ -213,9 +213,6 @@ def test_flush_stops_sending_when_three_notifications_have_failed(
     assert waits == [0.5, 1]
     assert [posted.attempts for posted in hook.results] == [3, 1, 1, 0, 0]
     assert hook.results[-1].error == "given up after 3 failures"
-    server.status = 200
-    hook.resend()
-    assert [posted.delivered for posted in hook.results] == [True] * 5
 
 
 def test_second_flush_does_not_post_again(server: Server) -> None:
@@ -344,6 +341,39 @@ def test_errors_hide_secrets(monkeypatch: pytest.MonkeyPatch) -> None:
     hook.notify(FIRING)
     hook.flush()
     assert hook.results[0].error == "ConnectError: no route to *** for ***"
+
+
+@pytest.mark.parametrize(
+    "notifier",
+    [WebhookNotifier, SlackNotifier, lambda url: PagerDutyNotifier("KEY", url=url)],
+    ids=["webhook", "slack", "pagerduty"],
+)
+def test_url_reaches_no_log_even_if_the_server_repeats_it(server, caplog, notifier):
+    caplog.set_level(logging.DEBUG)
+    server.next = [(404, {"Link": "/hook/S3CRET"}, "")]
+    hook = notifier(Secret(f"{server.url}/S3CRET"))
+    hook.notify(FIRING)
+    hook.flush()
+    assert hook.results[0].status == 404
+    assert "S3CRET" not in caplog.text
+
+
+def test_other_requests_are_logged_during_and_after_a_notification(server, caplog, monkeypatch):
+    caplog.set_level(logging.INFO)
+    post = httpx.Client.post
+
+    def post_beside_another_thread(*arguments, **options):
+        other = threading.Thread(target=logging.getLogger("httpx").info, args=["during"])
+        other.start()
+        other.join()
+        return post(*arguments, **options)
+
+    monkeypatch.setattr(httpx.Client, "post", post_beside_another_thread)
+    hook = WebhookNotifier(server.url)
+    hook.notify(FIRING)
+    hook.flush()
+    logging.getLogger("httpx").info("after")
+    assert caplog.messages == ["during", "after"]
 
 
 def test_timeout_must_be_above_0() -> None:

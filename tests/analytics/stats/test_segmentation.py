@@ -5,9 +5,9 @@ from itertools import combinations, pairwise
 
 import numpy as np
 import pytest
+from foundation_lab.analytics.stats.change_significance import Split
 from scipy import stats
 
-from foundation_lab.analytics.stats.change_significance import Split
 from foundation_lab.analytics.stats.segmentation import (
     _drifts,
     best_division,

@@ -2,7 +2,6 @@
 
 import polars as pl
 import pytest
-
 from foundation_lab.reporting.result_plots.last_window import without_doubtful_rate
 
 

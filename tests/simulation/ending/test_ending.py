@@ -458,7 +458,7 @@ def test_run_sends_its_alerts_and_a_repeat_does_not() -> None:
     assert (len(pager.notifications), pager.flushes) == (1, 1)
     repeatable(run).repeat(lambda sim: None)
     assert (len(pager.notifications), pager.flushes) == (1, 1)
-    lab.run(run)
+    lab.run(run, notify=True)
     assert (len(pager.notifications), pager.flushes) == (2, 2)
     assert lab.reproduce(run).identical
     assert (len(pager.notifications), pager.flushes) == (3, 2)

@@ -3,11 +3,11 @@ import math
 import numpy as np
 import polars as pl
 import pytest
+from foundation_lab.analytics.frames_api.detection.trailing_spread import trailing_spread
 from hypothesis import given, strategies as st
 from scipy import stats
 
 from foundation_lab.analytics import anomalies
-from foundation_lab.analytics.frames_api.detection.trailing_spread import trailing_spread
 
 SEED = 20_260_105
 QUIET = [9.0, 10.0, 11.0, 10.0, 9.0, 10.0, 11.0, 10.0, 9.0, 11.0]

@@ -3,9 +3,9 @@
 import numpy as np
 import polars as pl
 import pytest
+from foundation_lab.analytics.frames_api.series.piecewise_trends import replace_stairs
 
 from foundation_lab.analytics.analyses.trends.latency_drift import drift_of
-from foundation_lab.analytics.frames_api.series.piecewise_trends import replace_stairs
 
 PLACES = np.arange(120.0)
 STAIRS = [20, 40, 60, 80, 100]

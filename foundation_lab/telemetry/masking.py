@@ -1,0 +1,101 @@
+"""Replaces secrets in a text with ``***``: passwords by their place, and known secrets by value.
+
+Whatever captures the text of an exception calls `message_of`. That changes nothing but passwords,
+because the digest of a run covers the text. Reports and imports remove more, such as whole query
+strings; see `recording/texts/secrets.py`, which shares these patterns.
+"""
+
+from __future__ import annotations
+
+import re
+from typing import TYPE_CHECKING, Final
+from urllib.parse import quote, unquote
+
+from foundation_lab.telemetry.losses import text_of
+
+if TYPE_CHECKING:
+    from collections.abc import Mapping
+
+MASK: Final = "***"
+
+SHORTEST_DISTINCTIVE: Final = 6
+"""A shorter secret, such as ``test``, may well occur by chance within another word."""
+
+# Both `re` and polars understand these three patterns.
+USER_OF_URL: Final = r"""[^\s/?":\[]*"""
+PASSWORD_OF_URL: Final = r"""[0-9]*[^0-9\s/?"][^\s"@]*"""  # noqa: S105  (a pattern)
+"""A password may contain "/" and "?", but a port has only digits."""
+PRIVATE_NAME: Final = (
+    "token|secret|passw(?:or)?d|pwd|(?:api|access|secret|private)[_-]?key|authorization|"
+    "cookie|signature|credentials?|session_?id"
+)
+"""The end of the name of a secret value."""
+
+_PLACES: Final = (
+    # Each is a sign that the text must contain, and a pattern whose group precedes the password.
+    ("@", rf"""(://{USER_OF_URL}:)(?:{PASSWORD_OF_URL}(?:@[^\s/?"]*)?|[^\s/?"]+)(?=@)"""),
+    ("@tcp(", r"""(\w:)[^\s"']+(?=@tcp\()"""),  # Go's driver of MySQL has no scheme
+    ("@unix(", r"""(\w:)[^\s"']+(?=@unix\()"""),
+    ("=", rf"""(?i)([?&][\w.-]*?(?:{PRIVATE_NAME})=)[^\s&#"']+"""),
+    # In the connection strings of libpq, ODBC and JDBC.
+    ("=", r"""(?i)(\b(?:passw(?:or)?d|pwd)=)(?:'[^']+'|"[^"]+"|\{[^}]+\}|[^\s;&"']+)"""),
+)
+
+_START_OF_WORD: Final = r"(?:(?<!\w)|(?<=\\[nrt])|(?<=%[0-9A-F]{2}))"
+"""An escape, such as ``%3D`` for the ``=`` before a secret, ends in a letter or a digit."""
+
+
+def message_of(error: BaseException) -> str:
+    """Return the text of an exception without passwords.
+
+    >>> message_of(ConnectionError("cannot reach postgres://shop:s3cret@db.test/shop?ssl=on"))
+    'cannot reach postgres://shop:***@db.test/shop?ssl=on'
+    """
+    return without_passwords(text_of(error))
+
+
+def without_passwords(text: str) -> str:
+    """Return a text without the passwords and keys in its URLs and connection strings.
+
+    >>> without_passwords("GET /orders?page=2&api_key=4711 with host=db password=s3cret")
+    'GET /orders?page=2&api_key=*** with host=db password=***'
+    """
+    if "@" not in text and "=" not in text:
+        return text
+    for sign, pattern in _PLACES:
+        if sign in text:
+            text = re.sub(pattern, rf"\1{MASK}", text)
+    return text
+
+
+def without_known(text: str, secrets: Mapping[str, str]) -> str:
+    """Return a text in which each of the secrets is replaced with its value in the mapping.
+
+    A secret is also found if it is escaped. A short one is found only as a whole word.
+
+    >>> without_known("abc/12 or abc%2F12", {"abc/12": MASK})
+    '*** or ***'
+    >>> without_known("PIN 4821 failed after 14821 attempts in 0.4821 s", {"4821": MASK})
+    'PIN *** failed after 14821 attempts in 0.4821 s'
+    """
+    shown = {form: secrets[secret] for secret in secrets for form in _spellings(secret) if form}
+    if not shown:
+        return text
+    longest_first = sorted(shown, key=lambda form: (-len(form), form))
+    pattern = "|".join(map(_pattern_of, longest_first))
+    return re.sub(pattern, lambda found: shown[found[0]], text, flags=re.ASCII)
+
+
+def _spellings(secret: str) -> set[str]:
+    """Return a secret as it is, as `repr` and a URL escape it, and on one line as in a defect."""
+    in_url = quote(secret, safe="", errors="replace")
+    return {secret, repr(secret)[1:-1], in_url, unquote(secret), " ".join(secret.split())}
+
+
+def _pattern_of(secret: str) -> str:
+    if len(secret) >= SHORTEST_DISTINCTIVE:
+        return re.escape(secret)
+    word = rf"{_START_OF_WORD}{re.escape(secret)}(?!\w)"
+    if secret.isdigit():  # 0.4821 and 4821.5 are other numbers, but 4821.0 is the same one
+        return rf"(?<!\d\.){word}(?!\.[\d.]*[1-9])"
+    return word

@@ -1,0 +1,68 @@
+"""A captured exception loses its passwords, and not a byte more."""
+
+import logging
+from contextlib import suppress
+
+import pytest
+
+from foundation_lab import Simulation, telemetry
+
+
+def recorded(text):
+    sim = Simulation()
+    with suppress(OSError), sim.telemetry.span("query"):
+        raise OSError(text)
+    return sim.recording.frame("query.exception")["error"].item()
+
+
+@pytest.mark.parametrize(
+    "text",
+    [
+        "postgres://shop:{}@db.test:5432/shop?ssl=on",
+        "'redis://:{}@cache', then amqp://guest:{}@[::1]/",
+        "mysql+pymysql://ann@corp.test:{}@db/shop (ask ops@corp.test)",
+        "shop:{}@tcp(db:3306)/shop",
+        "shop:{}@unix(/run/db)/shop",
+        "jdbc:sqlserver://db;user=ann;Password={};ssl=on",
+        "host=db password={} port=5432",
+        "https://api.test/pay?page=2&access_token={}&sort=id",
+    ],
+)
+@pytest.mark.parametrize("password", ["s3cret", "4711", "a@b", "a/b?c", "1a:b", "p%40ss"])
+def test_password_is_masked(text, password):
+    assert recorded(text.replace("{}", password)) == text.replace("{}", "***")
+
+
+@pytest.mark.parametrize("password", ["'a b'", '"a;b"', "{a;b}"])
+def test_quoted_password_is_masked(password):
+    assert recorded(f"pwd={password};ssl=on") == "pwd=***;ssl=on"
+
+
+@pytest.mark.parametrize(
+    "text",
+    [
+        "https://shop.test:8080/users/@ann?page=2&mail=ann@corp.test#top",
+        "http://shop.test:8080?mail=ann@corp.test",
+        "ssh://git@code.test:22/shop and mailto:ann@corp.test",
+        "invalid port in http://shop.test:abc",
+        "http://db:5432 is down, tell ops@corp.test",
+        "stale fencing token=7, has_password=False",
+        "postgres://shop:@db.test",
+    ],
+)
+def test_text_without_a_password_is_unchanged(text):
+    assert recorded(text) == text
+
+
+def test_exception_in_a_field_or_a_log_message_loses_its_password():
+    sim, log = Simulation(), logging.Logger("shop")  # noqa: LOG001  (it must not outlive the test)
+    log.addHandler(telemetry.LogEvents())
+    error = OSError("no route to db://ann:s3cret@db.test")
+    sim.call_in(1, lambda: telemetry.emit("login.failed", reason=error))
+    sim.call_in(2, lambda: log.error("%s", error))
+    sim.run()
+    texts = (
+        sim.recording.frame("login.failed")["reason"],
+        sim.recording.frame("log.record")["message"],
+    )
+    assert [each.item().strip('"') for each in texts] == ["no route to db://ann:***@db.test"] * 2
