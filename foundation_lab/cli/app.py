@@ -46,7 +46,7 @@ class Commands(TyperGroup):
 
     def format_commands(self, ctx: Any, formatter: Any) -> None:
         """Write the name and the whole first sentence of each command, in groups."""
-        names = [name for name in self.list_commands(ctx) if not self.commands[name].hidden]
+        names = self.list_commands(ctx)
         others = tuple(name for name in names if not any(name in each for each in GROUPS.values()))
         width = max(map(len, names))
         for heading, members in (GROUPS | {"Other commands": others}).items():

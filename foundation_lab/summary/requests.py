@@ -75,12 +75,13 @@ class Client(msgspec.Struct, frozen=True):
     success: Share | None
     throughput: float | None
     latency: Latency
-    overdue: int
-    doubtful: int
-    standstill: Time | None
-    mean_age: float
-    late: int
-    too_long: int
+    # Stored sweeps may lack the following fields.
+    overdue: int = 0
+    doubtful: int = 0
+    standstill: Time | None = None
+    mean_age: float = 0.0
+    late: int = 0
+    too_long: int = 0
 
     @property
     def goodput(self) -> float | None:

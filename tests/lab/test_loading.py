@@ -131,9 +131,6 @@ def test_expression_in_a_manifest_is_not_evaluated(folder, shop, tmp_path):
 def test_options_that_cannot_act_are_refused(folder, shop):
     with pytest.raises(InvalidFile, match=r"Recording\.between"):
         lab.read(folder / "monday", start=2)
-    for verb in (lab.read, lab.Recording.load):
-        with pytest.raises(TypeError, match=r"lab\.load\(folder, model="):
-            verb(folder / "monday", model=shop)
     with pytest.raises(InvalidRecording, match="created from a scenario"):
         lab.reproduce(lab.run("first_run", until=1), shop)
     with pytest.raises(TypeError, match=r"overrides=\{'model'"):

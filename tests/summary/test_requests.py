@@ -1,11 +1,22 @@
 """The figures of clients, in a whole run and in a period."""
 
+import msgspec
 import pytest
 
 import foundation_lab as fl
-from foundation_lab.summary.requests import clients, total
+from foundation_lab.summary.measures import Latency
+from foundation_lab.summary.requests import Client, client_of, clients, total
 from foundation_lab.telemetry.events.request import Finished
 from tests.reporting.worlds import play
+
+
+def test_a_client_in_an_older_stored_sweep_has_no_open_work():
+    client = client_of("web", 4, {"finished": 4, "ok": 3, "error": 1}, Latency(), 2)
+    fields = msgspec.structs.asdict(client)
+    for name in ("overdue", "doubtful", "standstill", "mean_age"):
+        del fields[name]
+    assert Client(**fields) == client
+    assert (client.in_flight, client.mean_age, client.goodput) == (0, 0, 1.5)
 
 
 def test_the_latency_of_all_clients_is_that_of_their_successes():

@@ -215,16 +215,6 @@ class Episode(NamedTuple):
         return sorted(streams, key=lambda each: (each.is_trouble, each.severity), reverse=True)
 
     @property
-    def gravity(self) -> tuple[bool, bool, float]:
-        """The rank among episodes: a collapse comes first, and then the most harmed stream.
-
-        Harm to further streams is not added up, because it is often the same work further on.
-        """
-        trouble = [effect for effect in self.harmed_streams if effect.is_trouble]
-        severity = max((effect.severity for effect in self.harmed_streams), default=0.0)
-        return any(effect.is_collapse for effect in trouble), bool(trouble), severity
-
-    @property
     def recovered(self) -> float | None:
         """From when all work was served as without the faults; ``None`` unless that is shown."""
         times = [each.recovery.time for each in self.harms or self.effects]

@@ -11,8 +11,8 @@ from foundation_lab.reporting.recording_charts.usage import utilisation
 from foundation_lab.reporting.result_plots.plots import plot
 
 
-def from_table(recording, width):
-    return plot(analytics.resource_usage(recording, window=width))
+def from_table(recording, window):
+    return plot(analytics.resource_usage(recording, window=window))
 
 
 BOTH = pytest.mark.parametrize("draw", [utilisation, from_table])
