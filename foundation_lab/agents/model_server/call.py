@@ -104,8 +104,6 @@ class ModelCall:
         if error is None or error.status >= HTTPStatus.INTERNAL_SERVER_ERROR:
             self._prompt_tokens = tokens
             await self._sim.timeout(server.time_to_first_token())
-        if error is None and server.happens("error"):
-            error = ModelError()
         if error is not None:
             raise Refusal(error)
 

@@ -88,7 +88,6 @@ class ModelServer:
         errors: Probabilities of HTTP errors by their status, such as ``{429: 0.1, 500: 0.01}``.
             Each probability, here and below, may be a function of the time.
         retry_after: Seconds in the header ``retry-after`` of the `errors` 429, 503 and 529.
-        error_rate: Probability of an error 500; the older form of `errors`.
         slow_rate: Probability that the first token takes `slow_first_token` seconds.
         slow_first_token: Seconds until the first token of a slow answer.
         disconnect_rate: Probability that the connection is closed half-way through an answer.
@@ -130,7 +129,6 @@ class ModelServer:
         tokens_per_minute: Whole | None = None,
         errors: Mapping[int, Share | Callable[[float], Share]] | None = None,
         retry_after: Seconds | None = None,
-        error_rate: Share | Callable[[float], Share] = 0.0,
         slow_rate: Share | Callable[[float], Share] = 0.0,
         slow_first_token: Duration = 60.0,
         disconnect_rate: Share | Callable[[float], Share] = 0.0,
@@ -158,7 +156,6 @@ class ModelServer:
             name,
             {} if errors is None else errors,
             retry_after,
-            error=error_rate,
             truncation=truncation_rate,
             malformed=malformed_rate,
             disconnect=disconnect_rate,

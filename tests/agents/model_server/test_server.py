@@ -128,10 +128,10 @@ def test_answers_use_up_the_quota_of_tokens() -> None:
 
 def test_errors_follow_a_rate_or_a_schedule() -> None:
     sim = Simulation(seed=1)
-    often = ModelServer(sim, echo, name="often", error_rate=0.5)
+    often = ModelServer(sim, echo, name="often", errors={500: 0.5})
     codes = [answer.status_code for answer in ask_at(often, *range(40))]
     assert 10 <= codes.count(500) <= 30
-    model = ModelServer(sim, echo, error_rate=lambda now: 1.0 if 200 <= now < 210 else 0.0)
+    model = ModelServer(sim, echo, errors={500: lambda now: 1.0 if 200 <= now < 210 else 0.0})
     codes = [
         answer.status_code for answer in ask_at(model, *(195 - sim.now + t for t in (0, 9, 19)))
     ]
@@ -302,7 +302,7 @@ def test_crash_of_the_first_caller_leaves_the_model_running() -> None:
     ("options", "error", "text"),
     [
         ({"answers": "hello"}, TypeError, r"answers='hello'.* function"),
-        ({"error_rate": 2}, ValueError, "error_rate=2"),
+        ({"slow_rate": 2}, ValueError, "slow_rate=2"),
         ({"requests_per_minute": 0}, ValueError, "requests_per_minute=0"),
         ({"token_time": -1}, ValueError, "token_time=-1"),
     ],
@@ -364,7 +364,7 @@ def test_invalid_option_of_a_request_is_refused(name: str, value: object) -> Non
         ({"answers": [ModelAnswer(tool_calls=[ToolCall("find", {"words": {"tea"}})])]}, "no set"),
         ({"answers": [ModelAnswer(b"bytes")]}, "bytes"),
         ({"answers": [ModelError("overloaded")]}, "give an HTTP status"),
-        ({"answers": echo, "error_rate": lambda _: 2}, "error_rate=2"),
+        ({"answers": echo, "slow_rate": lambda _: 2}, "slow_rate=2"),
     ],
 )
 def test_mistake_in_the_script_ends_the_run_at_once(
