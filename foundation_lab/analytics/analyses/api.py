@@ -13,6 +13,7 @@ from foundation_lab.analytics.analyses.correlations import analysis as _correlat
 from foundation_lab.analytics.analyses.histogram import analysis as _histogram
 from foundation_lab.analytics.analyses.percentiles import analysis as _percentiles, over_time
 from foundation_lab.analytics.analyses.trends import analysis as _trends
+from foundation_lab.analytics.arguments import require_not_negative
 from foundation_lab.analytics.explore.dispatch import study_of
 from foundation_lab.analytics.explore.query import Data, Failed, Names, Query, as_names
 from foundation_lab.analytics.explore.result import Analysis
@@ -20,7 +21,7 @@ from foundation_lab.analytics.explore.windows import Length, Windows
 from foundation_lab.analytics.runs import Sweep
 from foundation_lab.analytics.stats.quantiles import NumberList, as_quantiles, quantile_names
 from foundation_lab.clock import Moment
-from foundation_lab.quantities import many
+from foundation_lab.quantities import many, seconds
 from foundation_lab.recording.inputs import opens_paths
 
 
@@ -275,6 +276,7 @@ def correlations(
     time: str = "time",
     kind: Literal["requests"] | None = None,
     failed: Failed = None,
+    max_lag: Length | None = None,
 ) -> Analysis:
     """Find the services whose behaviour correlates with each stream's errors and latency.
 
@@ -303,12 +305,16 @@ def correlations(
             latency, in the unit given by its name (``latency_ms``), its dtype or a known tool.
         failed: Which rows are failed requests: a boolean column's name, Series or array, a polars
             expression, or a function of the dataframe. Implies ``kind="requests"``.
+        max_lag: Longest lag to try in either direction, such as ``"30s"``. A lag is reported only
+            if it fits clearly better than none. By default, streams are compared without lags,
+            and time series at up to 60 windows or a quarter of their length.
 
     Returns:
         An `Analysis` whose frame has the columns `stream`, `metric`, `related`, `related_metric`,
         `r` (the Pearson coefficient), `failures` (the number that originated in `related`) and
-        `outcome`. For time series, it lists up to 20 pairs with `series`, `related`, `r`, `lag`
-        (how far `related` leads) and `outcome`. The overall outcome is that of the first row.
+        `outcome`. `max_lag` adds `lag`, which is how far `related` leads. For time series, it lists
+        up to 20 pairs with `series`, `related`, `r`, `lag` and `outcome`. The overall outcome is
+        that of the first row.
 
     Raises:
         ValueError: If a name is unknown, the selection is empty, or the requests have neither
@@ -326,7 +332,11 @@ def correlations(
         as_names(stream), as_names(by), start, end, column, time, offered=as_names(series)
     )
     query = replace(query, kind=kind, failed=failed)
-    return _correlations.conclude(study_of("correlations", data, query, _correlations.examine))
+    if max_lag is None:
+        return _correlations.conclude(study_of("correlations", data, query, _correlations.examine))
+    longest = require_not_negative("max_lag", seconds(max_lag, "max_lag"))
+    examine = partial(_correlations.examine, max_lag=longest)
+    return _correlations.conclude(study_of("correlations", data, query, examine), has_lags=True)
 
 
 @explains_keywords

@@ -3,8 +3,7 @@
 from __future__ import annotations
 
 import math
-from datetime import timedelta
-from typing import Any, Final
+from typing import Final
 
 import numpy as np
 import polars as pl
@@ -17,11 +16,8 @@ from foundation_lab.analytics.analyses.correlations.correlation_significance imp
 )
 from foundation_lab.analytics.analyses.correlations.evidence import Evidence, Series
 from foundation_lab.analytics.analyses.correlations.pairs import PAIRS, table_of_pairs
-from foundation_lab.analytics.arguments import require_not_negative
-from foundation_lab.analytics.frames import Frame
 from foundation_lab.analytics.named_series.grid import METRIC
 from foundation_lab.presentation.values import NUMBER
-from foundation_lab.quantities import seconds
 
 _MOST_LAGS: Final = 60
 """The lags that are tried in each direction by default. Each one makes the test stricter."""
@@ -34,25 +30,24 @@ _EXACT: Final = 0.9999
 idle share is from the busy one."""
 
 
-def compare_all(compared: Compared[Any], max_lag: float | str | timedelta | None) -> Evidence:
+def compare_all(compared: Compared, max_lag: float | None) -> Evidence:
     """Return the correlations of all pairs of some series."""
     series = {}
     for column in compared.series:
         name, values = column.name, column.cast(pl.Float64).to_numpy()
         unit = compared.units.get(name, NUMBER)
         series[name] = Series(name, name, "value", METRIC, unit, values, np.isfinite(values))
-    return Evidence(series, all_pairs(compared, max_lag), relays=compared.relays)
+    return Evidence(series, _all_pairs(compared, max_lag))
 
 
-def lag_steps(max_lag: float | str | timedelta | None, window: float, windows: int) -> int:
+def lag_steps(max_lag: float | None, window: float, windows: int) -> int:
     """Return the largest lag to try, in windows."""
     if max_lag is None:
         return min(_MOST_LAGS, windows // _VALUES_PER_LAG)
-    longest = require_not_negative("max_lag", seconds(max_lag, "max_lag"))
-    return min(math.floor(longest / window + 1e-9), max(windows - 1, 0))
+    return min(math.floor(max_lag / window + 1e-9), max(windows - 1, 0))
 
 
-def all_pairs(compared: Compared[Frame], max_lag: float | str | timedelta | None) -> pl.DataFrame:
+def _all_pairs(compared: Compared, max_lag: float | None) -> pl.DataFrame:
     """Return each pair of series at its best lag, the most significant first."""
     steps = lag_steps(max_lag, compared.window, compared.series.height)
     values, names = compared.values(steps), compared.series.columns
@@ -61,15 +56,13 @@ def all_pairs(compared: Compared[Frame], max_lag: float | str | timedelta | None
     found = best_lags(values, steps)
     tried = (2 * steps + 1) * len(found.correlation)
     chances = p_values(values, found.pairs, found.correlation, found.windows, tried)
-    is_relay = np.isin(names, list(compared.relays))
-    is_repeat = is_relay[found.pairs.first] | is_relay[found.pairs.second]
     pairs = table_of_pairs(
         names,
         found,
         compared.window,
         p_value=chances,
         is_lag_clear=clear_lags(values, found, chances),
-        is_repeat=is_repeat | (np.abs(found.unshifted) >= _EXACT),
+        is_repeat=np.abs(found.unshifted) >= _EXACT,
     )
     by_strength = ["p_value", pl.col("correlation").abs()]
     return pairs.sort(by_strength, descending=[False, True], nulls_last=True, maintain_order=True)

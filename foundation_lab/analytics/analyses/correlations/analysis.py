@@ -12,7 +12,7 @@ import numpy as np
 import polars as pl
 
 from foundation_lab.analytics.analyses.correlations import compared_series, wording
-from foundation_lab.analytics.analyses.correlations.all_pairs import compare_all
+from foundation_lab.analytics.analyses.correlations.all_pairs import compare_all, lag_steps
 from foundation_lab.analytics.analyses.correlations.best_lags import FEWEST_PAIRS
 from foundation_lab.analytics.analyses.correlations.dependencies import (
     direct_pairs,
@@ -69,6 +69,7 @@ if TYPE_CHECKING:
 _OF_STREAMS: Final = {
     **dict.fromkeys(("metric", "related", "related_metric"), TEXT),
     "r": COEFFICIENT,
+    "lag": SECONDS,
     "failures": COUNT,
     "outcome": TEXT,
 }
@@ -92,18 +93,20 @@ class Examined(NamedTuple):
     window: float
 
 
-def examine(source: Source, *, with_metrics: bool = True) -> Examined:
+def examine(source: Source, *, with_metrics: bool = True, max_lag: float | None = None) -> Examined:
     """Compare the selected subjects with all other series, including unselected ones.
 
     If `with_metrics` is false, imported metrics are skipped because their names contain labels.
     """
+    if max_lag:
+        source.require_times()
     are_series = source.scope.keys == (SERIES,)
     query = replace(source.query, streams=(), column=None if are_series else source.query.column)
     whole = source if query == source.query else Source.of(source.data, query)
     subjects = {subject.label.name: subject for subject in whole.subjects}
     selected = {subject.label.name: subject for subject in source.subjects}
     if are_series:
-        return _of_series(source, selected | subjects)
+        return _of_series(source, selected | subjects, max_lag)
     subjects = _without_parts(subjects, source) | selected
     nouns = {subject.label.noun for subject in subjects.values()}
     declared = {name: one for name, one in subjects.items() if source.scope.leads(one.label)}
@@ -113,10 +116,12 @@ def examine(source: Source, *, with_metrics: bool = True) -> Examined:
             name: one for name, one in subjects.items() if one.label.noun not in _OF_STAGES
         }
         source = replace(source, subjects=list(subjects.values()))
-    return _of_streams(source, subjects, with_metrics=with_metrics)
+    return _of_streams(
+        source, subjects, 0.0 if max_lag is None else max_lag, with_metrics=with_metrics
+    )
 
 
-def conclude(study: Study[Examined]) -> Analysis:
+def conclude(study: Study[Examined], *, has_lags: bool = False) -> Analysis:
     """Return a row for each explanation, starting with the most degraded stream."""
     settings = [[run.evidence for run in variant.replicates] for variant in study.variants]
     findings = [
@@ -140,10 +145,13 @@ def conclude(study: Study[Examined]) -> Analysis:
         footer.append(f"windows of {window_text(runs[0].window, in_model_time=in_model_time)}")
     if study.is_sweep and any(finding.origins for _, finding in findings):
         footer.append("failures are summed over the seeds")
+    columns = _OF_SERIES if variant.scope.keys == (SERIES,) else _OF_STREAMS
+    if columns is _OF_STREAMS and not has_lags:
+        columns = {name: unit for name, unit in columns.items() if name != "lag"}
     return study.result(
         "correlations",
         with_variant(variant.phrase, headline),
-        _OF_SERIES if variant.scope.keys == (SERIES,) else _OF_STREAMS,
+        columns,
         rows,
         outcome=first.outcome or Outcome.UNDECIDED,
         footer=footer,
@@ -163,7 +171,9 @@ def _without_parts(subjects: dict[str, Subject], source: Source) -> dict[str, Su
     return {name: one for name, one in subjects.items() if one.label.key[0] not in parts}
 
 
-def _of_streams(source: Source, subjects: dict[str, Subject], *, with_metrics: bool) -> Examined:
+def _of_streams(
+    source: Source, subjects: dict[str, Subject], max_lag: float, *, with_metrics: bool
+) -> Examined:
     data, most = source.data, table.MOST_FOR_PAIRS
     selected = {subject.label.name for subject in source.subjects}
     kept = heapq.nlargest(most, subjects, lambda name: (name in selected, len(subjects[name].work)))
@@ -183,7 +193,9 @@ def _of_streams(source: Source, subjects: dict[str, Subject], *, with_metrics: b
     if isinstance(data, Recording) and with_metrics:
         rows = table.with_imported_metrics(rows, data, grid)
 
-    evidence = _compared(source, {name: subjects[name] for name in kept}, rows, columns, grid)
+    evidence = _compared(
+        source, {name: subjects[name] for name in kept}, rows, columns, grid, max_lag=max_lag
+    )
     origins = {
         name: count_origins(data, one.load_rows(), one.work, is_service=one.label.noun == "call")
         for name in kept
@@ -207,10 +219,13 @@ def _compared(
     rows: pl.DataFrame,
     columns: Sequence[Series],
     grid: Grid,
+    *,
+    max_lag: float,
 ) -> Evidence:
     """Compare the streams with all series, and an application's degraded spans with their parts."""
     selected = {subject.label.name for subject in source.subjects}
-    compare = partial(compare_streams, selected=selected, most=table.MOST_FOR_PAIRS)
+    steps = lag_steps(max_lag, grid.length, len(grid))
+    compare = partial(compare_streams, steps=steps, selected=selected, most=table.MOST_FOR_PAIRS)
     tree = span_tree(source.data) if isinstance(source.data, Recording) else None
     if tree is None or not tree.with_children or source.query.column not in {None, "duration"}:
         return compare(rows, grid.length, columns=columns)
@@ -265,15 +280,17 @@ def _columns(source: Source, subject: Subject, grid: Grid) -> Iterator[Series]:
         yield Series(f"{name} in {stream}", name, "value", METRIC, unit, *means, owner=stream)
 
 
-def _of_series(source: Source, subjects: dict[str, Subject]) -> Examined:
+def _of_series(source: Source, subjects: dict[str, Subject], max_lag: float | None) -> Examined:
     samples = pl.concat(
         pl.DataFrame({"time": one.times, "value": one.values}).with_columns(name=pl.lit(name))
         for name, one in subjects.items()
     )
     labels = {name: subject.label for name, subject in subjects.items()}
     compared = compared_series.of_table(table.series_of(samples, column="value", by="name"))
-    compared = replace(compared, units={name: label.unit for name, label in labels.items()})
-    evidence = compare_all(compared, max_lag=None if source.scope.has_times else 0)
+    in_order = [compared.series[name] for name in subjects if name in compared.series]
+    units = {name: label.unit for name, label in labels.items()}
+    compared = replace(compared, series=pl.DataFrame(in_order), units=units)
+    evidence = compare_all(compared, max_lag if source.scope.has_times else 0)
     # The selected series come first, and a finding is about the second series of its pair.
     selected = pl.col("first").is_in([subject.label.name for subject in source.subjects])
     pairs = evidence.pairs.filter(selected)

@@ -107,7 +107,6 @@ class Evidence:
             in which case all pairs are compared.
         origins: For each stream, its failures counted by origin. ``None`` means unknown.
         direct: The pairs that need no significance test; see `dependencies`.
-        relays: The series that only mirror others, such as the latency of a retry.
         omitted: The number of stream metrics that were skipped because there were too many.
         callers: For each stream of an application's spans, the streams that wait for it.
         parts: For each stream of journeys, the streams that its journeys consist of.
@@ -118,7 +117,6 @@ class Evidence:
     degradations: Mapping[str, float] = field(default_factory=dict)
     origins: Mapping[str, Counter[str | None]] = field(default_factory=dict)
     direct: Collection[tuple[str, str]] = ()
-    relays: Collection[str] = ()
     omitted: int = 0
     callers: Mapping[str, Collection[str]] = field(default_factory=dict)
     parts: Mapping[str, Collection[str]] = field(default_factory=dict)

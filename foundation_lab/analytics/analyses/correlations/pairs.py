@@ -1,4 +1,4 @@
-"""The columns of the result of `correlations`."""
+"""The table of correlated pairs in one run."""
 
 from __future__ import annotations
 
@@ -46,9 +46,7 @@ def table_of_pairs(
 
 
 def as_stated(pairs: pl.DataFrame) -> pl.DataFrame:
-    """Return the pairs as captions and plots state them: without the lags that are not clear."""
-    if not {"unshifted", "is_lag_clear"} <= set(pairs.columns):  # the user has selected columns
-        return pairs
+    """Return the pairs as results state them: without the lags that are not clear."""
     return pairs.with_columns(
         lag=pl.when("is_lag_clear").then("lag").otherwise(0.0),
         correlation=pl.when("is_lag_clear").then("correlation").otherwise("unshifted"),

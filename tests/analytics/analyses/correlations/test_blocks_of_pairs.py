@@ -6,7 +6,11 @@ from scipy import optimize, stats
 
 from foundation_lab.analytics.analyses.correlations import correlation_significance
 from foundation_lab.analytics.analyses.correlations.correlation_significance import Pairs
-from foundation_lab.analytics.stats.permutations import evidence, evidence_by_row
+from foundation_lab.analytics.stats.permutations import evidence_by_row
+
+
+def evidence(first, second):
+    return evidence_by_row(first[None], second[None])[0]
 
 
 def test_each_pair_is_aligned_once_at_its_lag_without_missing_values(monkeypatch):

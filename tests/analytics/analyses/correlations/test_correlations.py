@@ -13,6 +13,7 @@ from foundation_lab.analytics.analyses.correlations.analysis import examine
 from foundation_lab.analytics.analyses.correlations.dependencies import _awaited
 from foundation_lab.analytics.explore.query import Query
 from foundation_lab.analytics.explore.source import Source
+from foundation_lab.telemetry import emit
 from tests.experiments.models import sweep_here
 
 
@@ -254,6 +255,58 @@ def test_a_wide_frame_has_its_pairs_with_their_lags():
         r = np.corrcoef(load[:-2], wait[2:])[0, 1]
         assert first(result, "related", "r", "lag") == ("load", pytest.approx(r), 10)
     assert lab.correlations(frame.drop("time")).headline.startswith("No significant correlation")
+
+
+def test_a_selected_series_may_begin_later_than_the_others():
+    frame = pl.DataFrame({"time": range(60), "load": np.random.default_rng(1).normal(size=60)})
+    result = lab.correlations(frame.with_columns(wait=pl.col("load").shift(3)), stream="wait")
+    assert first(result, "series", "related", "r", "lag") == ("wait", "load", pytest.approx(1), 3)
+
+
+def test_max_lag_widens_or_narrows_the_search_in_a_frame():
+    load = np.random.default_rng(1).normal(size=480)
+    frame = pl.DataFrame({"time": range(400), "load": load[80:], "wait": load[:400]})
+    assert abs(lab.correlations(frame).frame["r"][0]) < 0.3
+    assert abs(lab.correlations(frame, max_lag=79).frame["r"][0]) < 0.3
+    result = lab.correlations(frame, stream="wait", max_lag="80s")
+    assert first(result, "related", "r", "lag") == ("load", pytest.approx(1), 80)
+
+
+def delayed(seed=1):
+    """Each second has a random batch, which slows the requests of three seconds later."""
+    sim = Simulation(seed)
+    sizes = np.random.default_rng(seed).uniform(1, 2, 100)
+
+    def batches():
+        for size in sizes:
+            emit("batch", size=float(size))
+            yield 1
+
+    sim.process(batches())
+    Workload(sim, "web", poisson(10), lambda: sim.sleep(sizes[int(sim.now) - 3] ** 2 / 100))
+    return sim
+
+
+def test_max_lag_finds_what_leads_the_latency_of_a_run():
+    one = lab.run(delayed, until=100)
+    assert lab.correlations(one, series="batch.size").outcome == "not found"
+    assert "lag" not in lab.correlations(one).frame.columns
+    sizes = np.random.default_rng(1).uniform(1, 2, 100)[:-3]
+    r = pytest.approx(np.corrcoef(sizes, sizes**2)[0, 1])
+    result = lab.correlations(one, series="batch.size", max_lag="10s")
+    assert first(result, "related", "r", "lag", "outcome") == ("batch.size", r, 3, "found")
+
+
+def test_max_lag_applies_to_a_sweep():
+    results = lab.sweep(delayed, seeds=3, until=100, workers=0)
+    result = lab.correlations(results, series="batch.size", max_lag=10)
+    assert first(result, "lag", "outcome") == (3, "found")
+
+
+@pytest.mark.parametrize(("max_lag", "message"), [(-1, "max_lag"), (5, "time")])
+def test_a_negative_lag_or_one_without_times_is_refused(max_lag, message):
+    with pytest.raises(ValueError, match=message):
+        lab.correlations(pl.DataFrame({"a": [1, 3, 2] * 9, "b": [2, 1, 3] * 9}), max_lag=max_lag)
 
 
 @pytest.mark.parametrize(

@@ -57,6 +57,22 @@ def test_the_moving_average_is_that_of_the_successes_in_all_seeds():
         assert frame.filter(start=5)["mean"][0] == pytest.approx(expected)
 
 
+@pytest.mark.parametrize("kind", ["stream", "column"])
+def test_moving_averages_and_percentiles_agree_with_numpy(kind):
+    if kind == "stream":
+        data, options = depot_run(), {"stream": "web"}
+        times, values = data.requests.filter(client="web", outcome="ok")["start", "duration"]
+    else:
+        times, values = np.arange(0.25, 60, 0.5), np.random.default_rng(1).normal(size=120)
+        data, options = pl.DataFrame({"time": times, "a": values, "b": 1}), {"column": "a"}
+    times, values = np.asarray(times), np.asarray(values)
+    frame = lab.percentiles(data, window=20, every=5, q=0.9, **options).frame
+    assert len(frame) > 10
+    for start, mean, p90 in frame["start", "mean", "p90"].rows():
+        inside = values[(start <= times) & (times < start + 20)]
+        assert (mean, p90) == pytest.approx((inside.mean(), np.quantile(inside, 0.9)))
+
+
 @pytest.mark.parametrize(
     ("times", "options", "expected"),
     [
