@@ -28,7 +28,12 @@ from foundation_lab.distributions.from_scipy import FromScipy, is_scipy, scipy_t
 from foundation_lab.recording.schema import LONGEST_LITERAL
 from foundation_lab.recording.texts.field_names import is_credential, words_of
 from foundation_lab.recording.texts.secrets import without_secrets
-from foundation_lab.telemetry.masking import MASK, SHORTEST_DISTINCTIVE, without_known
+from foundation_lab.telemetry.masking import (
+    MASK,
+    SHORTEST_DISTINCTIVE,
+    without_known,
+    without_passwords,
+)
 
 _T = TypeVar("_T")
 
@@ -192,7 +197,11 @@ def redacted(value: _T, arguments: Mapping[str, Any]) -> _T:
         parts = {part: MASK for text in secrets for part in _secret_parts(text, secrets[text])}
         return parts | secrets
 
-    return cast("_T", _with_free_texts(value, lambda text: without_known(text, replacements())))
+    def cleaned(text: str) -> str:
+        shown = without_passwords(without_known(text, replacements()))
+        return text if shown == text else shown  # it may be of a subclass
+
+    return cast("_T", _with_free_texts(value, cleaned))
 
 
 def scalar(value: Any) -> Any:

@@ -64,7 +64,7 @@ def without_passwords(text: str) -> str:
         return text
     for sign, pattern in _PLACES:
         if sign in text:
-            text = re.sub(pattern, rf"\1{MASK}", text)
+            text = re.sub(pattern, lambda found: found[1] + MASK, text)
     return text
 
 

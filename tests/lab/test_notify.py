@@ -113,7 +113,7 @@ LIMIT = {"at_most": {"web.error_rate": 0.5}}
 RERUNS = {
     "workers": lambda model, _: lab.sweep(model, seeds=2, until=40, workers=1),
     "gate": lambda model, _: lab.gate(model, **LIMIT, **FEW),
-    "find": lambda model, _: lab.find(model, {"rate": [1, 2]}, **LIMIT, until=40, workers=0),
+    "find": lambda model, _: lab.find(model, "rate", [1, 2], **LIMIT, until=40, workers=0),
     "fault sweep": lambda model, _: lab.fault_sweep(model, until=40, seeds=1, workers=0),
     "recording": lambda model, _: lab.sweep(model, **FEW).recording(0),
     "its replay": lambda model, _: lab.replay(lab.sweep(model, **FEW).recording(0), seed=7),

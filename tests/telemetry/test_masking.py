@@ -1,5 +1,6 @@
 """A captured exception loses its passwords, and not a byte more."""
 
+import json
 import logging
 from contextlib import suppress
 
@@ -66,3 +67,13 @@ def test_exception_in_a_field_or_a_log_message_loses_its_password():
         sim.recording.frame("log.record")["message"],
     )
     assert [each.item().strip('"') for each in texts] == ["no route to db://ann:***@db.test"] * 2
+
+
+def test_attribute_of_an_opentelemetry_span_loses_its_password():
+    provider = pytest.importorskip("opentelemetry.sdk.trace").TracerProvider(shutdown_on_exit=False)
+    provider.add_span_processor(telemetry.SpanEvents())
+    sim, attributes = Simulation(), {"url.full": "db://ann:s3cret@db.test", "rows": 7}
+    sim.call_in(1, lambda: provider.get_tracer("shop").start_span("q", attributes=attributes).end())
+    sim.run()
+    stored = json.loads(sim.recording.frame("otel.span")["attributes"].item())
+    assert stored == {"url.full": "db://ann:***@db.test", "rows": 7}

@@ -271,7 +271,7 @@ class FunctionSource:
         if variant is not None:
             self.variants()
         source = self.checked()
-        with notifying(is_allowed=False), source._surroundings():
+        with notifying(is_allowed=False), source._redacting_errors(), source._surroundings():
             sim = source.build()
         if not isinstance(sim, Simulation):
             raise TypeError(
@@ -456,9 +456,25 @@ class FunctionSource:
         with (
             nullcontext() if purpose == "run" else whole_or_interrupted(),
             notifying(is_allowed=self.notify),
+            self._redacting_errors(),
             calling((self.function, self.arguments), purpose, package_of(self.function)) as call,
         ):
             yield call
+
+    @contextmanager
+    def _redacting_errors(self) -> Iterator[None]:
+        """Remove the secret arguments from an exception, and from any partial run that it has."""
+        try:
+            yield
+        except Exception as error:
+            for at, text in enumerate(error.args):
+                if isinstance(text, str) and (shown := self.redacted(text)) != text:
+                    error.args = (*error.args[:at], shown, *error.args[at + 1 :])
+            if isinstance(error, SimulationFailed):  # the function may have called `lab` itself
+                for run in (error.recording, error.aggregates):
+                    if run is not None:
+                        run.facts = self.redacted(run.facts)
+            raise
 
     @contextmanager
     def _surroundings(self) -> Iterator[None]:
@@ -484,7 +500,6 @@ class FunctionSource:
                 try:
                     self._finish(returned, end, **watching)
                 except SimulationFailed as error:
-                    error.args = (self.redacted(str(error)), *error.args[1:])
                     if error.aggregates is not None:
                         error.aggregates.facts = self._with_call(error.aggregates.facts)
                     if error.recording is not None:

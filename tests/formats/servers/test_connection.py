@@ -55,6 +55,17 @@ def test_headers_reach_the_server_below_its_path_and_not_its_error(monkeypatch):
     assert request.headers["X-Scope-OrgID"] == "a,b"
 
 
+def test_short_credential_that_the_server_repeats_reaches_no_error_and_no_log(monkeypatch, caplog):
+    caplog.set_level("DEBUG")
+    monkeypatch.setenv(connection.HEADERS, "X-Api-Key=x7Qp2, X-Scope-OrgID=7")
+    with (
+        front(lambda _: (400, b"x7Qp2 is not of 7", {"X-Key": "x7Qp2"})) as (url, _),
+        pytest.raises(RequestFailed, match=r"\*\*\* is not of 7"),
+    ):
+        get(url)
+    assert "x7Qp2" not in caplog.text
+
+
 @pytest.mark.parametrize(
     "given", [f"Authorization: Bearer {TOKEN}", f"A={TOKEN}%0Ax", f"A=é{TOKEN}"]
 )
