@@ -113,10 +113,56 @@ def test_a_missing_daily_peak_is_an_anomaly(chance):
     assert 8 * DAY <= start < 8 * DAY + 24
 
 
-def test_a_change_in_the_rhythm_of_spikes_is_an_anomaly():
+def test_a_spike_that_breaks_the_rhythm_is_an_anomaly():
     values = np.zeros(3000)
-    values[100::100] = values[2005:2100:5] = 20
-    assert any(2000 <= start <= 2005 for start in starts(values))
+    values[50::50] = values[2010] = 20
+    assert [row for row in starts(values) if row > 500] == [2010]
+
+
+def test_a_step_on_a_slope_has_one_row_and_hides_no_later_spike(chance):
+    values = chance.normal(np.linspace(10_000, 10_100, 3000))
+    values[2000:] += 30
+    values[2001:] += 100
+    values[2500] += 200
+    found = [period for period in periods(series(values)) if period[0] > 1500]
+    assert found == [(2000, 3000), (2500, 2501)]
+
+
+def test_a_shift_includes_its_flanks_and_its_recovery_has_no_row(chance):
+    values = chance.normal(10, 0.1, 3000)
+    values[2000:2300] = 5000
+    values[[1998, 1999, 2300]] = 12
+    assert periods(series(values)) == [(1998, 2301)]
+
+
+def test_the_end_of_an_opening_shift_has_no_row(chance):
+    values = chance.normal(10, 1, 1200)
+    values[:100] -= 9
+    assert periods(series(values)) == [(0, 100)]
+
+
+def test_a_dip_in_latency_is_no_anomaly(chance):
+    values = chance.normal(100, 1, 500)
+    values[300] = 10
+    assert starts(values) == [300]
+    assert periods(series(values).rename({"value": "latency_ms"})) == []
+
+
+def test_a_clear_spike_is_found_among_many_series(chance):
+    values = chance.normal(100, 1, 500)
+    values[300] = 109
+    assert periods(series(values).with_columns(**dict.fromkeys("abcdefghi", 1))) == [(300, 301)]
+
+
+def test_a_short_wandering_series_has_no_chance_outliers(chance):
+    found = [lab.anomalies(series(wandering(chance, 50))).frame for _ in range(20)]
+    assert sum((rows["count"] < 5).any() for rows in found) <= 2
+
+
+def test_a_new_extreme_must_stand_out_from_an_intermittent_past():
+    values = np.tile([0.0] * 12 + [10.0] * 8, 50)
+    values[[615, 815]] = 13, 30
+    assert [row for row in starts(values) if row > 200] == [815]
 
 
 def test_a_counter_has_an_anomaly_only_when_it_is_reset(chance):
@@ -169,6 +215,7 @@ def test_a_spike_is_found_early_or_in_a_short_series(chance, size, row):
     values = chance.normal(10, 1, size)
     values[row] += 30
     assert starts(values) == [row]
+    assert not lab.anomalies(series(values)).cautions
 
 
 def test_an_early_outlier_of_a_smooth_series_is_compared_with_what_follows():
