@@ -178,3 +178,16 @@ def test_validating_a_model_sends_nothing(server, tmp_path):
     (tmp_path / "paging.py").write_text(code, encoding="utf-8")
     assert command_line("validate", "paging.py:model", folder=tmp_path).returncode == 0
     assert server.received == []
+
+
+@pytest.mark.parametrize("way", ["with", "thread"])
+def test_sweep_flushes_no_notifier_and_leaves_nothing_pending(server, way):
+    flushed = []
+
+    class Mailer(WebhookNotifier):
+        def flush(self):
+            flushed.append(self)
+
+    hook = Mailer(server.url)
+    results = lab.sweep(lambda seed: outage(seed, url=None, way=way, hook=hook), **FEW)
+    assert (results.frame["digest"].count(), flushed, hook.pending) == (2, [], [])
