@@ -278,6 +278,9 @@ def test_notifications_have_the_rule_and_the_time() -> None:
             description="The breaker is open",
             value=1.0,
             time=1.0,
+            labels={"service_id": "db", "alertname": "open", "severity": "critical"},
+            firing_at=1.0,
+            reason="first notification",
         )
     ]
 
