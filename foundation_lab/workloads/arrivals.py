@@ -10,7 +10,7 @@ import math
 from bisect import bisect_right
 from collections.abc import Callable, Iterable
 from itertools import accumulate, count, pairwise, repeat
-from typing import TYPE_CHECKING, Literal, Protocol
+from typing import TYPE_CHECKING, Literal, NamedTuple, Protocol
 
 import msgspec
 
@@ -43,6 +43,16 @@ class Arrivals(Protocol):
         """Yield the virtual times of the arrivals after `start`."""
 
 
+class Volume(NamedTuple):
+    """A mean rate of arrivals per second, and for how many seconds it lasts.
+
+    An arrival process may have one as its attribute `volume`, so that an absurd one is refused.
+    """
+
+    rate: float
+    seconds: float = math.inf
+
+
 def _explain_scaling(_arrivals: object, factor: object) -> object:
     if isinstance(factor, int | float):
         raise TypeError(
@@ -60,6 +70,11 @@ class ConstantRate(msgspec.Struct, frozen=True):
     if not TYPE_CHECKING:  # type checkers should still reject the operator
         __mul__ = __rmul__ = _explain_scaling
 
+    @property
+    def volume(self) -> Volume:
+        """The rate, for ever."""
+        return Volume(self.rate)
+
     def times(self, stream: random.Random, start: float) -> Iterator[float]:  # noqa: ARG002
         """Yield ``start + k / rate`` for k = 1, 2, ..."""
         return (start + k / self.rate for k in count(1))
@@ -72,6 +87,11 @@ class Poisson(msgspec.Struct, frozen=True):
 
     if not TYPE_CHECKING:  # type checkers should still reject the operator
         __mul__ = __rmul__ = _explain_scaling
+
+    @property
+    def volume(self) -> Volume:
+        """The rate, for ever."""
+        return Volume(self.rate)
 
     def times(self, stream: random.Random, start: float) -> Iterator[float]:
         """Yield arrival times with exponential gaps."""
@@ -97,6 +117,11 @@ class VaryingRate(msgspec.Struct, frozen=True):
     rate: Callable[[float], float]
     max_rate: float
     end: float = math.inf
+
+    @property
+    def volume(self) -> Volume:
+        """That of the candidates, which take time to draw even if they are not kept."""
+        return Volume(self.max_rate, self.end)
 
     def times(self, stream: random.Random, start: float) -> Iterator[float]:
         """Yield arrival times.
@@ -125,6 +150,11 @@ class Timestamps(msgspec.Struct, frozen=True):
     seconds: tuple[float, ...]
     period: float | None = None
 
+    @property
+    def volume(self) -> Volume:
+        """That of the repetitions; times that already fit into memory count as none."""
+        return Volume(len(self.seconds) / self.period if self.period else 0.0)
+
     def times(self, stream: random.Random, start: float) -> Iterator[float]:  # noqa: ARG002
         """Yield the given times, again in every period."""
         period = self.period
@@ -149,10 +179,21 @@ class Counts(msgspec.Struct, frozen=True):
     interval: float | tuple[float, ...]
     period: float | None = None
 
+    @property
+    def volume(self) -> Volume:
+        """That of the repetitions, or else of the interval with the most arrivals."""
+        if self.period:
+            return Volume(sum(self.counts) / self.period)
+        number, length = max(zip(self.counts, self._lengths, strict=False), default=(0.0, 1.0))
+        return Volume(number / length, length)
+
+    @property
+    def _lengths(self) -> Iterable[float]:
+        return self.interval if isinstance(self.interval, tuple) else repeat(self.interval)
+
     def times(self, stream: random.Random, start: float) -> Iterator[float]:
         """Yield arrival times."""
-        lengths = self.interval if isinstance(self.interval, tuple) else repeat(self.interval)
-        rows = [*zip(self.starts, self.counts, lengths, strict=False)]
+        rows = [*zip(self.starts, self.counts, self._lengths, strict=False)]
         for origin in count(start, self.period) if self.period else [start]:
             for begin, expected, length in rows:
                 number = math.floor(expected + stream.random()) if expected % 1 else int(expected)

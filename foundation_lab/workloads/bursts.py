@@ -21,6 +21,7 @@ from foundation_lab.quantities import (
     converts_arguments,
     positive,
 )
+from foundation_lab.workloads.arrivals import Volume
 
 if TYPE_CHECKING:
     import random
@@ -49,6 +50,11 @@ class Switching(msgspec.Struct, frozen=True):
         means = [stay.mean for stay in self.stays]
         sums = [rate * mean for rate, mean in zip(self.rates, means, strict=True)]
         return math.fsum(sums) / math.fsum(means)
+
+    @property
+    def volume(self) -> Volume:
+        """The mean rate, for ever."""
+        return Volume(self.mean_rate)
 
     def times(self, stream: random.Random, start: float) -> Iterator[float]:
         """Yield arrival times, beginning with a new stay in the first state."""
@@ -80,6 +86,11 @@ class Bootstrap(msgspec.Struct, frozen=True):
 
     gaps: tuple[float, ...]
     block: int = 1
+
+    @property
+    def volume(self) -> Volume:
+        """The mean rate of the sample, for ever."""
+        return Volume(len(self.gaps) / sum(self.gaps))
 
     def times(self, stream: random.Random, start: float) -> Iterator[float]:
         """Yield arrival times, endlessly."""

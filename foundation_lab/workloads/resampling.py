@@ -9,6 +9,8 @@ from dataclasses import dataclass
 from itertools import count, islice
 from typing import TYPE_CHECKING, Final
 
+from foundation_lab.workloads.arrivals import Volume
+
 if TYPE_CHECKING:
     import random
     from collections.abc import Iterator, Sequence
@@ -42,6 +44,12 @@ class Resampled:
     block: float | None
     blocks: random.Random
     row: int | None = None
+
+    @property
+    def volume(self) -> Volume:
+        """That of the trace, scaled."""
+        rate, seconds = self.trace.volume
+        return Volume(rate * self.scale, seconds)
 
     def times(self, stream: random.Random, start: float) -> Iterator[float]:
         """Yield the times, and set `row` for each."""

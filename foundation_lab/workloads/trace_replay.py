@@ -21,7 +21,7 @@ from foundation_lab.quantities import (
     converts_arguments,
 )
 from foundation_lab.simulation.arguments import a_function
-from foundation_lab.workloads.arrivals import Timestamps, timestamps
+from foundation_lab.workloads.arrivals import Timestamps, Volume, timestamps
 from foundation_lab.workloads.resampling import Resampled
 from foundation_lab.workloads.workload import Workload
 
@@ -45,6 +45,12 @@ class Trace(msgspec.Struct, frozen=True):
     seconds: tuple[float, ...]
     period: float
     rounds: int | None = 1
+
+    @property
+    def volume(self) -> Volume:
+        """That of all rounds; a single instant counts as none."""
+        rate = len(self.seconds) / self.period if self.period else 0.0
+        return Volume(rate, math.inf if self.rounds is None else self.rounds * self.period)
 
     def times(self, stream: random.Random, start: float) -> Iterator[float]:  # noqa: ARG002
         """Yield the times of the trace."""

@@ -17,6 +17,7 @@ from foundation_lab.simulation.ending.foreign import warn_if_foreign
 from foundation_lab.simulation.queues.slots import Slots
 from foundation_lab.telemetry import events
 from foundation_lab.telemetry.context import NO_CAUSE, Context
+from foundation_lab.workloads.arrivals import Volume
 from foundation_lab.workloads.request import Sender, entered, load_factor, over, request
 
 if TYPE_CHECKING:
@@ -114,7 +115,10 @@ class Workload(Sender):
         if max_in_flight is not None:
             self._connections = [Slots(sim, max_in_flight, f"a connection of workload {name!r}")]
             self._delays = partial(sim.telemetry.emitting(events.request.Delayed), name)
+        volume = getattr(arrivals, "volume", None)  # the user's class may mean something else
+        self._volume = volume if isinstance(volume, Volume) else Volume(0.0)
         self.process = sim.process(self._send(), name=f"{name}.arrivals", daemon=True)
+        sim._load_limit.declare(name, self._load_until)
 
     # -- the load ------------------------------------------------------------------------------
 
@@ -135,7 +139,7 @@ class Workload(Sender):
         The workload draws the same random numbers as before, and other workloads are unaffected.
 
         Raises:
-            ValueError: If `factor` is negative or not finite.
+            ValueError: If `factor` is negative or not finite, or the new rate is absurd.
 
         Examples:
             >>> from foundation_lab import Simulation, Workload, constant_rate
@@ -223,9 +227,20 @@ class Workload(Sender):
             if self._begun and self.process.is_alive:
                 self.process.throw(_Repaced(pace))
         pace.change(now, factor=factor, running=running)
+        self.sim._load_limit.declare(self.name, self._load_until)
         if self._turn is not None and not self._turn.triggered:
             self._set_timer(pace, self._turn)
         self.sim.telemetry.emit(events.workload.LoadChanged(self.name, self.load))
+
+    def _load_until(self, end: float) -> Volume:
+        """Return the current rate, and how long it lasts in a run that ends at a time."""
+        if not (self.load and self.process.is_alive):
+            return Volume(0.0)
+        # A load step that ends changes the load, which is then checked again.
+        steps = (each for each in self.sim.faults.active.values() if each.target is self)
+        end = min([end, *(each.began[0] + each.length for each in steps)])
+        rate, seconds = self._volume
+        return Volume(rate * self.load, min(end - self.sim.now, seconds / self.load))
 
 
 # -- Pacing ----------------------------------------------------------------------------------------

@@ -276,16 +276,12 @@ def _number(arrivals: Arrivals, seconds: float) -> float:
     """Return the estimated number of arrivals within the first `seconds`."""
     number = 0.0
     match arrivals:
-        case ConstantRate() | Poisson():
-            number = arrivals.rate * seconds
+        case ConstantRate() | Poisson() | Switching() | Bootstrap():
+            number = arrivals.volume.rate * seconds
         case VaryingRate():
             length = min(seconds, arrivals.end)
             instants = ((k + 0.5) * length / SAMPLES for k in range(SAMPLES))
             number = sum(map(arrivals.rate, instants)) * length / SAMPLES
-        case Switching():
-            number = arrivals.mean_rate * seconds
-        case Bootstrap():
-            number = seconds * len(arrivals.gaps) / sum(arrivals.gaps)
         case Timestamps():
             number = sum(time < seconds for time in arrivals.seconds)
             number *= 1 if arrivals.period is None else max(1, seconds / arrivals.period)

@@ -243,7 +243,7 @@ class Application:
 
         while not is_settled():
             with suite.resumed(), receiving(own.telemetry), self._real_time.yielded():
-                ending = advance(shared, must_return, deadline - shared.now)
+                ending = advance(shared, must_return, deadline - shared.now, receives=False)
             yield 0.0
             if ending.kind != "done":
                 threads = ", ".join(repr(thread.name) for thread in shared._living)

@@ -5,6 +5,7 @@ from __future__ import annotations
 import math
 import sys
 from collections import Counter
+from contextlib import nullcontext
 from dis import get_instructions
 from types import CoroutineType, coroutine
 from typing import TYPE_CHECKING, Any, Literal, NamedTuple
@@ -88,10 +89,13 @@ def run_empty(sim: Simulation) -> Ending:
         return Ending("quiet")
 
 
-def advance(sim: Simulation, done: Callable[[], object], within: float) -> Ending:
+def advance(
+    sim: Simulation, done: Callable[[], object], within: float, *, receives: bool = True
+) -> Ending:
     """Run until `done()` is true; it is called at once and after every step.
 
-    Otherwise like `run_until_settled`.
+    Otherwise like `run_until_settled`. Without `receives`, the application's events go wherever the
+    caller has directed them, and not to this simulation.
     """
     deadline = sim.now + within
     watch, guard = Watch(current().wall), _Guard(sim)
@@ -102,8 +106,10 @@ def advance(sim: Simulation, done: Callable[[], object], within: float) -> Endin
             if done():
                 return DONE
             sim.go_on()
+            sim._prepare_to_run()
             sim.running = True
-            return _step_by_step(sim, done, deadline, lambda: guard.look(watch, 1))
+            with sim._observation.running() if receives else nullcontext():
+                return _step_by_step(sim, done, deadline, lambda: guard.look(watch, 1))
     except _Livelock:
         return _livelock(sim)
     except _WallClock:
