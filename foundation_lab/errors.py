@@ -48,7 +48,7 @@ import re
 import sys
 import warnings
 from _thread import get_ident
-from collections.abc import Iterable
+from collections.abc import Callable, Iterable
 from functools import lru_cache, partial
 from heapq import nlargest
 from itertools import pairwise
@@ -334,7 +334,8 @@ class SimulationFailed(FoundationLabError, RuntimeError):
 class DoubtfulResult(Warning):
     """Base class of the warnings that put a result, or a passing test, in doubt.
 
-    With ``pytest --lab-strict``, such a warning fails its test. Warnings about speed or the
+    Such a warning fails its test if a check certainly could not have failed, and with
+    ``pytest --lab-strict`` in any case. Warnings about speed or the
     appearance of a report do not derive from it. A warning without a class of its own derives
     from it only in strict mode, or if a filter names this class.
 
@@ -411,12 +412,25 @@ def doubtful(category: type[Warning]) -> type[Warning]:
     return DoubtfulRuntimeWarning if category is RuntimeWarning else DoubtfulUserWarning
 
 
-def warn(message: str, category: type[Warning] | None = None) -> None:
+TEST_WATCHERS: Final[list[Callable[[str, type[Warning], FrameType], None]]] = []
+"""While pytest runs a test, the function that is told of each certain doubt and its frame."""
+
+
+def warn(message: str, category: type[Warning] | None = None, *, is_certain: bool = False) -> None:
     """Issue a warning for the user's line, which is the first caller outside this package.
 
-    By default it is a doubt. Pass `UserWarning` for advice that leaves the result beyond doubt.
+    Args:
+        message: The text.
+        category: By default it is a doubt. Pass `UserWarning` for advice that leaves the result
+            beyond doubt.
+        is_certain: Whether a check certainly could not have failed. That fails the running test,
+            unless it expects the warning.
     """
-    warnings.warn(message, category or doubtful(UserWarning), stacklevel=users_frame()[1])
+    category = category or doubtful(UserWarning)
+    frame, level = users_frame()
+    warnings.warn(message, category, stacklevel=level)
+    if is_certain and TEST_WATCHERS:
+        TEST_WATCHERS[-1](message, category, frame)
 
 
 def users_frame() -> tuple[FrameType, int]:
@@ -437,8 +451,10 @@ TEST_FILTERS: Final[list[Any]] = []
 """While pytest runs a test, that test's list of warning filters."""
 
 
-def warn_without_failing(message: str, category: type[Warning] | None = None) -> None:
-    """Show a warning even if warnings are errors, because the program has done nothing wrong."""
+def warn_without_failing(
+    message: str, category: type[Warning] | None = None, *, is_certain: bool = False
+) -> None:
+    """Like `warn`, but never raise the warning, even if a filter makes it an error."""
     category = category or doubtful(UserWarning)
     for filters in TEST_FILTERS:
         # `pytest.warns` issues a warning that it did not expect again, under the test's filters.
@@ -446,10 +462,10 @@ def warn_without_failing(message: str, category: type[Warning] | None = None) ->
             first = [each[0] for each in filters].index("error")
             filters.insert(first, ("always", re.compile(re.escape(message)), category, None, 0))
     try:
-        warn(message, category)
+        warn(message, category, is_certain=is_certain)
     except category:
         with warnings.catch_warnings(action="always"):
-            warn(message, category)
+            warn(message, category, is_certain=is_certain)
 
 
 class ignoring_warnings:  # noqa: N801  (used like a function)

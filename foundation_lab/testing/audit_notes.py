@@ -2,45 +2,35 @@
 
 from __future__ import annotations
 
+import math
 from contextlib import contextmanager
 from dataclasses import dataclass, field
-from typing import TYPE_CHECKING, Any, Final, NamedTuple
+from typing import TYPE_CHECKING, Final, NamedTuple
 
 from foundation_lab.errors import users_frame
+from foundation_lab.simulation.kernel.instant_hooks import next_instant
 from foundation_lab.telemetry.event import RESERVED_FIELDS
-from foundation_lab.testing.following.run_until import running_loop
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Iterator, Sequence
+    from collections.abc import Iterator
 
     from foundation_lab.simulation.engine import Simulation
-    from foundation_lab.telemetry.record import Record
     from foundation_lab.testing.expecting.expected_event import Wanted
     from foundation_lab.testing.vacuity.subject import Subject
 
 
 class OpenEnded(NamedTuple):
-    """A check that has passed, but did not say for how long its events are forbidden.
+    """A check without a stated period, which passed while the application still had work to do.
 
     Attributes:
         text: The check, for a message.
         place: The file and line of the test.
-        sim: The simulation that it watched.
-        wanted: The events that concern it.
-        is_broken_by: Takes each later one of them, and returns whether the check would have failed.
-        sequence: The number of events when it ended.
-        time: The simulation's time when it ended.
-        loop: The event loop in which it ended, if any.
+        due_in: Virtual seconds from its end until the application's next step.
     """
 
     text: str
     place: tuple[str, int]
-    sim: Simulation
-    wanted: Sequence[Wanted]
-    is_broken_by: Callable[[Record], bool]
-    sequence: int
-    time: float
-    loop: Any
+    due_in: float
 
 
 class Unseen(NamedTuple):
@@ -79,14 +69,10 @@ def is_audited() -> bool:
     return bool(_RUNNING)
 
 
-def note_open_end(
-    check: object, sim: Simulation, wanted: Sequence[Wanted], is_broken_by: Callable[[Record], bool]
-) -> None:
-    """Note a check that has just ended; see `OpenEnded`."""
-    if is_audited():
-        ending = sim.telemetry.sequence, sim.now, running_loop()
-        note = OpenEnded(str(check), _place(), sim, wanted, is_broken_by, *ending)
-        _RUNNING[-1].open_ended.append(note)
+def note_open_end(check: object, sim: Simulation) -> None:
+    """Note an upper bound that has just held, if it is `OpenEnded`."""
+    if is_audited() and (due := next_instant(sim)) < math.inf:
+        _RUNNING[-1].open_ended.append(OpenEnded(str(check), _place(), due - sim.now))
 
 
 def note_absence(check: object, subject: Subject, wanted: Wanted) -> None:

@@ -69,6 +69,5 @@ def test_project_turns_vacuous_checks_into_errors_unless_it_has_settings(tmp_pat
     settings = (tmp_path / "shop" / "pytest.ini").read_text()
     assert "lab_strict = true" in settings
     assert "lab_audit = true" in settings
-    assert "error::foundation_lab.testing.VacuousWait" in settings
     assert "error::foundation_lab.errors.ModelFailed" in settings
     assert not (tmp_path / "old" / "pytest.ini").exists()

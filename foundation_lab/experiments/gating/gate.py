@@ -16,7 +16,12 @@ import polars as pl
 
 from foundation_lab._interface.suggestions import explains_options
 from foundation_lab.analytics.display import Redirecting
-from foundation_lab.errors import DoubtfulResult, ignoring_warnings, is_strict, warn_without_failing
+from foundation_lab.errors import (
+    TEST_WATCHERS,
+    DoubtfulResult,
+    ignoring_warnings,
+    warn_without_failing,
+)
 from foundation_lab.experiments.cautions import run_length
 from foundation_lab.experiments.cautions.coverage import (
     on_uncovered_work,
@@ -290,15 +295,16 @@ def _if_it_has_objectives(run: Callable[..., Results], seeds: int | Iterable[int
 
 
 def _warn_if_discarded(failed: Verdicts) -> None:
-    """Warn in strict mode if a test calls the gate as a statement, without ``assert``."""
-    if not is_strict():  # a script may only want the files that it saves
+    """Warn if a test calls the gate as a statement, without ``assert``."""
+    if not TEST_WATCHERS:  # a script may only want the files that it saves
         return
     frames = (frame for frame, _ in walk_stack(sys._getframe()))
     caller = next(each for each in frames if not module_of(each).startswith("foundation_lab."))
     rest = (each for each in get_instructions(caller.f_code) if each.offset > caller.f_lasti)
     if next(rest).opname == "POP_TOP":
         warn_without_failing(
-            f"The gate's result was never checked. Write `assert lab.gate(...)`. {failed.headline}"
+            f"The gate's result was never checked. Write `assert lab.gate(...)`. {failed.headline}",
+            is_certain=True,
         )
 
 

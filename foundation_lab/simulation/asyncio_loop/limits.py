@@ -25,6 +25,7 @@ class Limit(Enum):
     PROCESSES = "other processes run in real time, and the first 2 s of a wait take no virtual time"
     WINDOWS_PROCESSES = "on Windows, asyncio cannot start subprocesses; subprocess.run can"
     REAL_CLOCKS = "file timestamps, C code and other processes use the real clock"
+    TWO_CLOCKS = "on this Python, stored clock functions such as default arguments stay real"
     MEMORY_SERVERS = (
         "asyncio servers that listen on all addresses, or on a host other than localhost, run in "
         "memory: their sockets have no file descriptors, and other processes cannot reach them"

@@ -35,14 +35,22 @@ _CALLERS: Final = {
 
 def is_supported() -> bool:
     """Return whether this interpreter allows redirections."""
-    compiler = getattr(sys, "_jit", None)
-    return (
-        sys.implementation.name == "cpython"
-        and sys.version_info[:2] <= NEWEST_PYTHON
-        and not sysconfig.get_config_var("Py_GIL_DISABLED")
-        and not (compiler is not None and compiler.is_enabled())
-        and find_spec("_ctypes") is not None
-    )
+    return obstacle() is None
+
+
+def obstacle() -> str | None:
+    """Return what keeps this interpreter from allowing redirections, if anything."""
+    if sys.implementation.name != "cpython":
+        return "this is not CPython"
+    if sys.version_info[:2] > NEWEST_PYTHON:
+        return "this Python is newer than {}.{}".format(*NEWEST_PYTHON)
+    if sysconfig.get_config_var("Py_GIL_DISABLED"):
+        return "this Python is free-threaded"
+    if (compiler := getattr(sys, "_jit", None)) is not None and compiler.is_enabled():
+        return "Python's JIT is enabled (PYTHON_JIT=0 switches it off)"
+    if find_spec("_ctypes") is None:
+        return "this Python lacks ctypes"
+    return None
 
 
 class Redirection:

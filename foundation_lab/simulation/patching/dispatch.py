@@ -22,6 +22,7 @@ from types import FrameType
 from typing import Any, ClassVar, Final
 
 from foundation_lab._commands.installation import how_to_install
+from foundation_lab.simulation.patching.c_functions import obstacle
 from foundation_lab.simulation.patching.clock_function import (
     SLEEP,
     ClockFunction,
@@ -160,6 +161,23 @@ def is_read_by_a_logger() -> bool:
 def reaches_every_reference() -> bool:
     """Return whether the patches also reach a clock in a default argument or in an attribute."""
     return "monotonic" not in _BY_NAME
+
+
+def require_one_clock() -> None:
+    """Refuse virtual time for a whole program if some of its clocks would stay real.
+
+    Raises:
+        RuntimeError: The patches do not reach every reference.
+    """
+    cause = obstacle()
+    if cause is None and not reaches_every_reference():
+        cause = "the functions of `time` are not the usual ones"
+    if cause is not None:
+        raise RuntimeError(
+            f"Virtual time cannot redirect stored clock functions, because {cause}. Code such as "
+            "TTLCache(timer=time.monotonic) would stay in real time, and wrong tests could pass. "
+            "To accept that, pass --lab-two-clocks to pytest, or two_clocks=True to the block."
+        )
 
 
 def real(name: str, *args: Any) -> Any:

@@ -383,21 +383,15 @@ class Expectation(Listener):
             if self._warn_if_vacuous(self._idle, period.why_too_short() if period else None):
                 return
         if self._guards and self._decisive is None:
-            self._question_later_events(ending)
+            self._question_later_events()
 
-    def _question_later_events(self, ending: Ending) -> None:
+    def _question_later_events(self) -> None:
         """Doubt a check that forbids more events, or leave that to an audit."""
         elsewhere = self._period and self._period.doubt_about_others()
         if doubt := elsewhere or self._doubt(has_waited=self.within > 0):
             warn_of(doubt, f"{self} may have missed events")
-        elif self.passes_on_absence and self.within is DEFAULT_WITHIN and ending.kind != "quiet":
-            # If all was quiet, only a further action of the test can cause the event.
-            note_open_end(self, self._sim, self._wanted, self._is_broken_by)
-
-    def _is_broken_by(self, record: Record) -> bool:
-        """Take an event from after the end, and return whether the check would have failed."""
-        self._see(record)
-        return self._decisive is not None
+        elif self.within is DEFAULT_WITHIN:
+            note_open_end(self, self._sim)
 
     def _warn_of_unstarted_calls(self) -> bool:
         doubt = doubt_about_result(self._sim, self.result)

@@ -30,7 +30,7 @@ from foundation_lab.testing.following.run_until import Ending
 from foundation_lab.testing.formatting import describe_record, record_lines
 from foundation_lab.testing.past_events import now_in_test
 from foundation_lab.testing.vacuity.repairs.repair import Call
-from foundation_lab.testing.vacuity.repairs.search import why_mistaken
+from foundation_lab.testing.vacuity.repairs.search import mistake_in
 from foundation_lab.testing.vacuity.subject import Subject
 from foundation_lab.testing.vacuity.vacuous import VacuousWait, warn_of
 
@@ -152,8 +152,8 @@ def _is_whole(number: object) -> bool:
 def _slips(failed: Expectation, wanted: Wanted) -> list[str]:
     """Return a line for the failure message if a slightly different filter was probably meant."""
     with EMITTING:
-        reason = why_mistaken(wanted, Subject(failed._sim, failed.since), failed._as_written)
-    return [reason] if reason else []
+        mistake = mistake_in(wanted, Subject(failed._sim, failed.since), failed._as_written)
+    return [mistake.advice] if mistake else []
 
 
 def _were(count: int) -> str:
@@ -259,7 +259,7 @@ class Capture(Listener):
         """Return true, with a warning if there are no records."""
         if super().__bool__() and not self.records:
             message = f"{self} is empty, but a capture is always truthy. Check its len() instead."
-            warn_without_failing(message, VacuousWait)
+            warn_without_failing(message, VacuousWait, is_certain=True)
         return True
 
     @overload
@@ -366,7 +366,7 @@ class Capture(Listener):
         if period and (doubt := period.doubt(self._wanted)):
             warn_of(doubt, f"{self} may have missed events")
         else:
-            note_open_end(self, self._sim, self._wanted, self._is_wanted)
+            note_open_end(self, self._sim)
 
 
 def capture_events(

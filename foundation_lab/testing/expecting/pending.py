@@ -48,6 +48,11 @@ class Attempt:
 
     cut_short = False
 
+    @property
+    def is_latest(self) -> bool:
+        """Whether no other test has begun since. A finalizer may run at any later time."""
+        return self is attempt()
+
 
 def attempt() -> Attempt:
     """Return the current run of a test, or else the last one."""

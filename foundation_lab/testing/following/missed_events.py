@@ -10,7 +10,7 @@ class Evidence(Enum):
     """How certain it is that a check missed work, and hence which warning filters fail the test."""
 
     CERTAIN = auto()
-    """Any ``error`` filter turns the warning into a failure."""
+    """The test fails, unless it expects the warning."""
 
     OWN_WORK = auto()
     """The test's threads may be idle, so only a filter that names `VacuousWait` fails it."""

@@ -17,7 +17,7 @@ from foundation_lab.testing.monitoring.open_cases import OpenCases, as_key
 from foundation_lab.testing.vacuity.guard import warn_if_exceptions_escape, warn_if_vacuous
 from foundation_lab.testing.vacuity.repairs.repair import Call
 from foundation_lab.testing.vacuity.subject import Subject
-from foundation_lab.testing.vacuity.vacuous import VacuousWait, warn
+from foundation_lab.testing.vacuity.vacuous import VacuousWait, warn_of_vacuous_check
 
 #
 # When a run ends, a missing event violates the property if it has no time limit or the limit has
@@ -56,7 +56,7 @@ class Verdict(msgspec.Struct, frozen=True):
     def __bool__(self) -> bool:
         """Return true; warn if that hides a violation, as in ``all(verdicts)``."""
         if not self.holds:
-            warn(
+            warn_of_vacuous_check(
                 f"'{self.name}' was violated, but a Verdict is always truthy. Check its .holds "
                 "attribute instead."
             )
@@ -85,7 +85,7 @@ class Property(msgspec.Struct, frozen=True):
 
     def __bool__(self) -> bool:
         """Return true, with a warning: ``assert never(...)`` checks nothing."""
-        warn(
+        warn_of_vacuous_check(
             f"'{self}' only defines a property and is always truthy. Pass it to monitor() or "
             "judge() to check it."
         )
@@ -120,11 +120,6 @@ class Machine:
         """Process the next event that concerns the property; ignore it after a violation."""
         if not self.why:
             self._take(record)
-
-    def is_broken_by(self, record: Record) -> bool:
-        """Take an event, and return whether the property is now violated."""
-        self.take(record)
-        return bool(self.why)
 
     def verdict(self, end: float) -> Verdict:
         """Return the verdict as if the run ended at `end`; more events can follow."""

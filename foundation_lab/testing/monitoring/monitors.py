@@ -4,13 +4,12 @@ from __future__ import annotations
 
 import math
 import sys
-import warnings
 from collections.abc import Callable, Iterable
 from contextlib import ExitStack
 from functools import partial
 from typing import TYPE_CHECKING, Any, Self
 
-from foundation_lab.errors import UnknownName, doubtful
+from foundation_lab.errors import UnknownName, doubtful, warn
 from foundation_lab.quantities import seconds as length_of_time
 from foundation_lab.recording.replay import records
 from foundation_lab.telemetry.application import EMITTING, receiver, receiving
@@ -31,7 +30,7 @@ from foundation_lab.testing.monitoring.properties import as_property
 from foundation_lab.testing.past_events import now_in_test, timed_in_test
 from foundation_lab.testing.vacuity.activity import Period, warn_of_stopped_threads, why_too_early
 from foundation_lab.testing.vacuity.subject import Subject
-from foundation_lab.testing.vacuity.vacuous import warn, warn_of
+from foundation_lab.testing.vacuity.vacuous import VacuousWait, warn_of, warn_of_vacuous_check
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator
@@ -83,13 +82,15 @@ class Judgement(list["Verdict"]):  # noqa: PLW1641  (a list has no hash)
         if self._is_unread and self.violated and not self._attempt.cut_short:
             warn(
                 f"judge() found that '{self.violated[0].name}' was violated, but the result was "
-                "never checked. Call .check() on it."
+                "never checked. Call .check() on it.",
+                VacuousWait,
+                is_certain=self._attempt.is_latest,
             )
 
     def __bool__(self) -> bool:
         """Return whether there are verdicts; warn if that hides a violation."""
         if self.violated:
-            warn(
+            warn_of_vacuous_check(
                 "A property was violated, but a non-empty list of verdicts is always truthy. Call "
                 ".check() instead."
             )
@@ -279,7 +280,7 @@ class Monitor:
         """Warn of a `sometimes` whose event did not come, in a test that has no other run."""
         for verdict in self._last or ():
             if verdict.must_be_hit and not verdict.hits:
-                warn(
+                warn_of_vacuous_check(
                     f"'{verdict.name}' was not satisfied in this test's only run. Run the test "
                     "with several seeds, or use eventually(...)."
                 )
@@ -309,12 +310,12 @@ class Monitor:
             what = "checked" if self._machines else "attached"
             violated = [machine for machine in self._machines if machine.why]
             effect = f"although '{violated[0]}' was violated" if violated else "so it had no effect"
-            warnings.warn(
+            warn(
                 f"monitor({', '.join(map(str, self._properties))}) was never {what}, {effect}. "
                 "Wrap the run in 'with monitor(...):'. In a model function, call "
                 "'monitor(...).attach()' and pass the function to lab.run.",
                 doubtful(RuntimeWarning),
-                stacklevel=2,
+                is_certain=self._attempt.is_latest,
             )
 
     # -- private -------------------------------------------------------------------------------
@@ -346,7 +347,7 @@ class Monitor:
             elif self._period is not None and (doubt := self._period.doubt(absent)):
                 warn_of(doubt, f"{name} may have missed events")
             elif machine.only_forbids and self._last is not None:
-                note_open_end(name, self._sim, one.wanted, machine.is_broken_by)
+                note_open_end(name, self._sim)
 
     def _verdicts(self) -> list[Verdict]:
         stopwatch = self._stopwatch

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import sys
-import warnings
 from contextlib import AbstractContextManager, ExitStack, contextmanager, nullcontext
 from functools import wraps
 from inspect import isasyncgenfunction, iscoroutinefunction
@@ -11,7 +10,7 @@ from typing import TYPE_CHECKING, Any
 
 import pytest
 
-from foundation_lab.errors import doubtful
+from foundation_lab.errors import doubtful, warn
 from foundation_lab.testing.objectives import warn_of_objectives
 from foundation_lab.testing.plugin.hanging import watch
 from foundation_lab.testing.plugin.internals import why_no_fixtures
@@ -69,10 +68,12 @@ def _own_simulation(request: pytest.FixtureRequest, bench: Bench) -> Iterator[Si
     from foundation_lab.telemetry.application import receiving  # noqa: PLC0415  (as the others)
     from foundation_lab.testing.expecting.pending import collecting_monitors  # noqa: PLC0415  (as the others)
     from foundation_lab.testing.following.real_time import real_time_of  # noqa: PLC0415  (as the others)
+    from foundation_lab.testing.plugin.virtual_session import start_of  # noqa: PLC0415  (as the others)
 
     order = None if bench.run is None else bench.run.order
     name, failures = request.node.nodeid, bench.plan.failures
-    simulation = bench.trial.simulation(order=order, name=name, failures=failures)
+    start = start_of(request.config)
+    simulation = bench.trial.simulation(order=order, name=name, failures=failures, start=start)
     bench.use(simulation)
     simulation.remembers = True
     simulation._ending.purpose = "experiment" if bench.is_a_round else "run"
@@ -151,7 +152,7 @@ def _warn_of_defects(simulation: Simulation, item: Any) -> None:
 
         idle = why_nothing_ran(simulation, getattr(item, "originalname", ""))
     for sentence in filter(None, [idle, *unstarted]):
-        warnings.warn(sentence, UnstartedCall, stacklevel=2)
+        warn(sentence, UnstartedCall, is_certain=True)
     warn_of_defects([defect for defect in defects if defect.kind != "unstarted"])
 
 
@@ -169,12 +170,12 @@ def _warn_of_pending_expectations(simulation: Simulation) -> None:
     from foundation_lab.testing.expecting.pending import pending_expectations  # noqa: PLC0415  (heavy)
 
     for expectation in pending_expectations(simulation):
-        warnings.warn(
+        warn(
             f"The test ended at t={simulation.now:.9g} while {expectation} was still pending, so "
             "it checked nothing. Run the simulation until the waiting process ends, or make that "
             "process a daemon.",
             doubtful(RuntimeWarning),
-            stacklevel=2,
+            is_certain=True,
         )
 
 

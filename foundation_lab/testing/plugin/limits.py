@@ -16,6 +16,7 @@ from typing import Final
 from foundation_lab.formatting import first_few
 from foundation_lab.simulation.asyncio_loop.limits import MET, Limit
 from foundation_lab.simulation.asyncio_loop.tasks import ASYNCIO, OURS
+from foundation_lab.simulation.patching.dispatch import reaches_every_reference
 from foundation_lab.simulation.patching.originals import TOOLS
 from foundation_lab.virtual_runtime.threads.leftovers import LEFTOVERS
 from foundation_lab.virtual_runtime.threads.locks import VirtualLock
@@ -65,6 +66,8 @@ def describe_limits(test: object, failure: BaseException | None, *, is_unchanged
     """
     used = {name for code in _functions(test, failure) for name in _names(code)}
     met = [limit for limit in Limit if limit in MET or used & NAMES.get(limit, set())]
+    if not reaches_every_reference():
+        met.append(Limit.TWO_CLOCKS)
     if is_unchanged:
         lines = [SOME if met else NONE, *(f"  - {limit.value}" for limit in met), IN_REAL_TIME]
         lines += [EXACT] if Limit.COMPUTING in met else []

@@ -9,6 +9,7 @@ from typing import TYPE_CHECKING, Any, Final
 
 import pytest
 
+from foundation_lab._commands.shell import quoted
 from foundation_lab.testing.plugin.internals import (
     declaration_of,
     fixture_info,
@@ -151,6 +152,9 @@ def is_switched_on(config: pytest.Config, name: str) -> bool:
         raise pytest.UsageError(f"{name} must be true or false: {error}") from None
 
 
-def strictness_options(config: pytest.Config) -> list[str]:
-    """Return the options that a rerun needs to fail for the same warnings."""
-    return [option for option in ("--lab-strict", "--lab-audit") if config.getoption(option)]
+def options_of_a_rerun(config: pytest.Config) -> list[str]:
+    """Return the options that the rerun of any test needs to fail in the same way."""
+    flags = filter(config.getoption, ("--lab-strict", "--lab-audit", "--lab-two-clocks"))
+    values = {name: config.getoption(name) for name in ("--lab-start", "--lab-read-cost")}
+    settings = [quoted(f"{name}={value}") for name, value in values.items() if value is not None]
+    return [*flags, *settings]

@@ -9,8 +9,7 @@ from typing import TYPE_CHECKING, Any
 
 import pytest
 
-from foundation_lab._commands.shell import quoted
-from foundation_lab.testing.plugin.name_conflicts import strictness_options
+from foundation_lab.testing.plugin.name_conflicts import options_of_a_rerun
 from foundation_lab.testing.plugin.plan import plan_of, runs_unchanged
 
 if TYPE_CHECKING:
@@ -168,10 +167,7 @@ def command_of(item: Any, trial: Trial, points: Collection[object] = ()) -> str:
     words = [command(item.nodeid, trial, points)]
     if runs_unchanged(item) and not points:  # disturbances imply it
         words.append("--lab-virtual")
-    words += strictness_options(item.config)
-    values = {name: item.config.getoption(name) for name in ("--lab-start", "--lab-read-cost")}
-    words += [quoted(f"{name}={value}") for name, value in values.items() if value is not None]
-    return " ".join(words)
+    return " ".join([*words, *options_of_a_rerun(item.config)])
 
 
 def failure_of(item: Any, error: AssertionError) -> pytest.TestReport:

@@ -12,11 +12,12 @@ import pytest
 from foundation_lab.errors import TEST_FILTERS
 from foundation_lab.testing import thread_origins
 from foundation_lab.testing.expecting.pending import Attempt, begin_attempt
+from foundation_lab.testing.plugin.doubts import Doubted
 from foundation_lab.testing.plugin.internals import why_no_rounds
 from foundation_lab.testing.plugin.long_tracebacks import put_reason_first
 from foundation_lab.testing.plugin.name_conflicts import (
+    options_of_a_rerun,
     requested_fixtures,
-    strictness_options,
     uses_our_fixture,
 )
 from foundation_lab.testing.plugin.plan import (
@@ -32,7 +33,6 @@ from foundation_lab.testing.plugin.plan import (
 )
 from foundation_lab.testing.plugin.repetitions import BENCH, bench_of
 from foundation_lab.testing.plugin.search_summary import summary_lines
-from foundation_lab.testing.plugin.strict import Doubted
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Generator, Iterator
@@ -225,7 +225,7 @@ def _explain(
     for sim in bench.sims:
         has_command = "rerun: pytest " in report.longreprtext or len(plan_of(item).trials) > 1
         test = "" if has_command or bench.run is not None else item.nodeid
-        options = "".join(f" {option}" for option in strictness_options(item.config))
+        options = "".join(f" {option}" for option in options_of_a_rerun(item.config))
         section = _virtual_time(sim, test, report.longreprtext, options)
         report.sections.append(("virtual time", section))
     report.sections.extend(bench.notes)

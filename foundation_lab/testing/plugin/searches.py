@@ -47,7 +47,12 @@ Source: TypeAlias = Rounds | FirstUse
 SLOW_RUN: Final = 20
 """A run may last beyond its test's turn until it has taken this many times the average run."""
 
-ONLY_A_WARNING: Final = "This is only a warning. Pass --lab-search-strict to make it fail the test."
+ONLY_A_WARNING: Final = "This is only a warning, because of --no-lab-search-strict."
+
+FOR_TIMED_SUITES: Final = (
+    "If many tests of the suite assert on timing, pass --no-lab-search-strict, which turns such "
+    "failures into warnings."
+)
 
 NOT_TOLD: Final = "The search found a failure, but ended before it could record a trace: {}"
 
@@ -145,7 +150,7 @@ class ItemSearch:
         self._step: list[tuple[Source, tuple[Point, ...]]] = []  # a new run, and its examination
         # An expected failure stays one, even if it needs only a slow machine.
         is_expected = plain.failed or any(hasattr(one, "wasxfail") for one in plain.reports)
-        self._is_strict = is_expected or item.config.getoption("--lab-search-strict")
+        self._is_strict = is_expected or item.config.getoption("lab_search_strict")
 
     def take_turn(self, until: float, nextitem: Any) -> None:
         """Search until a real time, and report the test if its search is over then."""
@@ -289,7 +294,10 @@ class ItemSearch:
             done.reports[-1] = self._plain.reports[-1]
         for number, ((rounds, finding), one) in enumerate(zip(failures, told, strict=True), 1):
             title = "what happened" if number == 1 else f"failure {number} of {len(told)}"
-            _add_section(done, title, _description(rounds, finding, one.story, self._runs))
+            lines = _description(rounds, finding, one.story, self._runs)
+            if finding.needs_only_slowness:
+                lines.append(FOR_TIMED_SUITES)
+            _add_section(done, title, lines)
         return done
 
     def _found(self) -> tuple[list[tuple[Source, Finding]], list[tuple[Source, Finding]]]:

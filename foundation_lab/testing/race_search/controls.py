@@ -65,7 +65,7 @@ class Doubt(NamedTuple):
 
     Attributes:
         note: The reason, and the remedy.
-        is_only_slowness: Whether the test merely assumes a fast machine, which is only a warning.
+        is_only_slowness: Whether a slow machine is enough to break one of the test's assertions.
     """
 
     note: str

@@ -2,16 +2,16 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Final
 
 from foundation_lab.errors import warn_without_failing
 from foundation_lab.telemetry.application import EMITTING
 from foundation_lab.testing.audit_notes import note_absence
 from foundation_lab.testing.vacuity.event_names import why_no_event
 from foundation_lab.testing.vacuity.field_values import why_no_match
-from foundation_lab.testing.vacuity.repairs.search import repair_of, why_mistaken
+from foundation_lab.testing.vacuity.repairs.search import mistake_in, repair_of
 from foundation_lab.testing.vacuity.repairs.spans import why_exceptions_escape
-from foundation_lab.testing.vacuity.vacuous import VacuousWait, warn
+from foundation_lab.testing.vacuity.vacuous import VacuousWait, warn_of_vacuous_check
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
@@ -19,6 +19,9 @@ if TYPE_CHECKING:
     from foundation_lab.testing.expecting.expected_event import Wanted
     from foundation_lab.testing.vacuity.repairs.repair import Call
     from foundation_lab.testing.vacuity.subject import Subject
+
+_VACUOUS: Final = "could not have failed"
+_MISTAKEN: Final = "may have passed by mistake"
 
 
 def warn_if_vacuous(
@@ -30,7 +33,7 @@ def warn_if_vacuous(
     *,
     call: Call | None = None,
 ) -> bool:
-    """Warn if a check could not have failed, and return whether that is certain.
+    """Warn if a check could not have failed, and return whether the run itself rules that out.
 
     Args:
         check: The check, for the message.
@@ -45,14 +48,16 @@ def warn_if_vacuous(
             reason = idle or why_no_event(wanted, subject) or _why_no_match(wanted, subject, call)
         reason = reason or short
         if reason is not None:
-            warn(f"{check} could not have failed: {reason}")
+            warn_of_vacuous_check(f"{check} {_VACUOUS}: {reason}")
             return True
     for wanted in absent:
         with EMITTING:
             note_absence(check, subject, wanted)
-            reason = call and why_mistaken(wanted, subject, call)
-        if reason:  # a guess, so only --lab-strict lets it fail a test
-            warn_without_failing(f"{check} may have passed by mistake: {reason}", VacuousWait)
+            mistake = mistake_in(wanted, subject, call) if call else None
+        if mistake is not None:
+            verdict = _VACUOUS if mistake.is_certain else _MISTAKEN
+            message = f"{check} {verdict}: {mistake.advice}"
+            warn_without_failing(message, VacuousWait, is_certain=mistake.is_certain)
     return False
 
 
@@ -69,4 +74,4 @@ def warn_if_exceptions_escape(check: object, subject: Subject, rule: Wanted) -> 
     with EMITTING:
         reason = subject.keeps_events and why_exceptions_escape(rule, subject)
     if reason:
-        warn_without_failing(f"{check} may have passed by mistake: {reason}", VacuousWait)
+        warn_without_failing(f"{check} {_MISTAKEN}: {reason}", VacuousWait)

@@ -2,13 +2,10 @@
 
 from __future__ import annotations
 
-import sys
 import warnings
 
-from foundation_lab.errors import DoubtfulResult, ModelDefect, warn_without_failing
+from foundation_lab.errors import DoubtfulResult, ModelDefect, warn, warn_without_failing
 from foundation_lab.testing.following.missed_events import Doubt, Evidence
-
-_OURS = "foundation_lab.testing"
 
 
 class VacuousWait(DoubtfulResult, UserWarning):
@@ -23,8 +20,9 @@ class VacuousWait(DoubtfulResult, UserWarning):
     To have the values of your own event class checked, declare them, as in
     ``state: Annotated[str, Metadata(("open", "shut"))]``.
 
-    ``pytest --lab-strict`` fails the test for this warning. An ``error`` filter raises it only if
-    the mistake is certain or, if the filter names this class, the test's own threads still run.
+    A certain mistake fails the test, unless it expects this warning. A mere doubt, such as a thread
+    that still runs, fails it only with ``pytest --lab-strict``, or with an ``error`` filter that
+    names this class.
 
     Examples:
         >>> import pytest
@@ -44,22 +42,15 @@ class UnstartedCall(VacuousWait, ModelDefect):
 def warn_of(doubt: Doubt, headline: str) -> None:
     """Issue a `VacuousWait` that is never silent, but fails no test that may be sound."""
     message = f"{headline}: {doubt.reason}"
-    if doubt.evidence is Evidence.OTHER_WORK:
+    is_named = any(each[0] == "error" and each[2] is VacuousWait for each in warnings.filters)
+    if doubt.evidence is Evidence.CERTAIN:
+        warn_of_vacuous_check(message)
+    elif doubt.evidence is Evidence.OWN_WORK and is_named:
+        warn(message, VacuousWait)
+    else:
         warn_without_failing(message, VacuousWait)
-        return
-    try:
-        warn(message)
-    except VacuousWait:
-        is_named = any(each[0] == "error" and each[2] is VacuousWait for each in warnings.filters)
-        if doubt.evidence is Evidence.CERTAIN or is_named:
-            raise
-        with warnings.catch_warnings(action="always"):
-            warn(message)
 
 
-def warn(message: str) -> None:
-    """Issue a `VacuousWait` for the line of the test that made the check."""
-    frame, level = sys._getframe(), 1
-    while frame.f_back is not None and str(frame.f_globals.get("__package__")).startswith(_OURS):
-        frame, level = frame.f_back, level + 1
-    warnings.warn(message, VacuousWait, stacklevel=level)
+def warn_of_vacuous_check(message: str) -> None:
+    """Issue a `VacuousWait` for a check that certainly could not have failed."""
+    warn(message, VacuousWait, is_certain=True)

@@ -30,6 +30,7 @@ from foundation_lab.simulation.engine import Simulation
 from foundation_lab.simulation.kernel.process import MainProgramError
 from foundation_lab.simulation.kernel.waiting import trigger
 from foundation_lab.simulation.patching.anyio_workers import separate_anyio_workers
+from foundation_lab.simulation.patching.dispatch import require_one_clock
 from foundation_lab.simulation.patching.originals import PRIMITIVES, keep_trio_real, start_thread
 from foundation_lab.simulation.patching.patches import Patch, outermost, replaced
 from foundation_lab.virtual_runtime.clocks.patched_time import patched_clock
@@ -59,6 +60,7 @@ def virtual_threads(
     read_cost: float = 0.0,
     clock: Callable[..., AbstractContextManager[None]] = patched_clock,
     blocks_loops: bool = False,
+    two_clocks: bool = False,
 ) -> Iterator[None]:
     """Run threaded code on a simulation's clock inside a ``with`` block.
 
@@ -92,10 +94,12 @@ def virtual_threads(
         clock: The context manager that patches the clock, with the signature of `patched_clock`.
         blocks_loops: Whether a coroutine may block, which delays its event loop as in reality;
             otherwise that raises `RuntimeError`.
+        two_clocks: See `testing.virtual_time`.
 
     Raises:
         MissingExtra: If greenlet is not installed.
-        RuntimeError: If the simulation is running, or virtual threads are already in use.
+        RuntimeError: If the simulation is running, virtual threads are already in use, or this
+            Python needs `two_clocks`.
         DeadlockError: If all threads are waiting for events that can no longer occur.
 
     Examples:
@@ -108,6 +112,8 @@ def virtual_threads(
         >>> sim.now
         5.0
     """
+    if not two_clocks:
+        require_one_clock()
     scheduler = ThreadScheduler.on(sim, blocks_loops=blocks_loops)
     with (
         clock(sim, scheduler.sleep, read_cost=read_cost),

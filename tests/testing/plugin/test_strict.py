@@ -146,19 +146,20 @@ def test_ignored_by_class(refute_event):
 DOUBTFUL = {"check", "objective", "stream", "second_seed", "setup", "status", "thread"}
 DOUBTFUL |= {"beside_another_warning", "capture", "gate", "open_case", "method", "queued_job"}
 DOUBTFUL |= {"miss_after_a_gate"}
+CERTAIN = {"check", "capture", "gate"}
 
 
 @pytest.mark.parametrize(
     ("options", "failing"),
     [
-        (["-W", "error::foundation_lab.testing.VacuousWait"], set()),
-        (["-o", "lab_strict=false"], set()),
+        (["-W", "error::foundation_lab.testing.VacuousWait"], CERTAIN),
+        (["-o", "lab_strict=false"], CERTAIN),
         (["--lab-strict"], DOUBTFUL),
         (["-o", "lab_strict=true", "-W", "default", "--lab-virtual"], DOUBTFUL),
         (["--lab-strict", "-W", "ignore:in setup", "-W", "ignore"], DOUBTFUL - {"setup"}),
     ],
 )
-def test_only_strict_mode_fails_doubtful_tests(pytester, options, failing):
+def test_strict_mode_fails_every_doubtful_test(pytester, options, failing):
     pytester.makepyfile(SUITE)
     reports = run_pytest(pytester, *options).reprec.getreports("pytest_runtest_logreport")
     failed = [each.head_line.removeprefix("test_doubtful_") for each in reports if each.failed]

@@ -10,6 +10,8 @@ from tests.testing.race_search.programs import POOL, STOCK, run
 
 pytest_plugins = ["pytester"]
 
+LENIENT = "--no-lab-search-strict"
+
 HASTY = """
 import asyncio
 
@@ -110,7 +112,7 @@ def test_it():
 def test_a_warning_has_its_command_and_no_filter_makes_it_an_error(pytester):
     tests = "def test_it(): asyncio.run(in_time())"
 
-    result = run(pytester, HASTY, tests, options=["--lab-search=20", "-W", "error"])
+    result = run(pytester, HASTY, tests, options=["--lab-search=20", LENIENT, "-W", "error"])
 
     result.assert_outcomes(passed=1, warnings=1)
     result.stdout.fnmatch_lines(["1 test searched in *: 0 with a finding, 1 with a warning*"])
@@ -120,12 +122,13 @@ def test_a_warning_has_its_command_and_no_filter_makes_it_an_error(pytester):
 
 @pytest.mark.parametrize("tests", [SLEEPS_FOR_A_THREAD, SLEEPS_BY_A_LIMIT], ids=["thread", "limit"])
 @pytest.mark.usefixtures("without_forks")
-def test_an_assumption_of_speed_fails_only_on_request(pytester, tests):
-    lenient = run(pytester, STOCK, tests, options=["--lab-search=20"])
-    strict = run(pytester, STOCK, tests, options=["--lab-search=20", "--lab-search-strict"])
+def test_a_failure_that_needs_only_a_slow_machine_is_a_warning_on_request(pytester, tests):
+    lenient = run(pytester, STOCK, tests, options=["--lab-search=20", LENIENT])
+    usual = run(pytester, STOCK, tests, options=["--lab-search=20"])
 
     lenient.assert_outcomes(passed=1, warnings=1)
-    strict.assert_outcomes(failed=1, warnings=0)
+    usual.assert_outcomes(failed=1, warnings=0)
+    usual.stdout.fnmatch_lines(["*without=*", "*--no-lab-search-strict*"])
 
 
 @pytest.mark.parametrize(
@@ -135,7 +138,7 @@ def test_an_assumption_of_speed_fails_only_on_request(pytester, tests):
 )
 @pytest.mark.usefixtures("without_forks")
 def test_a_race_that_needs_time_still_fails(pytester, tests):
-    result = run(pytester, STOCK, tests, options=["--lab-search=40"])
+    result = run(pytester, STOCK, tests, options=["--lab-search=40", LENIENT])
 
     result.assert_outcomes(failed=1, warnings=0)
 
@@ -144,7 +147,9 @@ def test_a_race_that_needs_time_still_fails(pytester, tests):
 def test_the_search_continues_after_a_warning(pytester):
     tests = "def test_it():\n    asyncio.run(in_time())\n    asyncio.run(clients(Pool()))"
 
-    run(pytester, POOL, HASTY, tests).assert_outcomes(failed=1, warnings=1)
+    result = run(pytester, POOL, HASTY, tests, options=["--lab-search=100", LENIENT])
+
+    result.assert_outcomes(failed=1, warnings=1)
 
 
 @pytest.mark.usefixtures("without_forks")
@@ -180,7 +185,8 @@ async def main():
 def test_it():
     asyncio.run(main())
 """
-    run(pytester, tests, options=["--lab-search=10"]).assert_outcomes(passed=1, warnings=1)
+    result = run(pytester, tests, options=["--lab-search=10", LENIENT])
+    result.assert_outcomes(passed=1, warnings=1)
 
 
 def test_a_thread_that_has_missed_a_cache_is_not_merely_late(pytester):

@@ -177,7 +177,7 @@ def test_it():
 
 @pytest.mark.usefixtures("without_forks")
 def test_a_find_that_needs_only_a_stall_says_so_and_a_marker_turns_it_off(pytester):
-    result = run(pytester, TIMES, options=["--lab-search=100", "--lab-search-strict"])
+    result = run(pytester, TIMES, options=["--lab-search=100"])
 
     result.assert_outcomes(failed=1)
     result.stdout.fnmatch_lines([">*the loop*is busy for 0.05 s*", f"*depends on {SPEED}*"])

@@ -170,13 +170,13 @@ def test_{name}(sim):
 
 
 def warnings_of(pytester, actions):
-    """Return the texts of the warnings of a test for each action."""
+    """Return the warnings of a test for each action, each of which fails its teardown."""
     header = "import asyncio\nfrom foundation_lab import *\n"
     tests = [inspect.getsource(action) + TEST.format(name=action.__name__) for action in actions]
     pytester.makepyfile("\n".join([header, *tests]))
     result = run_pytest(pytester, "-W", "always::UserWarning")
-    result.assert_outcomes(passed=len(actions))
     calls = result.reprec.getcalls("pytest_warning_recorded")
+    result.assert_outcomes(passed=len(actions), errors=len(calls))
     return [(call.nodeid.partition("::test_")[2], call.warning_message.message) for call in calls]
 
 
@@ -299,4 +299,4 @@ def test_fixture_reports_at_the_end_of_a_test(pytester) -> None:
     result = run_pytest(pytester, "-W", "default::UserWarning")
     result.stdout.fnmatch_lines(["*The call request() in test_it (*.py:5) never started*"])
     result.stdout.fnmatch_lines(["*'sometimes shop.late()' was not satisfied*"])
-    assert result.stdout.str().partition("short test summary")[0].count("last 1 of 1 events") == 1
+    assert result.stdout.str().partition("short test summary")[0].count("last 1 of 1 events") == 3

@@ -282,7 +282,7 @@ class Watch:
     clock = time.monotonic
 
 kept = [monotonic]
-with virtual_time(Simulation(), start=0):
+with virtual_time(Simulation(), start=0, two_clocks=True):
     sleep(60)
     assert monotonic() == Watch().clock() == 1060 != kept[0]()
     assert time.time() == dt.datetime.now(dt.UTC).timestamp() == 60

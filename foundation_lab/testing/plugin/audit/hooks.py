@@ -11,42 +11,36 @@ import pytest
 
 from foundation_lab.recording.recorder import WATCHERS
 from foundation_lab.testing.audit_notes import taking_notes
-from foundation_lab.testing.expecting.pending import pending_expectations
-from foundation_lab.testing.following.real_time import real_time_of
+from foundation_lab.testing.formatting import seconds
 from foundation_lab.testing.plugin.audit.emitted_names import EmittedNames
-from foundation_lab.testing.plugin.audit.running_on import run_on
 from foundation_lab.testing.plugin.repetitions import BENCH
 
 if TYPE_CHECKING:
     from collections.abc import Generator, Iterator
 
     from foundation_lab.recording.recorder import Recorder
-    from foundation_lab.simulation.engine import Simulation
-    from foundation_lab.testing.audit_notes import OpenEnded
-    from foundation_lab.testing.plugin.repetitions import Bench
 
 _OUTPUT: Final = "foundation_lab_audit"
 """The key under which a worker of xdist hands over its findings."""
 
-_HAS_RUN_ON: Final = (
-    "The test ended with a negative check, so the audit let the application run on before the "
-    "teardown. To prevent that, end with refute_event(..., within=...) instead."
+_ON_PENDING_WORK: Final = (
+    "Pending work may still emit a forbidden event. Let it finish inside the block, or state how "
+    "long the event is forbidden, as in refute_event(..., within=60)."
 )
-"""A section for the report of a failure, which the extra time may have caused in a fixture."""
 
 
 class Audit:
-    """Runs on after each test, and lists what the audit could not confirm after the last."""
+    """Collects the notes of each test, and lists what they leave in doubt after the last."""
 
     def __init__(self, config: pytest.Config) -> None:
         self._config = config
         self._emitted = EmittedNames()
-        # xdist can send only plain values: the label, event and fields of a check, and lines.
+        # xdist can send only plain values: the label, event and fields of a check, and texts.
         self._unseen: set[tuple[str, str, tuple[str, ...]]] = set()
-        self._cut_short: set[str] = set()
+        self._open_ended: dict[str, str] = {}
         # For each recorder, a function that reads its names, and runs at the latest when it dies.
-        self._of_the_test: dict[int, weakref.finalize[Any, Any]] = {}
-        self._lasting: dict[int, weakref.finalize[Any, Any]] = {}
+        self._of_the_test: list[weakref.finalize[Any, Any]] = []
+        self._lasting: list[weakref.finalize[Any, Any]] = []
         self._new_recorders = self._lasting
         WATCHERS.append(self._watch)
         config.add_cleanup(lambda: WATCHERS.remove(self._watch))
@@ -61,7 +55,7 @@ class Audit:
 
     @pytest.hookimpl(wrapper=True, trylast=True)
     def pytest_runtest_call(self, item: pytest.Item) -> Generator[None, None, None]:
-        """Let the applications of a test that has passed run on."""
+        """Keep the notes of a test that has passed."""
         bench = item.stash.get(BENCH, None)
         if bench is not None and bench.run is not None:  # a search has disturbed it
             return (yield)
@@ -69,10 +63,9 @@ class Audit:
             yield
         for text, place, pattern, fields in notes.unseen:
             self._unseen.add((self._label(text, place), pattern, fields))
-        # After a later event, the test has gone on, and may well have provoked the forbidden one.
-        final = [each for each in notes.open_ended if each.sequence == each.sim.telemetry.sequence]
-        for sim in dict.fromkeys(check.sim for check in final):
-            self._run_on(sim, [check for check in final if check.sim is sim], bench)
+        for text, place, due_in in notes.open_ended:
+            reason = f"work was still pending when it ended, next due in {seconds(due_in)} s"
+            self._open_ended.setdefault(self._label(text, place), reason)
         return None
 
     @pytest.hookimpl(wrapper=True)
@@ -82,27 +75,27 @@ class Audit:
             return (yield)
         finally:
             while self._of_the_test:
-                self._of_the_test.popitem()[1]()
+                self._of_the_test.pop()()
 
     def pytest_sessionfinish(self) -> None:
         """Read the remaining names; as a worker of xdist, hand everything over."""
-        for read_names in self._lasting.values():
+        for read_names in self._lasting:
             read_names()
         if (output := getattr(self._config, "workeroutput", None)) is not None:
-            output[_OUTPUT] = dict(self._emitted.fields), self._unseen, self._cut_short
+            output[_OUTPUT] = dict(self._emitted.fields), self._unseen, self._open_ended
 
     @pytest.hookimpl(optionalhook=True)
     def pytest_testnodedown(self, node: Any) -> None:
         """Take over the findings of a worker of xdist, unless it has crashed."""
-        fields, unseen, cut_short = getattr(node, "workeroutput", {}).get(_OUTPUT, ({}, (), ()))
+        fields, unseen, open_ended = getattr(node, "workeroutput", {}).get(_OUTPUT, ({}, (), {}))
         for name, of_the_event in fields.items():
             self._emitted.fields[name] |= of_the_event
         self._unseen.update(unseen)
-        self._cut_short.update(cut_short)
+        self._open_ended.update(open_ended)
 
     def pytest_terminal_summary(self, terminalreporter: pytest.TerminalReporter) -> None:
         """List the checks that the audit could not confirm."""
-        lines = set(self._cut_short)
+        lines = {f"{label}: {reason}" for label, reason in self._open_ended.items()}
         for label, pattern, fields in self._unseen:
             if reason := self._emitted.why_unseen(pattern, fields):
                 lines.add(f"{label}: {reason}")
@@ -110,24 +103,12 @@ class Audit:
             terminalreporter.section("negative checks that the audit could not confirm")
         for line in sorted(lines):
             terminalreporter.write_line(line)
-
-    def _run_on(self, sim: Simulation, checks: list[OpenEnded], bench: Bench | None) -> None:
-        if real_time_of(sim).is_in_charge or sim.telemetry.sealed or sim.stopped:
-            return
-        if bench is not None and sim is bench.clock:
-            problem = _why_more_time_matters(sim, bench)
-        else:
-            is_shared = id(sim.recorder) not in self._of_the_test
-            problem = "other tests share its simulation" if is_shared else None
-        if problem is None and bench is not None:
-            bench.notes.append(("audit", _HAS_RUN_ON))
-        problem = f"did not run on, because {problem}" if problem else run_on(sim, checks)
-        for check in checks if problem else ():
-            self._cut_short.add(f"{self._label(check.text, check.place)}: {problem}")
+        if self._open_ended:
+            terminalreporter.write_line(_ON_PENDING_WORK)
 
     def _watch(self, recorder: Recorder) -> None:
         read_names = weakref.finalize(recorder, self._emitted.add_tables, recorder.tables)
-        self._new_recorders[id(recorder)] = read_names
+        self._new_recorders.append(read_names)
 
     @contextmanager
     def _creating(self, *, is_for_the_test: bool) -> Iterator[None]:
@@ -142,15 +123,3 @@ class Audit:
         path, root = Path(place[0]), self._config.rootpath
         shown = path.relative_to(root) if path.is_relative_to(root) else path
         return f"{shown.as_posix()}:{place[1]}: {check}"
-
-
-def _why_more_time_matters(sim: Simulation, bench: Bench) -> str | None:
-    """Return what the `sim` fixture would judge differently at its teardown after a longer run."""
-    monitors: list[Any] = sim._ending.monitors
-    if sim._objectives:
-        return "that would change the objectives"
-    if bench.plan.leaks == "forbid":
-        return "that would change the leaks"
-    if pending_expectations(sim) or any(monitor._awaits_events for monitor in monitors):
-        return "another check is still waiting"
-    return None

@@ -11,7 +11,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
 from foundation_lab.output.scratch import Scratch
-from foundation_lab.testing.plugin.name_conflicts import PLUGIN, is_switched_on
+from foundation_lab.testing.plugin.name_conflicts import PLUGIN
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -81,10 +81,7 @@ class SubprocessRun:
             value = config.getoption(f"--lab-{option}")
             if value is not None:
                 yield f"--lab-{option}={value}"
-        if config.getoption("--lab-virtual"):
-            yield "--lab-virtual"
-        if is_switched_on(config, "lab_audit"):  # its extra time adds events
-            yield "--lab-audit"
+        yield from filter(config.getoption, ("--lab-virtual", "--lab-two-clocks"))
         for nodeid in self._nodeids:
             yield str(config.rootpath / nodeid)
 

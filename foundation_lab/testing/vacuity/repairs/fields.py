@@ -57,7 +57,8 @@ def of_absent_field(wanted: Wanted, field: str, subject: Subject) -> Iterator[Re
         if is_similar or (is_excluded and is_specific):
             moved = with_fields(wanted, field, {other: value})
             yield Repair(reason, moved, requires=partial(_is_set, other) if is_wildcard else None)
-            yield from (each._replace(reason=reason) for each in of_value(moved, other, subject))
+            for repair in of_value(moved, other, subject):
+                yield repair._replace(reason=reason, is_certain=False)
     if isinstance(value, dict) and value and value.keys() <= set(others):  # as in `metadata={...}`
         yield Repair(reason, with_fields(wanted, field, value))
     if is_excluded:

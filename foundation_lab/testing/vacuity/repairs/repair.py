@@ -26,12 +26,15 @@ class Repair(NamedTuple):
         wanted: The repaired filter, which expects values as they are recorded.
         written: Source code for those values that a test must write differently.
         requires: A further condition for an event to count as evidence.
+        is_certain: Whether the original filter cannot match such events at all, as a text cannot
+            match an enum. Otherwise it may be right, and merely resemble this one.
     """
 
     reason: str
     wanted: Wanted
     written: Mapping[str, str] = {}
     requires: Callable[[Record], bool] | None = None
+    is_certain: bool = False
 
     def is_shown_by(self, record: Record) -> bool:
         """Return whether an event is evidence for this repair."""

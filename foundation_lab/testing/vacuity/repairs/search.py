@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from contextlib import suppress
 from itertools import islice
-from typing import TYPE_CHECKING, Final
+from typing import TYPE_CHECKING, Final, NamedTuple
 
 from msgspec.structs import replace
 
@@ -27,12 +27,19 @@ _MOST_REPAIRS: Final = 100
 """Each repair reads the events, and a word may be a part of thousands of distinct messages."""
 
 
-def why_mistaken(wanted: Wanted, subject: Subject, call: Call) -> str | None:
-    """Return the slip in a filter that matched nothing, with the corrected line, if it has one."""
-    if reason := _why_no_time_limit(wanted, subject, call):
-        return reason
+class Mistake(NamedTuple):
+    """A slip in a filter: the reason with the corrected line, and whether nothing could match."""
+
+    advice: str
+    is_certain: bool
+
+
+def mistake_in(wanted: Wanted, subject: Subject, call: Call) -> Mistake | None:
+    """Return the slip in a filter that matched nothing, if it has one."""
+    if mistake := _time_limit_as_field(wanted, subject, call):
+        return mistake
     repair = repair_of(wanted, subject)
-    return None if repair is None else repair.advice(call)
+    return None if repair is None else Mistake(repair.advice(call), repair.is_certain)
 
 
 def repair_of(wanted: Wanted, subject: Subject) -> Repair | None:
@@ -46,8 +53,8 @@ def repair_of(wanted: Wanted, subject: Subject) -> Repair | None:
     return None
 
 
-def _why_no_time_limit(wanted: Wanted, subject: Subject, call: Call) -> str | None:
-    """Return a reason if a keyword such as `timeout` was meant as the check's time limit."""
+def _time_limit_as_field(wanted: Wanted, subject: Subject, call: Call) -> Mistake | None:
+    """Return a mistake if a keyword such as `timeout` was meant as the check's time limit."""
     for name in wanted.keywords:
         value = wanted.fields.get(name)
         limit = limit_in(name, value)
@@ -57,11 +64,12 @@ def _why_no_time_limit(wanted: Wanted, subject: Subject, call: Call) -> str | No
         if is_surely_a_limit(name) or subject.knows(wanted):
             has_limit = call.function.startswith(("assert", "refute"))
             written = {"within": source_of(limit)} if has_limit else {}
-            return (
+            advice = (
                 f"{name}= filters on a field, and is not a time limit. Did you mean "
                 f"{call.line(with_fields(wanted, name, {}), written)}? If the field is intended, "
                 f"pass it in a dict: {{{name!r}: {source_of(value)}}}."
             )
+            return Mistake(advice, is_surely_a_limit(name) and subject.knows(wanted))
     return None
 
 

@@ -111,7 +111,7 @@ def _of_failure_fields(wanted: Wanted, subject: Subject) -> Iterator[Repair]:
             reason = f"a span records this value in {other!r}"
             misses = partial(_misses, wanted)
             for each in (Repair(reason, moved), *of_value(moved, other, subject)):
-                yield each._replace(reason=reason, requires=misses)
+                yield each._replace(reason=reason, requires=misses, is_certain=False)
     word = conditions.get("outcome")
     if isinstance(word, str) and word not in OUTCOMES:
         reason = f"a span's outcome is one of {', '.join(map(repr, OUTCOMES))}"

@@ -29,19 +29,23 @@ def of_value(wanted: Wanted, field: str, subject: Subject) -> Iterator[Repair]:
     if not (forms or isinstance(value, re.Pattern | dict)):
         return
     how = "emitted" if subject.is_live else "recorded"
+    reason = f"{source_of(value)} does not match {field} as it was {how}"
     for event in filter(wanted.matches_name, subject.custom_events):
         holds_objects = field in subject.object_fields(event)
         seen = subject.decoded_values(event, field)
         if not holds_objects and any(agrees(value, each) for each in seen):
             continue  # the form is right, so another field has decided
         for each in seen:
-            if holds_objects and isinstance(each, str):
+            is_object = holds_objects and isinstance(each, str)
+            if is_object:
                 written = _as_object(value, forms, each, is_live=subject.is_live)
             else:
-                written = _as_plain(field, value, forms, each)
+                written = _as_plain(value, forms, each)
+            repair = Repair(reason, with_fields(wanted, field, {field: each}))
             if written is not None:
-                reason = f"{source_of(value)} does not match {field} as it was {how}"
-                yield Repair(reason, with_fields(wanted, field, {field: each}), {field: written})
+                yield repair._replace(written={field: written}, is_certain=True)
+            elif not is_object and _is_near(field, value, each):
+                yield repair._replace(written={field: source_of(each)})
 
 
 def _forms(value: Any) -> set[str]:
@@ -66,7 +70,7 @@ def _forms(value: Any) -> set[str]:
     return {(source_of(value) if isinstance(value, float) else str(value)).casefold()}
 
 
-def _as_plain(field: str, value: Any, forms: set[str], seen: Any) -> str | None:
+def _as_plain(value: Any, forms: set[str], seen: Any) -> str | None:
     """Return what to write instead of `value`, if it means a recorded text, number or list."""
     if isinstance(seen, list):
         is_item = isinstance(value, str | Real) and value in seen
@@ -74,8 +78,12 @@ def _as_plain(field: str, value: Any, forms: set[str], seen: Any) -> str | None:
     if isinstance(value, list | tuple | set | frozenset) and any(each == seen for each in value):
         return f"lambda value: value in {value!r}"
     has_another_type = isinstance(seen, str | Real) and type(seen) is not type(value)
-    is_meant = (has_another_type and forms & _forms(seen)) or _is_part(field, value, seen)
-    return source_of(seen) if is_meant or _names_a_base_class(field, value, seen) else None
+    return source_of(seen) if has_another_type and forms & _forms(seen) else None
+
+
+def _is_near(field: str, value: Any, seen: Any) -> bool:
+    """Return whether a value may stand for a recorded one, although another event could have it."""
+    return _is_part(field, value, seen) or _names_a_base_class(field, value, seen)
 
 
 def _names_a_base_class(field: str, value: Any, seen: Any) -> bool:

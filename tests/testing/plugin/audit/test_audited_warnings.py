@@ -7,7 +7,7 @@ import pytest
 from foundation_lab.errors import _Notice, is_notice, warn_without_failing
 from foundation_lab.experiments.running.worker_warnings import collected
 from tests.testing.inner import run_pytest
-from tests.testing.plugin.audit.outcomes import failed_tests, named
+from tests.testing.plugin.outcomes import failed_tests, named
 
 pytest_plugins = ["pytester"]
 
