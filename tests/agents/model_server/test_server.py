@@ -364,7 +364,7 @@ def test_invalid_option_of_a_request_is_refused(name: str, value: object) -> Non
         ({"answers": [ModelAnswer(tool_calls=[ToolCall("find", {"words": {"tea"}})])]}, "no set"),
         ({"answers": [ModelAnswer(b"bytes")]}, "bytes"),
         ({"answers": [ModelError("overloaded")]}, "give an HTTP status"),
-        ({"answers": echo, "slow_rate": lambda _: 2}, "slow_rate=2"),
+        ({"answers": echo, "truncation_rate": lambda _: 2}, "truncation_rate=2"),
     ],
 )
 def test_mistake_in_the_script_ends_the_run_at_once(
