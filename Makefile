@@ -27,7 +27,7 @@ PART_PYTEST = $(BIN)pytest -q --tb=short --thorough -k '$(PART) or not grid' \
 SIMULATED_PART_TESTS = tests/test_argument_forms.py tests/test_event_coverage.py tests/telemetry/test_taxonomy.py \
                        tests/units/test_comparisons_of_times.py tests/scenario/test_lengths_of_time.py \
                        tests/scenario/test_model.py tests/scenario/random_scenarios \
-                       tests/verdicts/test_random_systems.py::test_usual_systems_have_every_service_and_protocol
+                       tests/test_oracles.py::test_usual_systems_have_every_service_and_protocol
 
 ACTIONLINT = $(or $(XDG_CACHE_HOME),$(HOME)/.cache)/foundation_lab/actionlint
 
@@ -58,7 +58,7 @@ release-check:  ## the release jobs; repeat it to resume
 
 check-service: schema manual  ## the tests that concern a new service: make check-service NAME=hedge
 	$(call PART_PYTEST,services) $(SIMULATED_PART_TESTS) tests/investigation/test_every_service.py \
-	    tests/scenario/test_build.py tests/scenario/services/test_services.py tests/units/test_units_of_time.py \
+	    tests/scenario/test_build.py tests/scenario/services/test_services.py tests/units/test_units_of_time.py tests/test_oracles.py \
 	    tests/test_laws_at_events.py::test_invariants_hold_at_every_event_of_a_family \
 	    tests/test_project.py::test_every_service_error_is_exported_at_the_top_level
 
@@ -140,7 +140,7 @@ search:  ## search the services and the virtual runtime for races
 
 # The false-alarm test is left to CI: repeated for each block of systems, it could fail by chance.
 verdicts:  ## hold the verdicts on a thousand random systems against an oracle
-	RANDOM_SYSTEMS=$(or $(RANDOM_SYSTEMS),0:1000) $(BIN)pytest -q -n auto --thorough --tb=short tests/verdicts \
+	RANDOM_SYSTEMS=$(or $(RANDOM_SYSTEMS),0:1000) $(BIN)pytest -q -n auto --thorough --tb=short tests/verdicts tests/reporting/random_systems \
 	    -k 'not test_another_seed_is_seldom_taken_for_a_regression'
 
 coverage:  ## all tests in pure Python, with branch coverage and its gate

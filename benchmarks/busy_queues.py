@@ -1,4 +1,4 @@
-"""How often `what_changed` reports a change between two runs that differ only in their seed.
+"""How often `lab.compare` reports a change between two runs that differ only in their seed.
 
 ``python benchmarks/busy_queues.py [FIRST_SEED [PAIRS]]``. Each run is one server with random
 arrivals and service times (M/M/1). PAIRS is the number of pairs for each load and length. A short

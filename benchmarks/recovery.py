@@ -43,7 +43,7 @@ def judge(seed: int, fault: str, *, ends: bool) -> str:
     """Return in words what `impact` says of a run."""
     overrides = {"fault": fault, "ends": ends}
     found = lab.impact(lab.run(system, seed=seed, until=UNTIL, overrides=overrides, progress=False))
-    if not found.episodes[0].episode.harms:
+    if set(found.table["outcome"]) == {"no harm"}:
         return "no harm noticed"
     return "not recovered" if found.frame["recovered"].item() is None else "recovered"
 

@@ -7,16 +7,13 @@ empty, computed with Lindley's recursion. The best setting is the one with the l
 import math
 import sys
 from collections import Counter
+from collections.abc import Sequence
 from itertools import product
 from statistics import median
-from types import SimpleNamespace
 
 import numpy as np
 
 from foundation_lab import analytics, lab
-from foundation_lab.experiments.outcome import Outcome
-from foundation_lab.experiments.results import Runs
-from foundation_lab.recording.aggregates.sketch import Sample
 
 REQUESTS = 4_000
 LOADS = {
@@ -35,30 +32,17 @@ def queue(seed: int, load: float, *, paired: bool = True, backlog: float = 0) ->
     return walk - np.minimum.accumulate(walk).clip(max=0) + work
 
 
-def sweep(trial: int, seeds: int, **vary: list[float]) -> lab.Results:
+def sweep(trial: int, seeds: int, *, paired: bool = True, **vary: Sequence[float]) -> lab.Results:
     own_seeds = range(100 * trial, 100 * trial + seeds)
-    return lab.sweep(queue, vary, seeds=own_seeds, workers=0, progress=False)
-
-
-def quick_sweep(trial: int, seeds: int, loads: tuple[float, ...], *, paired: bool) -> lab.Results:
-    """Return the results of `sweep` without isolating each run, which takes most of its time."""
-    own_seeds = list(range(100 * trial, 100 * trial + seeds))
-    settings = []
-    for load in loads:
-        runs = Runs({"load": load}, SimpleNamespace(takes_seed=True), own_seeds)
-        for seed in own_seeds:
-            times = queue(seed, load, paired=paired)
-            figures = {"value": float(times.mean()), "p99": float(np.quantile(times, 0.99))}
-            runs.outcomes[seed] = Outcome(figures=figures, samples={"value": Sample.of(times)})
-        settings.append(runs)
-    return lab.Results("queue", settings)
+    options = {"overrides": {"paired": paired}, "workers": 0, "progress": False}
+    return lab.sweep(queue, vary, seeds=own_seeds, **options)
 
 
 def selection(trials: range) -> None:
     for (name, loads), paired, seeds in product(LOADS.items(), (True, False), (5, 20)):
         found: Counter[str] = Counter()
         for trial in trials:
-            results = quick_sweep(trial, seeds, loads, paired=paired)
+            results = sweep(trial, seeds, load=loads, paired=paired)
             for label, metric in (("mean", "value"), ("p99", "p99")):
                 kept = [each["load"] for each in results.best(metric, direction="min").settings]
                 found[f"{label} kept"] += min(loads) in kept
@@ -73,7 +57,7 @@ def tails(trials: range) -> None:
         truth = float(np.quantile([queue(10**6 + seed, load) for seed in range(2000)], 0.99))
         found: Counter[str] = Counter()
         for trial in trials:
-            results = quick_sweep(trial, seeds, (load,), paired=True)
+            results = sweep(trial, seeds, load=[load])
             low, high = results.summary("p99").select("low", "high").row(0)
             has_caveat = bool(results.best("p99", direction="min").cautions)
             found["covered"] += low <= truth <= high

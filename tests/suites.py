@@ -68,6 +68,7 @@ SUITES = {
     # Do the answers about random systems agree with their oracles?
     "accuracy": (
         "tests/giving_up",
+        "tests/reporting/random_systems",
         "tests/twins",
         "tests/units",
         "tests/verdicts",

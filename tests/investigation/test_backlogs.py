@@ -9,7 +9,7 @@ import pytest
 from foundation_lab import analytics, formats, lab
 from foundation_lab.reporting import summarise
 from foundation_lab.reporting.report import render
-from tests.verdicts.tiles import read_table
+from tests.reporting.pages import read_table
 
 SERVER, CLIENT, PRODUCER, CONSUMER = 2, 3, 4, 5
 END = 120

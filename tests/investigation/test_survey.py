@@ -14,7 +14,7 @@ from foundation_lab.recording.recording import Recording
 from foundation_lab.reporting import report
 from foundation_lab.reporting.documents import run_parts
 from foundation_lab.reporting.views import evidence
-from tests.verdicts.tiles import read_table
+from tests.reporting.pages import read_table
 
 TRACES, PER_SECOND = 12_000, 2
 INCIDENT = (4_000, 4_200)

@@ -3,7 +3,7 @@
 import html.parser
 import json
 
-from bs4 import BeautifulSoup
+from bs4 import BeautifulSoup, SoupStrainer
 from markdown_it import MarkdownIt
 from python_calamine import CalamineWorkbook
 
@@ -54,3 +54,10 @@ def sheets(path):
         name: book.get_sheet_by_name(name, load_merged_cells=False).to_python()
         for name in book.sheet_names
     }
+
+
+def read_table(page, anchor):
+    """Return the rows of the first table in a report section, as dicts of text."""
+    table = BeautifulSoup(page, "html.parser", parse_only=SoupStrainer(id=anchor)).table
+    headings, *rows = ([cell.text for cell in row.select("th, td")] for row in table.select("tr"))
+    return [dict(zip(headings, row, strict=True)) for row in rows]

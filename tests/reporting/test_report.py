@@ -26,9 +26,8 @@ from foundation_lab.simulation.engine import Simulation
 from foundation_lab.telemetry import events as e
 from tests.analytics import kinds
 from tests.recording.sessions.teams import votes
-from tests.reporting.pages import ATTACK, Page
+from tests.reporting.pages import ATTACK, Page, read_table
 from tests.reporting.worlds import Script, checkout_under_outage, play
-from tests.verdicts.tiles import read_table
 
 MEGABYTE = 1_000_000
 

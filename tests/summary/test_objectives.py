@@ -16,7 +16,7 @@ from foundation_lab.reporting.report import render
 from foundation_lab.scenario.load import load_scenario
 from foundation_lab.summary.objectives import Verdict
 from tests.cli.running import command_line, refused
-from tests.verdicts.tiles import read_table
+from tests.reporting.pages import read_table
 
 STEADY = """
 name: steady

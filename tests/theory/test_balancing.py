@@ -15,14 +15,11 @@ from typing import TYPE_CHECKING
 import polars as pl
 import pytest
 
-from foundation_lab.analytics.queues.steady_state import batch_means, confidence_interval
-from foundation_lab.distributions.distribution import exponential
+from foundation_lab import Simulation, Workload, exponential, poisson
+from foundation_lab.analytics import batch_means, confidence_interval
 from foundation_lab.faults import SlowDown, inject
 from foundation_lab.services import Backend, LoadBalancer
-from foundation_lab.simulation.engine import Simulation
 from foundation_lab.telemetry import events
-from foundation_lab.workloads.arrivals import poisson
-from foundation_lab.workloads.workload import Workload
 from tests.theory.cases import agrees
 
 if TYPE_CHECKING:

@@ -12,20 +12,18 @@ from typing import TYPE_CHECKING
 import polars as pl
 import pytest
 
+from foundation_lab import ClosedLoop, Simulation, erlang, exponential, lognormal
 from foundation_lab.analytics import (
     interactive_response_time,
     machine_repairman,
 )
-from foundation_lab.distributions.distribution import erlang, exponential, lognormal
 from foundation_lab.services import Backend
-from foundation_lab.simulation.engine import Simulation
 from foundation_lab.telemetry import events
-from foundation_lab.workloads.closed_loop import ClosedLoop
 from tests.theory.cases import agrees, slow_but_first
 
 if TYPE_CHECKING:
-    from foundation_lab.distributions.distribution import Distribution
-    from foundation_lab.recording.recording import Recording
+    from foundation_lab import Recording
+    from foundation_lab.distributions import Distribution
 
 THINK, WARM_UP, UNTIL = 4.0, 500.0, 20_500.0
 LOOPS = {"5 users": (5, 1, 301), "12 users": (12, 1, 302), "12 users, 2 servers": (12, 2, 303)}

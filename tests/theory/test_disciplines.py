@@ -12,29 +12,34 @@ from typing import TYPE_CHECKING, Any
 import polars as pl
 import pytest
 
-from foundation_lab.analytics.queues.finite_queues import mmck
-from foundation_lab.analytics.queues.queueing import (
+from foundation_lab import (
+    Lifo,
+    Priority,
+    Simulation,
+    Workload,
+    constant,
+    erlang,
+    exponential,
+    lognormal,
+    poisson,
+)
+from foundation_lab.analytics import (
     md1,
     mg1,
     mm1,
+    mmck,
     priority_waits,
     processor_sharing,
 )
-from foundation_lab.distributions.distribution import constant, erlang, exponential, lognormal
 from foundation_lab.services import Backend, ProcessorSharing
-from foundation_lab.simulation.engine import Simulation
-from foundation_lab.simulation.queues.disciplines import Lifo, Priority
 from foundation_lab.telemetry import events
-from foundation_lab.workloads.arrivals import poisson
-from foundation_lab.workloads.workload import Workload
 from tests.theory.cases import WARM_UP, agrees, slow_but_first
 
 if TYPE_CHECKING:
     from collections.abc import Callable
 
-    from foundation_lab.distributions.distribution import Distribution
-    from foundation_lab.recording.recording import Recording
-    from foundation_lab.simulation.queues.disciplines import QueueDiscipline
+    from foundation_lab import Recording
+    from foundation_lab.distributions import Distribution
 
 UNTIL = WARM_UP + 60_000.0
 LONG = WARM_UP + 120_000.0
@@ -58,7 +63,7 @@ def run(
     shape: str,
     *,
     kind: type[Backend] = Backend,
-    discipline: Callable[[], QueueDiscipline] | None = None,
+    discipline: Callable[[], object] | None = None,
     until: float = UNTIL,
     **options: Any,
 ) -> Recording:

@@ -7,17 +7,15 @@ from typing import TYPE_CHECKING, Any
 
 import polars as pl
 
-from foundation_lab.analytics.queues.queueing import mmc
+from foundation_lab import Simulation, Workload, poisson
+from foundation_lab.analytics import mmc
 from foundation_lab.services import Consumer, Queue
-from foundation_lab.simulation.engine import Simulation
-from foundation_lab.workloads.arrivals import poisson
-from foundation_lab.workloads.workload import Workload
 from tests.theory.cases import agrees, slow_but_first
 
 if TYPE_CHECKING:
     from collections.abc import Generator
 
-    from foundation_lab.recording.recording import Recording
+    from foundation_lab import Recording
     from foundation_lab.services import Message
 
 WARM_UP = 1_000.0

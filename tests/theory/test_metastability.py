@@ -12,14 +12,19 @@ from typing import TYPE_CHECKING, Any
 
 import polars as pl
 
+from foundation_lab import (
+    AdaptiveLifo,
+    CoDel,
+    ControlledDelay,
+    DeadlineAware,
+    Lifo,
+    Simulation,
+    Workload,
+    poisson,
+)
 from foundation_lab.faults import SlowDown, inject
 from foundation_lab.services import Backend, Retry, Timeout, fixed_backoff
-from foundation_lab.simulation.engine import Simulation
-from foundation_lab.simulation.queues.disciplines import AdaptiveLifo, Lifo
-from foundation_lab.simulation.queues.shedding import CoDel, ControlledDelay, DeadlineAware
 from foundation_lab.telemetry import events
-from foundation_lab.workloads.arrivals import poisson
-from foundation_lab.workloads.workload import Workload
 from tests.theory.cases import slow_but_first
 
 if TYPE_CHECKING:

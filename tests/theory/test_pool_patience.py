@@ -12,12 +12,9 @@ from typing import TYPE_CHECKING
 import polars as pl
 import pytest
 
+from foundation_lab import Simulation, Workload, exponential, poisson
 from foundation_lab.analytics import mmc_d
-from foundation_lab.distributions.distribution import exponential
 from foundation_lab.services import ConnectionManager
-from foundation_lab.simulation.engine import Simulation
-from foundation_lab.workloads.arrivals import poisson
-from foundation_lab.workloads.workload import Workload
 from tests.theory.cases import agrees, slow_but_first
 
 if TYPE_CHECKING:

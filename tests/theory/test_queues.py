@@ -12,16 +12,13 @@ from typing import TYPE_CHECKING
 import polars as pl
 import pytest
 
-from foundation_lab.analytics.queues.queueing import erlang_b, mmc
-from foundation_lab.distributions.distribution import erlang
+from foundation_lab import Simulation, Workload, erlang, poisson
+from foundation_lab.analytics import erlang_b, mmc
 from foundation_lab.services import Backend
-from foundation_lab.simulation.engine import Simulation
-from foundation_lab.workloads.arrivals import poisson
-from foundation_lab.workloads.workload import Workload
 from tests.theory.cases import WARM_UP, agrees, slow_but_first
 
 if TYPE_CHECKING:
-    from foundation_lab.recording.recording import Recording
+    from foundation_lab import Recording
 
 UNTIL = 42_000.0
 """Virtual seconds; the mean service time is one second."""

@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING, Any
 
 import pytest
 
-from foundation_lab.errors import BackendError
+from foundation_lab import BackendError, Simulation
 from foundation_lab.services import (
     Hedge,
     Retry,
@@ -20,13 +20,11 @@ from foundation_lab.services import (
     exponential_backoff,
     fixed_backoff,
 )
-from foundation_lab.simulation.engine import Simulation
 from tests.theory.cases import slow_but_first
 
 if TYPE_CHECKING:
     from collections.abc import Generator
 
-    from foundation_lab.services.retry.backoff import Backoff
 
 CALLS = 20_000
 RUNS = 40
@@ -123,7 +121,7 @@ def test_hedged_latency_distribution_agrees_with_the_closed_form(
     assert extra == pytest.approx(math.exp(-delay), abs=bound + 1e-9)
 
 
-def contend(seed: int, backoff: Backoff, jitter: str) -> int:
+def contend(seed: int, backoff, jitter: str) -> int:
     """Return the number of writes until each of 100 clients has updated the row once.
 
     This is the model of Brooker's simulator: one row with a version. A client reads the row and
@@ -169,7 +167,7 @@ def contend(seed: int, backoff: Backoff, jitter: str) -> int:
     },
 )
 def test_number_of_contending_writes_agrees_with_brookers_simulation(
-    backoff: Backoff, jitter: str, writes: int, runs: int
+    backoff, jitter: str, writes: int, runs: int
 ) -> None:
     """Source: "Exponential Backoff and Jitter", AWS Architecture Blog, 2015: base 5 ms, cap 2 s.
 

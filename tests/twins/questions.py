@@ -194,13 +194,15 @@ def anomaly(twin: Twin) -> Iterator[Answer]:
 
 def change(twin: Twin) -> Iterator[Answer]:
     """The comparison with the healthy run shows true figures, and a clear regression."""
-    result = _call(analytics.what_changed, twin.way.record(twin.seed, slow=False), twin.run)
+    result = _call(lab.compare, twin.way.record(twin.seed, slow=False), twin.run)
     truths = {"before": twin.healthy_truth, "after": twin.truth}
     for stream, clients in twin.streams.items():
-        for row in result.streams.filter(stream=stream).to_dicts():
-            if twin.way.is_declared or (row["work"] == "requests" and row["p99"]):
-                true = truths[row["run"]].figures(clients)
-                yield _compare_columns(f"{stream} {row['run']}", row, true, "success", "p50", "p99")
+        for side, truth in truths.items():
+            row = dict(result.frame.filter(stream=stream).select("metric", side).rows())
+            # Without a declaration, a request that returns at once is not the job.
+            if row and (twin.way.is_declared or (row["p99"] and _has_requests(twin, stream))):
+                columns = "error_rate", "p50", "p99"
+                yield _compare_columns(f"{stream} {side}", row, truth.figures(clients), *columns)
     if not is_clearly_slower(twin.healthy_truth, twin.truth, twin.system.routes):
         return
     if any(each.measure in {"latency", "tail", "wait"} for each in result.regressions):
@@ -246,6 +248,12 @@ QUESTIONS = {
         *(anomaly, change, gate),
     )
 }
+
+
+def _has_requests(twin: Twin, stream: str) -> bool:
+    run = twin.run
+    has_any = isinstance(run, Recording) and "foundation.request.finished" in run.counts
+    return has_any and stream in run.requests["client"]
 
 
 def _end_of(twin: Twin, anomaly: Mapping) -> float:

@@ -14,6 +14,7 @@ from typing import Any
 import foundation_lab as fl
 from foundation_lab import (
     Backend,
+    BackendError,
     CircuitBreaker,
     ConnectionManager,
     LoadBalancer,
@@ -26,7 +27,6 @@ from foundation_lab import (
 )
 from foundation_lab.agents import AgentRegistry, Network
 from foundation_lab.alerting import PatternRule, ThresholdRule, watch
-from foundation_lab.errors import BackendError
 from foundation_lab.faults import Duplication
 from tests.plain_arguments import plain_arguments, plain_value
 

@@ -7,13 +7,12 @@ import os
 import re
 from functools import cached_property, partial
 from pathlib import Path
+from typing import NamedTuple
 
 from typer.testing import CliRunner
 
-from foundation_lab import lab, reporting
+from foundation_lab import lab
 from foundation_lab.cli import app
-from foundation_lab.reporting.key_findings import Answer, answer, reasons
-from foundation_lab.reporting.views.evidence import Evidence
 from tests.verdicts.ending_systems import draw_stalled_system, draw_timetabled_system
 from tests.verdicts.mild_systems import draw_mild_system
 from tests.verdicts.oracle import EVENTS, LIMIT, Events, Fault, Truth
@@ -109,6 +108,17 @@ class Case:
             self.wrong.append(f"NOT: {claim}: " + " | ".join(map(str, evidence)))
 
 
+class Answer(NamedTuple):
+    """A report's summary, in Markdown."""
+
+    heading: str
+    text: str
+
+    @property
+    def is_trouble(self) -> bool:
+        return self.heading == "What went wrong"
+
+
 class Run:
     """One setting of a system."""
 
@@ -143,6 +153,17 @@ class Run:
         """The kinds of work that the system has, the main kind first."""
         return {kind: truth for kind in EVENTS if (truth := self.truth(kind)).usual}
 
+    def stream(self, name: str) -> tuple[str, str | None]:
+        """Return the kind of work and the group that a table means by the name of a stream."""
+        if name.startswith("all "):
+            return name.removeprefix("all "), None
+        group, _, suffix = name.removesuffix(")").partition(" (")
+        if suffix:
+            return "journeys" if suffix == "end to end" else suffix, group
+        runs = self, self.case.healthy
+        (kind,) = {kind for kind in EVENTS for run in runs if run.events.pieces(kind, group)}
+        return kind, group
+
     @property
     def is_untouched(self) -> bool:
         return all(truth.pieces == truth.usual for truth in self.truths.values())
@@ -152,8 +173,8 @@ class Run:
         return next(iter(self.truths.values()))
 
     @cached_property
-    def summary(self):
-        return reporting.summarise(self.recording)
+    def objectives(self) -> list[dict]:
+        return self.recording.objective_table().to_dicts()
 
     @cached_property
     def gate(self):
@@ -162,16 +183,11 @@ class Run:
         return lab.gate(case.model, seeds=[case.seed], metrics=metrics, **self.options, **LIMITS)
 
     @cached_property
-    def evidence(self) -> Evidence:
-        return Evidence(self.recording)
-
-    @cached_property
     def answer(self) -> Answer:
-        return answer(self.evidence, self.summary)
-
-    @cached_property
-    def findings(self) -> list[tuple[str, str]]:
-        return reasons(self.evidence, self.summary)
+        """The summary of the report, which follows the verdicts on any objectives."""
+        report = lab.report(self.recording, self.case.folder / "report.md", appendix=False)
+        section = r"(?ms)^## (What went wrong|What happened)\n(.*?)(?=^## |\Z)"
+        return Answer(*re.search(section, report.read_text(encoding="utf-8")).groups())
 
     @cached_property
     def impact(self):

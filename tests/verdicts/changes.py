@@ -1,57 +1,44 @@
-"""Checks the fields of `what_changed` on two runs against their raw events."""
+"""Checks the frame of `lab.compare` on two runs against their raw events."""
 
 from __future__ import annotations
 
 import math
 
 import numpy as np
+import polars as pl
 import pytest
 
 from tests.verdicts.case import Case, Run
 from tests.verdicts.oracle import EVENTS
+from tests.verdicts.tally import EXACT
 
-EXACT = 1e-8
+METRICS = ("error_rate", "p50", "mean", "p99", "throughput")
 
 
 def check_change_fields(case: Case) -> None:
-    """Compare the healthy run with the faulty one in both directions, and with the changed one."""
+    for before, after in compared_runs(case):
+        changes = before.changes_to(after)
+        streams = {
+            (kind, piece.group)
+            for run in (before, after)
+            for kind in EVENTS
+            for piece in run.events.pieces(kind)
+        }
+        for stream in streams:
+            work = [run.events.pieces(*stream) for run in (before, after)]
+            _check_values(case, changes, stream[1], work)
+            _check_marks(case, changes, stream[1], work)
+
+
+def compared_runs(case: Case) -> list[tuple[Run, Run]]:
+    """Pair the healthy run with the faulty one in both directions, and with the changed one."""
     pairs = [(case.healthy, case.faulty), (case.faulty, case.healthy)]
-    pairs += [(case.healthy, case.changed)] if case.system.change else []
-    for runs in pairs:
-        _check(case, *runs)
+    if case.system.change:
+        pairs.append((case.healthy, case.changed))
+    return pairs
 
 
-def _check(case: Case, before: Run, after: Run) -> None:
-    changes, expect = before.changes_to(after), case.expect
-    shown = changes._overview
-    kinds = {
-        piece.group: kind
-        for run in (before, after)
-        for kind in EVENTS
-        for piece in run.events.pieces(kind)
-    }
-    expect("what_changed lists every stream", {row.name for row in shown.rows} >= {*kinds}, changes)
-    for row in (row for row in shown.table_rows if row.name in kinds):
-        work = [run.events.pieces(kinds[row.name], row.name) for run in (before, after)]
-        for side, pieces in enumerate(work):
-            values = {metric: both[side] for metric, both in row.values.items()}
-            truth = _metrics(pieces, row.period, case.system.until, values["stuck"])
-            claimed = {metric: values[metric] for metric in truth}
-            is_true = claimed == pytest.approx(truth, abs=EXACT, nan_ok=True)
-            expect("the table of what_changed is true", is_true, row, claimed, truth)
-        moved = {move.metric for move in shown.moves if move.row.name == row.name}
-        expect("an untouched stream has not moved", work[0] != work[1] or not moved, row, changes)
-        fewer, more = sorted(sum(piece.failed for piece in pieces) for pieces in work)
-        is_slight = more - fewer < 16 + 6 * math.sqrt(2 * fewer)
-        expect("many more failures are marked", is_slight or moved, row, changes)
-
-    leading = shown.with_slices(changes.of_streams.slices).leading
-    expect("a finding has a headline", bool(leading) == bool(changes.findings), changes)
-    if changes.regressions:
-        expect("a regression leads the headline", leading and leading[0].is_harm, changes)
-
-
-def _metrics(pieces: list, period: tuple | None, until: float, stuck: float) -> dict[str, float]:
+def metrics_of(pieces: list, period: tuple | None, until: float, stuck: float) -> dict[str, float]:
     """Return the metrics of a row. Events do not say how much of the open work is stuck."""
     start, end = period or (0, until)
     last = end if end < until else math.inf
@@ -70,3 +57,32 @@ def _metrics(pieces: list, period: tuple | None, until: float, stuck: float) -> 
         "p99": p99,
         "throughput": succeeded / (min(end, until) - start),
     }
+
+
+def _check_values(case: Case, changes, name: str, work: list[list]) -> None:
+    rows = changes.frame.filter(pl.col("metric").is_in(METRICS), stream=name)
+    case.expect("compare lists every stream", len(rows) == len(METRICS), name, changes)
+    for side, pieces in zip(("before", "after"), work, strict=True):
+        claimed = dict(rows.select("metric", pl.col(side).fill_null(math.nan)).rows())
+        # Some number of the open pieces, counted as stuck, must explain the error rate.
+        counts = range(sum(piece.end is None for piece in pieces) + 1)
+        stuck = min(counts, key=_distance_from(claimed.get("error_rate", 0), pieces))
+        truth = metrics_of(pieces, None, case.system.until, stuck)
+        truth = {metric: truth[metric] for metric in METRICS}
+        is_true = claimed == pytest.approx(truth, abs=EXACT, nan_ok=True)
+        case.expect("the frame of compare is true", is_true, name, claimed, truth)
+
+
+def _distance_from(error_rate: float, pieces: list):
+    """Return a function of the stuck count: how far the error rate then is from the given one."""
+    failed, ended = sum(p.failed for p in pieces), sum(p.end is not None for p in pieces)
+    return lambda stuck: abs((failed + stuck) / max(ended + stuck, 1) - error_rate)
+
+
+def _check_marks(case: Case, changes, name: str, work: list[list]) -> None:
+    without_period = pl.col("stream").str.split(", ").list.first()
+    has_moved = changes.frame.filter(without_period == name)["significant"].any()
+    case.expect("an untouched stream has not moved", work[0] != work[1] or not has_moved, changes)
+    fewer, more = sorted(sum(piece.failed for piece in pieces) for pieces in work)
+    is_slight = more - fewer < 16 + 6 * math.sqrt(2 * fewer)
+    case.expect("many more failures are marked", is_slight or has_moved, name, changes)

@@ -3,10 +3,11 @@
 from __future__ import annotations
 
 import math
+from typing import NamedTuple
 
 import numpy as np
 
-from tests.verdicts.oracle import EVENTS, Events
+from tests.verdicts.oracle import EVENTS, Events, Fault
 from tests.verdicts.sentences.figures import require
 from tests.verdicts.tally import EXACT, Tally
 
@@ -14,15 +15,27 @@ FEW = 8
 """A recovery is judged by this many pieces of work before it, and after it."""
 
 
+class Row(NamedTuple):
+    """A row of a fault table. `stream` is a kind of work with a group, or with ``None`` for all."""
+
+    stream: tuple[str, str | None]
+    start: float
+    end: float
+    baseline: dict[str, float]
+    metrics: dict[str, float]
+    recovered_at: float | None
+    outcome: str
+    compared_with: str
+    baseline_end: float | None = None
+
+
 class Episode:
     """Some faults of a `run`, and the `usual` run without them, if there was a rerun."""
 
-    def __init__(self, faults, run: Events, usual: Events | None, *, is_marginal=False):
-        named = {(each.kind, each.target, each.start, each.plan): each for each in faults}
-        self.faults = [f for f in run.faults if (f.kind, f.target, f.start, f.plan) in named]
-        ends = {None if each.is_open else each.end for each in faults}
-        is_real = len(self.faults) == len(faults) and ends == {f.end for f in self.faults}
-        require(is_real, "no such faults were injected")
+    def __init__(
+        self, faults: list[Fault], run: Events, usual: Events | None, *, is_marginal=False
+    ):
+        self.faults, ends = faults, {fault.end for fault in faults}
         self.run, self.usual = run, usual
         self.start, self.is_open = self.faults[0].start, None in ends
         self.last_change = max(f.start if f.end is None else f.end for f in self.faults)
@@ -40,13 +53,13 @@ def streams_in(run: Events) -> set[tuple[str, str]]:
     return {(kind, piece.group) for kind in EVENTS for piece in run.pieces(kind)}
 
 
-def check_metrics(metrics, tally: Tally, seconds: float) -> None:
+def check_metrics(metrics: dict[str, float], tally: Tally, seconds: float) -> None:
     """Check the metrics of some work. The events fix only a range for its stuck work."""
     least, most = tally.lost
-    require(least <= metrics.stuck <= most, f"{least} to {most} were stuck")
-    failed, total = tally.count("failed") + metrics.stuck, tally.ended + metrics.stuck
+    require(least <= metrics["stuck"] <= most, f"{least} to {most} were stuck")
+    failed, total = tally.count("failed") + metrics["stuck"], tally.ended + metrics["stuck"]
     right = {
-        "total": total,
+        "count": total,
         "failed": failed,
         "error_rate": failed / total if total else math.nan,
         "throughput": tally.count("ok") / seconds if seconds else math.nan,
@@ -54,8 +67,8 @@ def check_metrics(metrics, tally: Tally, seconds: float) -> None:
         "p50": tally.quantile(0.5),
         "p99": tally.quantile(0.99),
     }
-    for name, value in right.items():
-        require(np.isclose(getattr(metrics, name), value, equal_nan=True), f"{name} is {value}")
+    for name in metrics.keys() - {"stuck"}:
+        require(np.isclose(metrics[name], right[name], equal_nan=True), f"{name} is {right[name]}")
 
 
 def started(run: Events, stream, start: float, end: float) -> Tally:
@@ -65,10 +78,10 @@ def started(run: Events, stream, start: float, end: float) -> Tally:
     return every.where((starts >= start) & ((starts < end) | (end >= run.until)))
 
 
-def check_row(row, episode: Episode) -> None:
+def check_row(row: Row, episode: Episode) -> None:
     """Check the interval of a row, its metrics on both sides, and its outcome."""
-    stream, run = (row.kind.name, row.group), episode.run
-    require(_is_first_victim(row.start, episode.start, run, stream), "the interval starts wrongly")
+    stream, run = row.stream, episode.run
+    require(is_first_victim(row.start, episode.start, run, stream), "the interval starts wrongly")
     require(episode.last_change <= row.end <= episode.until, "the interval ends wrongly")
     is_timed = row.recovered_at is not None
     require(is_timed == (row.outcome in {"recovered", "left stuck work"}), "wrong outcome")
@@ -77,7 +90,7 @@ def check_row(row, episode: Episode) -> None:
     check_metrics(row.metrics, started(run, stream, row.start, row.end), row.end - row.start)
     if row.compared_with == "before":
         end = row.baseline_end
-        require(_is_first_victim(end, run.faults[0].start, run, stream), "wrong baseline")
+        require(is_first_victim(end, run.faults[0].start, run, stream), "wrong baseline")
         check_metrics(row.baseline, started(run, stream, 0, end), end)
     else:
         usual = started(episode.usual, stream, row.start, row.end)
@@ -87,15 +100,15 @@ def check_row(row, episode: Episode) -> None:
         _OUTCOMES[row.outcome](row, episode, *episode.tallies(*stream))
 
 
-def check_no_stream_is_left_out(rows, episode: Episode) -> None:
+def check_no_stream_is_left_out(rows: list[Row], episode: Episode) -> None:
     """Check that each stream with clearly more failed or very slow work has a row."""
-    listed = {(row.kind.name, row.group) for row in rows if row.outcome != "no harm"}
+    listed = {row.stream for row in rows if row.outcome != "no harm"}
     for kind, group in streams_in(episode.run):
         if not listed & {(kind, group), (kind, None)}:
             _no_harm(None, episode, *episode.tallies(kind, group))
 
 
-def _is_first_victim(time, fault_start, run, stream) -> bool:
+def is_first_victim(time, fault_start, run, stream) -> bool:
     """Return whether a time is the start of a fault, or of some work that was in flight then."""
     every = Tally.of(run, *stream)
     starts = every["start"][(every["start"] < fault_start) & (every["end"] > fault_start - EXACT)]
@@ -119,7 +132,7 @@ def _recovered(row, episode, now, usual):
 
 
 def _left_stuck_work(row, episode, now, usual):
-    require(row.metrics.stuck, "all work ended")
+    require(row.metrics["stuck"], "all work ended")
     require(not now.begun(row.end + 2 * EXACT, math.inf).lost[0], "later work was lost, too")
     _check_time(row, episode, now, usual)
 

@@ -6,13 +6,7 @@ import json
 import re
 import warnings
 
-from msgspec.structs import replace
-
 from foundation_lab import Aggregates, Recording, lab, reporting
-from foundation_lab.recording.schema import COUNTEREXAMPLE
-from foundation_lab.reporting import key_findings
-from foundation_lab.reporting.documents.findings import above_overview
-from foundation_lab.reporting.key_findings.problems import problems_of
 from tests.verdicts.case import LIMITS, NAMES, PERIODS, Case, Run, command, words
 from tests.verdicts.defects import DEFECTS
 from tests.verdicts.oracle import ENOUGH, LIMIT, LONG, UNTIL
@@ -51,6 +45,10 @@ def _expect_verdict(run: Run, judge: str, passed: object, right: object, said: o
         run.case.expect(claim, bool(passed) == right, run, said)
 
 
+def _is_met(objective: dict) -> bool:
+    return objective["verdict"] == "met"
+
+
 def _should_pass(run: Run) -> bool | None:
     """Return the right verdict on the limit and the scenario's objective together."""
     verdicts = {run.main.meets_limit}
@@ -68,12 +66,19 @@ def _check_success_rates(run: Run) -> None:
     expect("plain success is that of the main kind", row["success"] == of_main, row)
     if "requests" not in run.truths:
         return
-    total, truth = run.summary.requests, run.main
-    counts = (len(truth.pieces), len(truth.ended), truth.ok)
-    expect(
-        "the summary counts all", (total.started, total.finished, total.ok) == counts, total, run
-    )
-    expect("the summary agrees with the gate", abs(total.success - of_main) < 1e-9, total, of_main)
+    clients, truth = run.recording.frame("clients"), run.main
+    counts = clients.select("started", "finished", "ok").sum().row(0)
+    is_whole = counts == (len(truth.pieces), len(truth.ended), truth.ok)
+    expect("the table of clients counts all", is_whole, clients, run)
+    success = _success_of_requests(run.recording)
+    expect("that table agrees with the gate", abs(success - of_main) < 1e-9, clients, of_main)
+
+
+def _success_of_requests(recording: Recording) -> float:
+    """Return the success rate of all clients together, or 0 if they have none."""
+    clients = recording.frame("clients")
+    judged = clients["finished"].sum() + clients["overdue"].sum()
+    return clients["ok"].sum() / max(judged, 1)
 
 
 def _check_gate(run: Run) -> None:
@@ -107,24 +112,25 @@ def _check_aggregates(run: Run) -> None:
 
 def _check_files(run: Run) -> None:
     """Check that a saved recording and saved aggregates keep the verdict on their open work."""
-    case, total = run.case, run.summary.requests
-    loaded = reporting.summarise(lab.load(run.saved))
-    agrees = (loaded.requests, loaded.objectives) == (total, run.summary.objectives)
-    case.expect("a saved recording has the same verdicts", agrees, loaded.requests, total)
+    case, loaded = run.case, lab.load(run.saved)
+    clients = loaded.frame("clients")
+    agrees = clients.equals(run.recording.frame("clients"))
+    agrees = agrees and loaded.objective_table().to_dicts() == run.objectives
+    case.expect("a saved recording has the same verdicts", agrees, clients, run)
     counted = lab.aggregate(case.model, seed=case.seed, **run.options)
     path = counted.save(case.folder / f"{run.name}.json")
     stored = reporting.summarise_aggregates(Aggregates.load(path)).requests
-    agrees = abs((stored.success or 0) - (total.success or 0)) < 0.005
-    case.expect("saved aggregates have the same success", agrees, stored, total)
+    agrees = abs((stored.success or 0) - _success_of_requests(run.recording)) < 0.005
+    case.expect("saved aggregates have the same success", agrees, stored, clients)
 
 
 def _check_objectives(run: Run) -> None:
     truth = run.truth("requests", "web")
-    whole, *of_periods = run.summary.objectives
-    _expect_verdict(run, "an objective", whole.met, truth.meets_limit, whole)
+    whole, *of_periods = run.objectives
+    _expect_verdict(run, "an objective", _is_met(whole), truth.meets_limit, whole)
     for period, verdict in zip(PERIODS, of_periods, strict=True):
         right = truth.meets_limit_in(*period)
-        _expect_verdict(run, "a period's objective", verdict.met, right, verdict)
+        _expect_verdict(run, "a period's objective", _is_met(verdict), right, verdict)
 
 
 def _check_answer(run: Run) -> None:
@@ -133,35 +139,34 @@ def _check_answer(run: Run) -> None:
     if any(truth.lost >= 0.15 and len(truth.pieces) >= ENOUGH for truth in truths):
         expect("the answer reports trouble", run.answer.is_trouble, run, text)
     elif run.is_untouched and all(each.is_only_cut_off and not each.lost for each in truths):
-        expect("the answer is calm without trouble", not run.answer.is_trouble, run, text)
-    stalls = [each for each in problems_of(run.evidence, run.summary) if each.symptom == "stalled"]
+        is_calm = not run.answer.is_trouble and all(map(_is_met, run.objectives))
+        expect("the answer is calm without trouble", is_calm, run, text)
     if all(truth.stands_still for truth in truths):
-        expect("the answer states a standstill", stalls and STANDSTILL in text, run, text)
+        expect("the answer states a standstill", STANDSTILL in text, run, text)
     elif all(each.age < LONG / 3 for truth in truths for each in truth.open):
-        expect("no standstill is invented", not stalls, run, text)
+        expect("no standstill is invented", STANDSTILL not in text, run, text)
 
 
 def _check_page_and_cell(run: Run) -> None:
-    expect = run.case.expect
-    # The page leaves missed objectives to its table of verdicts.
-    answer = key_findings.answer(run.evidence, replace(run.summary, objectives=()))
+    expect, answer = run.case.expect, run.answer
     page = lab.report(run.recording, run.case.folder / "report.html").read_text(encoding="utf-8")
-    heading = "What went wrong" if answer.is_trouble else "What happened"
-    opening = above_overview(answer, run.evidence).card
-    is_shown = f"{heading} {words(opening.html())}" in words(page)
+    is_shown = _letters(answer.heading + answer.text) in _letters(words(page))
     expect("the page shows the answer", is_shown, answer)
-    all_met = all(verdict.met for verdict in run.summary.objectives)
+    all_met = all(map(_is_met, run.objectives))
     is_marked = 'id="objectives" class="trouble"' in page
     expect("the page marks unmet objectives", is_marked != all_met, run)
-    for client in run.summary.clients:
-        row = re.search(
-            rf" {client.name} ([\d,]+) ([\d,]+) ", words(page.split('id="overview"')[1])
-        )
+    for client, success in run.recording.frame("clients").select("client", "success").rows():
+        row = re.search(rf" {client} ([\d,]+) ([\d,]+) ", words(page.split('id="overview"')[1]))
         count, failed = (int(each.replace(",", "")) for each in row.groups())
-        agrees = abs(1 - failed / count - client.success) < 1e-9
-        expect("the overview agrees with the summary", agrees, row[0], run)
+        agrees = abs(1 - failed / count - success) < 1e-9
+        expect("the overview agrees with the table of clients", agrees, row[0], run)
     agrees = (STANDSTILL in run.cell) == (STANDSTILL in answer.text)
     expect("the cell agrees on a standstill", agrees, run.cell, answer)
+
+
+def _letters(text: str) -> str:
+    """Return the letters and digits of a text, which are the same in every format."""
+    return re.sub(r"[\W_]", "", text)
 
 
 def _check_exit_codes(run: Run) -> None:
@@ -170,15 +175,13 @@ def _check_exit_codes(run: Run) -> None:
     done = command("gate", *setting, "--seeds", 1, "--workers", 0, "--at-least", f"success={LIMIT}")
     case.expect("the exit code of gate agrees", done.exit_code == int(not run.gate), done.output)
     if _has_objectives(run):
-        whole = run.summary.objectives[0]
+        code = int(not _is_met(run.objectives[0]))
         done = command("run", *setting, "--no-report", "--quiet", "--out", f"{run.saved}_again")
-        case.expect("the exit code of run agrees", done.exit_code == int(not whole.met), run, whole)
+        case.expect("the exit code of run agrees", done.exit_code == code, run, done.output)
         done = command(
             "run", *setting, "--keep", "aggregates", "--quiet", "--out", f"{run.saved}_counted.json"
         )
-        case.expect(
-            "so does that with aggregates", done.exit_code == int(not whole.met), done.output
-        )
+        case.expect("so does that with aggregates", done.exit_code == code, done.output)
 
 
 def _check_sweep(case: Case) -> None:
@@ -216,9 +219,10 @@ def _check_defect(case: Case) -> None:
     texts = [str(each.message) for each in caught]
     expect("a defect warns once", sum(told in text for text in texts) == 1, kind, texts)
     expect("a defect is stored", [each.kind for each in stored] == [kind], kind, stored)
-    statement, _, events = stored[0].text.partition(COUNTEREXAMPLE) if stored else ("", "", "")
-    is_first = stored and run.answer.is_trouble and run.answer.text.startswith(statement)
-    is_first = is_first and events in run.answer.text
+    statement, _, events = (stored[0].text if stored else "").partition(" Counterexample: ")
+    answer = _letters(run.answer.text)
+    is_first = run.answer.is_trouble and answer.startswith(_letters(statement))
+    is_first = stored and is_first and _letters(events) in answer
     expect("a defect opens the answer", is_first, kind, run.answer)
     gate = run.gate
     expect("the gate stops a defect and names it", not gate and told in str(gate), kind, gate)

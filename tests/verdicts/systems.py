@@ -6,10 +6,7 @@ import json
 import random
 from dataclasses import dataclass, field
 
-from foundation_lab import Simulation, Workload, poisson
-from foundation_lab.scenario.build import build
-from foundation_lab.scenario.documents.document import read_yaml
-from foundation_lab.scenario.load import scenario_of
+from foundation_lab import Simulation, Workload, lab, poisson
 from tests.verdicts.defects import DEFECTS
 from tests.verdicts.oracle import UNTIL
 from tests.verdicts.teams import MEMBERS, PROTOCOLS, add_team
@@ -89,9 +86,8 @@ def simulation_of(system, seed, *, faults, defect, change, keep):
         system.services[service][setting] = value
     of_team = [fault for fault in faults if fault["services"][0] in MEMBERS]
     if system.workloads:
-        text = system.scenario([each for each in faults if each not in of_team], seed=seed)
-        sim = build(scenario_of(read_yaml(text)), keep=keep)
-        sim.scenario = None  # only the function can repeat this run
+        of_services = [each for each in faults if each not in of_team]
+        sim = lab.build(json.loads(system.scenario(of_services, seed=seed, keep=keep)))
     else:
         sim = Simulation(seed, name="team", keep=keep)
     if system.protocol:

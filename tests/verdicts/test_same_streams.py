@@ -1,4 +1,4 @@
-"""On random systems, comparisons and tiles show the streams and numbers of `lab.percentiles`.
+"""On random systems, comparisons show the streams and numbers of `lab.percentiles`.
 
 The systems have background work, queue stages, cyclic or bursty load, clients that come and go, and
 slow work that outlasts the run. ``RANDOM_SYSTEMS=0:1000`` tries 300 of them.
@@ -10,12 +10,11 @@ from random import Random
 import pytest
 
 from foundation_lab import lab
-from foundation_lab.analytics.replays.comparison import DELAYS
 from tests.analytics.replays.models import LOADS, archive
-from tests.verdicts.tiles import check_tiles
 
 FIRST, LAST = (3 * int(end) // 10 for end in os.environ.get("RANDOM_SYSTEMS", "0:10").split(":"))
 UNTIL = 120
+DELAYS = ("latency", "tail", "wait")
 METRICS = ["error_rate", "p50", "p99", "throughput"]
 
 pytestmark = pytest.mark.filterwarnings("ignore::UserWarning")  # unfinished work gets cautions
@@ -31,6 +30,10 @@ def usual(request):
         "stages": draw.randint(1, 3),
     }
     return lab.run(archive, seed=request.param, until=UNTIL, overrides=options)
+
+
+def streams_in(run):
+    return set(lab.percentiles(run).frame["stream"])
 
 
 def measured(run, stream, **period):
@@ -50,11 +53,11 @@ def checked_fault_table(usual, *fault):
 
 def checked_changes(*runs):
     found = lab.compare(*runs)
-    for row in found._overview.rows:
-        for side, absence in enumerate(["new", "gone"]):
-            if row.presence != absence:
-                shown = tuple(row.values[metric][side] for metric in METRICS)
-                assert shown == measured(runs[side], row.name)
+    for run, side in zip(runs, ("before", "after"), strict=True):
+        for stream in streams_in(run) & set(found.frame["stream"]):
+            shown = dict(found.frame.filter(stream=stream).select("metric", side).rows())
+            assert tuple(shown[metric] for metric in METRICS) == measured(run, stream)
+        assert set(run.requests["client"]) <= set(found.frame["stream"])
     return found
 
 
@@ -72,7 +75,6 @@ def test_a_fault_shows_in_the_stream_that_it_delays(usual, fault, stream, is_dra
     assert "read" not in harmed
     assert checked_changes(usual, run).regressions
     assert measured(run, stream).expected[2] > 15
-    check_tiles(run)
 
 
 def test_a_stopped_client_loses_traffic_and_slows_nobody(usual):
@@ -86,7 +88,7 @@ def test_a_stopped_client_loses_traffic_and_slows_nobody(usual):
 def test_clients_that_come_and_go_change_no_latency(usual):
     run = lab.run(usual, overrides={"clients": ["upload", "mirror"]})
     found = checked_changes(usual, run)
-    one_sided = {row.name: row.presence for row in found._overview.rows if row.presence}
-    assert one_sided == {"read": "gone", "mirror": "new"}
+    throughputs = found.frame.filter(metric="throughput")
+    assert throughputs.filter(before=0)["stream"].to_list() == ["mirror"]
+    assert throughputs.filter(after=0)["stream"].to_list() == ["read"]
     assert all(each.is_tolerated for each in found.findings if each.measure in DELAYS)
-    check_tiles(run)

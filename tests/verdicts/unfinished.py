@@ -5,8 +5,9 @@ from __future__ import annotations
 import numpy as np
 
 from foundation_lab import lab
-from foundation_lab.analytics.explore.wording.unfinished import NOT_COUNTED, STUCK
-from foundation_lab.analytics.metrics.end_to_end import explored_streams, journey_streams
+
+NOT_COUNTED = "latency excludes work that was still in flight at the end"
+STUCK = "stuck work counts as failed"
 
 
 def cautions_on(result, *statements: str) -> list[str]:
@@ -16,14 +17,13 @@ def cautions_on(result, *statements: str) -> list[str]:
 
 def check_unfinished(case, run=None) -> None:
     """Check one run of a case, by default the faulty one."""
-    recording = (run or case.faulty).recording
-    if not (streams := explored_streams(recording)):
-        return
+    run = run or case.faulty
+    recording = run.recording
     percentiles, trends = lab.percentiles(recording), lab.trends(recording)
     others = [trends, lab.percentiles(recording, q=0.5)]
     if case.is_thorough:
         others += [lab.anomalies(recording), lab.correlations(recording)]
-        others += [lab.breakdown(recording)] if journey_streams(recording) else []
+        others += [lab.breakdown(recording)] if run.events.pieces("requests") else []
     expected = cautions_on(percentiles, NOT_COUNTED, STUCK)
     for result in others:
         found = cautions_on(result, NOT_COUNTED, STUCK)
@@ -32,18 +32,20 @@ def check_unfinished(case, run=None) -> None:
     is_same = grouped == cautions_on(percentiles, NOT_COUNTED)
     case.expect("grouping hides no unfinished work", is_same, grouped, expected)
 
-    for stream in streams:
-        if _clearly_piles_up(stream.pieces, recording.horizon):
-            outcomes = set(trends.frame.filter(stream=stream.name)["outcome"])
-            case.expect("a growing backlog is not flat", outcomes != {"not found"}, stream, trends)
-            is_noted = expected or stream.pieces.late is not None
+    streams = {name: run.events.pieces(*run.stream(name)) for name in percentiles.frame["stream"]}
+    for name, pieces in streams.items():
+        if _clearly_piles_up(pieces, run.events.until):
+            outcomes = set(trends.frame.filter(stream=name)["outcome"])
+            case.expect("a growing backlog is not flat", outcomes != {"not found"}, name, trends)
+            is_noted = expected or any(piece.late for piece in pieces)
             case.expect("a growing backlog gets a caution, or is drained", is_noted, percentiles)
-    if not any(stream.pieces.is_open.any() for stream in streams):
+    if all(piece.end is not None for pieces in streams.values() for piece in pieces):
         case.expect("finished work gets no caution", not expected, expected)
 
 
-def _clearly_piles_up(work, horizon) -> bool:
+def _clearly_piles_up(pieces: list, until: float) -> bool:
     """Return whether a fifth of the work is left, and twice as much as ever in the first half."""
-    times = np.linspace(horizon[0], np.mean(horizon), 50)
-    early = max(np.sum((work.start <= time) & (work.end > time)) for time in times)
-    return work.is_open.sum() >= max(50, len(work) / 5, 2 * early)
+    starts = np.array([piece.start for piece in pieces])
+    ends = np.array([np.inf if piece.end is None else piece.end for piece in pieces])
+    early = max(np.sum((starts <= time) & (ends > time)) for time in np.linspace(0, until / 2, 50))
+    return np.isinf(ends).sum() >= max(50, len(pieces) / 5, 2 * early)

@@ -14,7 +14,7 @@ from foundation_lab.analytics.metrics.definitions import Metrics
 from foundation_lab.analytics.metrics.table import QUANTILES
 from foundation_lab.analytics.stats.quantiles import quantile_names
 from foundation_lab.summary.measures import Latency
-from tests.verdicts.tiles import read_table
+from tests.reporting.pages import read_table
 
 
 @pytest.fixture(scope="module")

@@ -13,7 +13,8 @@ from foundation_lab.reporting.key_findings import answer
 from foundation_lab.reporting.report import render
 from foundation_lab.reporting.views.evidence import Evidence
 from tests.recording.sessions import teams
-from tests.verdicts.tiles import read_table, tiles_of
+from tests.reporting.key_findings.tiles import tiles_of
+from tests.reporting.pages import read_table
 
 
 def words(page):

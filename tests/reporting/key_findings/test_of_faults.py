@@ -19,8 +19,8 @@ from foundation_lab.reporting.key_findings.tiles import tiles
 from foundation_lab.reporting.palette import GREEN
 from foundation_lab.reporting.report import render
 from foundation_lab.reporting.views.evidence import Evidence
-from tests.reporting.pages import sheets
-from tests.verdicts.tiles import read_table, tiles_of
+from tests.reporting.key_findings.tiles import tiles_of
+from tests.reporting.pages import read_table, sheets
 
 RATE = 2
 WINDOW = {"start": 20, "duration": 10}

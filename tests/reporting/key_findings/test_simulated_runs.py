@@ -33,8 +33,8 @@ from foundation_lab.reporting.report import render
 from foundation_lab.reporting.views import evidence
 from foundation_lab.reporting.views.evidence import Evidence
 from foundation_lab.telemetry import events as e
+from tests.reporting.pages import read_table
 from tests.reporting.worlds import incident, play
-from tests.verdicts.tiles import read_table
 
 WINDOW = Window(start=20, duration=10)
 OUTAGE = "db", Outage(), WINDOW

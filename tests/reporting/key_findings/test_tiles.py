@@ -17,7 +17,8 @@ from foundation_lab.reporting.views.evidence import Evidence
 from foundation_lab.summary.tables.streams import streams_table
 from foundation_lab.telemetry import emit
 from tests.analytics import kinds
-from tests.verdicts.tiles import check_tiles, read_table, tiles_of
+from tests.reporting.key_findings.tiles import check_tiles, tiles_of
+from tests.reporting.pages import read_table
 
 
 def model(other_clients, seed=1):

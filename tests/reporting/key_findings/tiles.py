@@ -1,10 +1,9 @@
-"""Reads the tables of a report, and checks its key metrics against `lab.percentiles`."""
+"""Checks a report's key metrics against `lab.percentiles`."""
 
 import re
 from typing import NamedTuple
 
 import numpy as np
-from bs4 import BeautifulSoup, SoupStrainer
 
 from foundation_lab import lab
 from foundation_lab.analytics.explore.query import Query
@@ -20,13 +19,6 @@ from foundation_lab.summary.summary import lazy_summary
 class Shown(NamedTuple):
     value: str
     detail: str
-
-
-def read_table(page, anchor):
-    """Return the rows of the first table in a report section, as dicts of text."""
-    table = BeautifulSoup(page, "html.parser", parse_only=SoupStrainer(id=anchor)).table
-    headings, *rows = ([cell.text for cell in row.select("th, td")] for row in table.select("tr"))
-    return [dict(zip(headings, row, strict=True)) for row in rows]
 
 
 def tiles_of(run):
