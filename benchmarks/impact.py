@@ -16,7 +16,7 @@ def measure(name: str) -> None:
         began = time.process_time()
         run = lab.run(name, progress=False)
         simulated = time.process_time()
-        faults = len(lab.impact(run).sentences)
+        faults = len(lab.impact(run).frame)
         counterfactuals = faults + (faults > 1)  # one more has no fault at all
         simulations.append(simulated - began)
         impacts.append((time.process_time() - simulated) / counterfactuals)

@@ -1,4 +1,4 @@
-"""How often `analytics.investigate` names the service with the fault, and stays silent without one.
+"""How often `lab.investigate` names the service with the fault, and stays silent without one.
 
 A shop calls three services one after the other, each with a dependency two hops away from the
 client. One of the dependencies, chosen by the seed, gets a fault of random size at a random time.

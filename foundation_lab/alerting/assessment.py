@@ -135,7 +135,7 @@ def assess(
         incidents: Start, end and optionally the name of each incident, for instance from
             `known_faults`. Times are seconds or, if the recording has a date, dates or times of day
             as in `Clock.seconds`. Or a frame with the columns `start`, `end` and optionally `name`
-            or `symptom`, such as the `incidents` of `analytics.investigate`.
+            or `symptom`, such as the `incidents` of `lab.investigate`.
         grace: How long the effects of an incident may last, in seconds.
 
     Raises:

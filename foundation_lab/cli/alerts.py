@@ -326,9 +326,9 @@ def _incidents(recording: Recording | None, given: str, clock: Clock) -> list[In
 
 
 def _find_incidents(recording: Recording | None) -> list[Incident]:
-    """Return the incidents of `analytics.investigate`."""
+    """Return the incidents of `lab.investigate`."""
     from foundation_lab.alerting import Incident
-    from foundation_lab.analytics import investigate
+    from foundation_lab.investigation import investigate
 
     if recording is None:
         refuse(

@@ -215,7 +215,7 @@ def sweep(
     See Also:
         `find` searches for the first value that meets a limit. `lab.percentiles`, `trends`,
         `correlations` and `anomalies`, and `analytics.time_series`, `warm_up` and
-        `what_changed`, accept the results and analyse them across seeds.
+        `lab.compare`, accept the results and analyse them across seeds.
     """
     experiment = Experiment(
         model,

@@ -8,7 +8,7 @@ from typing import Any
 
 from foundation_lab._interface.suggestions import explains_keywords
 from foundation_lab._upward import verbs
-from foundation_lab.analytics.changes.comparison import MEASURES, what_changed
+from foundation_lab.analytics.changes.comparison import MEASURES, changes_between
 from foundation_lab.analytics.changes.result import Changes
 from foundation_lab.recording import dataframes
 from foundation_lab.recording.inputs import opened_result
@@ -26,23 +26,32 @@ def compare(
 ) -> Changes:
     """Compare two runs or sweeps, and find the changes in latency, error rate and throughput.
 
-    Like the ``compare`` command, this calls `analytics.what_changed`, which documents the tests and
-    thresholds.
+    Use it to check a deployment, a canary or a configuration change for regressions. The result
+    narrows each change down to a *slice* of requests, defined by up to three conditions such as
+    ``route = GET /cart and version = 2.4``. It tells you which requests are affected, while
+    `investigate` looks for the cause.
 
     Args:
-        before: The baseline: a recording, sweep results, a dataframe of requests, or the path of a
-            saved run or a log. Also accepts a dict of two runs, with the baseline first. A
-            dataframe with neither `duration` nor `outcome` is imported as by `read`.
-        after: The data to compare with it. Omit it for a dict, or to compare each setting of a
-            sweep with the first.
-        by: Columns that narrow down a change, such as ``route``. Defaults to all label columns.
-            A label that only failures lack gets the slice ``(none)`` only if you name it.
+        before: The baseline: a recording, sweep results, the path of a saved run or a log, or a
+            polars or pandas dataframe with one row per request. Also accepts a dict of two runs,
+            with the baseline first. A dataframe uses row order if it has no `time`, and is imported
+            as by `read` if it has neither `duration` (in seconds) nor `outcome`. Routes come from
+            `route`, or else from a column such as `operation`, `endpoint` or `path`. Filtered rows
+            of `Recording.with_attributes` work, as does `Recording.sessions`, which is used for a
+            recording without requests.
+        after: The data to compare with it, such as a later period, a canary or the slow requests.
+            Omit it for a dict, or to compare each setting of a sweep with the first.
+        by: Columns to slice by. Defaults to the route and all label columns, except those with
+            numbers, unique ids or results such as a status, and those whose names suggest client
+            addresses, cookies or credentials. A label that only failures lack gets the slice
+            ``(none)`` only if you name it.
         measures: Any of ``latency``, ``tail``, ``errors`` and ``traffic``. Defaults to all four.
         confidence: Minimum probability of reporting nothing when nothing changed.
 
     Returns:
-        A `Changes` object. Its `frame` has the displayed values, and `regressions` lists what got
-        worse.
+        A `Changes` object. Its `frame` has the displayed values, `findings` the changes,
+        `regressions` those for the worse, and `undecided` the inconclusive ones. To gate a
+        deployment, check the last two, because traffic varies with the time of day.
 
     Raises:
         ValueError: If a dict does not have two entries, a side has no work, or a name is unknown.
@@ -54,6 +63,59 @@ def compare(
         >>> smaller = lab.replay(run, overrides={"services.db.concurrency": 1})
         >>> lab.compare(run, smaller).frame.columns
         ['stream', 'metric', 'before', 'after', 'significant']
+
+        >>> import polars as pl
+        >>> before = pl.DataFrame({"route": ["/cart", "/pay"] * 100, "duration": [0.01, 0.1] * 100})
+        >>> after = before.with_columns(duration=pl.Series([0.01, 0.3] * 100))
+        >>> print(lab.compare(before, after).findings[0])
+        route = /pay: latency ×3 (3 to 3), median 300 ms instead of 100 ms in 100 requests.
+
+    Notes:
+        A change must exceed the variation among 12 time blocks on each side, and these thresholds:
+
+        | Measure | Compares | Threshold |
+        |---|---|---|
+        | `latency` | Geometric mean latency of successful requests | ×1.2 |
+        | `tail` | Fraction slower than 1.5 × the baseline p95 | Lower bound ×2, and 1 point |
+        | `errors` | Fraction whose outcome is not ``ok`` | ×1.5 |
+        | `traffic` | Fraction of all requests, and request rate | ×1.5 and 5 points |
+
+        Points are percentage points. `tail` covers only requests for which `latency` finds no
+        change. A few bursts of failed or slow requests may be random, so they are reported as
+        `undecided` if the baseline has nothing similar. Doubled latency is usually detected in a
+        slice of 700 requests, and often missed in a slice of 100.
+
+        Each request is compared with its own route, so a shift in the route mix is not a
+        regression. A new value, such as a new version, is compared with the baseline requests that
+        match the slice's other conditions.
+
+        If the runs have **objectives**, a table of their verdicts comes first, and a changed
+        verdict is the headline. It is not one of the `regressions`; see `Changes.objective_table`.
+
+        **Two simulations** are displayed as a headline and a table with one row per stream. Error
+        rate and p50, mean and p99 latency are tested over 12 sections of the runs, and incidents
+        such as a short outage are detected as in `lab.impact`. Any significant change of at least
+        1% is a finding, and a degradation of at least 20% is a regression. `undecided` stays empty,
+        because seeds often differ widely.
+
+        An end-to-end stream gets a row if it shows a change that the other streams do not. A stream
+        that only one run has is marked as new or gone, and its latency is not compared.
+
+        Work does not count as faster if its slow part failed instead. A slower route mix is a
+        regression if a cache, fallback or fault diverted the requests. A change in p99 is reported
+        as `tail`, with a different outlier threshold if the one above misses it. Simulations can
+        also have these findings:
+
+        | Finding | Measure | Compares |
+        |---|---|---|
+        | `unfinished` | `errors` | Fraction of work that is stuck at the end |
+        | `wait` | `latency` | Mean wait, counting in-flight work at its current age |
+        | `begun` | `traffic` | Rate of work that stopped, or that a fault held back |
+
+        **Sweeps** are compared stream by stream, pairing the runs that have the same seed and
+        applying the same test across seeds. With a single sweep, each setting is compared with the
+        first. Every significant degradation is a regression, and a large one that is not
+        significant is `undecided`.
     """
     names = ["before", "after"]
     if isinstance(before, Mapping) and after is None:
@@ -66,7 +128,7 @@ def compare(
             ) from None
         names = keys if keys[0] != keys[1] else names
     before, after = (opened_result(_as_requests(side)) for side in (before, after))
-    found = what_changed(before, after, by=by, measures=measures, confidence=confidence)
+    found = changes_between(before, after, by=by, measures=measures, confidence=confidence)
     runs = dict(zip(names, (before, after), strict=True))
     return replace(found, _of_both_runs=DeferredOverview(runs))
 

@@ -56,7 +56,7 @@ class Sessions(Workload):
         max_failures: Total number of failed requests after which a user gives up, or null to never
             give up.
         node: Simulated node that the requests run on.
-        attributes: Request labels, for `what_changed` and `with_attributes`. Map each name to a
+        attributes: Request labels, for `lab.compare` and `with_attributes`. Map each name to a
             fixed value, or to a mapping of values to weights from which each request draws one.
 
     Raises:

@@ -57,7 +57,7 @@ class Workload(Sender):
         node: Simulated node on which the requests run.
         max_in_flight: Maximum number of concurrent requests. Further requests queue at the client
             in arrival order, and the wait counts towards their latency. Unlimited by default.
-        attributes: Request labels, for `what_changed` and `with_attributes`. Map each name to a
+        attributes: Request labels, for `lab.compare` and `with_attributes`. Map each name to a
             fixed value, or to a mapping of values to weights from which each request draws one.
 
     Raises:
@@ -317,7 +317,7 @@ class PacedUsers(Workload):
         pinned: Whether request k uses connection k modulo `connections`, as in wrk2, where each
             connection has its own schedule. Otherwise it uses the first free one.
         node: Simulated node that the requests run on.
-        attributes: Request labels, for `what_changed` and `with_attributes`. Map each name to a
+        attributes: Request labels, for `lab.compare` and `with_attributes`. Map each name to a
             fixed value, or to a mapping of values to weights from which each request draws one.
 
     Raises:

@@ -178,7 +178,7 @@ def takes_rows(function):
     """Return whether the first argument is more than a number or the result of an assessment."""
     first = next(iter(inspect.signature(function).parameters.values()))
     is_number = first.annotation in {"float", "int", "Sequence[float]"}
-    return not is_number and first.annotation not in {"Assessment", "analytics.Investigation"}
+    return not is_number and first.annotation not in {"Assessment", "Investigation"}
 
 
 def with_plain_arguments(function, rows):
@@ -227,7 +227,7 @@ def in_seconds(frame, origin):
 
 def parts_of(result):
     """Return the texts and numbers of a result that is not a frame; of a chart, its values."""
-    if isinstance(result, analytics.Investigation):
+    if isinstance(result, lab.Investigation):
         return [result.status, str(result.service), *result.during, *result.before]
     if isinstance(result, analytics.Changes):
         return result.sentences
@@ -433,7 +433,7 @@ def test_calls_that_would_be_misread_are_refused(columns, message):
         lab.investigate(pd.DataFrame(columns))
 
 
-@pytest.mark.parametrize("function", [analytics.investigate, charts.throughput, views.explore])
+@pytest.mark.parametrize("function", [lab.investigate, charts.throughput, views.explore])
 def test_windows_of_a_resampled_frame_do_not_count_as_calls(function):
     means = recording().to_pandas("requests").resample("1s")["duration"].mean()
     with pytest.raises(TypeError, match=r"one row per call.* before resample"):

@@ -258,7 +258,7 @@ def test_first_other_kinds_of_work_are_named_also_for_rows_that_an_analysis_chos
         == subjects.note_on_other_work(kinds.agents())
         == []
     )
-    compared = lab.compare(sim.recording, sim.recording).streams["work"]
+    compared = lab.compare(sim.recording, sim.recording).frame["stream"]
     assert {"shop.a", "shop.b"} < set(compared)
 
 

@@ -4,7 +4,7 @@ import pandas as pd
 import polars as pl
 import pytest
 
-from foundation_lab import analytics
+from foundation_lab import analytics, lab
 from foundation_lab.reporting import charts, views
 from tests.analytics.bank import bank
 
@@ -18,7 +18,7 @@ BUDGET = pl.DataFrame({"time": [1.0, 2.0], "failed": [0, 1], "left": [1.0, 0.5]}
         (charts.error_budget, "result of alerting.error_budget"),
         (charts.assessment, "result of alerting.assess"),
         (charts.alert_settings, "result of alerting.assess"),
-        (charts.investigation, "result of analytics.investigate"),
+        (charts.investigation, "result of lab.investigate"),
         (charts.comparison, "dict of named runs"),
     ],
 )
@@ -57,7 +57,7 @@ def test_frame_with_one_column_stands_for_its_values():
     assert analytics.confidence_interval(CALLS.select("duration")) == expected
 
 
-@pytest.mark.parametrize("function", [analytics.investigate, charts.waterfall, views.explore])
+@pytest.mark.parametrize("function", [lab.investigate, charts.waterfall, views.explore])
 def test_events_are_not_calls(function):
     with pytest.raises(TypeError, match=r"events, not calls.* the recording itself"):
         function(bank().events)

@@ -22,7 +22,8 @@ from foundation_lab import (
     lab,
     poisson,
 )
-from foundation_lab.analytics import investigate, red_metrics, self_times
+from foundation_lab.analytics import red_metrics, self_times
+from foundation_lab.lab import investigate
 
 PROGRAM = Path(__file__).parents[2] / "benchmarks" / "investigation.py"
 

@@ -4,9 +4,9 @@ import re
 
 import pytest
 
-from foundation_lab.analytics import investigate
 from foundation_lab.investigation.inquiry import Inquiry
 from foundation_lab.investigation.period import Period
+from foundation_lab.lab import investigate
 from tests.learning.traced import CLIENT, World, entry, working
 
 START, END = 25, 45

@@ -9,7 +9,7 @@ import random
 import pytest
 
 from foundation_lab import formats
-from foundation_lab.analytics import investigate
+from foundation_lab.lab import investigate
 from foundation_lab.reporting import charts, summarise
 from foundation_lab.reporting.key_findings import answer
 from foundation_lab.reporting.views.evidence import Evidence

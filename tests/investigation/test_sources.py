@@ -10,9 +10,9 @@ import polars as pl
 import pytest
 
 from foundation_lab import formats
-from foundation_lab.analytics import investigate
 from foundation_lab.analytics.named_series.counters import levels
 from foundation_lab.investigation.clues import Clue, is_conclusive, scores
+from foundation_lab.lab import investigate
 from foundation_lab.reporting import summarise
 from foundation_lab.reporting.key_findings import answer, reasons
 from foundation_lab.reporting.recording_charts.investigation_chart import investigation

@@ -80,7 +80,7 @@ workloads:
 """
 
 
-def test_what_changed_slices_runs_of_a_scenario_by_their_attributes(tmp_path):
+def test_compare_slices_runs_of_a_scenario_by_their_attributes(tmp_path):
     path, runs = tmp_path / "canary.yaml", []
     for seconds in (0.01, 0.03):
         path.write_text(SCENARIO.format(seconds=seconds, build='{"8": 1, "9": 1}'))

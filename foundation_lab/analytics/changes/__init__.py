@@ -1,4 +1,4 @@
-"""`what_changed`, which compares two sets of requests and finds the ones affected.
+"""`lab.compare`, which compares two sets of requests and finds the ones affected.
 
 Start with `comparison`. The search by request attributes uses:
 

@@ -190,7 +190,6 @@ class Overview:
         has_regression: Whether two single runs differ by enough to fail a comparison.
         run_cautions: The defects and cautions of two single runs.
         skips: The skipped steps that explain some of the `moves`.
-        unmarked: The `moves` as they rank if no skipped step is marked as lost work.
         test: A phrase that names the significance test, if a sweep's table has another.
     """
 
@@ -207,7 +206,6 @@ class Overview:
     has_regression: bool = False
     run_cautions: tuple[str, ...] = ()
     skips: Sequence[Skip] = ()
-    unmarked: Sequence[Move] = ()
     test: str = ""
 
     @classmethod
@@ -229,7 +227,6 @@ class Overview:
             for skip in skips
             if any(_is_skipped(move, skip) or _is_shortened(move, skip) for move in moves)
         ]
-        unmarked = largest_first(moves, declared)
         moves = [
             replace(move, is_lost_work=True)
             if any(_is_skipped(move, one) for one in skips)
@@ -255,7 +252,7 @@ class Overview:
         rows = sorted(rows, key=lambda row: row.name not in declared)
         moves = largest_first(moves, declared)
         overview = cls(rows, moves, doubts, biased, is_inconclusive, write, declared=declared)
-        return replace(overview, skips=skips, unmarked=unmarked)
+        return replace(overview, skips=skips)
 
     @property
     def table_rows(self) -> list[Row]:
@@ -341,11 +338,8 @@ class Overview:
 
     @property
     def plotted(self) -> list[Move]:
-        """The changes in the order of a plot's panels, which shows small trade-offs too.
-
-        Programs address panels by position, so a skipped step does not move to the top.
-        """
-        moves = self.unmarked or self.moves  # older pickles have only the latter
+        """The changes in the order of a plot's panels, which shows small trade-offs too."""
+        moves = self.moves
         if not moves or moves[0].is_harm is None:
             return list(moves)
         return [*self._with_opposite(moves[0], moves), *moves]

@@ -1,4 +1,4 @@
-"""`what_changed`, which searches two sets of requests for changes and describes them."""
+"""Searches two sets of requests for changes, and describes them."""
 
 from __future__ import annotations
 
@@ -10,7 +10,6 @@ from typing import Any, Final, Literal, get_args
 import numpy as np
 import polars as pl
 
-from foundation_lab._interface.suggestions import explains_keywords
 from foundation_lab.analytics.arguments import require_confidence
 from foundation_lab.analytics.changes import significance
 from foundation_lab.analytics.changes.cells import BLOCKS, FEWEST, Cells, Measure, cells_of
@@ -52,8 +51,7 @@ _INSTANTS: Final = 1e6
 """A rate is tested as a share of instants, of which there are so many for each request."""
 
 
-@explains_keywords
-def what_changed(
+def changes_between(
     before: Any,
     after: Any = None,
     *,
@@ -61,98 +59,14 @@ def what_changed(
     measures: str | Sequence[str] = MEASURES,
     confidence: float = 0.95,
 ) -> Changes:
-    """Compare two periods, runs or sweeps, and find changes in latency, errors or traffic.
-
-    Use it to check a deployment, a canary or a configuration change for regressions. The result
-    narrows each change down to a *slice* of requests, defined by up to three conditions such as
-    ``route = GET /cart and version = 2.4``. It tells you which requests are affected, while
-    `investigate` looks for the cause.
-
-    Args:
-        before: The baseline, as a recording, the results of `lab.sweep`, or a polars or pandas
-            dataframe with one row per request. A dataframe needs `duration` (in seconds) or
-            `outcome`, and uses row order if it has no `time`. Routes come from `route`, or else
-            from a column such as `operation`, `endpoint` or `path`. Filtered rows of
-            `Recording.with_attributes` work, as does `Recording.sessions`, which is used for a
-            recording without requests.
-        after: The data to compare with the baseline, such as a later period, a canary or the slow
-            requests. Omit it to compare the settings of a single sweep.
-        by: Columns to slice by. Defaults to the route and all label columns, except those with
-            numbers, unique ids or results such as a status, and those whose names suggest client
-            addresses, cookies or credentials.
-        measures: Any of ``latency``, ``tail``, ``errors`` and ``traffic``. Defaults to all four.
-        confidence: Minimum probability of reporting nothing when nothing changed. Defaults to 0.95.
-
-    Returns:
-        A `Changes` object with the `findings`, the `regressions` among them, and inconclusive
-        changes in `undecided`. To gate a deployment, check the last two, because traffic varies
-        with the time of day.
-
-    Raises:
-        ValueError: If either side has no requests, or a column, outcome or measure is unknown.
-        TypeError: If either side has an unsupported type, or only one side is a sweep.
-
-    Examples:
-        >>> import polars as pl
-        >>> before = pl.DataFrame({"route": ["/cart", "/pay"] * 100, "duration": [0.01, 0.1] * 100})
-        >>> after = before.with_columns(duration=pl.Series([0.01, 0.3] * 100))
-        >>> print(what_changed(before, after).findings[0])
-        route = /pay: latency ×3 (3 to 3), median 300 ms instead of 100 ms in 100 requests.
-
-    Notes:
-        A change must exceed the variation among 12 time blocks on each side, and these thresholds:
-
-        | Measure | Compares | Threshold |
-        |---|---|---|
-        | `latency` | Geometric mean latency of successful requests | ×1.2 |
-        | `tail` | Fraction slower than 1.5 × the baseline p95 | Lower bound ×2, and 1 point |
-        | `errors` | Fraction whose outcome is not ``ok`` | ×1.5 |
-        | `traffic` | Fraction of all requests, and request rate | ×1.5 and 5 points |
-
-        Points are percentage points. `tail` covers only requests for which `latency` finds no
-        change. A few bursts of failed or slow requests may be random, so they are reported as
-        `undecided` if the baseline has nothing similar. Doubled latency is usually detected in a
-        slice of 700 requests, and often missed in a slice of 100.
-
-        Each request is compared with its own route, so a shift in the route mix is not a
-        regression. A new value, such as a new version, is compared with the baseline requests that
-        match the slice's other conditions.
-
-        If the runs have **objectives**, a table of their verdicts comes first, and a changed
-        verdict is the headline. It is not one of the `regressions`; see `Changes.objective_table`.
-
-        **Two simulations** are displayed as a headline and a table with one row per stream. Error
-        rate and p50, mean and p99 latency are tested over 12 sections of the runs, and incidents
-        such as a short outage are detected as in `lab.impact`. Any significant change of at least
-        1% is a finding, and a degradation of at least 20% is a regression. `undecided` stays empty,
-        because seeds often differ widely.
-
-        An end-to-end stream gets a row if it shows a change that the other streams do not. A stream
-        that only one run has is marked as new or gone, and its latency is not compared.
-
-        Work does not count as faster if its slow part failed instead. A slower route mix is a
-        regression if a cache, fallback or fault diverted the requests. A change in p99 is reported
-        as `tail`, with a different outlier threshold if the one above misses it. Simulations can
-        also have these findings:
-
-        | Finding | Measure | Compares |
-        |---|---|---|
-        | `unfinished` | `errors` | Fraction of work that is stuck at the end |
-        | `wait` | `latency` | Mean wait, counting in-flight work at its current age |
-        | `begun` | `traffic` | Rate of work that stopped, or that a fault held back |
-
-        **Sweeps** are compared stream by stream, pairing the runs that have the same seed and
-        applying the same test across seeds. With a single sweep, each setting is compared with the
-        first. Every significant degradation is a regression, and a large one that is not
-        significant is `undecided`.
-    """
+    """Return what changed between two periods, runs or sweeps; `lab.compare` has the rules."""
     before, after = opened_result(before), opened_result(after)
     require_comparable(before, after)
     wanted = _measures(measures)
     confidence = require_confidence(confidence)
     if isinstance(before, Sweep) and (after is None or isinstance(after, Sweep)):
         across_seeds: Changes = before._analysed(
-            what_changed, after, by=by, measures=wanted, confidence=confidence
+            changes_between, after, by=by, measures=wanted, confidence=confidence
         )
         return across_seeds
     if after is None or isinstance(before, Sweep) or isinstance(after, Sweep):

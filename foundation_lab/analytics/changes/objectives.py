@@ -26,7 +26,7 @@ if TYPE_CHECKING:
     from foundation_lab.presentation.card import Card
 
 SIDE: Final = "run"
-"""The column that says ``before`` or ``after``, as in `Changes.streams`."""
+"""The column that says ``before`` or ``after``."""
 
 _VERDICTS: Final = ("missed", "no verdict", "met")
 """The new verdicts in the order in which a headline reports them."""

@@ -1,4 +1,4 @@
-"""The headline, table and caveats for `what_changed` on simulations."""
+"""The headline, table and caveats for `lab.compare` on simulations."""
 
 from __future__ import annotations
 

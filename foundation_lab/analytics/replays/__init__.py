@@ -1,4 +1,4 @@
-"""Comparison of two runs of a model, as used by `what_changed`, `impact` and reports.
+"""Comparison of two runs of a model, as used by `lab.compare`, `impact` and reports.
 
 Nothing in this package runs a model. Start with `comparison`, which compares two ledgers using the
 noise level of the less variable run.

@@ -1,4 +1,4 @@
-"""`what_changed` across seeds: each run is compared with the run that has the same seed.
+"""`lab.compare` across seeds: each run is compared with the run that has the same seed.
 
 The two runs of a pair share their random numbers as far as the change allows, so their difference
 has far less noise than either of them.
@@ -90,7 +90,7 @@ _Pairs: TypeAlias = Sequence[tuple[_OfRun, _OfRun]]
 _Contrasts: TypeAlias = dict[Contrast, _Stream]
 
 
-def what_changed(
+def changes_between(
     before: Results,
     after: Results | None,
     by: str | Sequence[str] | None,
@@ -298,7 +298,7 @@ def _result(
         notes=() if effects else ("They have no work in common.",),
         noun=streams[0].noun if streams else "request",
         across_seeds=About(
-            "what_changed",
+            "compare",
             rows=plain(basis),
             outcome=Outcome.of_all(effect.outcome for effect in effects),
             cautions=tuple(dict.fromkeys(cautions)),
@@ -323,7 +323,7 @@ def _places(before: Results, after: Results | None) -> list[tuple[int, int]]:
         raise ValueError(
             "The two sweeps have different settings. Use the same settings for both, or a single "
             "setting for the first. To compare settings within one sweep, call "
-            "what_changed(results)."
+            "lab.compare(results)."
         )
     return [(old.index(setting), place) for place, setting in enumerate(new)]
 

@@ -11,7 +11,7 @@ import numpy as np
 import polars as pl
 
 from foundation_lab.analytics.changes.cells import Measure
-from foundation_lab.analytics.changes.comparison import what_changed
+from foundation_lab.analytics.changes.comparison import changes_between
 from foundation_lab.analytics.changes.redaction import without_values
 from foundation_lab.analytics.changes.result import Change
 from foundation_lab.analytics.changes.search import LEAST_RATIO
@@ -102,7 +102,7 @@ class Slices:
         during, before = (self._rows.filter(side) for side in period.sides)
         if during.is_empty() or before.is_empty():
             return []
-        changes = what_changed(before, during, measures=("latency", "errors")).regressions
+        changes = changes_between(before, during, measures=("latency", "errors")).regressions
         only = "only " if len({each.slice for each in changes}) == 1 else ""
         private = [name for name in during.columns if not is_shown(name, self._recording.facts)]
         found = []
@@ -115,7 +115,7 @@ class Slices:
 
     @cached_property
     def _rows(self) -> pl.DataFrame:
-        # A user's own service may have outcomes that `what_changed` does not know.
+        # A user's own service may have outcomes that `lab.compare` does not know.
         outcome = pl.when(outcome="ok").then("outcome").otherwise(pl.lit("error"))
         rows = self._recording.with_attributes(self._requests)
         return without_copies(rows, self._recording.facts).with_columns(outcome=outcome)

@@ -29,7 +29,7 @@ from foundation_lab.recording.texts.secrets import without_secrets
 from foundation_lab.recording.work.kinds import SESSIONS, work_named
 from foundation_lab.reporting.agent_sections import idle_agents
 from foundation_lab.reporting.agent_sections.models import failed_calls
-from foundation_lab.reporting.impact.faults import when
+from foundation_lab.reporting.phrases import when
 from foundation_lab.reporting.tile import Tile, latency_scope, pooling
 from foundation_lab.summary.summary import Summary
 from foundation_lab.telemetry.events import agent, coordination, fault

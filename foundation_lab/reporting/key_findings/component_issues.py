@@ -9,8 +9,8 @@ from foundation_lab.formatting import count_text
 from foundation_lab.presentation.prose import code
 from foundation_lab.recording.work.kinds import MESSAGES
 from foundation_lab.reporting.agent_sections import findings as of_agents
-from foundation_lab.reporting.impact.faults import when
 from foundation_lab.reporting.key_findings.wording import Line, listed
+from foundation_lab.reporting.phrases import when
 from foundation_lab.telemetry.events import queue
 
 if TYPE_CHECKING:

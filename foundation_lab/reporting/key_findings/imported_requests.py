@@ -42,7 +42,7 @@ from foundation_lab.reporting.key_findings.work import (
 )
 
 if TYPE_CHECKING:
-    from foundation_lab.analytics import Investigation
+    from foundation_lab.investigation import Investigation
     from foundation_lab.reporting.views.evidence import Evidence
     from foundation_lab.summary.summary import Summary
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Final, NamedTuple, TypeAlias
 
 from foundation_lab.formatting import duration_text, first_few
-from foundation_lab.reporting.impact.faults import capitalised
+from foundation_lab.reporting.phrases import capitalised
 
 if TYPE_CHECKING:
     from foundation_lab.analytics.analyses.trends.latency_drift import Drift

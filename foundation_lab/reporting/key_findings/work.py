@@ -12,8 +12,8 @@ from foundation_lab.recording.texts.redaction import shown_errors
 from foundation_lab.recording.traces.attributes import with_routes
 from foundation_lab.recording.traces.failures import with_root_errors
 from foundation_lab.recording.work.kinds import REQUESTS
-from foundation_lab.reporting.impact.faults import when
 from foundation_lab.reporting.key_findings.wording import Line, drift_text, listed
+from foundation_lab.reporting.phrases import when
 from foundation_lab.summary.measures import Latency
 
 if TYPE_CHECKING:

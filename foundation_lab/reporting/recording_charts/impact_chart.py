@@ -69,7 +69,7 @@ def impact_chart(impact: Impact) -> Chart:
     Faults that acted together also get the repeat without each, where it differs from the run.
     """
     title = "The run, and its repeat without faults"
-    if not impact.effects:
+    if not impact._effects:
         return empty_chart(title, repr(impact))
     every = _panels(impact)
     panels = _those_that_fit(every)
@@ -134,9 +134,9 @@ def _heading(panel: _Panel) -> str:
 def _acting_together(impact: Impact) -> dict[str, dict[str, Pieces]]:
     """Return the work by kind without each fault whose effect no episode shows on its own."""
     alone = {finding.episode.faults for finding in impact.episodes}
-    uses = Counter(added.fault.name for added in impact.effects)
+    uses = Counter(added.fault.name for added in impact._effects)
     repeats = {}
-    for added in impact.effects if len(impact.effects) > 1 else ():
+    for added in impact._effects if len(impact._effects) > 1 else ():
         if added.finding.episode.faults not in alone:
             name = f"without {shortened(added.fault.name, LONGEST_TITLE // 2)}"
             if uses[added.fault.name] > 1:

@@ -2,11 +2,10 @@
 
 from __future__ import annotations
 
-from typing import Final
+from typing import TYPE_CHECKING, Final
 
 import polars as pl
 
-from foundation_lab import analytics
 from foundation_lab.analytics.frames import require_result
 from foundation_lab.formatting import duration_text, share_text
 from foundation_lab.recording.dates import dates
@@ -25,6 +24,9 @@ from foundation_lab.reporting.palette import (
     RED,
     translucent,
 )
+
+if TYPE_CHECKING:
+    from foundation_lab.investigation import Investigation
 
 _MOST_SERVICES: Final = 6
 _MOST_EVENTS: Final = 100
@@ -53,8 +55,8 @@ _ROOM_FOR_LABELS: Final = 1.45
 """The length of the axis of services, as a multiple of the longest bar."""
 
 
-def investigation(found: analytics.Investigation) -> Chart:
-    """Return the figure of `analytics.investigate`.
+def investigation(found: Investigation) -> Chart:
+    """Return the figure of `lab.investigate`.
 
     The upper panels show errors and latency of the requests, with the changed period in red, and
     faults, deployments and alerts as marks. The lowest one shows the time that requests spent in
@@ -62,7 +64,9 @@ def investigation(found: analytics.Investigation) -> Chart:
 
     If the answer rests on logs or metrics alone, the chart shows the strength of their clues.
     """
-    require_result("found", found, analytics.Investigation, "analytics.investigate")
+    from foundation_lab.investigation.result import Investigation  # noqa: PLC0415  (an add-on)
+
+    require_result("found", found, Investigation, "lab.investigate")
     requests = found.requests
     is_in_traces = found.clues.filter(source="traces", service=found.service or "").height > 0
     if found.start is not None and not is_in_traces and found.clues["source"].ne("traces").any():
@@ -97,7 +101,7 @@ def investigation(found: analytics.Investigation) -> Chart:
     return canvas.finish(bars="group", margins=Margins(top=125))
 
 
-def _of_clues(found: analytics.Investigation) -> Chart:
+def _of_clues(found: Investigation) -> Chart:
     """Return the strongest clues as bars, coloured by their source."""
     clues = found.clues.filter(pl.col("strength") > 0).head(_MOST_CLUES).with_row_index(offset=1)
     rows = [
@@ -121,7 +125,7 @@ def _of_clues(found: analytics.Investigation) -> Chart:
     return canvas.finish(bars="overlay")  # in a stack, plotly squeezes labels into the bars
 
 
-def _title(found: analytics.Investigation) -> str:
+def _title(found: Investigation) -> str:
     if found.start is None:
         if found.status == "too few":
             return "Too few requests to judge"

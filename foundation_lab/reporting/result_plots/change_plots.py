@@ -1,4 +1,4 @@
-"""The figure of `analytics.what_changed`: each finding over the time of both sides.
+"""The figure of `lab.compare`: each finding over the time of both sides.
 
 Sides that share a clock, such as a run and its replay, are drawn over each other.
 """

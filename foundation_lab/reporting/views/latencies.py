@@ -88,7 +88,7 @@ _NO_FILTERS: Final = Filters()
 def explore(recording: Calls | str | Path, requests: int = EXAMPLES) -> View:
     """Return latencies and failures over time, and the slowest requests of a selected period.
 
-    The incidents of `analytics.investigate` stand at the top, if there are any. Click one, or drag,
+    The incidents of `lab.investigate` stand at the top, if there are any. Click one, or drag,
     to select a period, and choose a filter: a route, the service that received the requests, a
     service that they called, or the value of an attribute. The counts are exact, and a line of
     Python below the figure returns the same requests. There are at most 40 filters.
@@ -104,7 +104,7 @@ def explore(recording: Calls | str | Path, requests: int = EXAMPLES) -> View:
 
     Args:
         recording: A recording, simulated or imported, or a frame of calls as for
-            `analytics.investigate`. The view of a frame has no line of Python.
+            `lab.investigate`. The view of a frame has no line of Python.
         requests: How many requests the view contains: the slowest of all, the slowest of each
             window of time, and failures of each kind. The slowest of each filter are added.
 

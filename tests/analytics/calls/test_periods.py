@@ -80,7 +80,7 @@ def test_calls_give_no_warning(name):
 @pytest.mark.parametrize(
     "function",
     [
-        analytics.investigate,
+        lab.investigate,
         lambda frame: lab.compare(CALLS, frame),
         charts.throughput,
         views.explore,

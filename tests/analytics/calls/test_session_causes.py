@@ -36,7 +36,7 @@ def test_requests_of_a_recording_without_calls_are_its_sessions(lossy):
     assert analytics.requests(recording).equals(recording.sessions)
 
 
-def test_what_changed_compares_sessions_also_beside_requests():
+def test_compare_compares_sessions_also_beside_requests():
     near, far = (teams.votes(latency=each, with_requests=True)[0].recording for each in (0.02, 0.1))
     (finding,) = lab.compare(near.sessions, far.sessions).findings
     assert (finding.slice, finding.ratio) == ("all votes", pytest.approx(5))

@@ -6,7 +6,6 @@ from types import SimpleNamespace
 import pytest
 
 from foundation_lab import lab
-from foundation_lab.analytics.changes import changed_metrics
 from foundation_lab.analytics.changes.changed_metrics import Move, Overview, Row
 from foundation_lab.analytics.changes.skipped_steps import skips_between
 from foundation_lab.analytics.metrics.unfinished import Unfinished
@@ -72,16 +71,12 @@ def test_skipped_work_is_lost_work(baked):
 
 
 @pytest.mark.parametrize("is_sweep", [False, True])
-def test_a_skip_does_not_change_the_panels_of_a_plot(is_sweep, monkeypatch):
-    def panels():
-        runs = (bakery_run(baked=baked) for baked in (1, 0.3))
-        changes = lab.compare(sweep) if is_sweep else lab.compare(*runs)
-        return [(trace.yaxis, list(map(str, trace.y))) for trace in changes.plot().data]
-
-    sweep = bakery_sweep([{}, {"baked": 0.3}]) if is_sweep else None
-    with_skip = panels()
-    monkeypatch.setattr(changed_metrics, "_is_skipped", lambda *_: False)
-    assert with_skip == panels()
+def test_a_plot_leads_with_the_skipped_work(is_sweep):
+    if is_sweep:
+        changes = lab.compare(bakery_sweep([{}, {"baked": 0.3}]))
+    else:
+        changes = lab.compare(bakery_run(baked=1), bakery_run(baked=0.3))
+    assert changes._overview.plotted[0].is_lost_work
 
 
 def test_skipped_work_is_lost_work_in_a_sweep():

@@ -1,4 +1,4 @@
-"""`what_changed` on a run and its replay."""
+"""`lab.compare` on a run and its replay."""
 
 from functools import cache, partial
 
@@ -369,7 +369,7 @@ def test_a_cure_has_the_counts_and_the_course_of_its_own_sides():
     assert cure.requests == (len(slow.requests), len(quick.requests))
     assert found.requests == len(quick.requests.filter(outcome="ok"))
     assert found.blocks["slice"][:12].mean() > 1.5 * found.blocks["slice"][12:].mean()
-    assert "sessions" in cure.streams["work"]
+    assert set(slow.sessions["protocol"]) <= set(cure.frame["stream"])
 
 
 @pytest.mark.parametrize("delay", [0.25, 0.5])

@@ -7,7 +7,6 @@ import pytest
 
 import foundation_lab as fl
 from foundation_lab import lab
-from foundation_lab.reporting import summarise
 from foundation_lab.reporting.documents.comparison import comparison
 
 
@@ -37,20 +36,13 @@ def replayed(**overrides):
     return lab.compare(run(), run(**overrides))
 
 
-def test_the_table_has_the_figures_of_the_summary():
-    table = replayed(shed=3).streams
-    for name, recording in {"before": run(), "after": run(shed=3)}.items():
-        for client in summarise(recording).clients:
-            (row,) = table.filter(stream=client.name, run=name).rows()
-            latency = client.latency
-            expected = client.success, latency.p50, latency.p99, client.throughput, client.in_flight
-            assert row[3:] == pytest.approx(expected)
-    assert len(table) == 4
-
-
-def test_other_input_has_a_table_without_rows():
-    found = lab.compare(run().requests, run().requests)
-    assert found.streams.equals(replayed().streams.clear())
+def test_the_frame_has_the_metrics_of_each_run():
+    frame = replayed(shed=3).frame
+    metrics = ["error_rate", "p50", "p99", "throughput"]
+    for side, recording in {"before": run(), "after": run(shed=3)}.items():
+        for row in lab.percentiles(recording).frame.to_dicts():
+            shown = dict(frame.filter(stream=row["stream"]).select("metric", side).rows())
+            assert [shown[name] for name in metrics] == pytest.approx([row[n] for n in metrics])
 
 
 def moves(changes, which="leading"):
@@ -160,8 +152,8 @@ def test_text_cell_page_and_plot_agree():
 
 def test_the_plot_draws_the_figure_of_each_statement():
     *_, before, after = lab.plot(replayed(slots=2)).data
-    left = replayed(slots=2).streams["left_waiting"].to_list()
-    assert [before.y[-1], after.y[-1]] in [left[:2], left[2:]]
+    left = [each.frame("clients")["in_flight"] for each in (run(), run(slots=2))]
+    assert (before.y[-1], after.y[-1]) in zip(*left, strict=True)
     assert len(lab.plot(replayed()).data) == 6  # p50, p99 and success
 
 

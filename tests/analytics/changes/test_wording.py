@@ -5,10 +5,10 @@ from dataclasses import replace
 import polars as pl
 import pytest
 
-from foundation_lab.analytics import what_changed
 from foundation_lab.analytics.changes.redaction import for_pages
 from foundation_lab.analytics.changes.result import Change, Changes
 from foundation_lab.analytics.changes.verdict import verdict
+from foundation_lab.lab import compare
 
 FAILED = "Requests failed more often: 20 % failed instead of 10 %."
 SLOWER = "Requests became slower: the median latency is 200 ms instead of 100 ms."
@@ -97,8 +97,8 @@ def test_pages_hide_only_the_values_of_private_columns():
 def test_sessions_are_compared_only_with_sessions_and_named_by_their_protocol():
     requests = pl.DataFrame({"sequence": range(4), "outcome": "ok", "duration": 1.0})
     votes = requests.with_columns(session_id=pl.lit("s"), protocol=pl.lit("majority_vote"))
-    found = what_changed(votes, votes)
+    found = compare(votes, votes)
     assert (found.noun, "session_id" in found.columns) == ("vote", False)
     assert "votes on each side" in found.notes[0]
     with pytest.raises(ValueError, match="requests with agent sessions"):
-        what_changed(requests, votes)
+        compare(requests, votes)

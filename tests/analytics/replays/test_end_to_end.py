@@ -45,6 +45,11 @@ def test_each_topic_is_added_once():
     assert additions(found, [account(MESSAGES, "jobs", 100, 10, "wait")]) == [{"failures"}, set()]
 
 
+def streams_in(changes):
+    """Return the streams that have a row, without the periods of any further rows."""
+    return {name.partition(", ")[0] for name in changes.frame["stream"]}
+
+
 @pytest.mark.parametrize("change", [{"scan": 1}, {"stages": 6}])
 def test_slower_journeys_are_a_regression_and_the_reverse_is_a_gain(change):
     runs = archive_run(), archive_run(**change)
@@ -53,16 +58,16 @@ def test_slower_journeys_are_a_regression_and_the_reverse_is_a_gain(change):
     (slower,) = found.regressions
     assert (slower.noun, slower.conditions) == ("journey", {"client": "upload"})
     assert [slower.before, slower.after] == pytest.approx(medians)
-    assert found.streams.tail(2)["stream"].to_list() == [JOURNEY] * 2
+    assert JOURNEY in streams_in(found)
     assert found.replay.differs
     assert not reverse.regressions
     assert [each.ratio < 1 for each in reverse.findings if each.noun == "journey"] == [True]
-    assert JOURNEY not in lab.compare(*runs, measures="errors").streams["stream"]
+    assert JOURNEY not in streams_in(lab.compare(*runs, measures="errors"))
 
 
 def test_a_slower_queue_needs_no_further_row():
     found = lab.compare(archive_run(), archive_run(stage_time=1))
-    assert found.streams["stream"][::2].to_list() == ORDINARY
+    assert streams_in(found) == set(ORDINARY)
     assert [each.noun for each in found.findings] == ["message"]
     paused = archive_run(faults=(("pause", "encoder", 40, 30),))
     assert lab.impact(paused).table["stream"].to_list() == ["step0"]
@@ -79,8 +84,6 @@ def test_delayed_background_work_is_harm_with_and_without_a_rerun():
     assert impact.table["p99"][0] == pytest.approx(30, abs=1)
     assert impact.frame.select("work", "is_clear").row(0) == ("journeys", True)
     assert 70 <= impact.frame["recovered"].item() < 75
-    assert impact.sentences == [impact.headline]
-    assert impact.effects[0].other.kind == JOURNEYS
     assert JOURNEY not in lab.impact(run, work="requests").table["stream"]
 
 
@@ -104,21 +107,21 @@ def test_failed_background_calls_are_mentioned():
 def test_simpy_entities_follow_the_same_rule(change, streams):
     runs = (lab.run(surgery, until=300, overrides=each) for each in ({}, change))
     found = lab.compare(*runs)
-    assert found.streams["stream"][::2].to_list() == streams
+    assert streams_in(found) == set(streams)
     assert len(found.regressions) == 1
 
 
 def test_a_brief_delay_of_requests_accounts_for_that_of_their_journeys():
     found = lab.compare(archive_run(), archive_run(faults=(("pause", "disk", 40, 9),)))
     assert found.regressions
-    assert JOURNEY not in found.streams["stream"]
+    assert JOURNEY not in streams_in(found)
 
 
 def test_only_a_queue_that_a_client_reaches_accounts_for_its_journeys():
     clients = "attach", "upload"
     runs = archive_run(clients=clients), archive_run(clients=clients, scan=1, stage_time=1.2)
-    streams = lab.compare(*runs).streams.filter(work="journeys", run="after")
-    assert streams["stream"].to_list() == ["attach (end to end)"]
+    streams = streams_in(lab.compare(*runs))
+    assert [name for name in streams if name.endswith("(end to end)")] == ["attach (end to end)"]
 
 
 def test_hanging_background_calls_leave_the_recovery_unknown():

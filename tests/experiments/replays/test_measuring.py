@@ -85,7 +85,7 @@ def test_a_fault_that_stays_has_no_recovery_and_its_waiting_counts():
 
 def test_a_fault_of_an_unused_service_has_no_effect():
     found = impact_of(shop(("spare", Outage(), WINDOW)))
-    assert found.sentences == ["`spare` outage (20–30 s) hit no calls."]
+    assert found.headline == "`spare` outage (20–30 s) hit no calls."
 
 
 def test_a_fault_on_several_targets_is_one_fault_and_two_equal_faults_are_two():
@@ -133,9 +133,9 @@ def test_a_partition_of_a_network_is_measured_on_votes():
 
 def test_a_stored_scenario_is_repeated_and_its_retries_are_named(tmp_path):
     run = lab.run("retry_storm", until=80)
-    (sentence,) = lab.impact(lab.Recording.load(run.save(tmp_path / "run"))).sentences
-    assert "`client_retry` made 5,741 retries, of which 5,741 reached a server" in sentence
-    assert "no recovery" in sentence
+    found = lab.impact(lab.Recording.load(run.save(tmp_path / "run")))
+    assert "`client_retry` made 5,741 retries, of which 5,741 reached a server" in repr(found)
+    assert "no recovery" in found.headline
 
 
 def test_a_model_that_is_not_deterministic_gives_a_warning():
@@ -145,7 +145,7 @@ def test_a_model_that_is_not_deterministic_gives_a_warning():
         return shop(("db", Outage(), WINDOW), service_time=0.1 * next(calls))(seed)
 
     with pytest.warns(UserWarning, match="not deterministic"):
-        assert "not deterministic" in impact_of(unsteady).sentences[0]
+        assert "not deterministic" in impact_of(unsteady).cautions[0]
 
 
 def test_a_simulation_without_its_function_is_refused():
@@ -178,9 +178,7 @@ def test_harm_to_votes_is_stated_although_requests_are_the_main_work():
     assert of_requests.frame["extra_failures"].item() == 0
     assert of_votes.frame["extra_failures"].item() == failed > 0
     assert of_votes.table.select("stream", "failed").rows() == [("majority_vote", failed)]
-    (effect,) = of_votes.effects
-    assert (effect.main.kind.name, effect.main.excess.is_harm) == ("requests", False)
-    assert effect.shown.run["outcome"].to_list() == run.work("sessions")["outcome"].to_list()
+    assert of_votes.frame["work"].item() == "sessions"
 
 
 def test_failures_that_either_of_two_faults_would_cause_are_stated():
@@ -190,12 +188,11 @@ def test_failures_that_either_of_two_faults_would_cause_are_stated():
         ("no faults", 0, 20),
         *[("other faults", 20, 20)] * 2,
     ]
-    assert all(text.startswith("On top of the other faults, ") for text in found.sentences)
 
 
 def test_a_lasting_delay_is_not_described_by_the_requests_that_the_end_cuts_off():
     delay = "db", Latency(delay=2), Window(start=20, duration=100)
-    (sentence,) = impact_of(shop(delay), until=60.1).sentences
+    sentence = impact_of(shop(delay), until=60.1).headline
     assert "hang" not in sentence
     assert sentence.endswith("with no recovery.")
 
@@ -204,7 +201,7 @@ def test_a_lasting_delay_is_not_described_by_the_requests_that_the_end_cuts_off(
 def test_a_slightly_different_latency_is_not_stated_beside_failures(seed):
     errors = "db", ErrorRate(rate=0.1), WINDOW
     model = shop(errors, arrivals=poisson(30), service_time=exponential(0.002))
-    (sentence,) = lab.impact(lab.run(model, seed=seed, until=35)).sentences
+    sentence = lab.impact(lab.run(model, seed=seed, until=35)).headline
     assert sentence.endswith("requests to fail.")
 
 
@@ -231,7 +228,6 @@ def test_frame_and_page_have_each_fault():
             "work": "requests",
         }
     ]
-    assert found.sentences == [found.headline]
     assert "<b>0 % → 100 %</b>" in found._repr_html_()
     assert repr(impact_of(shop(), until=1)) == "No fault was injected in this run."
 
@@ -281,30 +277,18 @@ def test_result_cannot_be_changed_and_equals_only_itself():
     found = lab.impact(run)
     assert len({found, found, lab.impact(run)}) == 2
     with pytest.raises(FrozenInstanceError):
-        found.effects = ()
+        found.episodes = ()
 
 
-def test_an_effect_describes_its_fault_and_the_work_of_both_runs():
+def test_a_fault_with_several_targets_has_one_row():
     run = lab.run(shop(("db spare", Outage(), WINDOW), service_time=0.1), until=60)
-    (effect,) = lab.impact(run).effects
-    fault, main, other, amplifiers, is_deterministic = effect
-    assert (other, amplifiers, is_deterministic) == (None, (), True)
-    assert (fault.targets, fault.spans, fault.is_open) == (("db", "spare"), ((20, 30),), False)
-    assert fault.name == "the outage of db and spare"
-    assert fault.text(run.clock) == f"{fault.name} from 20 s to 30 s"
-    assert (main.excess, main.first, main.last) == ((True, True, True, 30), 20, 30)
-    assert main.figures == ((20, 20, 0, None), (20, 0, 0, 0.1))
-    assert main.run.filter(failed=1)["end"].max() == 29.5
-    assert main.extra_wait == pytest.approx(-2)
-    assert main.twin.columns == ["start", "end", "outcome", "failed", "wait", "count"]
-    assert main.run["outcome"].drop_nulls().to_list() == run.requests["outcome"].to_list()
+    row = lab.impact(run).frame.select("service", "start", "end", "recovered", "extra_wait").row(0)
+    assert row == ("db, spare", 20, 30, 30, pytest.approx(-2))
 
 
-def test_an_effect_counts_the_work_that_never_ended():
-    (effect,) = impact_of(shop(("db", Pause(), Window(start=20, duration=99))), until=29.9).effects
-    assert (effect.fault.is_open, effect.main.excess.recovered) == (True, None)
-    assert [each.unfinished for each in effect.main.figures] == [20, 0]
-    assert effect.main.run["end"].null_count() == 20
+def test_work_that_never_ended_is_counted():
+    found = impact_of(shop(("db", Pause(), Window(start=20, duration=99))), until=29.9)
+    assert found.frame.select("end", "recovered", "extra_unfinished").row(0) == (29.9, None, 20)
 
 
 def test_requests_that_are_about_to_time_out_do_not_count_as_slow_successes():

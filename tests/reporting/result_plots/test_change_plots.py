@@ -1,4 +1,4 @@
-"""The panels of `what_changed` have each block at its place, in the unit of their axis."""
+"""The panels of `lab.compare` have each block at its place, in the unit of their axis."""
 
 from dataclasses import replace
 from types import SimpleNamespace

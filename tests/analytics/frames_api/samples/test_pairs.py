@@ -80,4 +80,4 @@ def test_large_difference_that_rests_on_one_incident_is_undecided():
     found = compare_samples(*runs, by="service", q=0.5)
     assert conclusion(found).outcome == "undecided"
     assert "Inconclusive: the mean of db went from 3." in str(found)
-    assert "with `analytics.what_changed`" in str(found)
+    assert "with `lab.compare`" in str(found)
