@@ -62,7 +62,7 @@ class Formatter:
         """Format a rate, with the unit that suits `like` if that is given."""
         if self.in_model_time:
             return f"{number_text(per_second)}/unit"
-        if self.clock._unit is None:  # programs read these cells from workbooks
+        if self.clock._unit is None:
             return f"{number_text(per_second)}/s"
         # Zero suits any unit, but "0/s" would be odd among the hours of a long run.
         return rate_text(per_second, like=like or per_second or 1 / self.clock._unit.seconds)

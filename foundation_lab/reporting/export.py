@@ -33,6 +33,8 @@ from foundation_lab.recording.exports.files import write_chrome, write_otlp
 from foundation_lab.recording.inputs import opened
 from foundation_lab.recording.recording import Recording
 from foundation_lab.recording.storage.batches import written
+from foundation_lab.reporting.documents.result_sheets import summary_sheet
+from foundation_lab.reporting.impact.table import formatter_of
 from foundation_lab.reporting.tables import tables
 from foundation_lab.reporting.workbook import workbook
 from foundation_lab.summary.summary import summarise
@@ -139,7 +141,8 @@ def _write_chrome(recording: Recording, folder: Path) -> None:
 def _write_xlsx(recording: Recording, folder: Path) -> None:
     summary = summarise(recording)
     run = list(msgspec.to_builtins(summary.run).items())
-    sheets = list(tables(summary))
+    write = formatter_of(recording)
+    sheets = [summary_sheet(table, summary, write) for table in tables(summary)]
     (folder / "summary.xlsx").write_bytes(workbook({"run": run}, sheets, is_report=False))
 
 

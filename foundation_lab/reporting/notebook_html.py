@@ -228,7 +228,7 @@ def _figures(summary: Summary, *, has_outcomes: bool) -> str:
 
 
 def _figures_of_agents(recording: Recording, summary: Summary) -> str:
-    figures = {each.name.lower(): each.value for each in key_figures(recording, summary)}
+    figures = key_figures(recording, summary)
     return _tiles(figures) if figures else ""
 
 

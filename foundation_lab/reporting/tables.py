@@ -47,27 +47,23 @@ def displayed_tables(
     recording: Recording,
     summary: Summary,
     is_wanted: Callable[[str], bool] = lambda _: True,
-    *,
-    as_sheets: bool = False,
 ) -> tuple[Table, ...]:
     """Return the tables that cells and reports display, with the standard metric definitions.
 
-    The summary differs for the sake of the programs that read it: it counts requests in the period
-    in which they ended, and its throughput includes failures. Programs read workbooks, too, so
-    `as_sheets` the tables also have the summary's columns.
+    The summary differs: it counts requests in the period in which they ended, and its throughput
+    includes failures.
     """
-    extra = ("client", "finished", "success") if as_sheets else ()
     first = chosen_tables(summary, lambda name: is_wanted(name) and name in _BEFORE_PERIODS)
-    periods = [periods_table(recording, *extra)] if is_wanted("periods") else []
+    periods = [periods_table(recording)] if is_wanted("periods") else []
     others = chosen_tables(
         summary, lambda name: is_wanted(name) and name not in {*_BEFORE_PERIODS, "periods"}
     )
 
     def displayed(table: Table) -> Table:
         if table.name != "clients":
-            return table if as_sheets else with_buffers(table, recording)
-        table = _with_throughput(table, summary, as_sheet=as_sheets)
-        return table if as_sheets else _with_measured_latencies(table, recording, summary)
+            return with_buffers(table, recording)
+        table = _with_throughput(table, summary)
+        return _with_measured_latencies(table, recording, summary)
 
     return tuple(displayed(table) for table in (*first, *periods, *others) if table.rows)
 
@@ -87,11 +83,11 @@ def _with_measured_latencies(clients: Table, recording: Recording, summary: Summ
     return clients._replace(rows=tuple(rows))
 
 
-def _with_throughput(clients: Table, summary: Summary, *, as_sheet: bool) -> Table:
-    """Return the table of clients with successes per second; only a sheet keeps all per second."""
+def _with_throughput(clients: Table, summary: Summary) -> Table:
+    """Return the table of clients with successes per second, in place of all per second."""
     columns = list(clients.columns)
-    place = len(columns) if as_sheet else columns.index(Column("per second", "number"))
-    columns[place : place + 1] = [Column("throughput", "number")]
+    place = columns.index(Column("per second", "number"))
+    columns[place] = Column("throughput", "number")
     rows = tuple(
         (*row[:place], client.goodput, *row[place + 1 :])
         for row, client in zip(clients.rows, _clients_and_total(summary), strict=True)

@@ -15,6 +15,7 @@ from foundation_lab.output.ownership import DOCUMENT_DATE, REPORT_AUTHOR
 if TYPE_CHECKING:
     from collections.abc import Mapping, Sequence
 
+    from foundation_lab.reporting.sheet import Sheet
     from foundation_lab.reporting.tables import Table
 
 SHEET_ROWS = 1_048_575
@@ -40,12 +41,17 @@ _TEXT_WIDTH: Final = 100
 _LINE_POINTS: Final = 15
 """The default height of a row in Excel, which holds one line."""
 
+_SMALL: Final = 0.1
+_TINY: Final = 1e-4
+"""Below these, three and six decimals would show fewer than three digits."""
+
 _STYLES: Final[dict[str, dict[str, Any]]] = {
     "heading": {"bold": True, "text_wrap": True, "valign": "top"},
     "prose": {"text_wrap": True, "valign": "top", "align": "left"},
     "date": {"num_format": "yyyy-mm-dd hh:mm:ss"},
     "count": {"num_format": "#,##0"},
-    "number": {"num_format": "0.000"},
+    "number": {"num_format": "#,##0.000"},
+    "small number": {"num_format": "0.000###"},
     "seconds": {"num_format": "0.000000"},
     "time": {"num_format": "0.000000"},
     "share": {"num_format": "0.00%"},
@@ -54,18 +60,18 @@ _STYLES: Final[dict[str, dict[str, Any]]] = {
 
 def workbook(
     lists: Mapping[str, Sequence[tuple[str, Any]]],
-    tables: Sequence[Table],
+    sheets: Sequence[Sheet],
     *,
     is_report: bool,
-    blank_nan: bool = False,
+    numbers: bool = True,
 ) -> bytes:
     """Return a workbook; the same content gives the same bytes.
 
     Args:
         lists: The first sheets by name, each with headings and their values.
-        tables: The further sheets.
+        sheets: The further sheets.
         is_report: Whether a later report may replace the file, as long as nobody has edited it.
-        blank_nan: Whether NaN is an empty cell. Otherwise it is ``#NUM!``, which breaks formulas.
+        numbers: Whether measurements are numbers, or else the text that other formats show.
 
     Raises:
         MissingExtra: XlsxWriter is not installed.
@@ -76,6 +82,7 @@ def workbook(
         raise MissingExtra.of("xlsxwriter", "excel") from error
     content = io.BytesIO()  # XlsxWriter would hide errors of the disk in exceptions of its own
     options = {"nan_inf_to_errors": True, "in_memory": True, "remove_timezone": True}
+    tables = [sheet.as_numbers() if numbers else sheet.as_text() for sheet in sheets]
     names = iter(_sheet_names([*lists, *(table.name for table in tables)]))
     with xlsxwriter.Workbook(content, options) as book:
         book.set_properties({"created": DOCUMENT_DATE, "author": REPORT_AUTHOR * is_report})
@@ -83,7 +90,7 @@ def workbook(
         for rows in lists.values():
             _write_list(book.add_worksheet(next(names)), rows, styles)
         for table in tables:
-            _write_table(book.add_worksheet(next(names)), table, styles, blank_nan=blank_nan)
+            _write_table(book.add_worksheet(next(names)), table, styles)
     return content.getvalue()
 
 
@@ -121,7 +128,7 @@ def _lines(text: str, width: int) -> int:
     return sum(max(math.ceil(len(line) / width), 1) for line in text.split("\n"))
 
 
-def _write_table(sheet: Any, table: Table, styles: dict[str, Any], *, blank_nan: bool) -> None:
+def _write_table(sheet: Any, table: Table, styles: dict[str, Any]) -> None:
     if len(table.rows) > SHEET_ROWS or len(table.columns) > _MOST_COLUMNS:
         warn_without_failing(
             f"The table on sheet {sheet.name!r} ({len(table.rows):,} × {len(table.columns):,}) was "
@@ -135,11 +142,20 @@ def _write_table(sheet: Any, table: Table, styles: dict[str, Any], *, blank_nan:
         sheet.set_column(place, place, 28 if column.kind == "text" else 12)
     for row, values in enumerate(table.rows[:SHEET_ROWS], start=1):
         for place, (value, column) in enumerate(zip(values, table.columns, strict=True)):
-            if blank_nan and isinstance(value, float) and math.isnan(value):
-                continue
-            kind = "date" if isinstance(value, date) else column.kind
-            _write_cell(sheet, row, place, value, styles.get(kind))
+            if isinstance(value, float) and math.isnan(value):
+                continue  # it would be #NUM!, which breaks formulas
+            _write_cell(sheet, row, place, value, styles.get(_style_of(value, column.kind)))
     sheet.freeze_panes(1, 1)
+
+
+def _style_of(value: Any, kind: str) -> str:
+    if isinstance(value, date):
+        return "date"
+    if kind == "number" and isinstance(value, int):
+        return "count"
+    if kind == "number" and isinstance(value, float) and 0 < abs(value) < _SMALL:
+        return "small number" if abs(value) >= _TINY else "general"
+    return kind
 
 
 def _write_cell(sheet: Any, row: int, place: int, value: Any, style: Any) -> None:

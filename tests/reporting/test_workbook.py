@@ -9,6 +9,7 @@ from decimal import Decimal
 import pytest
 from python_calamine import CalamineWorkbook
 
+from foundation_lab.reporting.sheet import Sheet
 from foundation_lab.reporting.tables import Table
 from foundation_lab.reporting.workbook import workbook
 from foundation_lab.summary.description import Column
@@ -16,7 +17,7 @@ from foundation_lab.summary.description import Column
 
 def read_back(*values):
     table = Table("data", "Data", (Column("value", "text"),), tuple((each,) for each in values), "")
-    content = workbook({}, [table], is_report=False)
+    content = workbook({}, [Sheet(table)], is_report=False)
     heading, *rows = (
         CalamineWorkbook.from_filelike(io.BytesIO(content))
         .get_sheet_by_index(0, load_merged_cells=False)

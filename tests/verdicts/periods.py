@@ -26,7 +26,7 @@ def metrics_of_periods(recording):
 def metrics_in(table):
     """Return the columns of `FORMATS`, given the rows of a table with its headings."""
     headings, *rows = table
-    headings = [heading.removesuffix(" (s)") for heading in headings]
+    headings = [heading.partition(" (")[0] for heading in headings]
     return [[row[headings.index(name)] for name in FORMATS] for row in rows]
 
 

@@ -109,13 +109,6 @@ def test_every_output_displays_the_periods_of_the_frame(run, tmp_path):
     values = [[None if cell == "" else cell for cell in row] for row in sheet]
 
     numbers = metrics_of_periods(recording)
-    released = frame.select("stream", pl.col("count") - pl.col("overdue"), "success").rows()
-    assert values[0][-3:] == ["client", "finished", "success"]
-    assert [row[-3:] for row in values[1:]] == [close_to(list(row)) for row in released]
-    if "requests" in run.truths:
-        assert {"per second", "throughput"} <= {
-            *book.get_sheet_by_name("clients", load_merged_cells=False).to_python()[0]
-        }
     assert metrics_in(values) == [close_to(list(row)) for row in numbers]
     assert_shows(periods_in(page), numbers)
     assert_shows(periods_in(recording._repr_html_())[:21], numbers[:20])

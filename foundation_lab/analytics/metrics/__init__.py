@@ -9,6 +9,5 @@ Start with `definitions`.
 - `end_to_end`: adds whole journeys to the streams.
 - `completions`: measures throughput by completion time, for plots and footers.
 - `unfinished`, `backlog`: decide whether work in flight distorts the metrics.
-- `totals`: pools all streams of one kind, for the key metrics of a workbook.
 - `significance`: ranks the changes in a metric and tests them for significance.
 """

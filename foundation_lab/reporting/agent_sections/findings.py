@@ -17,10 +17,10 @@ from foundation_lab.analytics.calls.session_example import (
     overdue_sessions,
     role_of,
 )
-from foundation_lab.analytics.metrics.table import KEY_TAILS, METRICS
-from foundation_lab.analytics.metrics.totals import measure_total
+from foundation_lab.analytics.metrics.definitions import measure, started_in
+from foundation_lab.analytics.metrics.ledger import pieces_of
+from foundation_lab.analytics.usage.reading import period_of
 from foundation_lab.formatting import count_text, duration_text
-from foundation_lab.presentation.values import SECONDS
 from foundation_lab.recording.recording import Recording
 from foundation_lab.recording.sessions.absences import absences
 from foundation_lab.recording.sessions.labels import ending_text, noun_for
@@ -30,7 +30,6 @@ from foundation_lab.recording.work.kinds import SESSIONS, work_named
 from foundation_lab.reporting.agent_sections import idle_agents
 from foundation_lab.reporting.agent_sections.models import failed_calls
 from foundation_lab.reporting.phrases import when
-from foundation_lab.reporting.tile import Tile, latency_scope, pooling
 from foundation_lab.summary.summary import Summary
 from foundation_lab.telemetry.events import agent, coordination, fault
 
@@ -46,40 +45,23 @@ _WHY_LOST: Final = {
 """How messages were lost, by the reason of their drop. All others are states of receivers."""
 
 
-def key_figures(recording: Recording, summary: Summary) -> list[Tile]:
+def key_figures(recording: Recording, summary: Summary) -> dict[str, str]:
     """Return how many sessions completed, how long they took, and how many messages were lost."""
-    figures, sessions = [], recording.sessions
+    figures, sessions = {}, recording.sessions
     if len(sessions):
-        noun = noun_for(sessions["protocol"].unique())
-        total = measure_total(work_named(recording, SESSIONS.name))
-        metrics = total.metrics
-        others = {"overdue": metrics.stuck, "still open": metrics.in_flight - metrics.stuck}
-        detail = f"{metrics.failed - metrics.stuck:,} failed"
-        detail += "".join(f", {count:,} {state}" for state, count in others.items() if count > 0)
-        detail += pooling(recording, total)
-        if unannounced := lost_results(recording)["number"].n_unique():
-            detail += f"; {unannounced:,} lost a message with the result"
-        name, completed = f"{noun.capitalize()}s completed", metrics.total - metrics.failed
-        value = f"{completed:,} of {metrics.total:,}"
-        figures.append(Tile(name, value, detail, metrics.failed > 0, completed))
+        start, end = period_of(recording)
+        every = pieces_of(work_named(recording, SESSIONS.name))
+        after_warm_up = started_in(every, (recording.horizon[0], end), start, math.inf)
+        metrics = measure(after_warm_up, (start, end))
+        noun, completed = noun_for(sessions["protocol"].unique()), metrics.total - metrics.failed
+        figures[f"{noun}s completed"] = f"{completed:,} of {metrics.total:,}"
         if not (math.isnan(metrics.p50) or summary.requests.started):  # requests fill the row
-            tails = ", ".join(
-                f"{METRICS[name].label} {duration_text(getattr(metrics, name))}"
-                for name in KEY_TAILS
-            )
-            detail = tails + latency_scope(recording, total)
-            name, value = "Median time to a result", duration_text(metrics.p50)
-            figures.append(Tile(name, value, detail, number=metrics.p50, unit=SECONDS))
+            figures["median time to a result"] = duration_text(metrics.p50)
     elif len(still_open := open_sessions(recording)):
-        name = f"{noun_for(still_open['protocol'].unique()).capitalize()}s still open"
-        figures.append(
-            Tile(name, f"{len(still_open):,}", "none ended", is_bad=True, number=len(still_open))
-        )
-    if sent := sum(each.sent for each in summary.protocols):
-        lost = sum(each.lost for each in summary.protocols)
-        late = sum(each.late for each in summary.protocols)
-        detail = f"of {sent:,} sent" + (f"; {late:,} more came too late" if late else "")
-        figures.append(Tile("Agent messages lost", f"{lost:,}", detail, number=lost))
+        noun = noun_for(still_open["protocol"].unique())
+        figures[f"{noun}s still open"] = f"{len(still_open):,}"
+    if any(each.sent for each in summary.protocols):
+        figures["agent messages lost"] = f"{sum(each.lost for each in summary.protocols):,}"
     return figures
 
 

@@ -7,7 +7,7 @@
 - `subjects`: the report on anything else, with `comparison` and `several_runs`.
 - `overviews`, `deferred_overview`: the overview with which a report opens.
 - `cards`: adapts the card of a result to a document.
-- `result_sheets`, `units`: results as sheets of a workbook.
+- `result_sheets`, `units`: results as the sheets of a workbook, with their units.
 - `sections`: converts the user's text, tables and figures to each format.
 - `pandas_tables`: which rows, columns and labels of a pandas table are shown.
 - `author_markdown`, `foreign_html`, `plotly_figures`: make these safe to embed.

@@ -1,7 +1,4 @@
-"""The titles and column headings that a page shows for the tables of a summary.
-
-Programs read the original names from workbooks and from `reporting.tables`, so those cannot change.
-"""
+"""The titles and column headings that a report shows for the tables of a summary."""
 
 from __future__ import annotations
 

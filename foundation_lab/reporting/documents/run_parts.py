@@ -56,11 +56,9 @@ def basis(
     )
 
 
-def tables_of(
-    recording: Recording, summary: Summary, *, as_sheets: bool = False
-) -> tuple[list[Table], list[Table]]:
+def tables_of(recording: Recording, summary: Summary) -> tuple[list[Table], list[Table]]:
     """Return the main tables, and those of components and events."""
-    every = list(displayed_tables(recording, summary, as_sheets=as_sheets))
+    every = list(displayed_tables(recording, summary))
     if recording.facts.files:
         every = for_imports(every, summary)
     every = for_agents(every, recording, summary)

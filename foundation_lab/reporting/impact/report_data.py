@@ -68,17 +68,6 @@ class Faults:
             return self.impact._splits or {}
         return splits_of(self.run, self.findings, None)
 
-    def for_sheets(self) -> tuple[list[FaultRow], Mapping[Verdict, Split | None]]:
-        """Return the rows and the splits for all faults together, as a workbook has them."""
-        if self.counterfactual is None:
-            return self.rows, self.splits
-        if self.impact is not None:
-            findings, rows = self.impact.episodes, self.impact._joint_rows
-        else:
-            findings = tuple(FaultEffects(self.run).jointly(self.counterfactual))
-            rows = fault_rows([finding.episode for finding in findings], "no faults")
-        return rows, splits_of(self.run, findings, self.counterfactual)
-
 
 def faults_of(run: Recording, *, may_call_function: bool, most_events: int | None = None) -> Faults:
     """Return what the faults did. This repeats a short run without any, and without each."""

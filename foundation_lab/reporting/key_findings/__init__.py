@@ -2,8 +2,7 @@
 
 The faults in a simulation are known, so `simulated_runs` lists them with their effects. Imported
 telemetry has no such record, so `imported_requests` reports the incidents that a search detected.
-For an application, `slow_spans` adds the inner spans that took the time. `tiles` has the key
-metrics of a workbook.
+For an application, `slow_spans` adds the inner spans that took the time.
 """
 
 # ruff: noqa: PLC0415  (`imported_requests` loads the root cause analysis)

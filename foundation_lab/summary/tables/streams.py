@@ -25,9 +25,8 @@ if TYPE_CHECKING:
 
 _KIND_OF_UNIT: Final[dict[str, Kind]] = {COUNT: "count", SHARE: "share", SECONDS: "seconds"}
 _KINDS: Final[dict[str, Kind]] = {
-    **dict.fromkeys(("stream", "client", "period", "fault"), "text"),
+    **dict.fromkeys(("stream", "period", "fault"), "text"),
     **dict.fromkeys(("from", "to"), "time"),
-    "finished": "count",
     "overdue": "count",
     "success": "share",
     "per second": "number",
@@ -53,7 +52,7 @@ def periods_for_frame(recording: Recording) -> Table:
     return _table("periods", _TITLE, (*_PERIOD, *_IN_FRAME), rows, note)
 
 
-def periods_table(recording: Recording, *extra_columns: str) -> Table:
+def periods_table(recording: Recording) -> Table:
     """Return the periods for display; there are no rows if nothing divides the run.
 
     They are those of `Recording.periods`. A run without faults is divided by its short workloads
@@ -65,13 +64,8 @@ def periods_table(recording: Recording, *extra_columns: str) -> Table:
     else:
         parts = parts_by_workload(recording, summary.objectives)
     rows = [row for _, row in _measured(recording, parts)] if len(parts) > 1 else []
-    table = _table(
-        "periods",
-        _TITLE,
-        (*_PERIOD, *_DISPLAYED, *extra_columns),
-        rows,
-        f"{_BY_START} {SUCCESSES_ONLY}",
-    )
+    note = f"{_BY_START} {SUCCESSES_ONLY}"
+    table = _table("periods", _TITLE, (*_PERIOD, *_DISPLAYED), rows, note)
     return table if summary.faults else table.without({"fault"})
 
 
@@ -88,7 +82,7 @@ def _measured(recording: Recording, parts: Sequence[Part]) -> Iterator[tuple[Par
         has_outcomes = work_named(recording, stream.kind.name).has_outcomes
         measured = measure_intervals(stream.pieces, recording.horizon, starts, ends)
         for part, (metrics, _) in zip(parts, measured, strict=True):
-            row = {"stream": stream.name, "client": stream.name, **_row(part, metrics)}
+            row = {"stream": stream.name, **_row(part, metrics)}
             if not has_outcomes:
                 row |= dict.fromkeys(("failed", "success", "error rate"))
             yield part, row
@@ -100,7 +94,6 @@ def _row(part: Part, metrics: Metrics) -> dict[str, Any]:
         **{metric.label: getattr(metrics, name) for name, metric in METRICS.items()},
         "from": part.start,
         "to": part.end,
-        "finished": metrics.total - metrics.stuck - metrics.drained,
         "failed": metrics.failed - metrics.stuck,  # these tables count stuck work as overdue
         "overdue": metrics.stuck,
         "success": 1 - metrics.error_rate,

@@ -31,24 +31,14 @@ def of(function, sim):
 
 
 def test_key_figures_count_completed_failed_and_open_sessions():
-    assert of(key_figures, sessions((1, None), (3, None))) == [
-        ("Sessions completed", "2 of 2", "0 failed", False, 2, "count"),
-        ("Median time to a result", "2 s", "p99 2.98 s", False, 2, "s"),
-    ]
-    assert of(key_figures, sessions((1, "outbid"), (None, None))) == [
-        ("Sessions completed", "0 of 1", "1 failed, 1 still open", True, 0, "count")
-    ]
-    assert of(key_figures, sessions((None, None))) == [
-        ("Sessions still open", "1", "none ended", True, 1, "count")
-    ]
-
-
-@pytest.mark.parametrize(("longest", "is_overdue"), [(0.1, True), (5, False)])
-def test_open_session_is_overdue_far_beyond_the_longest_that_ended(longest, is_overdue):
-    sim = sessions((longest, None), (None, None))
-    overdue = "1 session of agents was still open at the end, 'probe-2' for 10 s"
-    assert of(trouble, sim) == [overdue] * is_overdue
-    assert of(reasons, sim)[0][0] == ("An open session" if is_overdue else "Slowest session")
+    assert of(key_figures, sessions((1, None), (3, None))) == {
+        "sessions completed": "2 of 2",
+        "median time to a result": "2 s",
+    }
+    assert of(key_figures, sessions((1, "outbid"), (None, None))) == {
+        "sessions completed": "0 of 1"
+    }
+    assert of(key_figures, sessions((None, None))) == {"sessions still open": "1"}
 
 
 def test_the_oldest_open_session_is_explained():
@@ -113,7 +103,7 @@ def test_lost_messages_are_trouble_only_without_sessions():
         "agents lost 1 of 1 message in the whole run (1 in the network)",
         "1 agent crashed and stayed down",
     ]
-    assert of(key_figures, sim) == [("Agent messages lost", "1", "of 1 sent", False, 1, "count")]
+    assert of(key_figures, sim) == {"agent messages lost": "1"}
     PeerSession(ada, "probe").fail("outbid")
     assert of(trouble, sim) == [
         (

@@ -13,7 +13,6 @@ from foundation_lab.reporting.key_findings import answer
 from foundation_lab.reporting.report import render
 from foundation_lab.reporting.views.evidence import Evidence
 from tests.recording.sessions import teams
-from tests.reporting.key_findings.tiles import tiles_of
 from tests.reporting.pages import read_table
 
 
@@ -123,7 +122,7 @@ def test_beside_requests_the_report_counts_lost_messages_and_draws_a_failed_vote
     sim, _ = teams.votes(loss=0.2, until=99, with_requests=True)
     page = render(sim.recording)
     lost = sim.recording.frame("mabeam.coordination.message_dropped").filter(reason="loss").height
-    assert tiles_of(sim.recording)["Agent messages lost"].value == str(lost)
+    assert read_table(page, "sessions")[0]["lost"] == str(lost)
     diagram = words(re.search(r'(?s)<section id="one-session">.*?</section>', page)[0])
     session = re.search(r"Messages of a failed vote The vote '(.*?)' timed out", diagram)[1]
     assert diagram.count("(loss)") == sim.recording.sessions.filter(session_id=session)["lost"][0]

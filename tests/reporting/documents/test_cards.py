@@ -39,4 +39,3 @@ def test_findings_show_cards_without_advice(tmp_path, monkeypatch):
     assert finding.span.text == "⚠ Few rows."
     book = sheets(lab.report(run, tmp_path / "r.xlsx"))
     assert dict(book["answer"])["Trends"] == "<web> is slow.\nFew rows.\nSeed 1."
-    assert book["trends"] == [["stream"], ["<web>"]]

@@ -30,8 +30,8 @@ def in_markdown(section):
 
 
 def sheets(sections, **options):
-    _, first, last = Sections(sections).for_workbook(**options)
-    content = workbook({}, [*first, *last], is_report=False)
+    _, own = Sections(sections).for_workbook()
+    content = workbook({}, own, is_report=False, **options)
     book = CalamineWorkbook.from_filelike(io.BytesIO(content))
     return {
         name: book.get_sheet_by_name(name, load_merged_cells=False).to_python(skip_empty_area=False)
@@ -142,7 +142,7 @@ def test_every_format_omits_exactly_what_is_masked(mask, note):
     style, masked = MASKS[mask]
     words = {"7351", "8812", "5163", "8584", "acme", "zeta", "iban", "owner"}
     styler = style(clients(note))
-    for shown in on_page, in_markdown, in_sheet, lambda each: in_sheet(each, numbers=True):
+    for shown in on_page, in_markdown, in_sheet, lambda each: in_sheet(each, numbers=False):
         text = str(shown(styler))
         assert {word for word in words if word not in text} == set(masked.split())
     assert styler.data.equals(clients(note))
@@ -185,10 +185,10 @@ def test_integer_labels_of_a_series_are_in_every_format(labels, numbers):
     assert in_sheet(counts, numbers=numbers) == [["requests", "index"], [950, first], [50, second]]
 
 
-def test_filtered_frame_shows_its_labels_but_its_sheet_keeps_its_columns():
+def test_filtered_frame_keeps_its_labels_in_every_format():
     slow = pd.DataFrame({"p99": [1, 8, 9]}).query("p99 > 5")
     assert in_markdown(slow)[1:] == on_page(slow)[1:] == [["1", "8"], ["2", "9"]]
-    assert in_sheet(slow) == [["p99"], [8], [9]]
+    assert in_sheet(slow) == [["p99", "index"], [8, 1], [9, 2]]
 
 
 @pytest.mark.parametrize(

@@ -1,25 +1,30 @@
-"""With `numbers=True`, the measurements in a workbook are numeric cells with units."""
+"""A workbook holds numbers with their units, or on request the text of the other formats."""
 
+import io
 import math
 import re
 import zipfile
 
 import polars as pl
 import pytest
+from bs4 import BeautifulSoup
 
-from foundation_lab import analytics, lab
+from foundation_lab import lab
+from foundation_lab.presentation.values import PER_SECOND, SECONDS
+from foundation_lab.reporting.sheet import Sheet
+from foundation_lab.reporting.tables import Column, Table
+from foundation_lab.reporting.workbook import workbook
 from tests.lab.inputs import car_wash, depot_run
 from tests.reporting.documents.kiosk import KINDS, SHORT, kiosk, records, result, run
-from tests.reporting.pages import sheets
+from tests.reporting.pages import sheets, table_rows
+from tests.verdicts.case import command
 
 DELAY = pytest.approx(0.1)
 
 
 @pytest.fixture
 def book(tmp_path):
-    return lambda subject, **options: records(
-        lab.report(subject, tmp_path / "r.xlsx", numbers=True, **options)
-    )
+    return lambda subject, **options: records(lab.report(subject, tmp_path / "r.xlsx", **options))
 
 
 def with_numbers_as_text(path):
@@ -31,33 +36,75 @@ def with_numbers_as_text(path):
     }
 
 
-def test_a_run_has_numbers_as_text_only_by_default(tmp_path):
-    default = lab.report(run(), tmp_path / "default.xlsx")
-    numeric = lab.report(run(), tmp_path / "numeric.xlsx", numbers=True)
-    assert with_numbers_as_text(default) >= {"answer", "objectives", "percentiles"}
+def test_a_run_has_numbers_unless_text_is_asked_for(tmp_path):
+    numeric = lab.report(run(), tmp_path / "numeric.xlsx")
+    text = lab.report(run(), tmp_path / "text.xlsx", numbers=False)
+    assert with_numbers_as_text(text) >= {"overview", "objectives", "percentiles", "impact"}
     assert not with_numbers_as_text(numeric)
-    assert [name for name in sheets(numeric) if name != "key metrics"] == list(sheets(default))
+    assert list(sheets(numeric)) == list(sheets(text))
+    assert list(sheets(numeric))[:3] == ["answer", "run", "overview"]
+    assert sheets(lab.report(run(), tmp_path / "same.xlsx", numbers=True)) == sheets(numeric)
 
     found, exact = records(numeric), lab.percentiles(run()).frame.row(0, named=True)
     errors = pytest.approx(exact["error_rate"])
     objectives = [(row["observed"], row["at most"], row["unit"]) for row in found["objectives"]]
     assert objectives == [(DELAY, 0.25, "s"), (errors, 0.5, "fraction")]
-    assert [(row["value"], row["unit"]) for row in found["key metrics"]] == [
-        (exact["count"], "count"),
-        (pytest.approx(1 - exact["error_rate"]), "fraction"),
-        (DELAY, "s"),
-        (DELAY, "s"),
-    ]
     assert found["percentiles"][0]["error_rate"] == errors
     assert found["clients"][0]["throughput (1/s)"] > 0
     assert found["impact"][0]["baseline_p50 (s)"] == DELAY
     assert {"start (s)", "slope (unit/s)", "unit"} <= found["trend"][0].keys()
 
 
-def test_the_key_metrics_of_agents_are_numbers(book):
-    values = {row["metric"]: row["value"] for row in book(depot_run())["key metrics"]}
-    assert values["Votes completed"] == len(depot_run().sessions)
-    assert values["Agent messages lost"] == 0
+def test_all_sheets_of_a_run_have_the_same_throughput(book):
+    found, exact = book(run()), lab.percentiles(run()).frame["throughput"].item()
+    for name in ("overview", "clients", "percentiles"):
+        assert found[name][0]["throughput (1/s)"] == pytest.approx(exact)
+    assert "per second" not in found["clients"][0]
+
+
+@pytest.mark.parametrize("analysis", [lab.percentiles, lab.anomalies, lab.trends])
+def test_text_is_that_of_the_displayed_table(analysis, tmp_path):
+    found = analysis(run())
+    _, (_, *rows) = sheets(found.report(tmp_path / "r.xlsx", numbers=False)).values()
+    shown = table_rows(BeautifulSoup(found._repr_html_(), "html.parser"))
+    assert shown
+    for displayed, cells in zip(shown, rows, strict=True):
+        assert {part for text in displayed for part in text.split(" → ")} <= {*cells}
+
+
+def test_text_has_the_unit_of_each_row(book):
+    (p50,) = (
+        row for row in book(result("Changes"), numbers=False)["metrics"] if row["metric"] == "p50"
+    )
+    assert (p50["before"], p50["after"]) == ("100 ms", "400 ms")
+    rows = book({"a": run(), "b": run()}, numbers=False)["objectives"]
+    assert [row["at most"] for row in rows] == ["250 ms", "50 %"] * 2
+
+
+def test_commands_write_numbers(tmp_path):
+    saved = run().save(tmp_path / "run")
+    command("report", saved, "--out", tmp_path / "report.xlsx")
+    command("compare", saved, saved, "--out", tmp_path / "compare.xlsx")
+    command("export", saved, "--format", "xlsx", "--out", tmp_path / "export")
+    for name in ("report.xlsx", "compare.xlsx", "export/summary.xlsx"):
+        assert not with_numbers_as_text(tmp_path / name)
+
+
+@pytest.mark.parametrize(
+    ("value", "number_format"),
+    [(1234.5, ["#,##0.000"]), (0.0123, ["0.000###"]), (1e-7, []), (1234, ["#,##0"])],
+)
+def test_a_number_format_keeps_three_digits(value, number_format):
+    table = Table("rates", "", (Column("rate", "text"),), ((value,),))
+    content = workbook({}, [Sheet(table, {"rate": PER_SECOND})], is_report=False)
+    with zipfile.ZipFile(io.BytesIO(content)) as parts:
+        used = re.findall('formatCode="(.*?)"', parts.read("xl/styles.xml").decode())
+    assert used == number_format
+
+
+def test_a_column_that_a_styler_converts_has_no_unit():
+    table = Table("calls", "", (Column("p50", "text"),), (("12 ms",),))
+    assert Sheet(table, {"p50": SECONDS}).as_numbers() == table
 
 
 CELLS = {
@@ -83,13 +130,12 @@ def test_a_result_has_units_as_a_subject_and_as_a_section(kind, book):
 def test_rows_of_different_metrics_have_their_own_units(book):
     sweep = result("Results")
     own = {"gate": result("Verdicts"), "summary": sweep.summary(), "sweep": sweep}
-    found = book(result("Changes"), sections=own | {"": analytics.percentiles(run().requests)})
+    found = book(result("Changes"), sections=own)
     units = {name: [row.get("unit") for row in rows] for name, rows in found.items()}
     assert units["gate"] == ["s", "fraction", "per second"]
     assert units["metrics"] == ["fraction", "s", "s", "s", "per second"]
     assert units["summary"] == units["sweep intervals"] == 2 * ["fraction"] + 4 * ["s"]
-    assert found["sweep"][0]["mean (s)"] == DELAY == found["streams"][0]["p50 (s)"]
-    assert found["Percentiles of duration"][0]["max (s)"] == DELAY
+    assert found["sweep"][0]["mean (s)"] == DELAY
 
 
 def test_the_times_of_a_simpy_model_are_not_seconds(book):
@@ -118,6 +164,6 @@ def test_infinity_and_nan_are_not_error_cells(tmp_path):
         2,
         "inf",
     ]
-    path = sweep.report(tmp_path / "r.xlsx", numbers=True, sections=pl.Series([math.nan]))
+    path = sweep.report(tmp_path / "r.xlsx", sections=pl.Series([math.nan]))
     with zipfile.ZipFile(path) as parts:
         assert not any(b't="e"' in parts.read(name) for name in parts.namelist())

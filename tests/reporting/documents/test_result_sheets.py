@@ -31,7 +31,7 @@ def columns(sheet):
 def test_sweep_has_a_row_per_setting(books):
     table = columns(books[1]["sweep"])
     assert table["seconds"] == [0.1, 0.3]
-    assert table["mean"] == pytest.approx([0.1, 0.3])
+    assert table["mean (s)"] == pytest.approx([0.1, 0.3])
     assert len(columns(books[1]["sweep runs"])["seed"]) == 4
 
 
@@ -48,8 +48,9 @@ def test_search_has_a_row_per_value(books):
     assert table["estimate"] == pytest.approx(table["value"])
 
 
-def test_other_sheets_keep_their_names_and_positions(books):
-    plain, with_sections = (list(book.items()) for book in books)
-    assert [name for name, _ in plain[-2:]] == ["overview", "overview resources"]
-    assert with_sections[1 : len(plain) - 2] + with_sections[-2:] == plain[1:]
-    assert books[1]["Clients 2"] == books[1]["sweep"]
+def test_sections_follow_the_overview(books):
+    plain, with_sections = (list(book) for book in books)
+    assert with_sections[:5] == ["answer", "run", "overview", "overview resources", "sweep"]
+    assert with_sections[-1] == plain[-1]
+    assert books[1]["Clients"] == books[1]["sweep"]
+    assert books[1]["clients 2"] == books[0]["clients"]

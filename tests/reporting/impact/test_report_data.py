@@ -74,24 +74,24 @@ def test_each_stream_gets_its_own_fault_and_recovery(pause, tmp_path):
     )
 
 
-def test_workbook_has_the_single_faults_on_its_last_sheet(tmp_path):
-    book = sheets_of(run_of(), tmp_path)
-    assert [row[-1] for row in book["impact"]] == ["no faults"] * 2
-    assert list(book)[-1] == "impact of each fault"
-    assert [(*row[:2], row[-1]) for row in book["impact of each fault"]] == [
+def test_workbook_has_the_rows_of_the_impact_table(tmp_path):
+    run = run_of()
+    rows = [(*row[:2], row[-1]) for row in sheets_of(run, tmp_path)["impact"]]
+    assert rows == lab.impact(run).table.select("fault", "stream", "compared_with").rows()
+    assert rows[2:] == [
         ("store pause", "jobs", "other faults"),
         ("db outage", "web", "other faults"),
     ]
 
 
 @pytest.mark.parametrize(("outages", "calls"), [(7, 9), (8, 1)])
-def test_many_faults_get_the_during_table_but_keep_their_sheet(outages, calls, tmp_path):
+def test_many_faults_get_the_during_table_in_every_format(outages, calls, tmp_path):
     run = run_of(outages=[(60 + 5 * number, 1) for number in range(outages)])
     faults = faults_of(run)
     assert len(BUILDS) == calls
     assert faults.rows[0].compared_with == ("before" if calls == 1 else "no faults")
     assert [split.is_from_rerun for split in faults.splits.values()] == [calls > 1]
-    assert {row[-1] for row in sheets_of(run, tmp_path)["impact"]} == {"no faults"}
+    assert sheets_of(run, tmp_path)["impact"][0][-1] == faults.rows[0].compared_with
 
 
 def test_all_reruns_together_have_a_limit():

@@ -15,11 +15,9 @@ from foundation_lab.errors import BackendError
 from foundation_lab.recording.schema import Defect
 from foundation_lab.reporting import summarise
 from foundation_lab.reporting.key_findings import answer, reasons
-from foundation_lab.reporting.key_findings.tiles import tiles
 from foundation_lab.reporting.palette import GREEN
 from foundation_lab.reporting.report import render
 from foundation_lab.reporting.views.evidence import Evidence
-from tests.reporting.key_findings.tiles import tiles_of
 from tests.reporting.pages import read_table, sheets
 
 RATE = 2
@@ -111,7 +109,6 @@ def test_defects_and_a_standstill_open_the_answer_and_overdue_work_is_no_success
     card = answer_on(run).card
     assert (card.headline, card.findings[1]) == ("A <task> died.", "`web` requests stalled at 20 s")
     page, cell = render(run), run._repr_html_()
-    assert tiles_of(run)["Success rate"] == ("32.8 %", "0 failed, 80 never ended")
     assert read_table(page, "overview")[0]["failed"] == "80"
     assert all("A &lt;task&gt; died." in each for each in (page, cell))
     assert ">67.2 %<" in cell
@@ -165,11 +162,9 @@ def test_the_cards_count_failed_overdue_and_unfinished_work_apart():
 
     sizes = iter([0.25, 0.5, 0.5, 99, *[0.5] * 17])
     fl.Workload(sim, "web", fl.timestamps(range(21)), lambda: pack(next(sizes)))
-    found = tiles_of(lab.run(sim, until=20.1))
-    assert "1 more had not ended" in found["Requests"].detail
-    assert found["Success rate"] == ("5 %", "18 failed, 1 never ended")
-    assert ("5 %", "1 never ended") in found.values()
-    assert "; only 5 % succeeded" in found["Latency p99"].detail
+    frame = lab.overview(lab.run(sim, until=20.1)).frame
+    rows = frame.select("stream", "count", "failed", "in_flight").rows()
+    assert {row[1:] for row in rows} == {(20, 19, 1)}
 
 
 def test_the_workbook_of_a_run_with_trouble_asks_what_went_wrong(tmp_path):
@@ -201,15 +196,13 @@ def test_the_reactions_to_several_episodes_have_their_times():
     assert all("retrying()" in each._repr_html_() for each in (run, summarise(run)))
 
 
-@pytest.mark.parametrize(("duration", "is_marked"), [(0.5, False), (999, True)])
-def test_a_single_overdue_request_marks_the_success_rate(duration, is_marked):
+@pytest.mark.parametrize(("duration", "is_stuck"), [(0.5, False), (999, True)])
+def test_a_single_overdue_request_counts_as_failed(duration, is_stuck):
     sim = fl.Simulation(1)
     fl.Workload(
         sim, "web", fl.timestamps(range(150)), lambda: sim.sleep(0.5 if sim.now else duration)
     )
-    run = lab.run(sim, until=150)
-    marked = [tile.name for tile in tiles(Evidence(run), summarise(run)) if tile.is_bad]
-    assert marked == ["Success rate"] * is_marked
+    assert lab.overview(lab.run(sim, until=150)).frame["failed"].item() == is_stuck
 
 
 @pytest.mark.parametrize("target", ["spare", "ann"])

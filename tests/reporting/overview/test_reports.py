@@ -54,11 +54,11 @@ def test_an_overview_can_be_a_section(suffix, tmp_path):
     assert has_tables(page_of(depot_run(), tmp_path / f"r{suffix}", sections=[excerpt]), excerpt)
 
 
-def test_workbooks_end_with_the_frames(tmp_path):
+def test_workbooks_have_the_frames(tmp_path):
     compared = lab.compare(kiosk_run(), kiosk_run(seconds=0.25))
     for subject, medians in ((kiosk_run(), [0.5]), (compared, [0.5, 0.25])):
         book = sheets(lab.report(subject, tmp_path / "r.xlsx", sections={"Plan": compared.frame}))
-        assert list(book)[-2:] == ["overview", "overview resources"]
+        assert "overview resources" in book
         headings, *rows = book["overview"]
         assert [row[headings.index("p50 (s)")] for row in rows] == pytest.approx(medians)
 

@@ -5,7 +5,6 @@
 
 import pytest
 
-from tests.reporting.key_findings.tiles import check_tiles
 from tests.reporting.random_systems.changes import check_change_rows
 from tests.reporting.random_systems.reading import check_displayed_outcomes, check_texts
 from tests.verdicts.case import Case
@@ -41,7 +40,6 @@ def test_all_that_is_said_of_a_system_is_true(number, tmp_path):
     check_change_rows(case)
     check_displayed_outcomes(case)
     check_texts(case)
-    check_tiles(case.faulty.recording)
     assert_no_wrong_verdict(case, "harsh")
 
 
@@ -50,5 +48,4 @@ def test_all_that_is_said_of_a_mild_system_is_true(number, tmp_path):
     case = Case(number, tmp_path, "mild")
     check_change_rows(case)
     check_texts(case)
-    check_tiles(case.faulty.recording)
     assert_no_wrong_verdict(case, "mild")

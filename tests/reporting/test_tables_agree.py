@@ -1,4 +1,4 @@
-"""A report's key metrics and tables agree with `lab.percentiles`."""
+"""A report's tables agree with `lab.percentiles`."""
 
 import itertools
 from functools import cache, partial
@@ -17,7 +17,6 @@ from foundation_lab.reporting.views.evidence import Evidence
 from foundation_lab.summary.tables.streams import streams_table
 from foundation_lab.telemetry import emit
 from tests.analytics import kinds
-from tests.reporting.key_findings.tiles import check_tiles, tiles_of
 from tests.reporting.pages import read_table
 
 
@@ -97,41 +96,10 @@ RUNS = {
 }
 
 
-@pytest.mark.parametrize("name", RUNS)
-def test_tiles_pool_the_rows_of_the_table(name):
-    run = RUNS[name]()
-    assert tiles_of(run)
-    check_tiles(run)
-
-
-def test_simpy_model_has_no_tiles_because_its_time_unit_is_unknown():
-    assert not tiles_of(kinds.simpy_model())
-
-
-def test_store_items_are_timed_until_their_worker_is_done():
-    with lab.record() as runs:
-        sim = fl.Simulation(1)
-        fl.Backend(sim, "idle", service_time=1)  # with a service, time is in seconds
-        packing(sim)
-        sim.run(until=30)
-    (run,) = runs
-    assert tiles_of(run)["Latency p50"].value == "2 s"
-    check_tiles(run)
-
-
-def test_latency_below_a_fault_table_states_its_period():
-    faulty = kinds.broker()
-    assert "whole run" in tiles_of(faulty)["Latency p99"].detail
-    assert "whole run" not in tiles_of(exports())["Latency p99"].detail
-
-
 def test_page_includes_drained_work_everywhere():
     page = render(exports())
-    check_tiles(exports())
-    tile = tiles_of(exports())["Latency p99"]
     in_tables = [read_table(page, anchor)[0]["p99"] for anchor in ("overview", "clients")]
-    assert [tile.value, *in_tables] == ["30 s"] * 3
-    assert " 10 " in tile.detail
+    assert in_tables == ["30 s"] * 2
     assert " 10 " in dict(reasons(Evidence(exports()), summarise(exports())))["Slowest request"]
 
 
@@ -151,25 +119,3 @@ def test_client_and_terminal_tables_agree_with_percentiles(name):
         shown = {row[0]: [row[place] for place in places] for row in table.rows}
         for stream, *values in expected.select("stream", *columns).rows():
             assert shown[stream] == pytest.approx(values)
-
-
-def test_tiles_exclude_the_warm_up():
-    with lab.record(warm_up=10) as runs:
-        sim = model(())
-        packing(sim)
-        sim.run(until=30)
-    assert tiles_of(runs[0])["Requests"].value == "100"
-    assert "warm-up" in tiles_of(runs[0])["Latency p99"].detail
-    check_tiles(runs[0])
-
-
-def test_sheet_keeps_the_summary_values_and_page_rounds_as_the_analyses_do():
-    run = lab.run("first_run", until=2)
-    summary = summarise(run)
-
-    def p99(**options):
-        (table,) = displayed_tables(run, summary, lambda name: name == "clients", **options)
-        return table.rows[0][table.columns.index(("p99", "seconds"))]
-
-    assert p99(as_sheets=True) == summary.requests.latency.p99
-    assert p99() == lab.percentiles(run).frame["p99"].item()
