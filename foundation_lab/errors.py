@@ -335,9 +335,8 @@ class DoubtfulResult(Warning):
     """Base class of the warnings that put a result, or a passing test, in doubt.
 
     Such a warning fails its test if a check certainly could not have failed, and with
-    ``pytest --lab-strict`` in any case. Warnings about speed or the
-    appearance of a report do not derive from it. A warning without a class of its own derives
-    from it only in strict mode, or if a filter names this class.
+    ``pytest --lab-strict`` in any case. Warnings about speed or the appearance of a report do not
+    derive from it.
 
     Examples:
         >>> from foundation_lab.errors import DoubtfulResult
@@ -401,17 +400,6 @@ def is_strict() -> bool:
     return any(each[2] is DoubtfulResult for each in warnings.filters)
 
 
-def doubtful(category: type[Warning]) -> type[Warning]:
-    """Return the class for a doubt that was released as a `UserWarning` or a `RuntimeWarning`.
-
-    Programs may test ``warning.category is UserWarning``. So the class derives from
-    `DoubtfulResult` only if `is_strict`.
-    """
-    if not is_strict():
-        return category
-    return DoubtfulRuntimeWarning if category is RuntimeWarning else DoubtfulUserWarning
-
-
 TEST_WATCHERS: Final[list[Callable[[str, type[Warning], FrameType], None]]] = []
 """While pytest runs a test, the function that is told of each certain doubt and its frame."""
 
@@ -426,7 +414,7 @@ def warn(message: str, category: type[Warning] | None = None, *, is_certain: boo
         is_certain: Whether a check certainly could not have failed. That fails the running test,
             unless it expects the warning.
     """
-    category = category or doubtful(UserWarning)
+    category = category or DoubtfulUserWarning
     frame, level = users_frame()
     warnings.warn(message, category, stacklevel=level)
     if is_certain and TEST_WATCHERS:
@@ -455,7 +443,7 @@ def warn_without_failing(
     message: str, category: type[Warning] | None = None, *, is_certain: bool = False
 ) -> None:
     """Like `warn`, but never raise the warning, even if a filter makes it an error."""
-    category = category or doubtful(UserWarning)
+    category = category or DoubtfulUserWarning
     for filters in TEST_FILTERS:
         # `pytest.warns` issues a warning that it did not expect again, under the test's filters.
         if filters is not warnings.filters and any(each[0] == "error" for each in filters):

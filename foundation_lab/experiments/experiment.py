@@ -18,12 +18,12 @@ import numpy as np
 
 from foundation_lab.errors import (
     DoubtfulResult,
+    DoubtfulRuntimeWarning,
     EstimatedSuccess,
     ModelDefect,
     RunInterrupted,
     UnknownName,
     _Notice,
-    doubtful,
     warn,
     warn_without_failing,
 )
@@ -372,7 +372,7 @@ class Experiment:
                 "runs on a worker share. Unless each run resets this state, results can depend on "
                 "scheduling. Create it inside the function."
             )
-            warn_without_failing(printable(message), doubtful(RuntimeWarning))
+            warn_without_failing(printable(message), DoubtfulRuntimeWarning)
 
     def _warn_of_idle_warm_up(self) -> None:
         outcomes = [outcome for runs in self._entries for outcome in runs.finished]

@@ -7,7 +7,7 @@ import warnings
 from typing import TYPE_CHECKING
 
 from foundation_lab.clock import Clock
-from foundation_lab.errors import doubtful
+from foundation_lab.errors import DoubtfulUserWarning
 from foundation_lab.formatting import printable
 from foundation_lab.presentation.prose import plain
 from foundation_lab.recording.texts.secrets import without_secrets
@@ -66,7 +66,7 @@ def warn_of_sample(rate: float | None) -> None:
             f"These calls are {text_of_sample_rate(rate)}. Divide counts and rates by {rate:g} to "
             "estimate the totals."
         )
-        warnings.warn(message, doubtful(UserWarning), stacklevel=3)
+        warnings.warn(message, DoubtfulUserWarning, stacklevel=3)
 
 
 def fault_changes_text(facts: Facts) -> list[str]:

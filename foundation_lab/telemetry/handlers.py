@@ -9,7 +9,7 @@ from typing import Any, Literal
 
 import msgspec
 
-from foundation_lab.errors import UnknownName, doubtful
+from foundation_lab.errors import DoubtfulRuntimeWarning, UnknownName
 from foundation_lab.telemetry.event import RESERVED_FIELDS, Event, catalogue, fields_of
 from foundation_lab.telemetry.masking import message_of
 from foundation_lab.telemetry.pattern import EventName, declared_class, dotted, matcher
@@ -112,9 +112,9 @@ def warn_of_failure(attached: Attached, record: Record, error: Exception) -> Non
         "instead."
     )
     try:
-        warnings.warn_explicit(message, doubtful(RuntimeWarning), filename, line)
+        warnings.warn_explicit(message, DoubtfulRuntimeWarning, filename, line)
     except RuntimeWarning:  # a filter made it an error, but the policy protects the emitter
-        warnings.showwarning(message, doubtful(RuntimeWarning), filename, line)
+        warnings.showwarning(message, DoubtfulRuntimeWarning, filename, line)
 
 
 def is_positive(value: object) -> bool:

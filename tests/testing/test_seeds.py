@@ -88,8 +88,8 @@ def test_the_seeds_option_applies_only_to_tests_with_a_simulation(pytester: Pyte
 
         seen = []
 
-        def test_it(lab):
-            seen.append(lab.seed)
+        def test_it(sim):
+            seen.append(sim.seed)
 
         @pytest.mark.seeds(1)
         def test_marked(sim):

@@ -16,7 +16,7 @@ from operator import attrgetter
 from types import CodeType, FunctionType, MethodType, ModuleType
 from typing import TYPE_CHECKING, Any, Final
 
-from foundation_lab.errors import doubtful, warn
+from foundation_lab.errors import DoubtfulRuntimeWarning, warn
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -61,7 +61,7 @@ def compare_with_earlier_run(model: FunctionSource, digest: str) -> None:
             f"{model.name} reads the date, so this run produced different events from an earlier "
             "run with the same seed. Pin the date with Simulation(start=datetime(2030, 1, 1, "
             "tzinfo=UTC)), and create caches and rate limiters inside the function.",
-            doubtful(RuntimeWarning),
+            DoubtfulRuntimeWarning,
         )
 
 

@@ -677,11 +677,6 @@ class FunctionModel:
         )
         return dict(source.arguments), source.until, source.passing, *declared
 
-    @property
-    def users_values(self) -> object:
-        """The function and its arguments."""
-        return self.source.function, self.source.arguments
-
     def run(self, seed: int, *, events: bool = False) -> Any:
         """Return the recording, aggregates or numbers of a run; with `events`, of its repeat."""
         source = replace(self.source, seed=seed)

@@ -11,10 +11,7 @@ from typing import Final, NamedTuple
 
 from foundation_lab.errors import (
     DoubtfulResult,
-    DoubtfulRuntimeWarning,
-    DoubtfulUserWarning,
     _Notice,
-    doubtful,
     is_notice,
     warn_without_failing,
 )
@@ -41,8 +38,6 @@ class Forwarded(NamedTuple):
         """Give the warning in this process, whose filters decide what becomes of it."""
         known = (getattr(sys.modules.get(module), name, None) for module, name in self.classes)
         category = next(c for c in known if isinstance(c, type) and issubclass(c, Warning))
-        if category in (DoubtfulUserWarning, DoubtfulRuntimeWarning):
-            category = doubtful(UserWarning if category is DoubtfulUserWarning else RuntimeWarning)
         if not self.may_fail:
             warn_without_failing(self.text, category)
         else:
@@ -64,6 +59,6 @@ def collected() -> Iterator[list[Forwarded]]:
             found.append(warning)
 
     with warnings.catch_warnings():
-        warnings.simplefilter("default", DoubtfulResult, append=True)  # see `doubtful`
+        warnings.simplefilter("default", DoubtfulResult, append=True)  # see `is_strict`
         setattr(warnings, "showwarning", keep)  # noqa: B010  (its stub names the arguments)
         yield found

@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING
 
 from msgspec.structs import replace
 
-from foundation_lab.errors import doubtful, warn, warn_without_failing
+from foundation_lab.errors import DoubtfulRuntimeWarning, warn, warn_without_failing
 from foundation_lab.lab.application.bus import ApplicationBus, simulation_that_keeps_time
 from foundation_lab.lab.application.recorder import ApplicationRecorder
 from foundation_lab.lab.application.sampling import ApplicationObservation
@@ -123,5 +123,5 @@ class ApplicationRun:
         warn_of_handler = warn if may_fail else warn_without_failing
         for handler in self.observation.failed_handlers():
             warn_of_handler(
-                f"handler {handler.id!r} failed: {handler.last_error}", doubtful(RuntimeWarning)
+                f"handler {handler.id!r} failed: {handler.last_error}", DoubtfulRuntimeWarning
             )

@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING, Any, Final, NamedTuple
 from msgspec.structs import astuple
 
 from foundation_lab._core import accelerated
-from foundation_lab.errors import doubtful, warn_without_failing
+from foundation_lab.errors import DoubtfulRuntimeWarning, warn_without_failing
 from foundation_lab.recording.storage.columns import (
     NO_CODE,
     Buffer,
@@ -263,7 +263,7 @@ class Table:
                 f"Field {name!r} of {self.name} is stored as a float, because it also contains "
                 "floats or needs more than 64 bits. Large integers will be rounded, so pass ids "
                 "as strings.",
-                doubtful(RuntimeWarning),
+                DoubtfulRuntimeWarning,
             )
 
     def _add_values(

@@ -22,7 +22,7 @@ from contextlib import contextmanager
 from functools import partial
 from typing import TYPE_CHECKING, Any, Final
 
-from foundation_lab.errors import doubtful, warn_without_failing
+from foundation_lab.errors import DoubtfulRuntimeWarning, warn_without_failing
 from foundation_lab.simulation.concurrency.pausing import Pause
 from foundation_lab.telemetry.application.listeners import WAITING_FOR_A_TURN
 from foundation_lab.telemetry.application.ownership import Scope, helpers_of, scopes
@@ -184,7 +184,7 @@ class _Turn:
                 f"This run overlapped with a run in another thread, because {self.doubt}. If the "
                 "models share variables or use the global random generators, the result may not be "
                 "reproducible. Use lab.sweep to run them in separate processes.",
-                doubtful(RuntimeWarning),
+                DoubtfulRuntimeWarning,
             )
 
     def wait(self) -> None:

@@ -7,7 +7,7 @@ from functools import wraps
 from types import CoroutineType
 from typing import TYPE_CHECKING, Any
 
-from foundation_lab.errors import doubtful, warn
+from foundation_lab.errors import DoubtfulRuntimeWarning, warn
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -33,7 +33,7 @@ def in_spans(function: Any, name: str, new_span: Callable[[], AbstractContextMan
             warn(
                 f"Span {name!r} ended before its coroutine ran, because the decorated function "
                 "only returns it. Put the decorator directly above the `async def`.",
-                doubtful(RuntimeWarning),
+                DoubtfulRuntimeWarning,
             )
         return result
 

@@ -14,7 +14,7 @@ from __future__ import annotations
 from contextlib import contextmanager
 from typing import TYPE_CHECKING, Final
 
-from foundation_lab.errors import doubtful, warn_without_failing
+from foundation_lab.errors import DoubtfulRuntimeWarning, warn_without_failing
 from foundation_lab.telemetry.application.ownership import Scope, name_of, scopes
 from foundation_lab.telemetry.real_threads import (
     EMITTING as EMITTING,  # noqa: PLC0414  (exported)
@@ -90,7 +90,7 @@ class Listener:
         self.scope.__exit__()
         if self.doubts and not self._has_warned:
             self._has_warned = True
-            warn_without_failing(next(iter(self.doubts.values())), doubtful(RuntimeWarning))
+            warn_without_failing(next(iter(self.doubts.values())), DoubtfulRuntimeWarning)
 
     def running_module(self) -> str:
         """Return the module in which its thread is now."""

@@ -8,7 +8,7 @@ from contextlib import ExitStack
 from itertools import count
 from typing import TYPE_CHECKING, Any, Self
 
-from foundation_lab.errors import doubtful, is_strict, warn
+from foundation_lab.errors import DoubtfulRuntimeWarning, is_strict, warn
 from foundation_lab.telemetry.application import receiver, receiving
 from foundation_lab.testing import thread_origins
 from foundation_lab.testing.enum_trial import EnumTrial
@@ -130,7 +130,7 @@ class Listener:
     def __del__(self) -> None:
         """Warn if the block was never entered, because nothing was checked."""
         if not getattr(self, "_entered", True) and not self._attempt.cut_short:
-            warn(self._unused, doubtful(RuntimeWarning), is_certain=self._attempt.is_latest)
+            warn(self._unused, DoubtfulRuntimeWarning, is_certain=self._attempt.is_latest)
 
     def __bool__(self) -> bool:
         """Return true if the block was entered.

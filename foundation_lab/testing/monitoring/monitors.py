@@ -9,7 +9,7 @@ from contextlib import ExitStack
 from functools import partial
 from typing import TYPE_CHECKING, Any, Self
 
-from foundation_lab.errors import UnknownName, doubtful, warn
+from foundation_lab.errors import DoubtfulRuntimeWarning, UnknownName, warn
 from foundation_lab.quantities import seconds as length_of_time
 from foundation_lab.recording.replay import records
 from foundation_lab.telemetry.application import EMITTING, receiver, receiving
@@ -314,7 +314,7 @@ class Monitor:
                 f"monitor({', '.join(map(str, self._properties))}) was never {what}, {effect}. "
                 "Wrap the run in 'with monitor(...):'. In a model function, call "
                 "'monitor(...).attach()' and pass the function to lab.run.",
-                doubtful(RuntimeWarning),
+                DoubtfulRuntimeWarning,
                 is_certain=self._attempt.is_latest,
             )
 

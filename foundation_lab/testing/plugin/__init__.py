@@ -24,7 +24,6 @@ from foundation_lab.testing.plugin.fixtures import (
     bound_fixtures,
     clock,
     events,
-    lab,
     pytest_itemcollected,
     sim,
     virtual_time,
@@ -50,7 +49,6 @@ from foundation_lab.testing.plugin.running import (
 __all__ = [
     "clock",
     "events",
-    "lab",
     "pytest_addhooks",
     "pytest_addoption",
     "pytest_collection_finish",

@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING, Any
 
 import pytest
 
-from foundation_lab.errors import doubtful, warn
+from foundation_lab.errors import DoubtfulRuntimeWarning, warn
 from foundation_lab.testing.objectives import warn_of_objectives
 from foundation_lab.testing.plugin.hanging import watch
 from foundation_lab.testing.plugin.internals import why_no_fixtures
@@ -174,15 +174,9 @@ def _warn_of_pending_expectations(simulation: Simulation) -> None:
             f"The test ended at t={simulation.now:.9g} while {expectation} was still pending, so "
             "it checked nothing. Run the simulation until the waiting process ends, or make that "
             "process a daemon.",
-            doubtful(RuntimeWarning),
+            DoubtfulRuntimeWarning,
             is_certain=True,
         )
-
-
-@pytest.fixture
-def lab(sim: Simulation) -> Simulation:
-    """An alias for the `sim` fixture."""
-    return sim
 
 
 @pytest.fixture

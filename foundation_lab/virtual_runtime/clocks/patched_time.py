@@ -7,7 +7,7 @@ import warnings
 from contextlib import contextmanager
 from typing import TYPE_CHECKING, Any, Final
 
-from foundation_lab.errors import doubtful
+from foundation_lab.errors import DoubtfulUserWarning
 from foundation_lab.simulation.asyncio_loop.clocks.clock import READS_AT_ONCE, clock_of
 from foundation_lab.simulation.asyncio_loop.readings import Exact, Reading
 from foundation_lab.simulation.patching.dispatch import dispatched
@@ -68,11 +68,11 @@ def warn_of_other_clocks() -> Iterator[None]:
         yield
         return
     if freezegun.freeze_factories:
-        warnings.warn(FROZEN, doubtful(UserWarning), stacklevel=2)
+        warnings.warn(FROZEN, DoubtfulUserWarning, stacklevel=2)
     start = freezegun._freeze_time.start
 
     def warning_start(freezer: object) -> Any:
-        warnings.warn(FROZEN, doubtful(UserWarning), stacklevel=2)
+        warnings.warn(FROZEN, DoubtfulUserWarning, stacklevel=2)
         return start(freezer)
 
     with replaced([(freezegun._freeze_time, "start", warning_start)]):

@@ -18,7 +18,7 @@ from contextlib import contextmanager, nullcontext
 from math import inf, ulp
 from typing import Any, ClassVar, Final
 
-from foundation_lab.errors import doubtful
+from foundation_lab.errors import DoubtfulRuntimeWarning
 from foundation_lab.simulation.asyncio_loop.loop import VirtualLoop
 from foundation_lab.simulation.asyncio_loop.poller import GRACE, LAST_GRACE, PATIENCE, Hold
 from foundation_lab.simulation.asyncio_loop.tasks import Numbered
@@ -140,7 +140,7 @@ class _Driver:
 
 def _note_call_of_an_older_loop(callback: Any) -> None:
     if getattr(callback, "__qualname__", "").startswith(_FOR_A_RESULT):
-        warnings.warn(OLDER_THREAD, doubtful(RuntimeWarning), stacklevel=4)
+        warnings.warn(OLDER_THREAD, DoubtfulRuntimeWarning, stacklevel=4)
     scheduler = VirtualLock.scheduler
     if scheduler is not None and scheduler.outside is None:
         scheduler.outside = OlderLoop()

@@ -5,6 +5,7 @@ import warnings
 import pytest
 
 from foundation_lab import lab
+from foundation_lab.errors import DoubtfulUserWarning
 from foundation_lab.experiments.forecasts.basis import basis_of, cautions_of_one_run
 from tests.scenario.small import small
 
@@ -50,7 +51,9 @@ def test_one_run_names_the_likely_users_only_if_it_has_more_load(users, change, 
     with warnings.catch_warnings(record=True) as caught:
         warnings.simplefilter("always", UserWarning)
         lab.run(scenario, until=0.01)
-    texts = [str(each.message) for each in caught if each.category is UserWarning]
+    texts = [
+        str(each.message) for each in caught if each.category in (UserWarning, DoubtfulUserWarning)
+    ]
     assert ["--users 7," in each for each in texts] == [True] * is_warned
 
 

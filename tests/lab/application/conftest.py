@@ -3,6 +3,7 @@ from types import SimpleNamespace
 
 import pytest
 
+from foundation_lab.errors import DoubtfulUserWarning
 from foundation_lab.lab.application import bus
 
 
@@ -19,4 +20,6 @@ def no_warnings(recwarn):
     """Fail on any warning, including those that a filter cannot turn into an error."""
     warnings.filterwarnings("ignore", ".*combines built-in and custom")  # tested on its own
     yield
-    assert [str(each.message) for each in recwarn if each.category is UserWarning] == []
+    assert [
+        str(each.message) for each in recwarn if each.category in (UserWarning, DoubtfulUserWarning)
+    ] == []

@@ -76,9 +76,7 @@ def test_all_fixtures_use_the_same_simulation_as_sim(
         from foundation_lab.services import Backend
         from foundation_lab.testing import never
 
-        def test_it(lab, sim, clock, events, wait_for, wait_for_service_ready, monitor):
-            assert lab is sim
-
+        def test_it(sim, clock, events, wait_for, wait_for_service_ready, monitor):
             def tell():
                 yield 5.0
                 sim.telemetry.emit("kit.told", {"number": 3})
@@ -216,8 +214,8 @@ def test_a_marker_declares_failures_of_the_simulated_world(pytester: Pytester) -
             sim.run(until=2)
             return sim.recording.frame("request.finished")["outcome"].to_list()
 
-        def test_of_the_module(sim, lab):
-            assert outcome(lab) == ["error"]
+        def test_of_the_module(sim):
+            assert outcome(sim) == ["error"]
 
         @pytest.mark.lab(seed=3)
         @pytest.mark.lab(failures={Late: "timeout", Declined: "error"})

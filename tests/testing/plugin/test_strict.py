@@ -4,7 +4,7 @@ import warnings
 
 import pytest
 
-from foundation_lab.errors import DoubtfulResult, doubtful, warn, warn_without_failing
+from foundation_lab.errors import DoubtfulResult, warn, warn_without_failing
 from foundation_lab.experiments.running.worker_warnings import collected
 from tests.testing.inner import run_pytest
 
@@ -218,13 +218,6 @@ def test_an_invalid_setting_is_a_usage_error(pytester):
     assert run_pytest(pytester, "-o", "lab_strict=maybe").ret == pytest.ExitCode.USAGE_ERROR
 
 
-@pytest.mark.parametrize("category", [UserWarning, RuntimeWarning])
-def test_a_plain_category_gains_the_base_class_only_if_a_filter_names_it(category):
-    assert doubtful(category) is category
-    with warnings.catch_warnings(action="error", category=DoubtfulResult):
-        assert set(doubtful(category).__bases__) == {DoubtfulResult, category}
-
-
 def test_warnings_from_workers_stay_doubts_and_keep_their_severity():
     with warnings.catch_warnings(action="always"), collected() as forwarded:
         warn_without_failing("a guess")
@@ -232,7 +225,7 @@ def test_warnings_from_workers_stay_doubts_and_keep_their_severity():
     guess, fact = forwarded
     with warnings.catch_warnings(record=True, action="error") as shown:
         guess.give()
-    assert [each.category for each in shown] == [UserWarning]
+    assert [issubclass(each.category, DoubtfulResult) for each in shown] == [True]
     warnings.simplefilter("error", DoubtfulResult)
     with pytest.raises(DoubtfulResult):
         fact.give()

@@ -41,8 +41,8 @@ SUITE = """
 
     @pytest.mark.lab(seed=3, schedule="pct", seeds=4)
     @pytest.mark.parametrize("name", ["a", "b"])
-    def test_parameters(lab, name):
-        assert lab.seed in (3, 4, 5, 6)
+    def test_parameters(sim, name):
+        assert sim.seed in (3, 4, 5, 6)
 
     def test_virtual(virtual_time):
         time.sleep(60)

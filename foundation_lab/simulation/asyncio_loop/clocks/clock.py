@@ -17,7 +17,7 @@ from functools import cache, partial
 from math import ceil, inf
 from typing import TYPE_CHECKING, Any, ClassVar, Final
 
-from foundation_lab.errors import LivelockError, doubtful, warn
+from foundation_lab.errors import DoubtfulRuntimeWarning, LivelockError, warn
 from foundation_lab.simulation.asyncio_loop.blocking import block_the_loop, can_block_the_loop
 from foundation_lab.simulation.asyncio_loop.clocks import kept_times
 from foundation_lab.simulation.asyncio_loop.clocks.real_threads import RealThreads
@@ -370,7 +370,7 @@ class Clock(Lateness):
             except RuntimeError as error:  # the installed time-machine does not fit
                 warn(
                     f"Coroutines see real time instead of virtual time. {error}",
-                    doubtful(RuntimeWarning),
+                    DoubtfulRuntimeWarning,
                 )
             with replaced([(self, "is_shown", True)]), self.threads.running():
                 yield
@@ -413,7 +413,7 @@ class Clock(Lateness):
         """Warn that the running line of user code has a problem."""
         if problem not in self._warned:
             self._warned.add(problem)
-            warn(f"{calling_line()}{where} {problem}", doubtful(RuntimeWarning))
+            warn(f"{calling_line()}{where} {problem}", DoubtfulRuntimeWarning)
 
 
 def _note_unless_coarse(uptime: int) -> None:

@@ -25,7 +25,7 @@ from math import inf
 from traceback import walk_stack
 from typing import TYPE_CHECKING, Any, Final, NamedTuple, TypeVar
 
-from foundation_lab.errors import doubtful, warn
+from foundation_lab.errors import DoubtfulRuntimeWarning, warn
 from foundation_lab.simulation.asyncio_loop.clocks import cycles, readers
 from foundation_lab.simulation.asyncio_loop.readings import SECOND, is_whole_milliseconds
 from foundation_lab.simulation.patching import dispatch
@@ -291,7 +291,7 @@ class KeptTimes:
                     "timestamp from an earlier run and the clock resumed from there. Create the "
                     "timestamp inside the run, or use Simulation(clocks='present') or "
                     "clocks='continue' (--lab-clocks in pytest).",
-                    doubtful(RuntimeWarning),
+                    DoubtfulRuntimeWarning,
                 )
                 return 0
         return 0

@@ -20,7 +20,7 @@ from itertools import count
 from math import inf
 from typing import TYPE_CHECKING, Any, Final
 
-from foundation_lab.errors import doubtful, warn
+from foundation_lab.errors import DoubtfulRuntimeWarning, warn
 from foundation_lab.instants import reached
 from foundation_lab.simulation.asyncio_loop.blocking import block_the_loop, can_block_the_loop
 from foundation_lab.simulation.asyncio_loop.clocks.thread_waits import (
@@ -171,7 +171,7 @@ class RealThreads(Hold):
                 "timeouts may expire before it responds. Run the code in virtual_time (requires "
                 "the 'threads' extra), or start the thread before the run if it is not part of "
                 "the model.",
-                doubtful(RuntimeWarning),
+                DoubtfulRuntimeWarning,
             )
 
     def lasts(self, lead: float, silence: float) -> bool:  # noqa: ARG002  (each thread has its limits)

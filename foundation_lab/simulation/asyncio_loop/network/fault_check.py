@@ -8,7 +8,7 @@ from __future__ import annotations
 import warnings
 from typing import Final, NamedTuple
 
-from foundation_lab.errors import doubtful
+from foundation_lab.errors import DoubtfulRuntimeWarning
 from foundation_lab.simulation.asyncio_loop.peers import is_loopback
 from foundation_lab.telemetry.context import DEFAULT_NODE
 
@@ -94,7 +94,7 @@ class FaultCheck:
         reports = [self._refusal, *map(self._report_of, self._faults)]
         if self.has_set_all_links and self.has_real_connections and not self.clients:
             words = "network.set_link() had no effect: all connections used real sockets"
-            reports.append(doubtful(RuntimeWarning)(f"{words}. {REMEDY}"))
+            reports.append(DoubtfulRuntimeWarning(f"{words}. {REMEDY}"))
         self._faults, self._refusal = {}, None
         self.has_set_all_links = self.has_real_connections = False
         return [report for report in reports if report is not None]
@@ -102,13 +102,13 @@ class FaultCheck:
     def _report_of(self, fault: Fault) -> Exception | None:
         pair, known = {fault.a, fault.b}, {DEFAULT_NODE, *self.clients, *self.servers}
         if unknown := sorted(pair - known):
-            kind = ValueError if fault.method == "part" else doubtful(RuntimeWarning)
+            kind = ValueError if fault.method == "part" else DoubtfulRuntimeWarning
             return kind(
                 f"{fault} had no effect: the in-memory network has no host {unknown[0]!r}, only "
                 f"{', '.join(sorted(known))}. {REMEDY}"
             )
         if pair.isdisjoint({DEFAULT_NODE, *self.clients}):
-            return doubtful(RuntimeWarning)(
+            return DoubtfulRuntimeWarning(
                 f"{fault} had no effect: neither host opened a connection. {REMEDY}"
             )
         return None
