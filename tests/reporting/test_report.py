@@ -50,7 +50,7 @@ def page(html: str) -> Page:
 def test_saved_recording_gives_the_same_page(shop: Recording, html: str, tmp_path: Path) -> None:
     shop.save(tmp_path / "run")
     written = write_report(Recording.load(tmp_path / "run"), tmp_path / "deep" / "report.html")
-    assert written.read_bytes() == html.encode()
+    assert written.read_bytes().rpartition(b"<!--")[0] == html.encode()  # a checksum follows
     assert written.stat().st_size < 1.6 * MEGABYTE
     assert sorted(path.name for path in tmp_path.iterdir()) == ["deep", "run"]
     assert list(written.parent.iterdir()) == [written]
