@@ -65,7 +65,7 @@ class Faults:
     def splits(self) -> Mapping[Verdict, Split | None]:
         """The split of each error budget as it is displayed."""
         if self.impact is not None:
-            return self.impact._splits or {}
+            return self.impact._splits
         return splits_of(self.run, self.findings, None)
 
 

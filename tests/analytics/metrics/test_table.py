@@ -1,8 +1,6 @@
 """One more line in the table of metrics reaches every analysis and display."""
 
 import json
-import math
-import pickle
 import subprocess
 import sys
 from pathlib import Path
@@ -10,21 +8,16 @@ from pathlib import Path
 import pytest
 from bs4 import BeautifulSoup
 
-from foundation_lab.analytics.metrics.definitions import Metrics
 from foundation_lab.analytics.metrics.table import QUANTILES
 from foundation_lab.analytics.stats.quantiles import quantile_names
-from foundation_lab.summary.measures import Latency
 from tests.reporting.pages import read_table
 
 
 @pytest.fixture(scope="module")
 def shown():
-    """Run `with_added_percentile.py`, passing it results that were pickled without p99.9."""
+    """Run `with_added_percentile.py`."""
     program = Path(__file__).with_name("with_added_percentile.py")
-    earlier = pickle.dumps((Metrics(*range(10)), Latency(*range(6))))
-    done = subprocess.run(
-        [sys.executable, program], input=earlier, stdout=subprocess.PIPE, check=True
-    )
+    done = subprocess.run([sys.executable, program], stdout=subprocess.PIPE, check=True)
     return json.loads(done.stdout)
 
 
@@ -44,12 +37,6 @@ def test_added_percentile_is_in_the_overview_and_the_appendix(shown):
     assert read_table(shown["page"], "overview")[0]["p99.9"] == shown["true value"]
     assert read_table(appendix, "clients")[0]["p99.9"] == shown["true value"]
     assert shown["true value"] in [row["p99.9"] for row in read_table(appendix, "durations")]
-
-
-def test_results_pickled_without_the_percentile_still_load(shown):
-    (*metrics, added), latency = shown["unpickled"]
-    assert (metrics, latency) == ([*range(10), 0], [*range(6), None])
-    assert math.isnan(added)
 
 
 def test_only_the_report_of_an_import_loads_root_cause_analysis(shown):

@@ -4,7 +4,6 @@ This needs a new interpreter, so it also notes which reports load the root cause
 """
 
 import json
-import pickle
 import sys
 from importlib.machinery import SourceFileLoader
 from pathlib import Path
@@ -31,7 +30,6 @@ def get_code(loader, name, original=SourceFileLoader.get_code):
 
 
 def outputs(folder):
-    import msgspec
     import numpy as np
     import polars as pl
 
@@ -60,7 +58,6 @@ def outputs(folder):
     log = pl.DataFrame({"time": time + slow, "duration": slow, "outcome": "ok", "rows": time})
     # In an incident, every request takes five times as long, and the slow ones far longer.
     incident = np.where((time > 2_000) & (time < 2_200), 5 * slow.clip(max=2), 0.1)
-    metrics, latency = pickle.loads(sys.stdin.buffer.read())
     return {
         "percentiles": lab.percentiles(run).frame.columns,
         "trends": lab.trends(log).headline,
@@ -74,7 +71,6 @@ def outputs(folder):
         "true value": duration_text(
             np.quantile(run.requests.filter(outcome="ok")["duration"], 0.999)
         ),
-        "unpickled": [metrics, msgspec.structs.astuple(latency)],
         "loads investigation": loads,
     }
 

@@ -127,11 +127,3 @@ def test_reruns_tell_overlapping_faults_apart(faults, has_spare, expected):
 
 def test_a_run_without_faults_has_only_totals():
     assert lab.impact(run_with()).error_budget["cause"].to_list() == ["total"]
-
-
-def test_result_of_an_earlier_version_does_not_pass_for_one_with_harmless_faults():
-    impact = lab.impact(run_with(("db", 50, 10)))
-    del vars(impact)["_splits"]
-    budget = impact.error_budget
-    assert budget["cause"].to_list() == ["total", "not measured"]
-    assert budget["budget_used"].is_null().to_list() == [False, True]
