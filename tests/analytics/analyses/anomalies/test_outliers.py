@@ -150,8 +150,9 @@ def test_a_dip_in_latency_is_no_anomaly(chance):
 
 def test_a_clear_spike_is_found_among_many_series(chance):
     values = chance.normal(100, 1, 500)
-    values[300] = 109
-    assert periods(series(values).with_columns(**dict.fromkeys("abcdefghi", 1))) == [(300, 301)]
+    values[300] = 110
+    others = {f"other{number}": 1 for number in range(99)}
+    assert periods(series(values).with_columns(**others)) == [(300, 301)]
 
 
 def test_a_short_wandering_series_has_no_chance_outliers(chance):
