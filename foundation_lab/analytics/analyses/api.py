@@ -253,6 +253,7 @@ def trends(
         | ``step`` | Before `start` | `start` to `end` |
         | ``temporary`` | The first calm period | `start` to `end` of the highest peak |
 
+        A time series is described by its means, or by its medians if spikes hide the change.
         Any significant change is ``found``, however small, at a 5% level that all streams share.
         A sweep gets one shape for all seeds, or the median seed's if their timing differs.
     """

@@ -91,6 +91,14 @@ def test_spike_is_only_a_caution(start):
     assert f"peaked at 9 ({start}–{start + 10} s)" in result.cautions[0]
 
 
+@pytest.mark.parametrize(("slope", "shape"), [(0, "flat"), (0.02, "gradual")])
+def test_frequent_spikes_do_not_hide_a_leak(slope, shape):
+    chance = np.random.default_rng(1)
+    values = chance.normal(100 + slope * T) + 500 * (chance.random(len(T)) < 0.04)
+    row = of_series(values).frame.row(0, named=True)
+    assert (row["shape"], row["slope"] or 0) == (shape, pytest.approx(slope, rel=0.1))
+
+
 def test_partial_recovery_is_a_caution():
     assert "had not settled" in of_series(1 + 19 * INCIDENT + 2 * (T >= 160)).cautions[0]
 
@@ -286,11 +294,11 @@ def test_groups_are_drawn_under_their_headline():
     assert "gradually rose" in plot(result).finding
 
 
-def test_tiny_drift_among_spikes_is_no_trend():
+def test_tiny_drift_among_spikes_is_found():
     frame = pl.DataFrame(
         {"time": T, "x": 10 + T / 1000 + 50 * np.isin(T, [35, 85, 175, 215, 295, 345])}
     )
-    assert lab.trends(frame).outcome == "not found"
+    assert lab.trends(frame).frame["slope"][0] == pytest.approx(0.001, rel=0.01)
 
 
 def test_healthy_heavy_tails_get_no_caution_about_a_peak():
