@@ -20,7 +20,6 @@ from foundation_lab import (
     Server,
     Simulation,
     Workload,
-    analytics,
     exponential,
     lab,
     poisson,
@@ -32,7 +31,7 @@ STEPS: dict[str, Callable[[Recording], object]] = {
     "cell": Recording._repr_html_,
     "report": render,
     "investigate": lab.investigate,
-    "correlations": analytics.correlations,
+    "correlations": lab.correlations,
 }
 
 

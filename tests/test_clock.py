@@ -44,12 +44,13 @@ def test_unclear_times_are_refused(clock, moment, text):
         clock.seconds(moment)
 
 
-def test_windows_of_dates_begin_and_end_at_clock_times():
-    frame = pl.DataFrame({"time": [f"2026-03-02T12:{minute:02}:30Z" for minute in range(10)]})
-    windows = analytics.tumbling(frame, "2m", start="12:05", end="2026-03-02 12:08")
-    assert windows.select(pl.col("start").dt.minute(), "count").rows() == [(5, 2), (7, 1)]
+def test_dates_are_selected_by_clock_times():
+    times = [f"2026-03-02T12:{minute:02}:30Z" for minute in range(10)]
+    frame = pl.DataFrame({"time": times, "duration": 1.0})
+    cells = analytics.heat_map(frame, bins=1, start="12:05", end="2026-03-02 12:08")
+    assert cells["time"].dt.minute().to_list() == [5, 6, 7]
     with pytest.raises(ValueError, match="dataframe with dates"):
-        analytics.tumbling(pl.DataFrame({"time": [1.0]}), 1, start="12:05")
+        analytics.heat_map(pl.DataFrame({"time": [1.0], "duration": 1.0}), start="12:05")
 
 
 def test_text_is_as_exact_as_the_length_of_the_run_needs():

@@ -27,9 +27,9 @@ def test_examples_keys_and_events_equal_their_source() -> None:
 
 
 def test_a_marker_gets_its_example_once() -> None:
-    page = "Text\n\n<!-- example: analytics.change_points -->\n\nMore\n"
+    page = "Text\n\n<!-- example: analytics.heat_map -->\n\nMore\n"
     filled = generated.with_examples(page)
-    assert "```pycon\n>>> from foundation_lab.analytics import change_points\n" in filled
+    assert "```pycon\n>>> from foundation_lab.analytics import heat_map\n" in filled
     assert filled.endswith("```\n\nMore\n")
     assert generated.with_examples(filled.replace(">>> ", ">>> edited = ")) == filled
 

@@ -15,9 +15,9 @@ import sys
 from foundation_lab import analytics, lab
 
 requests = lab.run("first_run", until=5).requests
-lab.plot(analytics.trend(requests))
-analytics.percentiles(requests, confidence=0.9)
-analytics.lag_correlation(requests, "duration", "start", window=0.1, max_lag=0.2)
+lab.plot(lab.trends(requests))
+lab.correlations(requests)
+analytics.steady_state(requests)
 analytics.confidence_interval(requests["duration"])
 analytics.run_length(requests["duration"], precision=0.1)
 print(*sys.modules)

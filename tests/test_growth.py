@@ -114,18 +114,13 @@ def test_critical_path_follows_a_trace_that_is_deeper_than_the_stack():
     assert path["duration"].sum() == pytest.approx(60)
 
 
-def test_each_of_many_aligned_services_keeps_its_own_counts():
-    counts = analytics.align(many_services(450), window=1, time="start")
-    assert counts.columns == ["time", *(f"s{n}" for n in range(450))]
-    assert [column.arg_max() for column in counts.drop("time")] == [n // 100 for n in range(450)]
-
-
-def test_of_too_many_services_those_with_the_most_rows_are_correlated(monkeypatch):
+def test_of_too_many_series_those_with_the_most_values_are_correlated(monkeypatch):
     monkeypatch.setattr(compared_series, "MOST_GROUPS", 2)
-    rows = pl.DataFrame({"time": range(60), "service": list("abbccc") * 10})
+    gaps = [[None, None, 1.0], [1.0, 2.0, None], [1.0, 2.0, 4.0]]
+    rows = pl.DataFrame({"time": range(60)} | {n: 20 * v for n, v in zip("abc", gaps, strict=True)})
     with pytest.warns(UserWarning, match="has 3 values, .* the 2 largest groups"):
-        pairs = analytics.correlations(rows, by="service", window=1)
-    assert pairs.select("first", "second").rows() == [("b", "c")]
+        pairs = lab.correlations(rows).frame
+    assert {*pairs["series"], *pairs["related"]} == {"b", "c"}
 
 
 # -- Width -----------------------------------------------------------------------------------------
@@ -253,8 +248,8 @@ def test_correlations_run_no_line_for_each_pair(power):
     random = np.random.default_rng(1)
     values = (random.exponential(size=(40, 150)) + 3 * random.exponential(size=(40, 1))) ** power
     frames = [pl.DataFrame(values[:, :count]).with_row_index("time") for count in (50, 100, 150)]
-    assert analytics.correlations(frames[0])["p_value"].median() < 0.05
-    small, middle, large = (lines_of(analytics.correlations, frame) for frame in frames)
+    assert lab.correlations(frames[0]).outcome == "found"
+    small, middle, large = (lines_of(lab.correlations, frame) for frame in frames)
     # The second step adds 2,500 pairs more than the first.
     assert (large - middle) - (middle - small) < 2_500
 

@@ -54,7 +54,7 @@ def test_an_import_and_its_recording_select_the_same_period(log, recording, mome
 @EVERY_FORM
 def test_analyses_read_every_form(recording, moment):
     for rows in (recording, recording.calls, recording.dated(recording.calls)):
-        assert analytics.tumbling(rows, "1m", start=moment)["count"].sum() == 10
+        assert lab.percentiles(rows, start=moment).frame["count"].sum() == 10
 
 
 def test_messages_are_selected_by_the_clock():

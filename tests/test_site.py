@@ -28,7 +28,6 @@ def test_reference_has_every_public_class_and_function():
 @pytest.mark.parametrize(
     ("current", "alias"),
     [
-        ("analytics.compare_samples", "analytics.compare"),
         ("testing.assert_event", "testing.assert_telemetry_event"),
         ("reporting.write_report", "lab.report"),
     ],

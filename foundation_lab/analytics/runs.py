@@ -19,8 +19,6 @@ import polars as pl
 
 from foundation_lab.analytics.display import About, about_of, described
 from foundation_lab.analytics.frames import Frame, Rows
-from foundation_lab.analytics.outcomes import Outcome
-from foundation_lab.analytics.subjects import NestedCalls
 from foundation_lab.errors import warn
 from foundation_lab.formatting import count_text, first_few
 from foundation_lab.presentation.prose import Note, prefixed
@@ -66,8 +64,7 @@ class AcrossSeeds(About):
     Attributes:
         settings: For each row, the name of its setting; empty names if there is only one.
         lines: Means across seeds over time: `series`, `unit`, `setting`, `time`, `value`, the ends
-            `low` and `high` of its interval, and for a trend also the line that is `fitted`.
-            If the rows are findings, `group` has the values of their `groups`.
+            `low` and `high` of its interval, and the `group` of the rows that it belongs to.
     """
 
     settings: tuple[str, ...] = ()
@@ -129,7 +126,7 @@ def stacked(results: Mapping[Any, Any]) -> Any:
     _require_alike(abouts)
     keys = key_column(list(results))
     rows = _stack(keys, map(dataframes.to_polars, results.values()))
-    about = _merged(abouts, keys)
+    about = _merged(abouts)
     if all(map(dataframes.is_pandas, results.values())):
         return described(rows.to_pandas(), about)
     is_lazy = all(isinstance(each, pl.LazyFrame) for each in results.values())
@@ -226,11 +223,10 @@ def _about_with_sample(result: object) -> About:
     return replace(about, rows=f"{about.rows}, of {sample}") if sample else about
 
 
-def _merged(abouts: Mapping[Any, About], keys: pl.Series) -> About:
+def _merged(abouts: Mapping[Any, About]) -> About:
     """Return the `About` of stacked results. It states a unit or a date only if all share it."""
     every = list(abouts.values())
     first = every[0]
-    series = [each.series for each in every if each.series is not None]
     titles = dict.fromkeys(each.title for each in every)
     main_columns = dict.fromkeys(name for each in every for name in each.main_columns)
     rows = first_few((f"{name} ({about.rows})" for name, about in abouts.items()), _MOST_DESCRIBED)
@@ -244,13 +240,11 @@ def _merged(abouts: Mapping[Any, About], keys: pl.Series) -> About:
         lead=_findings(abouts),
         scope=next((about.scope for about in every if about.scope), ""),
         notes=tuple(notes),
-        outcome=Outcome.of_all(about.outcome for about in every),
         cautions=tuple(_attributed({name: about.cautions for name, about in abouts.items()})),
         is_seconds=all(each.is_seconds for each in every),
         seconds=[name for name in first.seconds if all(name in each.seconds for each in every)],
         groups=(RUN, *first.groups),
         main_columns=(RUN, *main_columns) if main_columns else (),
-        series=_stack(keys, series) if len(series) == len(every) else None,
         start=first.start if all(each.start == first.start for each in every) else None,
         backdrop=first.backdrop if len({about.backdrop for about in every}) == 1 else None,
         clock_unit=first.shown_unit,
@@ -259,11 +253,9 @@ def _merged(abouts: Mapping[Any, About], keys: pl.Series) -> About:
 
 
 def _findings(abouts: Mapping[Any, About]) -> tuple[str, ...]:
-    """Return the headlines of the runs, those with a finding first, and then their details."""
-    order = [*Outcome, None]
-    ranked = sorted(abouts, key=lambda name: order.index(abouts[name].outcome))
-    headlines = _attributed({name: abouts[name].lead[:1] for name in ranked}, _MOST_DESCRIBED)
-    details = _attributed({name: abouts[name].lead[1:] for name in ranked}, _MOST_DESCRIBED)
+    """Return the headlines of the runs, and then their details."""
+    headlines = _attributed({name: abouts[name].lead[:1] for name in abouts}, _MOST_DESCRIBED)
+    details = _attributed({name: abouts[name].lead[1:] for name in abouts}, _MOST_DESCRIBED)
     return (*headlines, *details)
 
 
@@ -277,8 +269,7 @@ def _attributed(texts: Mapping[Any, Sequence[str]], most: int | None = None) -> 
     """
     owners: dict[str, list[Any]] = {}
     for name, own in texts.items():
-        general = (text.IN_RUNS if isinstance(text, NestedCalls) else text for text in own)
-        for text in dict.fromkeys(general):
+        for text in dict.fromkeys(own):
             owners.setdefault(text, []).append(name)
     common = [text for text, names in owners.items() if len(names) == len(texts)]
     first_runs = list(texts)[:most]

@@ -6,8 +6,7 @@ started in a period, like `Recording.between`. Other dataframes are filtered by 
 
 Each analysis declares and documents these keywords itself, and one of the decorators here applies
 them around the call. Analyses that return values over time apply the period to their result rather
-than their input, so that the windows at the edges are complete and a moving average keeps its
-history.
+than their input, so that the windows at the edges are complete.
 """
 
 from __future__ import annotations
@@ -40,7 +39,7 @@ from foundation_lab.telemetry.call_parts import OUTCOMES
 
 KEYWORDS: Final = ("client", "outcome", "start", "end")
 
-_NAMING_COLUMNS: Final = ("column", "by", "first", "second")
+_NAMING_COLUMNS: Final = ("column", "by")
 """The arguments with which analyses name columns."""
 
 
@@ -145,11 +144,8 @@ def _cut(result: Any, period: Mapping[str, Any], time: str) -> Any:
     """Return the values of a result whose time, or the start of whose window, is in a period."""
     time = time if time in dataframes.to_polars(result).columns else "time"
     kept = _filtered(result, _in_period(result, period, time))
-    if (about := about_of(result)) is None:
-        return kept
-    parts = {name: _cut(part, period, time) for name, part in about.parts.items()}
-    series = None if about.series is None else _cut(about.series, period, "time")
-    return described(kept, replace(about, parts=parts, series=series))
+    about = about_of(result)
+    return kept if about is None else described(kept, about)
 
 
 def _filtered(frame: Any, is_kept: pl.Series) -> Any:

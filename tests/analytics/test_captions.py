@@ -13,51 +13,24 @@ def caption(result):
     return about_of(result).caption
 
 
-def names(pairs):
-    return {*pairs["first"], *pairs["second"]}
-
-
-def test_a_client_is_not_correlated_with_what_it_calls():
-    pairs = analytics.correlations(kinds.nested().calls)
-    assert names(pairs) == {"api", "db", "index"}
-    assert "Excluded readers" in caption(pairs)
-
-
-def test_with_a_window_the_client_stays_and_the_caption_says_what_it_is():
-    pairs = analytics.correlations(kinds.nested(), "duration", by="service", window="2s")
-    assert "readers" in names(pairs)
-    assert "mirror the latency of the services that they call: readers" in caption(pairs)
-
-
-@pytest.mark.parametrize(
-    "analysis", [analytics.percentiles, analytics.moving_average, analytics.trends]
-)
+@pytest.mark.parametrize("analysis", [analytics.heat_map, analytics.steady_state])
 def test_the_remedy_for_imported_metrics_works(analysis):
     samples = kinds.metrics().frame("metric.sample")
     result = analysis(samples, by=["metric", "labels"])
     assert set(result["metric"]) == {"cpu", "queue"}
 
 
-@pytest.mark.parametrize("by", [None, ["metric", "labels"]])
-def test_imported_metrics_are_correlated_with_each_other(by):
+def test_imported_metrics_are_correlated_with_each_other():
     table = pl.DataFrame({"time": range(60)}).with_columns(cpu=pl.col("time") ** 2 % 17)
     recording = formats.read_series(table.with_columns(idle=100 - pl.col("cpu")))
-    pairs = analytics.correlations(recording.frame("metric.sample"), by=by)
-    assert pairs.select("first", "second", "correlation").rows() == [
-        ("cpu", "idle", pytest.approx(-1))
-    ]
+    pairs = lab.correlations(recording.frame("metric.sample")).frame
+    assert pairs.select("series", "related", "r").rows() == [("cpu", "idle", pytest.approx(-1))]
 
 
 def test_a_missing_route_leads_to_the_frame_that_has_it():
     with pytest.raises(ValueError, match=r"recording.with_attributes\(\)"):
-        analytics.percentiles(kinds.access_log(), by="route")
-    assert len(analytics.percentiles(kinds.access_log().with_attributes(), by="route")) == 1
-
-
-def test_change_points_say_when_and_how_much():
-    load = pl.DataFrame({"time": range(40), "value": [5, 6] * 10 + [9, 8] * 10})
-    assert "At 20 s, the mean rose from 5.5 to 8.5" in caption(analytics.change_points(load))
-    assert "No change of level" in caption(analytics.change_points(load.head(20)))
+        analytics.steady_state(kinds.access_log(), by="route")
+    assert len(analytics.steady_state(kinds.access_log().with_attributes(), by="route")) == 1
 
 
 def test_messages_are_counted_as_lost_or_late_as_in_the_report():

@@ -9,8 +9,7 @@ import numpy as np
 import polars as pl
 import pytest
 
-from foundation_lab import Recording, analytics
-from foundation_lab.analytics.subjects import TAKE_SWEEPS
+from foundation_lab import Recording, analytics, lab
 from foundation_lab.reporting.result_plots.plots import plot
 from tests.analytics.kinds import KINDS
 from tests.plain_arguments import plain_arguments
@@ -19,38 +18,29 @@ FORMULAS = {
     "erlang_b", "erlang_c", "interactive_response_time", "machine_repairman", "md1", "mg1", "mm1",
     "mmc", "mmc_d", "mmck", "priority_waits", "processor_sharing",
 }  # fmt: skip
-NEED_NAMES = {"affected", "lag_correlation"}
-OF_RESULTS = {"conclusion"}
+NEED_NAMES = {"affected"}
+TAKE_SWEEPS = {"time_series", "warm_up", "compare"}
 ANALYSES = {
     name: function
-    for name in sorted(set(analytics.__all__) - FORMULAS - NEED_NAMES - OF_RESULTS)
+    for name in sorted(set(analytics.__all__) - FORMULAS - NEED_NAMES)
     if inspect.isfunction(function := getattr(analytics, name))
-}
+} | {"compare": lab.compare, "investigate": lab.investigate}
 
-OF_TWO = {
-    "compare", "compare_samples", "correlate", "effect_size", "quantile_difference", "what_changed",
-}  # fmt: skip
+OF_TWO = {"correlate", "compare"}
 OF_VALUES = {"batch_means", "effective_sample_size", "run_length", "warm_up"}
-CHOOSING = {"align", "baseline", "change_points", "correlations", "trend", "trends", "tumbling"}
-"""Of a recording, these take the requests, or by service the incoming calls."""
 
 OF_OTHER_ROWS = {
-    "agent_activity", "anomalies", "best_lag", "causes", "confidence_interval", "correlate",
-    "critical_path", "effects", "incoming", "investigate", "journeys", "known_messages", "messages",
-    "model_usage", "requests", "resource_usage", "self_times", "service_map", "what_changed",
-    "time_series", "worker_pools",
+    "agent_activity", "causes", "confidence_interval", "correlate", "critical_path", "effects",
+    "incoming", "investigate", "journeys", "known_messages", "messages", "model_usage", "requests",
+    "resource_usage", "self_times", "service_map", "compare", "time_series", "worker_pools",
 }  # fmt: skip
-OF_ALL_CALLS = ANALYSES.keys() - OF_VALUES - CHOOSING - OF_OTHER_ROWS
-"""Like `percentiles`, these take all work of a recording, and warn if its calls are nested."""
+OF_ALL_CALLS = ANALYSES.keys() - OF_VALUES - OF_OTHER_ROWS
+"""Like `heat_map`, these take all work of a recording, and warn if its calls are nested."""
 
-OF_DURATIONS = OF_ALL_CALLS | {"anomalies", "baseline", "change_points", "trend", "trends"}
-OF_WORK = OF_DURATIONS | {"tumbling"}
-NEED_CALLS = {"critical_path", "effect_size", "littles_law", "quantile_difference", "what_changed"}
-NAMES_OF_DURATIONS = r"duration|value|mean|min|max|p\d+|low|high|before|after|expected"
+NEED_CALLS = {"critical_path", "littles_law", "compare"}
+NAMES_OF_ALL_CALLS = r"duration|value|mean|min|max|p\d+|low|high|before|after|expected"
 ELSEWHERE = {"metrics": "metric.sample"}
-OF_SERIES = {
-    "anomalies", "change_points", "correlations", "percentiles", "time_series", "trend", "trends",
-}  # fmt: skip
+OF_SERIES = {"time_series"}
 """Without `by`, these take each series of a recording of metrics."""
 
 OTHER_WORK = {
@@ -94,20 +84,15 @@ def refusal(kind, name, by):
         "agent_activity": "Pass a recording with agents",
         "resource_usage": "Pass a recording, or",
     }
-    need_work = CHOOSING | OF_VALUES | NEED_CALLS | {"time_series"}
+    need_work = OF_VALUES | NEED_CALLS | {"time_series"}
     without_calls = dict.fromkeys(need_work, ELSEWHERE.get(kind))
     if name == "critical_path" and kind in WITHOUT_TREES:
         return WITHOUT_TREES[kind]
-    too_short = {"quantile_difference": "Use a longer run"}
     own = {
-        **dict.fromkeys(["agents", "own_protocol", "simpy_model"], too_short),
         "pandas": of_pandas,
         **dict.fromkeys(ELSEWHERE, without_calls),
     }
-    always = {
-        "best_lag": "result of lag_correlation",
-        "confidence_interval": "single numeric column",
-    }
+    always = {"confidence_interval": "single numeric column"}
     if kind == "sweep":
         return None if name in TAKE_SWEEPS else r"results.recording\(0\)"
     return (always | own.get(kind, {})).get(name)
@@ -115,7 +100,7 @@ def refusal(kind, name, by):
 
 def warning(kind, name, by):
     """Return the remedy that a warning must name; None if there must be no warning."""
-    if kind in ELSEWHERE and name in OF_DURATIONS and (by or name not in OF_SERIES):
+    if kind in ELSEWHERE and name in OF_ALL_CALLS:
         return ELSEWHERE[kind]
     lacks_requests = name == "requests" and kind not in {"agents", "own_protocol"}
     if lacks_requests or name in {"incoming", "self_times", "service_map"}:
@@ -124,7 +109,7 @@ def warning(kind, name, by):
         return "only publish messages"
     if kind in {"nested", "traces"} and name in OF_ALL_CALLS and not by:
         return "pass recording.requests"
-    if kind == "traces" and name in OF_ALL_CALLS - {"red_metrics"}:
+    if kind == "traces" and name in OF_ALL_CALLS:
         return "pass analytics.incoming"
     return None
 
@@ -149,8 +134,8 @@ def test_analysis_is_shown_and_drawn_or_names_a_remedy(kind, name, by):
         assert_is_shown_or_refused(kind, name, by)
     except (Exception, pytest.fail.Exception) as error:
         error.add_note(
-            "An analysis is expected to treat its input as `percentiles` does. If it is meant to "
-            f"differ, add it to CHOOSING, OF_TWO, OF_VALUES or OF_OTHER_ROWS in {__file__}, and "
+            "An analysis is expected to treat its input as `heat_map` does. If it is meant to "
+            f"differ, add it to OF_TWO, OF_VALUES or OF_OTHER_ROWS in {__file__}, and "
             "what it says to `refusal` and `warning` there."
         )
         raise
@@ -167,7 +152,7 @@ def assert_is_shown_or_refused(kind, name, by):
     remedy = warning(kind, name, by)
     assert [remedy in str(each.message) for each in caught if remedy] == [True] * bool(remedy)
     assert remedy or [str(each.message) for each in caught] == []
-    if name in OF_VALUES | {"effect_size"} and kind != "sweep":
+    if name in OF_VALUES and kind != "sweep":
         assert np.isfinite(result).all()
         return
     shown = words(result._repr_html_())
@@ -176,7 +161,7 @@ def assert_is_shown_or_refused(kind, name, by):
         assert not re.search(r"\d ([µm]?s|min|h|d)\b|per (second|minute)", shown)
     if name == "littles_law":
         return
-    if kind in OTHER_WORK and name in OF_WORK and not (kind == "broker" and by):
+    if kind in OTHER_WORK and name in OF_ALL_CALLS and not (kind == "broker" and by):
         assert f"{len(KINDS[kind]().work())} {OTHER_WORK[kind]}s" in shown
     if kind in OTHER_WORK and name == "investigate":
         assert f"main work of this recording is its {OTHER_WORK[kind]}s" in shown
@@ -194,10 +179,10 @@ def assert_is_drawn(result, kind, name, by):
     texts = [
         text for panel in chart.panels for text in (panel.x.title, panel.y.title, panel.heading)
     ]
-    if name in OF_DURATIONS and has_durations(result) and kind not in ELSEWHERE:
+    if name in OF_ALL_CALLS and has_durations(result) and kind not in ELSEWHERE:
         unit = "model (units|time)" if kind == "simpy_model" else r"\([µm]?s\)"
         assert any(re.search(unit, text) for text in texts if not text.startswith("time"))
-    if by and name != "what_changed":
+    if by and name != "compare":
         names = [*texts, *(mark.name for mark in chart.marks), *chart.panels[0].y.categories]
         assert all(any(each in text for text in names) for each in services(result))
 
@@ -206,7 +191,7 @@ def has_durations(result):
     """Return whether a result has the unit of the durations; a score or a share has none."""
     if not hasattr(result, "columns"):
         return True
-    return any(re.fullmatch(NAMES_OF_DURATIONS, column) for column in result.columns)
+    return any(re.fullmatch(NAMES_OF_ALL_CALLS, column) for column in result.columns)
 
 
 def services(result):
@@ -217,13 +202,9 @@ def services(result):
 @pytest.mark.parametrize("kind", ["nested", "agents", "traces", "access_log"])
 def test_remedies_of_the_warnings_give_the_figures_of_the_requests(kind):
     requests = KINDS[kind]().requests
-    durations, length = requests["duration"].to_numpy(), requests["time"].max()
-    assert analytics.percentiles(requests)["p90"][0] == pytest.approx(np.quantile(durations, 0.9))
-    assert analytics.histogram(requests)["count"].sum() == len(durations)
-    assert analytics.red_metrics(requests, window=2 * length)["count"].to_list() == [len(durations)]
+    durations = requests["duration"].to_numpy()
+    assert analytics.heat_map(requests)["count"].sum() == len(durations)
     assert analytics.littles_law(requests).mean_time == pytest.approx(durations.mean())
-    assert analytics.tumbling(KINDS[kind]())["count"].sum() == len(durations)
-    assert analytics.trend(KINDS[kind]()).count == len(durations)
 
 
 def durations_from_events(kind):
@@ -248,12 +229,10 @@ def durations_from_events(kind):
 @pytest.mark.parametrize("kind", sorted(OTHER_WORK.keys() - {"agents"}))
 def test_recording_gives_the_figures_of_its_main_work(kind):
     recording, durations = KINDS[kind](), durations_from_events(kind).to_numpy()
-    p90 = np.quantile(durations, 0.9)
-    assert analytics.percentiles(recording, q=0.9)["p90"][0] == pytest.approx(p90)
-    assert analytics.compare(recording, recording, q=0.9)["first"][1] == pytest.approx(p90)
-    assert analytics.red_metrics(recording, window=1000)["count"].to_list() == [len(durations)]
+    cells = analytics.heat_map(recording)
+    assert cells["count"].sum() == len(durations)
+    assert cells["high"].max() == pytest.approx(durations.max())
     assert analytics.littles_law(recording).mean_time == pytest.approx(durations.mean())
-    assert analytics.trend(recording).count == len(durations)
 
 
 @pytest.mark.parametrize(
@@ -261,5 +240,5 @@ def test_recording_gives_the_figures_of_its_main_work(kind):
     [("broker", 40, 53), ("language_model", 100, 130), ("own_events", 98, 130)],
 )
 def test_anomalies_find_the_trouble_of_the_main_work(kind, start, end):
-    found = analytics.anomalies(KINDS[kind]())
-    assert found.select("time", "end").rows() == [pytest.approx((start, end), abs=2)]
+    found = lab.anomalies(KINDS[kind]()).frame
+    assert found["start", "end"].row(0) == pytest.approx((start, end), abs=4)

@@ -6,7 +6,7 @@ import polars as pl
 import pytest
 from polars.testing import assert_frame_equal
 
-from foundation_lab import analytics
+from foundation_lab import analytics, lab
 
 ROWS = 400
 SECONDS = np.arange(ROWS) * 300.0
@@ -39,43 +39,23 @@ def dated(plain):
 
 
 ANALYSES = {
-    "anomalies": lambda frame, **time: analytics.anomalies(frame, "value", **time),
-    "scores": lambda frame, **time: analytics.anomaly_scores(frame, "value", **time),
-    "moving average": lambda frame, **time: analytics.moving_average(frame, "value", "1h", **time),
-    "ewma": lambda frame, **time: analytics.ewma(frame, "value", "1h", **time),
-    "tumbling": lambda frame, **time: analytics.tumbling(frame, "1h", "value", **time),
-    "align": lambda frame, **time: analytics.align(frame, "1h", "value", by="host", **time),
     "heat map": lambda frame, **time: analytics.heat_map(frame, "value", "1h", bins=4, **time),
-    "red metrics": lambda frame, **time: analytics.red_metrics(frame, "value", "1h", **time),
-    "baseline": lambda frame, **time: analytics.baseline(frame, "value", period="1d", **time),
     "steady state": lambda frame, **time: analytics.steady_state(frame, "value", "host", **time),
+    "time series": lambda frame, **time: analytics.time_series(frame, "1h", by="host", **time),
 }
-"""Analyses whose result has a time."""
+"""Analyses that return a frame of the kind that they were given."""
 
-SUMMARIES = {
-    "percentiles": lambda frame, **time: analytics.percentiles(
-        frame, "value", "host", confidence=0.95
-    ),
-    "histogram": lambda frame, **time: analytics.histogram(frame, "value", "host", bins=5),
-    "cdf": lambda frame, **time: analytics.cdf(frame, "value", "host"),
-    "trends": lambda frame, **time: analytics.trends(frame, "value", "host", **time),
-    "correlations": lambda frame, **time: analytics.correlations(
-        frame, "value", "host", "1h", **time
-    ),
-    "compare": lambda frame, **time: analytics.compare(
-        frame, column="value", by="host", window="10h", **time
-    ),
-}
-"""Analyses whose result has none."""
-
-EVERY = {
-    **ANALYSES,
-    **SUMMARIES,
-    "change points": lambda frame: analytics.change_points(frame, strictness=0.1),
+VERBS = {
+    verb.__name__: lambda frame, verb=verb, **time: (
+        verb(frame.drop("outcome"), column="value", by="host", **time).frame
+    )
+    for verb in (lab.percentiles, lab.histogram, lab.trends, lab.anomalies, lab.correlations)
 }
 
+EVERY = ANALYSES | VERBS
 
-@pytest.mark.parametrize("analysis", EVERY.values(), ids=EVERY)
+
+@pytest.mark.parametrize("analysis", ANALYSES.values(), ids=ANALYSES)
 def test_a_frame_comes_back_as_the_kind_that_was_given(plain, analysis):
     result = analysis(plain)
     assert not result.is_empty()
@@ -97,9 +77,10 @@ def test_text_dates_in_another_column_give_the_same_numbers(plain, dated, analys
     assert str(first).startswith("2026")
 
 
-@pytest.mark.parametrize("analysis", SUMMARIES.values(), ids=SUMMARIES)
+@pytest.mark.parametrize("analysis", VERBS.values(), ids=VERBS)
 def test_dates_as_text_give_the_same_summary(plain, dated, analysis):
-    assert_frame_equal(analysis(dated, time="timestamp"), analysis(plain))
+    found, expected = analysis(dated, time="timestamp"), analysis(plain)
+    assert_frame_equal(*(each.drop("start", "end", strict=False) for each in (found, expected)))
 
 
 @pytest.mark.parametrize("name", EVERY)
@@ -131,12 +112,16 @@ def test_a_messy_series_gives_no_error_and_no_nan(name, case):
         {"time": times, "value": values, "host": ["a"] * len(values), "outcome": "ok"},
         schema={"time": pl.Float64, "value": pl.Float64, "host": pl.String, "outcome": pl.String},
     )
+    if name in VERBS and not values:
+        with pytest.raises(ValueError, match="no rows"):
+            VERBS[name](frame)
+        return
     result = EVERY[name](frame)
     new = [each for each in result.columns if each not in frame.columns]
     numbers = result.select(new).select(pl.selectors.float())
     if case != "gaps and infinities":
         assert not numbers.select(pl.any_horizontal(pl.all().is_nan()).any()).to_series().any()
-    if name not in ("percentiles", "compare") and not values:
+    if not values:
         assert result.is_empty()
 
 
@@ -145,7 +130,7 @@ def test_a_messy_series_gives_no_error_and_no_nan(name, case):
     [pl.Datetime("ms"), pl.Datetime("ns", "Asia/Tokyo"), pl.Date, pl.Duration, pl.Time, pl.String],
     ids=str,
 )
-@pytest.mark.parametrize("analysis", EVERY.values(), ids=EVERY)
+@pytest.mark.parametrize("analysis", ANALYSES.values(), ids=ANALYSES)
 def test_frame_without_rows_gives_none_whatever_the_type_of_its_time(plain, analysis, dtype):
     found = analysis(plain.clear().with_columns(pl.Series("time", [], dtype)))
     assert (found.height, found.columns) == (0, analysis(plain.clear()).columns)
@@ -158,66 +143,41 @@ def test_decimal_times_give_the_same_result_as_floats(plain, analysis):
 
 
 def test_the_result_of_one_analysis_feeds_the_next(dated):
-    hours = analytics.tumbling(dated, "1h", "value", time="timestamp")
-    assert analytics.trend(hours, "mean").count == len(hours)
-    smooth = analytics.moving_average(hours, "mean", "3h")
-    assert smooth["start"].dtype == pl.Datetime
-    side_by_side = analytics.align(dated, "1h", "value", by="host", time="timestamp")
-    lags = analytics.lag_correlation(side_by_side, "a", "b", width="1h", max_lag="4h")
-    assert analytics.best_lag(lags).lag == 0
+    hours = analytics.time_series(dated, "1h", by="host", time="timestamp")
+    assert lab.percentiles(hours).frame["series", "count"].rows() == [("a", 34), ("b", 34)]
+    assert analytics.time_series(hours, "3h")["time"].dtype == pl.Datetime
 
 
 def test_distribution_of_a_file_with_a_text_column_time(dated):
-    load = dated.rename({"timestamp": "time"})
-    assert analytics.histogram(load, "value", bins=3)["count"].sum() == ROWS
-    assert analytics.cdf(load, "value")["share"][-1] == 1
+    load = dated.select("value", time="timestamp")
+    assert lab.histogram(load, column="value", bins=3).frame["count"].sum() == ROWS
 
 
 def test_index_of_pandas_with_times_is_a_column(dated):
     instants = dated.with_columns(pl.col("timestamp").str.to_datetime()).to_pandas()
     indexed = instants.set_index("timestamp")
-    for frame, name in ((indexed, "timestamp"), (indexed.rename_axis(None), "time")):
-        found = analytics.anomalies(frame, "value")
-        assert [str(each) for each in found[name]] == ["2026-03-02 05:10:00"]
-
-
-GROUPED = {
-    "anomalies": analytics.anomalies,
-    "scores": analytics.anomaly_scores,
-    "moving average": analytics.moving_average,
-    "ewma": analytics.ewma,
-}
-
-
-@pytest.mark.parametrize("analysis", GROUPED.values(), ids=GROUPED)
-def test_windows_of_one_group_after_the_other_can_be_analysed(plain, analysis):
-    windows = analytics.tumbling(plain, "15m", "value", by="host")
-    assert not windows["start"].is_sorted()
-    found = analysis(windows, "mean", by="host")
-    expected = analysis(windows.sort("start", maintain_order=True), "mean", by="host")
-    assert_frame_equal(found, expected.sort("host", maintain_order=True))
-    in_order = windows.sort("start", maintain_order=True)
-    assert_frame_equal(analysis(windows, "mean"), analysis(in_order, "mean"))
+    for frame in (indexed, indexed.rename_axis(None)):
+        found = lab.anomalies(frame[["value"]]).frame
+        assert [str(each) for each in found["start"]] == ["2026-03-02 05:10:00"]
 
 
 def test_exported_monitoring_data_needs_no_conversion(dated, tmp_path):
-    dated.write_csv(tmp_path / "ec2_cpu.csv")
-    found = analytics.anomalies(pl.read_csv(tmp_path / "ec2_cpu.csv"), "value", time="timestamp")
-    assert found["timestamp"].to_list() == ["2026-03-02 05:10:00"]
+    dated.select("timestamp", "value").write_csv(tmp_path / "ec2_cpu.csv")
+    found = lab.anomalies(pl.read_csv(tmp_path / "ec2_cpu.csv")).frame
+    assert [str(each) for each in found["start"]] == ["2026-03-02 05:10:00"]
 
 
 def test_windows_of_epoch_times_begin_near_the_first_event():
     frame = pl.DataFrame({"time": SECONDS + 1_772_323_200.0, "value": VALUES})
-    windows = analytics.tumbling(frame, 3600.0, "value")
+    windows = analytics.heat_map(frame, "value", 3600.0, bins=1)
     assert len(windows) == 34
-    assert windows["start"][0] == 1_772_323_200.0
+    assert windows["time"][0] == 1_772_323_200.0
 
 
 def test_start_column_replaces_a_missing_time_column():
     calls = pl.DataFrame({"start": [0.0, 1.0], "time": [5.0, 2.0], "duration": [5.0, 1.0]})
-    averages = analytics.ewma(calls, time="start")
-    assert averages.columns == ["start", "time", "duration", "ewma"]
-    assert averages["time"].to_list() == [5.0, 2.0]
+    for given, time in ((calls, "start"), (calls.drop("time"), "time")):
+        assert analytics.heat_map(given, window=1, bins=1, time=time)["time"].to_list() == [0, 1]
 
 
 @pytest.mark.parametrize("length", ["5 moments", "m", ""])
@@ -225,7 +185,7 @@ def test_invalid_duration_text_is_rejected(plain, length):
     with pytest.raises(
         ValueError, match=r"window=.* is not a valid duration; use a number of seconds"
     ):
-        analytics.tumbling(plain, length)
+        analytics.time_series(plain, length)
 
 
 CALLS = pl.DataFrame(
@@ -256,9 +216,6 @@ OF_CALLS = {
     "correlate": lambda calls: analytics.correlate(calls, calls),
     "affected": lambda calls: analytics.affected(calls, calls, "hang"),
     "agent activity": analytics.agent_activity,
-    "lags": lambda calls: analytics.lag_correlation(
-        calls, "duration", "sequence", window=1, max_lag=0, min_pairs=3
-    ),
 }
 
 
@@ -272,8 +229,5 @@ def test_calls_may_be_of_any_kind_of_frame(analysis):
 
 
 def test_numbers_are_computed_from_any_kind_of_frame():
-    lags = pl.DataFrame({"lag": [0.0, 1.0], "pearson": [0.1, 0.9], "pairs": [9, 8]})
-    for frame, found in ((CALLS, lags), (CALLS.lazy(), lags.lazy())):
+    for frame in (CALLS, CALLS.lazy(), CALLS.to_pandas()):
         assert analytics.littles_law(frame, end="time").mean_number == 1.5
-        assert analytics.best_lag(found).lag == 1
-    assert analytics.littles_law(CALLS.to_pandas(), end="time").mean_number == 1.5

@@ -10,6 +10,7 @@ import pytest
 from polars.testing import assert_frame_equal
 
 from foundation_lab import analytics, lab
+from foundation_lab.analytics.display import About, described
 from foundation_lab.analytics.result_frame import with_units
 
 CALLS = pl.DataFrame(
@@ -18,7 +19,8 @@ CALLS = pl.DataFrame(
 
 
 def latencies():
-    return analytics.percentiles(CALLS, by="service", q=[0.5])
+    rows = CALLS.select("service", count=1, p50="duration", max="duration")
+    return described(rows, About(title="Percentiles", seconds=["p50", "max"]))
 
 
 def shown(frame):
@@ -72,7 +74,7 @@ def test_value_that_occurs_with_two_units_needs_its_key():
 def test_large_result_is_freed_without_the_collector_of_cycles():
     gc.disable()
     try:
-        large = analytics.cdf(pl.DataFrame({"duration": range(60_000)}))
+        large = analytics.heat_map(CALLS, bins=60_000)
         assert len(large) == 60_000
         reference = weakref.ref(large)
         del large

@@ -36,16 +36,9 @@ def caption(result):
 @pytest.mark.parametrize(
     ("analyse", "words"),
     [
-        (lambda run: analytics.tumbling(run, 120), "windows of 120 units"),
-        (lambda run: analytics.tumbling(run, 1), "windows of 1 unit."),
-        (lambda run: analytics.tumbling(run, 380), "The rows end 16 units into the last window"),
-        (lambda run: analytics.moving_average(run, window=60), "over 60 units"),
-        (lambda run: analytics.ewma(run, half_life=2), "half-life 2 units"),
-        (
-            analytics.change_points,
-            "At time 206, the mean duration of the resource uses of clerks rose from 2 to 6.",
-        ),
-        (lambda run: analytics.quantile_difference(run, run, q=0.5), "Change of p50"),
+        (lambda run: analytics.time_series(run, 120), "windows of 120 units"),
+        (lambda run: analytics.heat_map(run, window=1), "windows of 1 unit."),
+        (analytics.steady_state, "Mean of duration"),
         (lambda run: analytics.causes(run, 20), "Events that led to event 20"),
         (analytics.journeys, "Time from the first to the last event"),
     ],
@@ -55,11 +48,6 @@ def test_caption_has_times_in_the_unit_of_the_model(analyse, words):
     assert words in caption(result)
     assert caption(result).endswith("Times are in the model's own unit.")
     assert (about_of(result).is_seconds, list(about_of(result).seconds)) == (False, [])
-
-
-def test_slope_is_that_per_unit_of_model_time():
-    period = about_of(analytics.trend(desk())).period
-    assert tuple(period) == ("unit of model time", 1)
 
 
 def test_littles_law_has_the_rate_and_the_stay_in_the_unit_of_the_model():
@@ -86,4 +74,4 @@ def test_times_of_a_simulation_are_seconds():
     journeys = about_of(analytics.journeys(kinds.nested()))
     assert (journeys.is_seconds, list(journeys.seconds)) == (True, ["span"])
     assert "own unit" not in journeys.caption
-    assert "windows of 2 min" in caption(analytics.tumbling(kinds.nested().requests, 120))
+    assert "windows of 2 min" in caption(analytics.time_series(kinds.nested().requests, 120))

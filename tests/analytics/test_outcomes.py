@@ -7,18 +7,19 @@ import polars as pl
 import pytest
 from IPython.core.formatters import DisplayFormatter
 
-from foundation_lab import analytics, lab
+from foundation_lab import lab
 from foundation_lab.analytics import outcomes
-from foundation_lab.analytics.display import About, described
+from foundation_lab.analytics.display import About, about_of, described
 from foundation_lab.analytics.outcomes import Outcome
 from foundation_lab.analytics.runs import stacked
+from foundation_lab.presentation.prose import Note
 
-CAUTION = outcomes.undecided("the median rose from 22 ms to 4 s", None)
-SAID = "the median rose from 22 ms to 4 s (not statistically significant)"
+SAID = "rose from 22 ms to 4 s (not statistically significant)"
+CAUTION = Note(f"the median {SAID}", outcomes.next_step(None))
 
 
-def result_of(library, outcome=Outcome.UNDECIDED, cautions=(CAUTION,)):
-    about = About("align", "Windows", "2 rows", outcome=outcome, cautions=cautions)
+def result_of(library, cautions=(CAUTION,)):
+    about = About("windows", "Windows", "2 rows", cautions=cautions)
     return described(library.DataFrame({"time": [0.0, 1.0], "value": [1.0, 2.0]}), about)
 
 
@@ -58,9 +59,6 @@ def test_a_caution_is_printed_shown_and_drawn(library):
     subtitle = lab.plot(result).layout.title.subtitle.text
     assert SAID in subtitle
     assert "lab.sweep" not in subtitle
-    said = analytics.conclusion(result)
-    assert said.outcome == "undecided"
-    assert [SAID in caution for caution in said.cautions] == [True]
 
 
 @pytest.mark.parametrize("library", [pl, pd])
@@ -68,12 +66,8 @@ def test_other_frames_print_as_their_library_prints_them(library):
     result = result_of(library)
     for other in (result.head(1), pickle.loads(pickle.dumps(result))):
         assert SAID not in str(other)
-        with pytest.raises(ValueError, match=r"has no conclusion.* result of an analysis"):
-            analytics.conclusion(other)
 
 
-def test_stacked_results_say_which_run_is_undecided():
-    runs = {"calm": result_of(pl, Outcome.NOT_FOUND, ()), "busy": result_of(pl)}
-    said = analytics.conclusion(stacked(runs))
-    assert said.outcome == "undecided"
-    assert [caution[:10] for caution in said.cautions] == ["Run 'busy'"]
+def test_stacked_results_say_which_run_has_a_caution():
+    runs = {"calm": result_of(pl, ()), "busy": result_of(pl)}
+    assert [caution[:10] for caution in about_of(stacked(runs)).cautions] == ["run 'busy'"]

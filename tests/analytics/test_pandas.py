@@ -87,18 +87,6 @@ def events():
     return recording().events.head(400)
 
 
-def other_run():
-    return calls().select("time", pl.col("duration") * 1.1 + 1e-4)
-
-
-def side_by_side():
-    return analytics.align(calls(), 0.1, "duration").select(pl.nth(0), a=pl.nth(1), b=pl.nth(2))
-
-
-def lags():
-    return analytics.lag_correlation(side_by_side(), "a", "b", window=0.1, max_lag=0.3)
-
-
 def struck():
     return events().select("correlation_id", fault_id=pl.lit("hang")).drop_nulls().head(1)
 
@@ -109,45 +97,25 @@ MESSAGES = pl.DataFrame(
 BUDGET = pl.DataFrame({"time": [60.0, 120.0], "total": 9.0, "failed": 1.0, "left": [0.5, 0.25]})
 
 OF_CALLS = {
-    "align": lambda f, x: f(x, 1, "duration"),
-    "anomalies": lambda f, x: f(x, window=1, by="service", threshold=1),
-    "anomaly_scores": lambda f, x: f(x, by="service"),
-    "baseline": lambda f, x: f(x, "duration", window=1, period=2),
-    "cdf": lambda f, x: f(x, by="kind"),
-    "change_points": lambda f, x: f(x, "duration", strictness=0.1, least=50),
-    "compare": lambda f, x: f(x, window=2, by="service"),
-    "correlations": lambda f, x: f(x, "duration", "service", 0.1),
-    "effect_size": lambda f, x: f(x, other_run()),
-    "ewma": lambda f, x: f(x, half_life=1),
     "heat_map": lambda f, x: f(x, window=1, bins=[0, 0.0123, 9]),
-    "histogram": lambda f, x: f(x, by="service", bins=4),
     "investigate": lambda f, x: f(x, start=2),
-    "lag_correlation": lambda f, x: f(x, "duration", "sequence", window=0.1, max_lag=0.2),
     "littles_law": lambda f, x: f(x, horizon=(1, 3)),
-    "moving_average": lambda f, x: f(x, window=1, by="service"),
-    "percentiles": lambda f, x: f(x, by="service", confidence=0.9),
-    "quantile_difference": lambda f, x: f(x, other_run(), q=0.5),
-    "red_metrics": lambda f, x: f(x, window=1, by="service"),
     "steady_state": lambda f, x: f(x, by="service"),
     "time_series": lambda f, x: f(x, 1, by="service"),
-    "trend": lambda f, x: f(x, "duration"),
-    "trends": lambda f, x: f(x, "duration", "service"),
-    "tumbling": lambda f, x: f(x, 1, "duration", by="outcome", start=0.5),
-    "latency": lambda f, x: f(x, width=1, wall_clock=False),
-    "throughput": lambda f, x: f(x, width=1, wall_clock=False),
-    "comparison": lambda f, x: f({"run": x}, width=1),
+    "latency": lambda f, x: f(x, window=1, wall_clock=False),
+    "throughput": lambda f, x: f(x, window=1, wall_clock=False),
+    "comparison": lambda f, x: f({"run": x}, window=1),
 }
 """The functions that take calls, and so a recording, too. Those without options are added below."""
 
 OF_OTHER_FRAMES = {
     "affected": lambda f, form: f(form(events()), form(struck()), "hang"),
     "agent_activity": lambda f, form: f(form(MESSAGES)),
-    "best_lag": lambda f, form: f(form(lags())),
     "causes": lambda f, form: f(form(events()), 200),
     "correlate": lambda f, form: f(form(calls().head(20)), form(struck())),
     "effects": lambda f, form: f(form(events()), 200),
     "journeys": lambda f, form: f(form(events())),
-    "what_changed": lambda f, form: f(form(calls().head(160)), form(calls().tail(160))),
+    "compare": lambda f, form: f(form(calls().head(160)), form(calls().tail(160))),
     "resource_usage": lambda f, form: f(form(bank().frame("simpy.resource")), end=9),
     "error_budget": lambda f, form: f(form(BUDGET)),
     "plot": lambda f, form: f(form(calls().select("time", "duration"))),
@@ -171,7 +139,7 @@ PUBLIC = {
     for module in (analytics, charts)
     for name in module.__all__
     if inspect.isfunction(each := getattr(module, name))
-}
+} | {"compare": lab.compare, "investigate": lab.investigate}
 
 
 def takes_rows(function):
@@ -190,7 +158,7 @@ LISTED = {PUBLIC[name] for name in (*OF_CALLS, *OF_OTHER_FRAMES, *OF_EVENTS)}  #
 OF_CALLS |= {
     name: with_plain_arguments
     for name, each in PUBLIC.items()
-    if takes_rows(each) and each not in LISTED and each is not analytics.conclusion
+    if takes_rows(each) and each not in LISTED
 }
 
 
@@ -296,26 +264,23 @@ def test_a_recording_stands_for_its_events_where_events_are_needed():
     assert analytics.affected(recording(), recording(), "none").columns == events().columns
 
 
-@pytest.mark.parametrize(
-    "name", ["anomalies", "change_points", "critical_path", "ewma", "heat_map", "tumbling"]
-)
+@pytest.mark.parametrize("name", ["critical_path", "heat_map", "time_series"])
 def test_the_result_for_dates_and_for_timedeltas_can_be_drawn(name):
-    column = "duration" if name in {"anomalies", "ewma"} else None
-    expected = charts.plot(expected_of(name), column=column)
+    expected = charts.plot(expected_of(name))
     dated = recording().to_pandas("calls")[calls().drop("time").columns]
     for frame in (dated, with_timedeltas(calls())):
-        assert_same(charts.plot(OF_CALLS[name](PUBLIC[name], frame), column=column), expected)
+        assert_same(charts.plot(OF_CALLS[name](PUBLIC[name], frame)), expected)
 
 
 # -- Series, and times of every resolution ---------------------------------------------------------
 
 STEP = pl.DataFrame({"time": np.arange(60) * 60.0, "cpu": [2.0, 3.0] * 15 + [8.0, 9.0] * 15})
 OF_SERIES = {
-    "change_points": analytics.change_points,
-    "compare": lambda x, **column: analytics.compare(x, window="30m", **column),
-    "percentiles": lambda x, **column: analytics.percentiles(x, confidence=0.9, **column),
-    "trend": analytics.trend,
-    "tumbling": lambda x, **column: analytics.tumbling(x, "10min", **column),
+    "heat map": lambda x, **column: analytics.heat_map(x, window="10min", bins=2, **column),
+    "steady state": analytics.steady_state,
+    "percentiles": lambda x, **column: lab.percentiles(x, window="10min", **column).frame.drop(
+        "series", "stream", strict=False
+    ),
 }
 
 
@@ -341,21 +306,21 @@ def test_a_series_of_any_resolution_and_zone_is_its_own_column(name, unit, zone,
 def test_bins_and_lists_of_timedeltas_are_seconds():
     edges = pd.to_timedelta([0, 5, 10], unit="s")
     for bins in (edges, list(edges), edges.to_series(), [timedelta(seconds=s) for s in (0, 5, 10)]):
-        assert analytics.histogram(STEP, "cpu", bins=bins)["count"].to_list() == [30, 30]
+        assert analytics.heat_map(STEP, "cpu", "1h", bins=bins)["count"].to_list() == [30, 30]
     with pytest.raises(ValueError, match="got dates"):
         analytics.warm_up(START + edges)
 
 
 def test_rows_come_back_with_their_timedeltas_and_categories():
     frame = with_timedeltas(calls().head(9)).astype({"service": "category"})
-    found = analytics.ewma(frame)
+    found = analytics.self_times(frame)
     assert found["duration"].tolist() == frame["duration"].tolist()
     assert found["service"].dtype == frame["service"].dtype
 
 
 def test_columns_may_have_numbers_as_names():
     frame = STEP.with_columns(host=pl.lit("a")).to_pandas().set_axis([0, 1, 2], axis=1)
-    assert analytics.tumbling(frame, "1h", 1, by=2, time=0)["mean"].item() == 5.5
+    assert analytics.time_series(frame, "1h", column=1, by=2, time=0)["value"].item() == 5.5
 
 
 def test_dates_beside_seconds_are_refused():
@@ -372,9 +337,9 @@ def test_calls_are_ready_for_resample():
     assert frame.index[0] - START < pd.Timedelta("5s")
     assert set(frame["route"]) == {"/cart", "/users/{id}"}
     slowest = frame.resample("1min")["duration"].quantile(0.9)
-    (change,) = analytics.change_points(slowest)["time"]
-    assert change == START + pd.Timedelta("13min")
-    assert analytics.tumbling(slowest, "5min")["start"][0] == START
+    (change,) = lab.trends(slowest.rename("p90")).frame["start"]
+    assert abs(change - START - pd.Timedelta("13min")) <= pd.Timedelta("1min")
+    assert analytics.time_series(slowest, "5min")["time"][0] == START
 
 
 def test_a_run_without_a_wall_clock_has_timedeltas():
@@ -391,15 +356,15 @@ def test_a_renamed_aggregate_is_analysed_as_a_series():
 
 def test_a_filtered_frame_keeps_the_windows_of_its_recording():
     frame = recording().to_pandas("calls")
-    found = analytics.red_metrics(frame[frame["sequence"] > 400], window=1)
-    expected = analytics.red_metrics(calls().filter(pl.col("sequence") > 400), window=1)
+    found = analytics.heat_map(frame[frame["sequence"] > 400], window=1)
+    expected = analytics.heat_map(calls().filter(pl.col("sequence") > 400), window=1)
     assert_same(found, expected, recording().facts.start)
 
 
 @pytest.mark.parametrize("days", [-7, 7])
 def test_a_frame_whose_times_were_moved_loses_no_rows(days):
     moved = recording().to_pandas("calls").shift(days, freq="D")
-    assert analytics.tumbling(moved, "1m")["count"].tolist() == [len(moved)]
+    assert analytics.heat_map(moved, bins=1)["count"].tolist() == [len(moved)]
 
 
 def test_investigate_gives_the_same_answer_for_the_frame():

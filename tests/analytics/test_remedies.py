@@ -10,11 +10,9 @@ import pandas as pd
 import polars as pl
 import pytest
 
-from foundation_lab import analytics
+from foundation_lab import analytics, lab
 
-CALLS = pl.DataFrame(
-    {"time": range(300), "duration": [1.0, 2.0, 4.0] * 100, "service": "db", "outcome": 200}
-)
+CALLS = pl.DataFrame({"time": range(300), "duration": [1.0, 2.0, 4.0] * 100, "service": "db"})
 
 
 def remedy(analysis, pattern):
@@ -35,10 +33,10 @@ def remedy(analysis, pattern):
     ],
 )
 def test_advised_conversion_gives_seconds(value, dtype, expected):
-    frame = pl.Series("duration", [value], dtype).to_frame()
-    code = remedy(lambda: analytics.percentiles(frame), r"(pl\.col.*)")
+    frame = pl.Series("duration", [value], dtype).to_frame().with_columns(time=0)
+    code = remedy(lambda: analytics.steady_state(frame), r"(pl\.col.*)")
     converted = frame.with_columns(eval(code))
-    assert analytics.percentiles(converted)["p50"].item() == pytest.approx(expected)
+    assert analytics.steady_state(converted)["mean"].item() == pytest.approx(expected)
 
 
 @pytest.mark.parametrize(
@@ -54,54 +52,41 @@ def test_advised_conversion_gives_seconds(value, dtype, expected):
     ],
 )
 def test_advised_conversion_is_written_for_pandas(values, expected):
+    values = values.rename_axis("time")
     names = {"frame": values.to_frame("duration"), "series": values, "pd": pd}
     for given in (names["frame"], values):
-        code = remedy(partial(analytics.percentiles, given), r" with (.*)")
-        assert analytics.percentiles(eval(code, names))["p50"].item() == pytest.approx(expected)
+        code = remedy(partial(analytics.steady_state, given), r" with (.*)")
+        assert analytics.steady_state(eval(code, names))["mean"].item() == pytest.approx(expected)
 
 
-def test_advised_renaming_is_written_for_pandas():
-    frame = CALLS.with_columns(ewma=1.0).to_pandas()
-    series = frame.set_index("time")["ewma"]
-    for given in (frame, frame.set_index("ewma"), series):
-        code = remedy(partial(analytics.ewma, given), r"first with (.*)")
-        assert analytics.ewma(eval(code, {"frame": given, "series": given}))["ewma"][0] == 1
+def test_advised_name_is_free_and_is_written_for_the_library():
+    rows = CALLS.with_columns(low=pl.lit("a"))
+    for given in (rows, rows.to_pandas(), rows.to_pandas().set_index("low")):
+        code = remedy(partial(analytics.heat_map, given, by="low"), r"first with (.*)")
+        assert set(analytics.heat_map(eval(code, {"frame": given}), by="my_low")["my_low"]) == {"a"}
 
 
 def test_a_series_without_times_is_not_taken_for_one_value_per_second():
     series = pd.Series(range(20), name="depth")
-    code = remedy(lambda: analytics.trend(series), r"call (\.rename_axis\S*)")
-    assert analytics.trend(eval(f"series{code}")).slope_per_second == 1
+    code = remedy(lambda: analytics.time_series(series), r"call (\.rename_axis\S*)")
+    assert list(analytics.time_series(eval(f"series{code}"))["time"]) == list(range(20))
 
 
 @pytest.mark.parametrize("value", ["250ms", [1.0]])
 def test_cast_that_would_fail_is_not_advised(value):
     with pytest.raises(ValueError, match=r"[Cc]hoose a numeric column.$"):
-        analytics.percentiles(pl.DataFrame({"duration": [value]}))
-
-
-def test_advised_name_is_free():
-    frame = CALLS.with_columns(ewma=0)
-    names = remedy(lambda: analytics.ewma(frame), r"frame\.rename\((.*)\)")
-    assert analytics.ewma(frame.rename(ast.literal_eval(names)))["ewma"][0] == 1
+        analytics.steady_state(pl.DataFrame({"time": [0], "duration": [value]}))
 
 
 @pytest.mark.parametrize(
     ("analysis", "wrong"),
     [
-        (lambda value: analytics.tumbling(CALLS, value), 0),
-        (lambda value: analytics.tumbling(CALLS, value), "soon"),
-        (lambda value: analytics.tumbling(CALLS, 1, start=value), float("inf")),
-        (lambda value: analytics.percentiles(CALLS, value), "durations"),
-        (lambda value: analytics.percentiles(CALLS, q=[value]), 99),
-        (lambda value: analytics.percentiles(CALLS, confidence=value), 95),
-        (lambda value: analytics.compare(CALLS, window=value), None),
-        (lambda value: analytics.correlations(CALLS, by="service", window=value), 0),
-        (lambda value: analytics.baseline(CALLS, "duration", coverage=value), 90),
-        (lambda value: analytics.moving_average(CALLS, window=value), 1e-12),
-        (lambda value: analytics.moving_average(CALLS, unit=value), "hours"),
-        (lambda value: analytics.histogram(CALLS, bins=value), 0),
-        (lambda value: analytics.red_metrics(CALLS, success=value), "ok"),
+        (lambda value: analytics.time_series(CALLS, value), 0),
+        (lambda value: analytics.time_series(CALLS, value), "soon"),
+        (lambda value: analytics.steady_state(CALLS, value), "durations"),
+        (lambda value: lab.percentiles(CALLS, q=[value]).frame, 99),
+        (lambda value: analytics.steady_state(CALLS, confidence=value), 95),
+        (lambda value: analytics.heat_map(CALLS, bins=value), 0),
     ],
     ids=itertools.count(),
 )
@@ -111,7 +96,7 @@ def test_advised_value_is_accepted(analysis, wrong):
 
 
 def test_lengths_of_time_may_be_text_everywhere():
-    found = analytics.tumbling(CALLS, "1m30s", start="1m", end=timedelta(minutes=4))
-    assert found.equals(analytics.tumbling(CALLS, 90, start=60, end=240))
+    found = analytics.time_series(CALLS, "1m30s", start="1m", end=timedelta(minutes=4))
+    assert found.equals(analytics.time_series(CALLS, 90, start=60, end=240))
     assert analytics.mg1(1, "200ms", 1) == analytics.mg1(1, 0.2, 1)
     assert analytics.machine_repairman(3, "2s", 1) == analytics.machine_repairman(3, 2, 1)

@@ -7,20 +7,18 @@ import pandas as pd
 import polars as pl
 import polars.testing
 import pytest
+from IPython.core.formatters import DisplayFormatter
 
 from foundation_lab import analytics, lab
 from foundation_lab.analytics.display import About, about_of, described
-from foundation_lab.analytics.outcomes import Outcome
-from foundation_lab.analytics.runs import stacked
 from foundation_lab.presentation.prose import Note
 
 ROWS = {"time": [0.0, 1.0], "value": [1.0, 2.0]}
 ABOUT = About(
-    "align",
+    "windows",
     "Windows",
     lead=("`web` slowed down", "`app` did not"),
     cautions=(Note("3 are stuck; all of `db`", "call `help`"),),
-    outcome=Outcome.UNDECIDED,
 )
 
 
@@ -61,21 +59,14 @@ def test_plot_has_the_headline_without_markup_and_cautions_without_advice():
     assert title.subtitle.text == "Windows · 3 are stuck; all of db"
 
 
-def test_stacked_results_lead_with_the_run_that_has_a_finding():
-    calm = About("align", lead=("nothing changed",), outcome=Outcome.NOT_FOUND)
-    rows = pl.DataFrame(ROWS)
-    about = about_of(stacked({"a": described(rows, calm), "b": described(rows, ABOUT)}))
-    assert about.headline == "Run 'b': `web` slowed down."
-    assert about.without_advice().cautions == ("run 'b': 3 are stuck; all of `db`",)
-
-
 @pytest.mark.parametrize(
-    "name", ["percentiles", "trend", "anomalies", "correlations", "change_points"]
+    "analyse", [analytics.time_series, lab.percentiles, lab.trends, lab.anomalies]
 )
-def test_analysis_of_a_derived_frame_says_that_it_saw_only_those_rows(name):
-    run, analyse = lab.run("first_run", until=3), getattr(analytics, name)
+def test_analysis_of_a_derived_frame_says_that_it_saw_only_those_rows(analyse):
+    run = lab.run("first_run", until=3)
     rows = run.requests.sort("time")
-    for source in (rows, rows.to_pandas(), rows.lazy(), {"a": rows}):
-        assert "not unfinished requests" in analytics.conclusion(analyse(source)).caption
-    assert "not unfinished requests" in str(analyse(rows))
-    assert not about_of(analyse(run.requests)).scope
+    for source in (rows, rows.to_pandas(), {"a": rows}):
+        assert (
+            "not unfinished requests" in DisplayFormatter().format(analyse(source))[0]["text/plain"]
+        )
+    assert "not unfinished requests" not in str(analyse(run))

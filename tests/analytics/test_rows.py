@@ -86,7 +86,7 @@ def test_recording_without_calls_names_its_most_frequent_event():
 def test_recording_with_logs_is_given_only_their_remedy():
     sim = Simulation()
     sim.telemetry.emit("log.record")
-    assert subjects.lack_of_calls(sim.recording).endswith("count log messages over time")
+    assert subjects.lack_of_calls(sim.recording).endswith("the log messages over time")
 
 
 def test_list_is_refused_only_if_it_has_recordings():

@@ -8,6 +8,7 @@ import pytest
 from polars.testing import assert_frame_equal
 
 from foundation_lab import analytics, lab
+from foundation_lab.analytics.display import about_of
 from foundation_lab.errors import UnknownName
 from foundation_lab.reporting import charts, views
 from tests.food_delivery import food_delivery
@@ -36,19 +37,7 @@ OF_ROWS = {
     and next(iter(inspect.signature(function).parameters)) in {"frame", "source"}
     and name != "analytics.littles_law"  # its `start` and `end` name columns
 }
-ARGUMENTS = {
-    "analytics.lag_correlation": {
-        "first": "duration",
-        "second": "start",
-        "window": 1,
-        "max_lag": 2,
-    },
-    "analytics.ewma": {"column": "duration", "half_life": 5},
-    "analytics.moving_average": {"column": "duration", "window": 5},
-    "analytics.baseline": {"column": "duration", "window": 5},
-    "analytics.align": {"column": "duration", "window": 5, "by": "client"},
-}
-OVER_TIME = {"red_metrics", "heat_map", "ewma", "moving_average", "baseline", "time_series"}
+OVER_TIME = {"heat_map", "time_series"}
 
 
 def parameters(function):
@@ -84,41 +73,35 @@ def test_every_analysis_of_rows_selects_them_and_says_so_to_help_and_type_checke
         assert word in parameters(inspect.unwrap(analysis))
         assert f"\n    {word}: " in inspect.getdoc(analysis)
 
-    arguments = ARGUMENTS.get(name, {})
-    only = {"client": "orders"} | ({} if analysis is analytics.red_metrics else {"outcome": "ok"})
-    assert_same(
-        analysis(requests, **only, **arguments), analysis(requests.filter(**only), **arguments)
-    )
-    if analysis in {analytics.tumbling, analytics.align}:  # there, the period places the windows
-        return
-    in_period = analysis(requests, start=60, end="2m", **arguments)
+    only = {"client": "orders", "outcome": "ok"}
+    assert_same(analysis(requests, **only), analysis(requests.filter(**only)))
+    in_period = analysis(requests, start=60, end="2m")
     if name.removeprefix("analytics.") in OVER_TIME:
-        whole = analysis(requests, **arguments)
-        time = pl.col("time" if "time" in whole else "start")
+        whole = analysis(requests)
+        time = pl.col("time")
         assert 0 < len(in_period) < len(whole)
         assert_same(in_period, whole.filter(time.is_between(60, 120, closed="left")))
     else:
-        assert_same(
-            in_period, analysis(requests.filter(pl.col("start").is_between(60, 120)), **arguments)
-        )
+        assert_same(in_period, analysis(requests.filter(pl.col("start").is_between(60, 120))))
 
 
 def test_recording_frame_of_pandas_and_dict_of_runs_give_the_same_selection():
     run, only = food_delivery(), {"client": "orders", "start": 30, "end": timedelta(seconds=50)}
     begun = run.requests.filter(pl.col("start").is_between(30, 50), client="orders")
-    expected = (len(begun), pytest.approx(begun["duration"].mean(), abs=1e-6))
+    expected = analytics.steady_state(begun)["mean"][0]
 
-    of_run = analytics.percentiles(run, **only)
-    of_pandas = analytics.percentiles(run.to_pandas("requests"), **only)
-    of_dict = analytics.percentiles({"a": run}, **only)
+    of_run = analytics.steady_state(run, **only)
+    of_pandas = analytics.steady_state(run.to_pandas("requests"), **only)
 
-    for table in (of_run, of_pandas, of_dict):
-        assert (table["count"][0], table["mean"][0]) == expected
-    assert "client='orders', start=30" in analytics.conclusion(of_run).caption
+    for table in (of_run, of_pandas):
+        assert table["mean"][0] == pytest.approx(expected, abs=1e-6)
+    assert "client='orders', start=30" in about_of(of_run).caption
+    of_dict = analytics.time_series({"a": run}, 10, **only)
+    assert_frame_equal(of_dict.drop("run"), analytics.time_series(run, 10, **only))
 
 
 def test_by_service_a_client_selects_the_calls_of_its_requests():
-    table = analytics.percentiles(food_delivery(), by="service", client="menus")
+    table = analytics.steady_state(food_delivery(), by="service", client="menus")
     assert set(table["service"]) == {"menus", "menu_db", "api-0", "api-1", "api-2"}
 
 
@@ -128,12 +111,12 @@ def test_by_service_a_client_selects_the_calls_of_its_requests():
         ({"client": "order"}, UnknownName, "'orders'"),
         ({"outcome": "failed"}, UnknownName, "ok, error, timeout"),
         ({"client": "orders", "start": 9, "end": 9}, ValueError, "must be after start"),
-        ({"until": 9}, TypeError, "did you mean end"),
+        ({"until": 9}, TypeError, "valid arguments: .* end"),
     ],
 )
 def test_selection_without_a_meaning_is_refused(only, error, remedy):
     with pytest.raises(error, match=remedy):
-        analytics.percentiles(food_delivery(), **only)
+        analytics.steady_state(food_delivery(), **only)
 
 
 def test_charts_of_requests_take_the_same_selection():
@@ -147,5 +130,5 @@ def test_charts_of_requests_take_the_same_selection():
         rate * width for rate, width in zip(bars.y, bars.width, strict=True)
     ) == pytest.approx(len(failed))
     assert 30 < min(times) < max(times) < 50
-    with pytest.raises(TypeError, match=r"run\.between"):
+    with pytest.raises(TypeError, match="valid arguments"):
         charts.breakers(run, start=30)

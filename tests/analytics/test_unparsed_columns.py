@@ -4,6 +4,7 @@ import polars as pl
 import pytest
 
 from foundation_lab import analytics, lab
+from foundation_lab.analytics.display import about_of
 
 START = datetime(2026, 3, 2, 12, tzinfo=UTC)
 
@@ -14,7 +15,7 @@ def test_unix_timestamps_are_dates(ticks):
     frame = pl.DataFrame({"at": times, "mib": range(100, 340, 2)})
     row = lab.trends(frame, time="at").frame.row(0, named=True)
     assert (row["start"], row["slope"]) == (START, pytest.approx(2))
-    cautions = analytics.conclusion(analytics.trend(frame, "mib", time="at")).cautions
+    cautions = about_of(analytics.steady_state(frame, "mib", time="at")).cautions
     assert any("`at`" in caution for caution in cautions) == (ticks > 1)
 
 
@@ -26,8 +27,9 @@ def test_percentages_are_numbers_and_other_units_get_a_caution():
     assert result.frame.rows() == [("cpu", 2, 5), ("load", 3, 2)]
     (caution,) = result.cautions
     assert ("`disk`" in caution, "`cpu`" in caution) == (True, False)
-    assert "`cpu`" in analytics.conclusion(analytics.percentiles(frame)).cautions[0]
-    assert not analytics.conclusion(analytics.percentiles(frame, "load")).cautions
+    timed = frame.with_row_index("time")
+    assert "`cpu`" in about_of(analytics.time_series(timed)).cautions[0]
+    assert not about_of(analytics.heat_map(timed, "load")).cautions
 
 
 def test_a_group_column_stays_text():

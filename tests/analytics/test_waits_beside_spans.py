@@ -27,12 +27,11 @@ def run():
 
 
 def test_column_decides_which_work_is_analysed(run):
-    assert analytics.percentiles(run)["max"].item() == 2
-    assert analytics.percentiles(run, "wait")["max"].item() == 58
-    assert analytics.percentiles(run, by="resource")["max"].item() == 60
-    assert analytics.percentiles({"a": run}, "wait", outcome="ok")["max"].item() == 58
-    assert analytics.tumbling(run, 61, "wait")["mean"].item() == 29
-    assert analytics.effect_size(run, run, "wait") == 0
+    assert analytics.heat_map(run, bins=[0, 2])["count"].sum() == 30
+    assert analytics.heat_map(run, "wait")["high"].max() == 58
+    assert analytics.heat_map(run, by="resource")["high"].max() == 60
+    assert analytics.heat_map(run, "wait", outcome="ok")["high"].max() == 58
+    assert lab.percentiles(run, column="wait", q=1).frame["p100"].max() == 58
 
 
 @pytest.mark.filterwarnings("ignore:The gate")

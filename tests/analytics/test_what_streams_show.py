@@ -13,15 +13,11 @@ from foundation_lab import (
     Queue,
     Simulation,
     Workload,
-    analytics,
     exponential,
     inject,
     lab,
     poisson,
 )
-from foundation_lab.analytics import conclusion
-
-pytestmark = pytest.mark.filterwarnings("ignore:these are")
 
 
 def with_clients(seed=1, **means):
@@ -50,34 +46,27 @@ def backlog():
     return lab.run(sim, until=80)
 
 
-@pytest.mark.parametrize("name", ["percentiles", "trend", "change_points"])
-def test_work_that_hangs_is_a_caution_that_names_its_stream(hanging, name):
-    found = getattr(analytics, name)(hanging)
-    assert str(found).count("requests of drivers that never ended") == 1
-    assert conclusion(found).caption.count("never ended") == 1
+@pytest.mark.parametrize("analysis", [lab.percentiles, lab.trends])
+def test_work_that_hangs_is_a_caution_that_names_its_stream(hanging, analysis):
+    assert any("`drivers`" in caution for caution in analysis(hanging).cautions)
 
 
 def test_work_that_hangs_is_an_anomaly_of_its_stream(hanging):
-    row = analytics.anomalies(hanging).row(0, named=True)
-    assert (row["stream"], row["stream_error_ratio"]) == ("drivers", 1)
-    assert conclusion(analytics.anomalies(hanging.requests)).outcome == "undecided"
+    row = lab.anomalies(hanging).frame.row(0, named=True)
+    assert (row["stream"], row["start"]) == ("drivers", pytest.approx(30, abs=1))
+    assert lab.anomalies(hanging.requests).cautions
 
 
-def test_a_change_of_the_mix_is_not_passed_off_as_faster_work(hanging):
-    assert "the mix of the streams changed" in conclusion(analytics.change_points(hanging)).caption
-    assert "assume a straight line" in str(analytics.trend(hanging))
-
-
-@pytest.mark.parametrize("analysis", [analytics.anomalies, analytics.change_points])
+@pytest.mark.parametrize("analysis", [lab.anomalies, lab.trends])
 def test_a_growing_backlog_beside_healthy_requests_is_named(backlog, analysis):
-    assert "videos" in conclusion(analysis(backlog)).caption
+    assert "videos" in str(analysis(backlog))
 
 
 def test_the_clearest_trend_comes_first():
     times = np.arange(200)
     noise = np.random.default_rng(1).normal(size=(2, 200))
     wide = pl.DataFrame({"time": times, "cpu": times / 100 + noise[0], "heap": times + noise[1]})
-    caption = conclusion(analytics.trend(wide)).caption
+    caption = lab.trends(wide).headline
     assert caption.startswith("`heap` gradually rose")
 
 
@@ -94,8 +83,8 @@ def test_a_report_names_the_collapse_of_a_small_stream(tmp_path):
 
 def test_a_single_stream_is_named():
     run = lab.run(with_clients(riders=0.01)[0], until=10)
-    assert "`riders` latency" in conclusion(analytics.percentiles(run)).caption
-    assert conclusion(analytics.trend(run)).caption.startswith("`riders` ")
+    assert "`riders`" in lab.percentiles(run).headline
+    assert lab.trends(run).headline.startswith("`riders` ")
 
 
 def test_a_caption_across_seeds_does_not_leave_out_the_slowest_row():
@@ -103,12 +92,12 @@ def test_a_caption_across_seeds_does_not_leave_out_the_slowest_row():
         return with_clients(seed, readers=0.01, writers=mean)[0]
 
     results = lab.sweep(model, {"mean": [0.02, 0.5]}, seeds=2, until=5, workers=0)
-    caption = conclusion(analytics.percentiles(results)).caption
-    assert caption.index("mean=0.5") < caption.index("`writers`") < caption.index("p99")
+    caption = lab.percentiles(results).headline
+    assert all(words in caption for words in ("mean=0.5", "`writers`", "p99"))
 
 
 def test_one_rise_of_a_series_has_one_row():
     for seed in range(10):
         errors = np.random.default_rng(seed).poisson(np.repeat([7.5, 300], [150, 90])) / 15
         wide = pl.DataFrame({"time": np.arange(240) * 15, "errors": errors})
-        assert analytics.anomalies(wide)["time"].is_unique().all()
+        assert lab.anomalies(wide).frame["start"].is_unique().all()

@@ -48,27 +48,19 @@ def sweep(**overrides):
     return lab.sweep(shop, {"mean": [0.05, 0.1]}, overrides=overrides, **options)
 
 
-COMMON_OUTPUTS = (
-    "cell",
-    "report",
-    "percentiles",
-    "trend",
-    "correlations",
-    "anomalies",
-    "change_points",
-)
+COMMON_OUTPUTS = ("cell", "report", "percentiles", "trends", "correlations", "anomalies")
 CASES = {
-    "healthy": (run, ["what_changed"]),
-    "slow": (partial(run, fault="slow"), ["resource_usage", "what_changed"]),
-    "errors": (partial(run, fault="errors"), ["time_series", "what_changed"]),
-    "overloaded": (partial(run, mean=0.23), ["resource_usage", "what_changed"]),
-    "delivery": (food_delivery, ["time_series", "resource_usage", "what_changed"]),
+    "healthy": (run, ["compare"]),
+    "slow": (partial(run, fault="slow"), ["resource_usage", "compare"]),
+    "errors": (partial(run, fault="errors"), ["time_series", "compare"]),
+    "overloaded": (partial(run, mean=0.23), ["resource_usage", "compare"]),
+    "delivery": (food_delivery, ["time_series", "resource_usage", "compare"]),
     "nested": (KINDS["nested"], ["resource_usage"]),
     "agents": (KINDS["agents"], ["time_series"]),
     "broker": (KINDS["broker"], ["resource_usage"]),
     "simpy_model": (KINDS["simpy_model"], ["time_series", "resource_usage"]),
-    "sweep": (sweep, ["what_changed"]),
-    "sweep_slow": (partial(sweep, fault="slow"), ["time_series", "what_changed"]),
+    "sweep": (sweep, ["compare"]),
+    "sweep_slow": (partial(sweep, fault="slow"), ["time_series", "compare"]),
 }
 """For each file, the function that produces the data, and the outputs besides the common ones."""
 
@@ -106,6 +98,6 @@ def output_lines(data, output, folder):
         return page_lines(data._repr_html_())
     if output == "report":
         return page_lines(lab.report(data, folder / "report.html").read_text(encoding="utf-8"))
-    if output == "what_changed" and isinstance(data, lab.Recording):
+    if output == "compare" and isinstance(data, lab.Recording):
         return result_lines(lab.compare(data, lab.run(data, seed=2)))
-    return result_lines(getattr(analytics, output)(data))
+    return result_lines(getattr(lab if output in lab.__all__ else analytics, output)(data))

@@ -2,10 +2,8 @@
 
 import importlib
 
-import numpy as np
 import pytest
 
-from foundation_lab import analytics
 from tests.benchmarks.programs import BENCHMARKS
 
 HEALTHY, OVERLOADED = ["mm1_50", "mm1_80"], ["overload_110", "overload_150"]
@@ -24,36 +22,6 @@ def shares(monkeypatch):
         return {row["name"]: row for row in calibration.tally(claims).iter_rows(named=True)}
 
     return measure
-
-
-@pytest.fixture
-def queues(monkeypatch):
-    """Return a function that yields runs of some kinds of queue, each with its true figures."""
-    monkeypatch.syspath_prepend(BENCHMARKS)
-    output = importlib.import_module("queue_output")
-
-    def generate(kinds, trials, requests):
-        chance = np.random.default_rng(1)
-        for kind in (output.KINDS[name] for name in kinds for _ in range(trials)):
-            yield output.run(kind, chance, requests), output.truth(kind)
-
-    return generate
-
-
-def test_older_percentiles_have_intervals_that_mostly_hold(queues):
-    holds = {"p50": [], "p95": []}
-    for rows, true in queues(HEALTHY, 20, 4_000):
-        found = analytics.percentiles(rows, confidence=0.95).row(0, named=True)
-        for name, answers in holds.items():
-            answers.append(found[f"{name}_low"] <= true[name] <= found[f"{name}_high"])
-    assert np.mean(holds["p50"]) >= 0.85
-    assert np.mean(holds["p95"]) >= 0.8
-
-
-def test_older_trend_has_an_interval_that_holds_the_slope_of_an_overload(queues):
-    fits = [(analytics.trend(rows), true["slope"]) for rows, true in queues(OVERLOADED, 15, 3_100)]
-    assert np.mean([fit.low <= slope <= fit.high for fit, slope in fits]) >= 0.85
-    assert np.mean([fit.direction == "increasing" for fit, _ in fits]) >= 0.85
 
 
 @pytest.mark.trials

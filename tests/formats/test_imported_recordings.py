@@ -45,9 +45,9 @@ def test_service_map_has_the_callers(recording):
 
 
 def test_percentiles_and_windows_are_computed(recording):
-    by_service = analytics.percentiles(recording.calls, by="service", q=[0.5])
-    assert dict(by_service.select("service", "count").rows()) == {"shop": 3, "stock": 1}
-    assert analytics.tumbling(recording.calls, 0.25, "duration")["count"].sum() == 4
+    by_service = lab.percentiles(recording, by="service").frame
+    assert dict(by_service.select("service", "count").rows()) == {"shop": 1, "stock": 1}
+    assert analytics.heat_map(recording.calls, window=0.25)["count"].sum() == 4
 
 
 def test_figures_and_report_show_the_requests(recording, tmp_path):

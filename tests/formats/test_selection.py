@@ -130,7 +130,7 @@ def test_a_sample_of_a_log_does_not_depend_on_where_its_files_end(tmp_path):
 def test_counts_and_rates_of_a_sample_are_marked(files):
     whole, sample = (formats.read(files["otlp"], sample_rate=rate) for rate in (1, 0.5))
     with pytest.warns(UserWarning, match=r"1 trace in 2\. Divide counts and rates by 0\.5"):
-        analytics.red_metrics(sample.requests)
+        analytics.littles_law(sample.requests)
     with pytest.warns(UserWarning, match="1 trace in 2"):
         sample.series("request_finished_total")
     assert "1 trace in 2" in summarise(sample.between(10, 50)).imported[-1]
@@ -145,9 +145,9 @@ def test_analyses_that_count_the_calls_of_a_sample_say_so(files):
             pairs = analytics.service_map(calls)
         shown, _ = DisplayFormatter().format(pairs)
         assert "a sample of 1 trace in 2" in shown["text/html"]
-    for function in analytics.red_metrics, analytics.littles_law:
-        with pytest.warns(UserWarning, match="1 trace in 2"):
-            function(analytics.requests(sample.calls))
+    with pytest.warns(UserWarning, match="1 trace in 2"):
+        analytics.littles_law(analytics.requests(sample.calls))
+    assert "1 trace in 2" in str(lab.percentiles(sample, window=10))
     with pytest.warns(UserWarning, match="1 trace in 2"):
         analytics.model_usage(sample)
     assert "sample" not in analytics.service_map(whole.calls)._repr_html_()
@@ -158,7 +158,7 @@ def test_analyses_that_count_the_calls_of_a_sample_say_so(files):
     "shown",
     [
         lambda run, _: charts.plot(analytics.service_map(run.calls)).to_json(),
-        lambda run, _: charts.plot(analytics.tumbling(run.to_pandas("calls"), 10)).to_json(),
+        lambda run, _: charts.plot(analytics.time_series(run.to_pandas("calls"), 10)).to_json(),
         lambda run, _: charts.throughput(run.calls).to_json(),
         lambda run, whole: charts.comparison({"whole": whole, "other": run}).to_json(),
         lambda run, _: views.playback(run).body,

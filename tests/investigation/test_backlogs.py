@@ -182,7 +182,7 @@ def test_a_consumer_that_polls_an_empty_queue_has_not_changed(tmp_path, poll):
         traces.add("loader", "process", CONSUMER, now + 0.02, now + 0.05, **source)
     recording = traces.read(tmp_path)
     assert "loader" not in str(lab.investigate(recording))
-    assert analytics.anomalies(recording, by="service").is_empty()
+    assert lab.anomalies(recording, by="service").frame.is_empty()
 
 
 def test_anomalies_judges_a_database_without_spans_as_investigate_does(tmp_path):
@@ -193,7 +193,5 @@ def test_anomalies_judges_a_database_without_spans_as_investigate_does(tmp_path)
         traces.add("api", "SELECT", CLIENT, now, now + query, parent=request, attributes=DATABASE)
     recording = traces.read(tmp_path)
     assert lab.investigate(recording).service == "postgresql"
-    found = analytics.anomalies(recording, by="service")
-    assert found["service", "count"].rows() == [("postgresql", 80)]
-    with pytest.warns(UserWarning, match=r"calls to postgresql do.* by='service'"):
-        assert analytics.anomalies(recording).is_empty()
+    found = lab.anomalies(recording, by="service").frame
+    assert found["service"].to_list() == ["postgresql"]

@@ -22,7 +22,7 @@ from foundation_lab import (
     lab,
     poisson,
 )
-from foundation_lab.analytics import red_metrics, self_times
+from foundation_lab.analytics import self_times
 from foundation_lab.lab import investigate
 
 PROGRAM = Path(__file__).parents[2] / "benchmarks" / "investigation.py"
@@ -161,13 +161,6 @@ def test_pool_has_its_own_row_and_is_named_only_if_nothing_behind_it_is_worse(ca
     assert ("longest self time (without its calls of others) is pool" in repr(found)) == (
         cause == "db"
     )
-
-
-def test_red_metrics_do_not_count_the_waits_for_a_pool_as_its_calls():
-    calls = pooled("db").calls
-    assert set(red_metrics(calls, by="service")["service"]) == {"web", "db"}
-    waits = calls.filter(kind="connection")
-    assert red_metrics(waits)["count"].sum() == len(waits) > 0
 
 
 @pytest.mark.parametrize(("until", "status"), [(30, "too few"), (100, "changed")])

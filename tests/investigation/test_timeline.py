@@ -129,7 +129,7 @@ def test_other_changes_are_in_the_order_of_time_and_say_what_they_mean():
 
 
 def test_steady_rise_is_listed_unless_a_change_explains_it():
-    rise = Drift(pl.DataFrame({"time": [1.0, 5, 9]}), 0.1, 0.2, trend=object(), is_steady=True)
+    rise = Drift(pl.DataFrame({"time": [1.0, 5, 9]}), 0.1, 0.2, has_trend=True, is_steady=True)
     row = (1, 9, "drift", "latency rose steadily from about 100 ms to 200 ms")
     assert timeline.list_other_changes([change()], 1, rise).rows() == [row]
     for drift in (rise._replace(is_steady=False), rise._replace(last=0.05)):

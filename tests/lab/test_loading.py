@@ -39,7 +39,7 @@ OF_RECORDINGS = {
     "feed_events": lambda run: lab.feed_events(run, handlers={"all": ("**", id)}).delivered,
     "summarise": reporting.summarise,
     "export": lambda run: sorted(reporting.export(run, "out", "csv", force=True).iterdir()),
-    "what_changed": lambda run: str(lab.compare(run, run)),
+    "compare": lambda run: str(lab.compare(run, run)),
     "explore": views.explore,
     "playback": views.playback,
 }

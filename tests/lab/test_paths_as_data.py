@@ -51,7 +51,7 @@ def test_paths_work_in_dicts_comparisons_and_reports(folder, tmp_path):
     logs = folder / "logs"
     assert lab.percentiles({"a": logs, "b": lab.read(logs)}).frame["count"].sum() == 160
     assert lab.compare(logs, logs).requests == (80, 80)
-    assert analytics.effect_size(logs, logs) == analytics.effect_size(*[lab.read(logs)] * 2)
+    assert analytics.heat_map(logs).equals(analytics.heat_map(lab.read(logs)))
     assert "12.5" in lab.report(logs, tmp_path / "logs.md").read_text("utf-8")
 
 

@@ -11,7 +11,7 @@ import pytest
 
 import foundation_lab
 from docs.site.reference import PACKAGES
-from foundation_lab import analytics, lab
+from foundation_lab import lab
 
 ROOT = Path(__file__).parents[2]
 TEXTS = [
@@ -64,19 +64,6 @@ def test_texts_teach_only_the_spelling_of_lab():
     found = {str(path.relative_to(ROOT)): misspelt(text_of(path)) for path in TEXTS}
     assert len(found) > 40
     assert {name: spellings for name, spellings in found.items() if spellings} == {}
-
-
-def test_older_analyses_are_listed_on_one_page_and_taught_nowhere_else():
-    reference = ROOT / "docs/older_analyses.md"
-    functions = filter(inspect.isfunction, (getattr(analytics, name) for name in analytics.__all__))
-    older = {each.__name__ for each in functions if ".frames_api." in each.__module__}
-    assert "change_points" in older
-    assert {name for name in older if f"`{name}`" not in text_of(reference)} == set()
-
-    # The plot gallery shows the heat map, which has no current equivalent.
-    names = "|".join(older - {"heat_map"})
-    use = re.compile(rf"analytics\.({names})\(|analytics import .*\b({names})\b")
-    assert [path for path in TEXTS if use.search(text_of(path))] == [reference]
 
 
 def test_texts_use_the_words_that_results_print():

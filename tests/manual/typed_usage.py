@@ -37,8 +37,8 @@ def results_have_their_types():
     run = lab.run("first_run", until="5m")
     assert_type(run, Recording)
     assert_type(run.requests, pl.DataFrame)
-    assert_type(analytics.percentiles(run, by="service").filter(service="db"), pl.DataFrame)
-    assert_type(analytics.trend(run), analytics.Trend)
+    assert_type(analytics.heat_map(run, by="service").filter(service="db"), pl.DataFrame)
+    assert_type(lab.trends(run), lab.Analysis)
     assert_type(lab.compare(run, run), analytics.Changes)
     assert_type(lab.investigate(run), lab.Investigation)
     assert_type(lab.impact(run), lab.Impact)
@@ -47,38 +47,28 @@ def results_have_their_types():
 
 def analyses_accept_every_kind_of_input(run: Recording, sweep: lab.Results, frame: pd.DataFrame):
     runs = {"before": run, "after": run}
-    assert_type(analytics.percentiles(runs, q=np.array([0.5, 0.9])), pl.DataFrame)
-    assert_type(analytics.percentiles({"before": frame}), pd.DataFrame)
-    assert_type(analytics.percentiles(run.requests.lazy()), pl.LazyFrame)
-    assert_type(analytics.anomalies(sweep), pl.DataFrame)
+    assert_type(lab.percentiles(runs, q=np.array([0.5, 0.9])), lab.Analysis)
+    assert_type(analytics.time_series({"before": frame}), pd.DataFrame)
+    assert_type(analytics.time_series(run.requests.lazy()), pl.LazyFrame)
+    assert_type(analytics.time_series(sweep), pl.DataFrame)
     assert_type(lab.percentiles(frame["duration"]), lab.Analysis)
     assert_type(lab.breakdown(sweep), lab.Analysis)
-    analytics.histogram(frame, bins=np.linspace(0, 1, 5))
+    analytics.heat_map(frame, bins=np.linspace(0, 1, 5))
     analytics.batch_means(frame["duration"])
     analytics.confidence_interval(np.arange(5))
 
 
 def analyses_accept_selections_and_durations(run: Recording):
     minute = timedelta(minutes=1)
-    analytics.percentiles(run, client="shop", outcome="ok", start="10s", end=minute)
-    analytics.red_metrics(run, window=minute, client="shop", start=10)
-    analytics.correlations(run, window="5s", max_lag=minute)
+    analytics.steady_state(run, client="shop", outcome="ok", start="10s", end=minute)
+    analytics.time_series(run, window=minute, client="shop", start=10)
     analytics.md1(arrival_rate=1, service_time="20ms")
     charts.throughput(run, outcome="ok", window=minute, start="10s")
-
-
-def result_of_trend_depends_on_its_input(run: Recording, sweep: lab.Results, frame: pd.DataFrame):
-    assert_type(analytics.trend(run, client="shop"), analytics.Trend)
-    assert_type(analytics.trend(frame, "duration"), analytics.Trend)
-    assert_type(analytics.trend({"before": frame}, outcome="ok"), pd.DataFrame)
-    assert_type(analytics.trend(sweep), pl.DataFrame)
-    analytics.trend(analytics.time_series(run)).filter(direction="none")
-    return analytics.trend(run.requests).direction
 
 
 def mistakes_are_rejected(sim: Simulation, run: Recording):
     Backend(sim, "db", service_time=1, capacity=2)  # pyright: ignore[reportCallIssue]
     Backend(sim, "db", service_time=1, concurrency="2")  # pyright: ignore[reportArgumentType]
-    analytics.percentiles(run, group="service")  # pyright: ignore[reportCallIssue]
-    analytics.percentiles(run, client=1)  # pyright: ignore[reportArgumentType]
-    analytics.percentiles(run).groupby("service")  # pyright: ignore[reportAttributeAccessIssue]
+    analytics.heat_map(run, group="service")  # pyright: ignore[reportCallIssue]
+    analytics.heat_map(run, client=1)  # pyright: ignore[reportArgumentType]
+    analytics.heat_map(run).groupby("service")  # pyright: ignore[reportAttributeAccessIssue]

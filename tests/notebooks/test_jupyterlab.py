@@ -109,7 +109,7 @@ def replay(seed=1):
     with progress.Progress("a long run", "seconds") as bar:
         bar.update(1, 2)
     runs = {"first": run, f"seed {seed}": lab.run(run, seed=seed)}
-    display(analytics.percentiles(runs, by="service"), views.playback(runs[f"seed {seed}"]))
+    display(lab.percentiles(runs, by="service"), views.playback(runs[f"seed {seed}"]))
     return lab.plot(runs)
 """
 

@@ -70,7 +70,7 @@ def texts_in(unit: str) -> list[str]:
         lab.percentiles(run, window="2h"),
         analytics.resource_usage(run),
         analytics.resource_usage(run.frame("simpy.resource").filter(resource="nurse")),
-        analytics.tumbling(run, "2h"),
+        analytics.heat_map(run, window="2h"),
     ]
     return [re.sub(r"(?s)<style.*?</style>|<[^>]*>", " ", each._repr_html_()) for each in results]
 
@@ -99,12 +99,13 @@ def test_a_printed_time_is_accepted_as_a_start() -> None:
 
 
 def test_axes_are_in_hours_and_per_hour() -> None:
-    windows = analytics.tumbling(run_in("minutes").frame("simpy.resource"), "2h")
-    figure = lab.plot(windows)
-    assert figure.layout.xaxis.title.text == "time (h)"
+    series = analytics.time_series(run_in("minutes"), "2h")
+    rates = series.filter(series=series.filter(measure="rate")["series"][0])
+    figure = lab.plot(analytics.time_series(run_in("minutes"), "2h"))
+    assert list(figure.select_xaxes())[-1].title.text.startswith("time (h)")
     assert figure.layout.yaxis.title.text.endswith("per hour")
-    assert np.allclose(figure.data[0].x[:3], [0, 2, 4])
-    assert np.allclose(figure.data[0].y[:3], windows["count"][:3] / 2)
+    assert np.allclose(figure.data[0].x[:3], [1, 3, 5])
+    assert np.allclose(figure.data[0].y[:3], rates["value"][:3] * 3600)
     assert charts.utilisation(run_in("seconds")).layout.xaxis3.range == (0, 10)
 
 

@@ -1,13 +1,10 @@
 """Steady traffic stays level to the end of every chart, wherever the recording ends."""
 
 import numpy as np
-import polars as pl
 import pytest
 
-from foundation_lab import analytics
 from foundation_lab.reporting.recording_charts.comparison import comparison
 from foundation_lab.reporting.recording_charts.line_charts import event_rates, throughput
-from foundation_lab.reporting.result_plots.plots import plot
 from foundation_lab.telemetry import events as e
 from tests.reporting.worlds import play
 
@@ -16,13 +13,6 @@ def steady(until):
     """Return one request in the middle of every second."""
     times = np.arange(0.5, until).tolist()
     return play([(time, e.request.Finished("web", "ok", None, 0.1)) for time in times], until=until)
-
-
-def calls(last, *, dated=False):
-    rows = pl.DataFrame({"time": np.arange(last) + 0.5}).with_columns(
-        duration=1, outcome=pl.lit("ok")
-    )
-    return rows.with_columns(pl.from_epoch(pl.col("time").cast(int))) if dated else rows
 
 
 @pytest.mark.parametrize(
@@ -45,28 +35,3 @@ def test_each_line_of_a_comparison_ends_with_its_run(ends):
     rates = {line.name: line.y.tolist() for line in chart.marks if line.panel == 0}
     assert rates == {"20": [1, 1], "40": [1, 1, 1, 1]}
     assert chart.panels[0].x.range == (0, 40)
-
-
-@pytest.mark.parametrize(
-    "result",
-    [
-        lambda: analytics.red_metrics(calls(31), window=10),
-        lambda: analytics.red_metrics(calls(31, dated=True), window=10),
-        lambda: analytics.tumbling(calls(31), 10),
-        lambda: analytics.tumbling(calls(31, dated=True), 10, "duration"),
-        lambda: analytics.tumbling(calls(30), 10, end=30.2),
-    ],
-    ids=["red", "red with dates", "counts", "values with dates", "short"],
-)
-def test_plot_leaves_out_the_count_of_a_last_window_that_may_be_incomplete(result):
-    chart = plot(result())
-    drawn = np.array(chart.marks[0].y)
-    assert drawn[~np.isnan(drawn)].tolist() in ([1] * 3, [10] * 3)
-    assert "the last window may be incomplete" in chart.subtitle
-
-
-@pytest.mark.parametrize(("last", "end", "rates"), [(30, None, [1, 1, 1]), (20, 30, [1, 1, 0])])
-def test_plot_keeps_a_last_window_that_is_whole(last, end, rates):
-    chart = plot(analytics.tumbling(calls(last), 10, end=end), column="rate")
-    assert chart.marks[0].y.tolist() == rates
-    assert "incomplete" not in chart.subtitle

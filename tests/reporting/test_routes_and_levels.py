@@ -3,14 +3,12 @@
 import html
 import re
 
-import polars as pl
 import pytest
 
-from foundation_lab import Simulation, analytics, formats
+from foundation_lab import Simulation, formats
 from foundation_lab.reporting import summarise
 from foundation_lab.reporting.recording_charts import levels
 from foundation_lab.reporting.report import render
-from foundation_lab.reporting.result_plots.plots import plot
 from foundation_lab.telemetry import events
 from tests.reporting.drawn import Picture
 
@@ -89,17 +87,3 @@ def test_the_hit_ratio_is_that_of_each_window_and_is_in_the_report():
     shares = [y for _, y in Picture(levels.hit_ratio(recording)).markers("pages")]
     assert shares == pytest.approx([75, 0], abs=0.5)
     assert 'id="chart-hit-ratio"' in render(recording)
-
-
-def test_the_plot_of_a_long_comparison_keeps_the_significant_rows():
-    first = pl.DataFrame(
-        {
-            "route": [f"r{n % 12:02}" for n in range(600)],
-            "duration": [1 + n / 6000 for n in range(600)],
-        }
-    )
-    second = first.with_columns(pl.col("duration") + (pl.col("route") == "r11"))
-    chart = plot(analytics.compare(first, second, by="route"))
-    assert any(
-        "r11" in name for mark in chart.marks if mark.name == "significant" for name in mark.y
-    )

@@ -41,11 +41,12 @@ from foundation_lab.presentation.values import NUMBER, SECONDS, Formatter
 from foundation_lab.recording import dataframes
 from foundation_lab.recording.advisories import advisories_on
 from foundation_lab.recording.call_roles import has_role
-from foundation_lab.recording.calls import has_calls
+from foundation_lab.recording.calls import has_calls, incoming_among
 from foundation_lab.recording.excerpt import whole_run
 from foundation_lab.recording.overview import cautions_on_run, text_of_sample_rate
 from foundation_lab.recording.recording import Recording
 from foundation_lab.recording.time_units import has_unknown_unit
+from foundation_lab.recording.traces.call_table import working_calls
 from foundation_lab.recording.work.deliveries import BufferTimes, buffer_times
 from foundation_lab.recording.work.estimates import caution_on, estimates_in
 from foundation_lab.recording.work.kinds import OF_SIMPY_MODELS, work_named, work_of
@@ -322,7 +323,9 @@ def _scope_of(run: Recording, keys: tuple[str, ...], work: Iterable[Pieces]) -> 
 
 def _of_services(run: Recording, query: Query) -> list[Subject]:
     """Return the calls received by each service. Clients count as streams and are excluded."""
-    if run.facts.files or not has_calls(run) or "attempt" in {*query.groups, query.column}:
+    if _is_traced(run) and _CALL_COLUMNS.intersection(query.groups) == {"service"}:
+        calls = _received_in_traces(run)
+    elif run.facts.files or not has_calls(run) or "attempt" in {*query.groups, query.column}:
         calls = as_polars(unmixed(run, query.groups))[0]
         if leading_streams(run) and not calls["service"].count():  # an entity is not a service
             stages = (work.ended for work in work_of(run) if work.kind in OF_SIMPY_MODELS)
@@ -336,6 +339,22 @@ def _of_services(run: Recording, query: Query) -> list[Subject]:
     calls = _with_attributes(run, calls, query)
     found = _of_work(calls, query, Label((), "call", has_outcomes=not run.facts.unknown_outcomes))
     return found if run.facts.files else list(map(_without_partial_outcomes, found))
+
+
+def _is_traced(run: Recording) -> bool:
+    return bool(run.facts.files and has_calls(run) and run.calls["parent"].count())
+
+
+def _received_in_traces(run: Recording) -> pl.DataFrame:
+    """Return the calls that `lab.investigate` judges.
+
+    They include those to a database without spans, but not a consumer's polls of an empty queue.
+    """
+    received = incoming_among(working_calls(run))
+    is_served = pl.col("is_peer") & (pl.col("kind") == "server")
+    peers = received.select("sequence", peer=pl.when(is_served).then("service"))
+    rows = run.calls.join(peers, on="sequence", maintain_order="left")
+    return rows.with_columns(service=pl.coalesce("peer", "service")).drop("peer")
 
 
 def _without_partial_outcomes(subject: Subject) -> Subject:

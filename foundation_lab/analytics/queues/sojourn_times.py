@@ -11,10 +11,10 @@ import polars as pl
 
 from foundation_lab._interface.suggestions import explains_keywords
 from foundation_lab.analytics.arguments import require_columns, require_numbers
-from foundation_lab.analytics.display import as_sentence
 from foundation_lab.analytics.frames import Timed, as_polars
 from foundation_lab.analytics.subjects import messages_instead, require_calls, warn_of_rows
 from foundation_lab.formatting import duration_text, rate_text, value_text
+from foundation_lab.presentation.cells import sentence_cell
 from foundation_lab.recording.dataframes import column_name, sample_rate_of
 from foundation_lab.recording.inputs import opens_paths
 from foundation_lab.recording.overview import warn_of_sample
@@ -39,7 +39,7 @@ class LittlesLaw(NamedTuple):
     difference: float
 
     def _repr_html_(self) -> str:
-        return as_sentence(
+        return sentence_cell(
             f"On average, {value_text(self.mean_number, is_seconds=False)} were in the system: "
             f"{rate_text(self.arrival_rate, in_words=True)} arrived, and each "
             f"stayed for {duration_text(self.mean_time)}."
@@ -53,7 +53,7 @@ class LittlesLawInModelTime(LittlesLaw):
 
     def _repr_html_(self) -> str:
         number, rate, time = (value_text(each, is_seconds=False) for each in self[:3])
-        return as_sentence(
+        return sentence_cell(
             f"On average, {number} were in the system: {rate} arrived per unit of model time, and "
             f"each stayed for {time} units."
         )

@@ -16,7 +16,6 @@ from foundation_lab.analytics.arguments import (
     require_count,
     require_positive,
 )
-from foundation_lab.analytics.display import as_sentence
 from foundation_lab.analytics.frames import (
     Frame,
     Rows,
@@ -40,6 +39,7 @@ from foundation_lab.analytics.stats.quantiles import NumberList
 from foundation_lab.analytics.stats.ranks import ranked
 from foundation_lab.analytics.subjects import messages_instead, unmixed
 from foundation_lab.clock import Moment
+from foundation_lab.presentation.cells import sentence_cell
 from foundation_lab.presentation.prose import Note, statement_of
 from foundation_lab.recording.inputs import opens_paths
 from foundation_lab.recording.recording import Recording
@@ -66,7 +66,9 @@ class ConfidenceInterval(NamedTuple):
 
     def _repr_html_(self) -> str:
         mean, low, high = (f"{each:.4g}" for each in self)
-        return as_sentence(f"The mean is {mean}, with a confidence interval from {low} to {high}.")
+        return sentence_cell(
+            f"The mean is {mean}, with a confidence interval from {low} to {high}."
+        )
 
 
 @explains_keywords

@@ -4,8 +4,8 @@ Start with `autocorrelation`, on which most of the tests and intervals depend.
 
 - `quantiles`, `intervals`: quantiles, and confidence intervals for autocorrelated values.
 - `pearson`, `ranks`, `permutations`: correlation coefficients and permutation tests.
-- `slopes`: the Mann-Kendall test and the Theil-Sen slope.
-- `segmentation`, `change_significance`: split a series where its mean changes.
+- `mann_kendall`: tests whether a series keeps rising or falling.
+- `segmentation`: splits a series where its mean changes.
 - `excursions`: finds the stretches in which a series is far above its baseline.
 - `short_arrays`: medians and quantiles without the overhead of numpy.
 - `floats`: guards against rounding and overflow.

@@ -22,7 +22,7 @@ def measured(frame: pl.DataFrame, column: str) -> pl.Series:
 
 
 def quantiles(values: pl.Series, q: Sequence[float]) -> list[pl.Expr]:
-    """Return one expression per quantile, with the column names of `percentiles`.
+    """Return one expression per quantile, with a name such as `p99`.
 
     Args:
         values: What `measured` returned: the expressions are for a frame with this column.

@@ -1,4 +1,4 @@
-"""Statistics that depend on the order of values: ranks, Kendall's tau and the median slope.
+"""Statistics that depend on the order of values: ranks and Kendall's tau.
 
 `scipy.stats` has them, too, and the tests compare the results. Importing it takes several times as
 long as a typical run.
@@ -63,46 +63,6 @@ def kendall_test(first: Numbers, second: Numbers) -> tuple[float, float, float]:
     if not has_ties and (count <= _LONGEST_EXACT or exceptions <= 1):
         return tau, min(2 * _share_of_permutations(count, exceptions), 1.0), z_score
     return tau, math.erfc(z_score / math.sqrt(2)), z_score
-
-
-def median_slope(times: Numbers, values: Numbers, score: float) -> tuple[float, float, float]:
-    """Return the median of the slopes between all points, and the ends of Sen's interval.
-
-    The interval reaches `score` standard deviations to each side. Its ends are NaN if most times
-    and most values are equal, where Sen's variance is negative.
-
-    Source: Sen, Journal of the American Statistical Association 63 (1968).
-    """
-    slopes = _slopes(times, values)
-    count = len(slopes)
-    if not count:
-        return math.nan, math.nan, math.nan
-    variance = _score_variance(len(values), _tie_sizes(times), _tie_sizes(values))
-    width = score * math.sqrt(max(variance, 0))
-    low = max(round((count - width) / 2) - 1, 0)
-    high = min(round((count + width) / 2), count - 1)
-
-    # Only the slopes within the interval need to be in order.
-    slopes.partition(high)
-    slopes[: high + 1].partition(low)
-    slopes[low : high + 1].sort()
-    median = float(slopes[(count - 1) // 2 : count // 2 + 1].mean())
-    if variance < 0:
-        return median, math.nan, math.nan
-    return median, float(slopes[low]), float(slopes[high])
-
-
-def _slopes(times: Numbers, values: Numbers) -> Numbers:
-    """Return the slope from each point to each later one."""
-    order = times.argsort()
-    times, values = times[order], values[order]
-    first_later = times.searchsorted(times, side="right")
-    slopes, filled = np.empty((len(times) - first_later).sum()), 0
-    for time, value, later in zip(times, values, first_later.tolist(), strict=True):
-        from_here = (values[later:] - value) / (times[later:] - time)
-        slopes[filled : filled + len(from_here)] = from_here
-        filled += len(from_here)
-    return slopes
 
 
 def _inversions(levels: Numbers) -> int:

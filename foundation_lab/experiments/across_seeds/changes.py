@@ -300,7 +300,6 @@ def _result(
         across_seeds=About(
             "compare",
             rows=plain(basis),
-            outcome=Outcome.of_all(effect.outcome for effect in effects),
             cautions=tuple(dict.fromkeys(cautions)),
         ),
         _overview=replace(overview, scope=basis, test=_TEST),

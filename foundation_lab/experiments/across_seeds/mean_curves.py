@@ -2,60 +2,46 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Sequence
-from typing import Final, NamedTuple
+from collections.abc import Sequence
+from typing import NamedTuple
 
 import numpy as np
 import polars as pl
 
 from foundation_lab.analytics.stats.floats import Numbers
 from foundation_lab.experiments.across_seeds.work import Subject
-from foundation_lab.presentation.values import NUMBER, SECONDS, SHARE
+from foundation_lab.presentation.values import NUMBER, SECONDS
 from foundation_lab.recording.aggregates import intervals
-
-WINDOWS: Final = 40
-"""The windows of a line. With more, each would hold too few requests of a short run."""
 
 
 class Course(NamedTuple):
-    """The edges of some windows, and the figure in each; NaN if a window has none."""
+    """The edges of some windows, and the mean in each; NaN if a window has none."""
 
     edges: Numbers
     values: Numbers
 
     @classmethod
     def of(
-        cls,
-        times: Numbers,
-        values: Numbers,
-        period: tuple[float, float],
-        figure: Callable[[Numbers], float | np.floating],
-        windows: int = WINDOWS,
+        cls, times: Numbers, values: Numbers, period: tuple[float, float], windows: int
     ) -> Course:
-        """Return a figure, such as the median, of the values in each window of a period."""
-        edges = np.linspace(*period, windows + 1)
-        found = [figure(own) if len(own) else np.nan for own in split(times, values, edges)]
-        return cls(edges, np.array(found, dtype=np.float64))
+        """Return the mean of the values in each window of a period."""
+        edges, order = np.linspace(*period, windows + 1), np.argsort(times, kind="stable")
+        parts = np.split(values[order], times[order].searchsorted(edges[1:-1]))
+        return cls(edges, np.array([own.mean() if len(own) else np.nan for own in parts]))
 
     def at(self, times: Numbers) -> Numbers:
-        """Return the figures of the windows that contain some times."""
+        """Return the means of the windows that contain some times."""
         is_inside = (self.edges[0] <= times) & (times <= self.edges[-1])
         return np.where(is_inside, self.values[self.edges[1:-1].searchsorted(times)], np.nan)
 
 
-def split(times: Numbers, values: Numbers, edges: Numbers) -> list[Numbers]:
-    """Return the values in each window."""
-    order = np.argsort(times, kind="stable")
-    return np.split(values[order], times[order].searchsorted(edges[1:-1]))
-
-
-def band(courses: Sequence[Course], confidence: float, *, is_share: bool = False) -> pl.DataFrame:
+def band(courses: Sequence[Course], confidence: float) -> pl.DataFrame:
     """Return the middle `time` of each window, and the mean `value` with `low` and `high`."""
     # Runs that end when their work is done differ in length; the median one gives the windows.
     edges = sorted((course.edges for course in courses), key=lambda own: own[-1])[len(courses) // 2]
     middles = (edges[:-1] + edges[1:]) / 2
     by_window = np.array([course.at(middles) for course in courses]).T
-    rows = [mean_of(values, confidence, is_share=is_share) for values in by_window]
+    rows = [mean_of(values, confidence, is_share=False) for values in by_window]
     ends = pl.DataFrame(rows, dict.fromkeys(("value", "low", "high"), pl.Float64), orient="row")
     return ends.insert_column(0, pl.Series("time", middles))
 
@@ -77,13 +63,13 @@ def line(
     courses: Sequence[Course], series: str, setting: str, unit: str, confidence: float
 ) -> pl.DataFrame:
     """Return a `band` as rows of `AcrossSeeds.lines`."""
-    return band(courses, confidence, is_share=unit == SHARE).with_columns(
+    return band(courses, confidence).with_columns(
         series=pl.lit(series), setting=pl.lit(setting), unit=pl.lit(unit)
     )
 
 
 def unit_of(subject: Subject) -> str:
-    """Return the unit of the measured column, as `time_series` writes it."""
-    if subject.in_model_time and subject.column in {"duration", "wait"}:
+    """Return the unit of the values, as `time_series` writes it."""
+    if subject.in_model_time:
         return "model time"
     return SECONDS if subject.is_seconds else NUMBER

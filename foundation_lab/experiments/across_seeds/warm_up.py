@@ -16,7 +16,7 @@ import numpy as np
 import polars as pl
 
 from foundation_lab.analytics.analyses.anomalies.rotation import p_value_of_pattern
-from foundation_lab.analytics.outcomes import Outcome, is_large_change
+from foundation_lab.analytics.outcomes import is_large_change
 from foundation_lab.analytics.queues.steady_state import warm_up as mser
 from foundation_lab.analytics.replays.spans import fault_spans
 from foundation_lab.analytics.runs import AcrossSeeds
@@ -114,7 +114,7 @@ def warm_up(results: Results, batch: int) -> pl.DataFrame:
             on_surges.append(_on_surge(series, setting, onset))
         line = mean_curves.line(curves, series, setting, unit, result_frames.CONFIDENCE)
         lines.append(line.with_columns(group=pl.lit(stream)))
-    outcome, lead = _conclusion(repeats, list(zip(places, rows, strict=True)))
+    lead = _conclusion(repeats, list(zip(places, rows, strict=True)))
     cautions = [
         *_on_faults(hidden, mistaken),
         *on_surges[:1],
@@ -127,7 +127,6 @@ def warm_up(results: Results, batch: int) -> pl.DataFrame:
         moments=("warm_up",),
         in_model_time=subject.in_model_time or is_list,
         clock_unit=subject.clock_unit,
-        outcome=outcome,
         lead=lead,
         cautions=tuple(map(printable_note, cautions)),
         scope="" if is_list else "latency excludes failures",
@@ -321,7 +320,7 @@ def _of_run(run: Run, windows: int) -> _OfRun:
     work = work_in(run)
     curves = {
         str(part.key[0]): Course.of(
-            part.times[part.is_ok], part.values[part.is_ok], work.period, np.mean, windows
+            part.times[part.is_ok], part.values[part.is_ok], work.period, windows
         )
         for part in work.parts
     }
@@ -331,10 +330,8 @@ def _of_run(run: Run, windows: int) -> _OfRun:
     return _OfRun(work.subject, curves, is_list=False, faults=faults)
 
 
-def _conclusion(
-    repeats: Repeats[_OfRun], rows: Sequence[tuple[int, _Row]]
-) -> tuple[Outcome, tuple[str, ...]]:
-    """Return the outcome, and clauses on the worst verdict and on the longest warm-up."""
+def _conclusion(repeats: Repeats[_OfRun], rows: Sequence[tuple[int, _Row]]) -> tuple[str, ...]:
+    """Return clauses on the worst verdict and on the longest warm-up."""
     subject, _, is_list, _ = repeats.every[0]
 
     def clause(place: int, row: _Row, predicate: str) -> str:
@@ -359,16 +356,15 @@ def _conclusion(
         if row.verdict == UNDECIDED
     ]
     problems = (*unsettled[:1], *undecided[:1])
-    outcome = Outcome.NOT_FOUND if unsettled else Outcome.UNDECIDED
     place, slowest = max(rows, key=lambda each: each[1].warm_up or 0, default=(0, None))
     if slowest is None:
-        return outcome, ("no work finished, so there is no curve",)
+        return ("no work finished, so there is no curve",)
     if not slowest.warm_up:
         apart = ", apart from faults" * any(run.faults for run in repeats.every)
         no_transient = (
             f"no warm-up is needed: the average across seeds is level from the start{apart}",
         )
-        return (outcome, problems) if problems else (Outcome.FOUND, no_transient)
+        return problems or no_transient
 
     unit = "s" if subject.is_seconds else "time units" if subject.has_times else "values"
     length, argument = f"{number_text(slowest.warm_up)} {unit}", f"{slowest.warm_up:g}"
@@ -380,4 +376,4 @@ def _conclusion(
         clause(place, slowest, f"settles after a warm-up of {length}"),
         "drop the earlier values in the model function" if is_list else advice,
     )
-    return outcome if problems else Outcome.FOUND, (*problems, settles)
+    return (*problems, settles)

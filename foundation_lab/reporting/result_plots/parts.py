@@ -106,20 +106,13 @@ def groups_of(canvas: Canvas, rows: pl.DataFrame, columns: Sequence[str]) -> lis
     return [Group(name, part, colour) for (name, part), colour in coloured]
 
 
-def parts_of(
-    rows: pl.DataFrame, columns: Sequence[str], *, named_as_in: pl.DataFrame | None = None
-) -> list[tuple[str, pl.DataFrame]]:
-    """Return the label and the rows of each group.
-
-    A label depends on the other groups. To find these parts by the labels of another frame, pass
-    that frame as `named_as_in`.
-    """
+def parts_of(rows: pl.DataFrame, columns: Sequence[str]) -> list[tuple[str, pl.DataFrame]]:
+    """Return the label and the rows of each group."""
     if not columns:
         return [("", rows)]
     parts = rows.partition_by(columns, maintain_order=True, as_dict=True)
-    others = [] if named_as_in is None else named_as_in[columns].unique(maintain_order=True).rows()
-    labels = labels_of(map(_full_name, others or parts))
-    return [(labels.get(_full_name(key), group_name(key)), part) for key, part in parts.items()]
+    labels = labels_of(map(_full_name, parts))
+    return [(labels[_full_name(key)], part) for key, part in parts.items()]
 
 
 def group_labels(rows: pl.DataFrame, columns: Sequence[str]) -> list[str]:
@@ -127,11 +120,6 @@ def group_labels(rows: pl.DataFrame, columns: Sequence[str]) -> list[str]:
     if not columns:
         return ["all"] * len(rows)
     return row_labels([_full_name(key) for key in rows.select(columns).iter_rows()])
-
-
-def group_name(key: Sequence[object]) -> str:
-    """Return the name of the group with these values, for use in a sentence."""
-    return shortened(_full_name(key))
 
 
 def _full_name(key: Sequence[object]) -> str:

@@ -7,7 +7,7 @@ import pandas as pd
 import polars as pl
 import pytest
 
-from foundation_lab import analytics, lab
+from foundation_lab import lab
 from foundation_lab.analytics.calls.periods import require_one_row_per_call
 from foundation_lab.reporting import charts, views
 
@@ -40,7 +40,7 @@ PROBABLY_PERIODS = {
 PERIODS = {
     "two levels": lambda: CALLS.resample("10s").agg({"duration": ["min", "max"]}),
     "statistics": lambda: CALLS["duration"].resample("10s").agg(["mean", "count"]),
-    "tumbling": lambda: analytics.tumbling(ROWS, 10, "duration"),
+    "windows": lambda: lab.percentiles(ROWS, window=10).frame,
     "ids": lambda: CALLS.assign(sequence=range(300)).resample("1min").mean(numeric_only=True),
 }
 REAL_CALLS = {
@@ -88,4 +88,4 @@ def test_calls_give_no_warning(name):
 )
 def test_each_function_that_counts_calls_checks_its_frame(function):
     with pytest.raises(TypeError, match="one row per call"):
-        function(PERIODS["statistics"]())
+        function(PERIODS["ids"]())

@@ -209,8 +209,8 @@ def test_clock_skew_changes_neither_self_times_nor_the_critical_path(skew):
 def test_rate_of_a_service_counts_only_the_calls_that_it_receives(two_faults):
     calls = two_faults.calls
     assert analytics.incoming(calls).equals(calls.filter(kind="server"))
-    assert analytics.red_metrics(calls, by="service").filter(service="cart")["count"].sum() == 600
-    assert analytics.red_metrics(calls, by="operation")["count"].sum() == len(calls)
+    by_service = lab.percentiles(two_faults, by="service").frame
+    assert by_service.filter(service="cart")["count"].sum() == 600
 
 
 def test_service_map_draws_each_service_once_with_its_requests(two_faults):
@@ -231,6 +231,5 @@ def test_waterfall_names_operations_and_the_clock_time():
 def test_imported_recording_shows_wall_clock_time(two_faults):
     assert repr(two_faults).endswith("from 2026-03-02 12:00:00 to 12:09:59 UTC>")
     assert "seed" not in two_faults._repr_html_()
-    windows = analytics.red_metrics(analytics.requests(two_faults.calls), window=10)
-    changes = two_faults.dated(analytics.change_points(windows, "p50"))
-    assert changes["time"][0] == changes["low"][0] == datetime(2026, 3, 2, 12, 5, tzinfo=UTC)
+    cells = two_faults.dated(analytics.heat_map(two_faults.requests, window="5m", bins=1))
+    assert cells["time"][1] == datetime(2026, 3, 2, 12, 5, tzinfo=UTC)

@@ -1,6 +1,5 @@
 """Sessions of agents are analysed as requests are, and a failed one is explained."""
 
-import numpy as np
 import pytest
 
 from foundation_lab import Crash, Latency, Partition, analytics, inject, lab
@@ -17,12 +16,11 @@ def lossy():
 
 def test_a_recording_of_agents_stands_for_its_sessions(lossy):
     sim, sessions = lossy
-    result = analytics.percentiles(sim.recording)
-    assert result["p90"][0] == pytest.approx(np.quantile([each.duration for each in sessions], 0.9))
     failed = sum(each.error is not None for each in sessions)
-    assert about_of(result).rows == f"60 votes of agents, {failed} failed"
-    assert analytics.trend(sim.recording).count == 60
-    assert analytics.percentiles(sim.recording.to_pandas("sessions"))["p90"][0] == result["p90"][0]
+    for given in (sim.recording, sim.recording.to_pandas("sessions")):
+        cells = analytics.heat_map(given)
+        assert cells["high"].max() == pytest.approx(max(each.duration for each in sessions))
+        assert about_of(cells).rows.startswith(f"60 votes of agents, {failed} failed")
 
 
 @pytest.mark.parametrize("analysis", ["service_map", "incoming", "self_times"])
@@ -41,7 +39,7 @@ def test_compare_compares_sessions_also_beside_requests():
     (finding,) = lab.compare(near.sessions, far.sessions).findings
     assert (finding.slice, finding.ratio) == ("all votes", pytest.approx(5))
     assert lab.compare(near, far).regressions[0].slice == "all votes"
-    assert "recording.sessions" in about_of(analytics.percentiles(near, by="service")).caption
+    assert "recording.sessions" in about_of(analytics.heat_map(near, by="service")).caption
     with pytest.raises(ValueError, match="same kind of work"):
         lab.compare(near, far.sessions)
 

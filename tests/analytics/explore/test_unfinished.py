@@ -137,9 +137,7 @@ def test_a_growing_backlog_is_not_explained_away():
 
 def test_an_interval_without_work_has_no_anomalies():
     assert (
-        search_work(
-            calls_of(Pieces(*np.zeros((2, 0)), *np.zeros((4, 0), bool))), (0, 10)
-        ).findings.anomalies
+        search_work(calls_of(Pieces(*np.zeros((2, 0)), *np.zeros((4, 0), bool))), (0, 10)).anomalies
         == []
     )
 
@@ -213,7 +211,7 @@ def test_throughput_does_not_drop_while_a_burst_is_worked_off(rate, expected):
     ends = np.append(starts[:5000] + 0.1, 5000.5 + np.arange(100) / rate)
     none = np.zeros(len(starts), bool)
     work = Pieces(starts, ends.clip(max=5040) - starts, none, ends > 5040, none, none * 0)
-    found = search_work(calls_of(work), (0, 5040)).findings
+    found = search_work(calls_of(work), (0, 5040))
     drops = [each.completed for each in found.anomalies if each.kind == "throughput"]
     assert drops == pytest.approx(expected, rel=0.01)
     edges, metrics = found.timeline

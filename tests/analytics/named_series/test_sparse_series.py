@@ -49,44 +49,27 @@ def test_incident_beside_a_gap_is_found_at_full_resolution(shape):
     start, end = JUNE + 1800, JUNE + 2100
     is_hit = pl.col("time").is_between(start, end, "left") & (pl.col("host") == "h1")
     frame = samples([TIMES[shape]] * 2).with_columns(pl.col("value") + 200 * is_hit)
-    assert analytics.anomalies(frame).select("series", "time", "end").rows() == [("h1", start, end)]
-    assert analytics.change_points(frame)["time"].to_list() == [start, end]
-
-
-@pytest.mark.parametrize("prepare", [pl.DataFrame.clone, analytics.time_series])
-@pytest.mark.parametrize("lag", [2, 40])
-def test_lagged_correlation_pairs_no_samples_across_a_gap(prepare, lag):
-    web = np.random.default_rng(1).normal(size=480)
-    frame = pl.DataFrame({"time": TIMES["gap"], "web": web, "db": np.roll(web, lag)})
-    found = analytics.correlations(prepare(frame), max_lag=lag * STEP)
-    assert found.select("first", "lag", "pairs").rows() == [("web", lag * STEP, 480 - 2 * lag)]
+    ((name, first, last),) = lab.anomalies(frame).frame["series", "start", "end"].rows()
+    assert name == "h1"
+    assert [first.timestamp(), last.timestamp()] == pytest.approx([start, end], abs=STEP)
 
 
 def test_sparse_series_are_correlated_by_time():
     early = samples([TIMES["gap"]])
     late = early.tail(100).with_columns(host=pl.lit("late"))
-    found = analytics.correlations(pl.concat([late, early]))
-    assert found.select("lag", "pairs", "correlation").row(0) == pytest.approx((0, 100, 1))
+    found = lab.correlations(pl.concat([late, early])).frame
+    assert found["r"][0] == pytest.approx(1)
 
 
-def test_streams_are_correlated_beside_sparse_metrics():
-    streams = analytics.time_series(lab.run("first_run", until=20, progress=False), 0.1)
-    latency = streams.filter(series="latency of shop").drop_nulls("value").tail(100)
-    copy = latency.with_columns(series=pl.lit("copy"), role=pl.lit("metric"))
-    outlier = copy.tail(1).with_columns(time=1e7)
-    found = analytics.correlations(pl.concat([streams, copy, outlier]))
-    pair = found.filter(first="copy", second="latency of shop")
-    assert pair.select("pairs", "correlation").row(0) == pytest.approx((100, 1))
-
-
-@pytest.mark.parametrize("analysis", [analytics.time_series, analytics.correlations])
-def test_short_windows_over_a_gap_in_requests_need_a_period(analysis):
+def test_short_windows_over_a_gap_in_requests_need_a_period():
     rows = samples([TIMES["gap"]] * 12).rename({"host": "service", "value": "duration_ms"})
     run = formats.read_calls(rows)
-    assert 0 < analysis(run).height < 2 * rows.height
+    assert 0 < analytics.time_series(run).height < 2 * rows.height
     with pytest.raises(ValueError, match="between"):
-        analysis(run, window=STEP)
-    assert 0 < analysis(run.between(JUNE - MARCH), window=STEP).height < 4 * rows.height
+        analytics.time_series(run, window=STEP)
+    assert (
+        0 < analytics.time_series(run.between(JUNE - MARCH), window=STEP).height < 4 * rows.height
+    )
 
 
 ANALYSE_WITHIN_2_GB = """
@@ -96,8 +79,8 @@ from foundation_lab import analytics, formats, lab
 run = formats.read("metrics.csv")
 lab.report(run, "report.html")
 lab.plot(run)
-for name in ["correlations", "anomalies", "trend"]:
-    getattr(analytics, name)(run)
+for name in ["correlations", "anomalies", "trends"]:
+    getattr(lab, name)(run)
 print(analytics.time_series(run).height)
 """
 

@@ -227,14 +227,14 @@ def test_a_counter_gives_its_rate_under_the_name_of_its_labels():
 
 
 def test_a_frame_without_numbers_is_refused_with_a_remedy():
-    with pytest.raises(ValueError, match=r"no numeric columns.*tumbling"):
+    with pytest.raises(ValueError, match=r"no numeric columns.*column="):
         analytics.time_series(WIDE.select("when", user_id=7))
 
 
 @pytest.mark.parametrize("frame", [WIDE, WIDE.to_pandas().set_index("when").rename_axis(None)])
 def test_an_error_lists_only_columns_that_the_user_has(frame):
     with pytest.raises(ValueError, match=r"columns: ('when', )?'cpu', 'disk'.$"):
-        analytics.tumbling(frame, column="xyz")
+        analytics.time_series(frame, column="xyz")
 
 
 def test_a_recording_of_metrics_is_drawn_as_its_series():

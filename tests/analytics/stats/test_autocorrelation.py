@@ -5,15 +5,11 @@ import pytest
 from scipy import signal
 
 from foundation_lab.analytics.stats.autocorrelation import (
-    Sections,
     autocorrelations,
     correlation_time,
-    correlation_within,
-    neighbour_correlation,
     summed,
 )
-from foundation_lab.analytics.stats.permutations import evidence, is_about_normal
-from foundation_lab.analytics.stats.short_arrays import row_means
+from foundation_lab.analytics.stats.permutations import evidence_by_row, is_about_normal
 
 
 def autoregression(correlation, count):
@@ -32,17 +28,6 @@ def test_fewer_than_four_values_and_rounding_errors_count_as_independent():
     )
     steps = np.repeat([0.0, 1], 50)
     assert correlation_time(1 + 0.9e-12 * steps) == 1 < correlation_time(1 + 1.5e-12 * steps)
-
-
-@pytest.mark.parametrize(("parts", "bias"), [(1, 0.01), (10, 0.1), (50, 0.2)])
-def test_correlation_within_parts_regains_what_their_means_have_removed(parts, bias):
-    residuals = autoregression(-0.3, 100)
-    found = correlation_within(residuals, parts)
-    assert found - bias * (1 + 3 * found) == pytest.approx(neighbour_correlation(residuals))
-
-
-def test_corrected_correlation_stays_below_one():
-    assert correlation_within(np.linspace(-1, 1, 100), 2) == pytest.approx(0.99)
 
 
 @pytest.mark.parametrize(
@@ -64,21 +49,5 @@ def test_evidence_of_two_fair_coins_is_the_g_statistic_of_their_agreement(agreei
     first = np.tile([-1.0, 1], 50)
     second = np.where(np.arange(100) < agreeing, first, -first)
     g = 2 * sum(count * np.log(count / 50) for count in (agreeing, 100 - agreeing))
-    assert evidence(first, second) == evidence(first, -second) == pytest.approx(g, abs=2e-3)
-
-
-def test_errors_from_sections_are_those_of_a_random_walk():
-    times = np.arange(900.0)
-    walks = np.random.default_rng(1).normal(0.5, 1, (200, 900)).cumsum(axis=1)
-    every = [Sections.of(times, walk, row_means) for walk in walks]
-    assert np.mean([sections.wander() for sections in every]) > 0.95
-    of_slopes = [sections.error_of_slope(0.5)[0] for sections in every]
-    assert np.mean(of_slopes) == pytest.approx(np.sqrt(6 / 5 / 900), rel=0.06)
-    of_means = [sections.error_of_mean()[0] for sections in every]
-    assert np.mean(of_means) == pytest.approx(np.sqrt(900 / 3), rel=0.06)
-
-
-def test_sections_of_noise_around_a_line_rarely_wander():
-    times = np.arange(300.0)
-    lines = times + np.random.default_rng(1).normal(size=(100, 300))
-    assert np.mean([Sections.of(times, line, row_means).wander() for line in lines]) < 0.05
+    found = evidence_by_row(np.array([first, first]), np.array([second, -second]))
+    assert found == pytest.approx([g, g], abs=2e-3)

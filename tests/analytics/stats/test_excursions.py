@@ -6,8 +6,7 @@ import numpy as np
 import polars as pl
 import pytest
 
-from foundation_lab.analytics import anomalies
-from foundation_lab.analytics.display import about_of
+from foundation_lab.analytics.analyses.anomalies.unusual_periods import periods_of_calls
 from foundation_lab.analytics.stats.excursions import (
     OF_LOGARITHMS,
     Scale,
@@ -121,16 +120,16 @@ def calls(*slow, failing=(0, 0), count=300, **columns):
     """Return a call that begins in each second, and usually takes 100 ms."""
     number, durations = np.arange(count), levels(*slow, count=count, usual=0.1)
     outcome = np.where((failing[0] <= number) & (number < failing[1]), "error", "ok")
-    known = {"sequence": number, "start": 1.0 * number, "time": number + durations}
+    known = {"sequence": number, "start": 1.0 * number, "time": number + durations, "parent": None}
     return pl.DataFrame({**known, "duration": durations, "outcome": outcome, **columns})
 
 
-def periods(frame, **options):
-    return anomalies(frame, **options).select("time", "end", "finding").rows()
+def periods(frame):
+    return periods_of_calls(frame).select("time", "end", "finding").rows()
 
 
 def test_rows_of_periods():
-    found = anomalies(calls((30, 60, 0.5), failing=(210, 240)))
+    found = periods_of_calls(calls((30, 60, 0.5), failing=(210, 240)))
     assert found.drop("score")[:, :10].rows() == [
         (30, 59.5, "slow", 30, 0.5, 0.1, 0, 0, 0, True),
         (210, 239.1, "failing", 30, None, 0.1, 1, 0, 1, True),
@@ -151,15 +150,14 @@ def test_periods_that_touch_are_one():
 
 
 def test_merged_period_has_the_higher_score():
-    alone = anomalies(calls(failing=(120, 150)))["score"].item()
-    assert anomalies(calls((90, 120, 1), failing=(120, 150)))["score"].item() > alone
+    alone = periods_of_calls(calls(failing=(120, 150)))["score"].item()
+    assert periods_of_calls(calls((90, 120, 1), failing=(120, 150)))["score"].item() > alone
 
 
 def test_groups_with_fewer_than_thirty_calls_are_not_judged():
     services = ["web"] * 241 + ["db"] * 30 + ["tax"] * 29
-    found = anomalies(calls((30, 60, 1), service=services), by="service")
+    found = periods_of_calls(calls((30, 60, 1), service=services), ["service"])
     assert found["service"].to_list() == ["web"]
-    assert about_of(found).cautions == ("too little data to test `tax`; analyse a longer period",)
 
 
 @pytest.mark.parametrize(("count", "is_slow"), [(29, True), (30, False)])
@@ -168,43 +166,17 @@ def test_route_with_thirty_calls_has_its_own_usual_duration(count, is_slow):
     assert bool(periods(calls((90, 90 + count, 1), operation=routes))) is is_slow
 
 
-@pytest.mark.parametrize(
-    ("factor", "is_noted"), [(1.4, False), (1.6, True), (9, True), (11, False)]
-)
-def test_steady_change_below_ten_times_is_mentioned_as_usual(factor, is_noted):
-    found = anomalies(calls((0, 300, np.geomspace(1, factor, 300))))
-    assert ("gradually" in about_of(found).caption) is is_noted
-
-
 def test_steady_change_is_subtracted_before_the_search():
     durations = np.geomspace(1, 4, 300)
     durations[140:160] *= 2
     assert periods(calls((0, 300, durations))) == [(140, 159 + durations[159], "slow")]
 
 
-def test_steady_change_of_one_group_is_mentioned():
-    rows = calls((0, 150, np.geomspace(1, 2, 150)), service=["web"] * 150 + ["db"] * 150)
-    assert "gradually" in about_of(anomalies(rows, by="service")).caption
-
-
-@pytest.mark.parametrize("rows", [calls(count=0), calls(count=29), calls(failing=(0, 300))])
-def test_calls_without_enough_durations_have_no_steady_change(rows):
-    caption = about_of(anomalies(rows)).caption
-    assert "gradually" not in caption
-    assert ("Too little data" in caption) is (len(rows) < 30)
-
-
 def test_row_gives_the_usual_share_of_failures():
     has_failed = pl.col("sequence").is_between(90, 119) | (pl.col("sequence") % 30 == 15)
     outcome = pl.when(has_failed).then(pl.lit("error")).otherwise("outcome")
-    found = anomalies(calls().with_columns(outcome=outcome))
+    found = periods_of_calls(calls().with_columns(outcome=outcome))
     assert found["error_ratio", "usual_error_ratio"].rows() == [(1, 9 / 270)]
-
-
-def test_line_that_only_chance_has_tilted_is_no_steady_change():
-    durations = np.random.default_rng(3).exponential(1, 60)
-    assert np.ptp(fit_drift(np.log(durations))) > math.log(1.5)
-    assert "gradually" not in about_of(anomalies(calls((0, 60, durations), count=60))).caption
 
 
 @pytest.mark.parametrize(

@@ -8,7 +8,6 @@ from scipy import stats
 
 from foundation_lab.analytics.stats import autocorrelation
 from foundation_lab.analytics.stats.intervals import (
-    clustered_interval,
     is_too_short,
     mean_error,
     mean_interval,
@@ -69,41 +68,3 @@ def test_correlated_series_is_too_short_by_cochrans_rule(
 ):
     correlated(time)
     assert is_too_short(np.resize(np.array(pattern, float), count)) == expected
-
-
-EVEN = np.linspace(0, 1, 1000)
-"""Values that equal their own quantiles."""
-
-
-def test_values_without_clusters_need_no_special_interval(correlated):
-    correlated(1.5)
-    assert clustered_interval(EVEN, EVEN, 0.9, 0.9) is None
-    assert clustered_interval(EVEN, EVEN, 0.1, 0.9) is None
-
-
-def test_many_clusters_give_the_interval_of_clopper_and_pearson(correlated):
-    correlated(2)
-    beyond = stats.binomtest(50, 500).proportion_ci(0.9)
-    assert clustered_interval(EVEN, EVEN, 0.1, 0.9) == pytest.approx(beyond)
-    assert clustered_interval(EVEN, EVEN, 0.9, 0.9) == pytest.approx(1 - np.flip(beyond))
-
-
-@pytest.mark.parametrize(
-    ("q", "time", "beyond", "fitted"),
-    [(0.99, 10, 1, 0.1), (0.99, 50, 0.3, 0.5), (0.8, 200, 1, 1), (0.96, 12, 10 / 3, 0.12)],
-)
-def test_few_clusters_continue_the_tail_exponentially(correlated, q, time, beyond, fitted):
-    correlated(time)
-    least = stats.beta.ppf(0.025, beyond, 1000 / time - beyond + 1)
-    scale = (fitted - (1 - q)) / math.log(fitted / (1 - q))
-    _, high = clustered_interval(EVEN, EVEN, q, 0.95)
-    assert high == pytest.approx(q + scale * math.log((1 - q) / least))
-
-
-def test_larger_clusters_of_a_wider_share_lower_the_inner_end_only_up_to_three_times(monkeypatch):
-    def low(later):
-        times = iter([2])
-        monkeypatch.setattr(autocorrelation, "correlation_time", lambda _values: next(times, later))
-        return clustered_interval(EVEN, EVEN, 0.99, 0.95)[0]
-
-    assert low(2) > low(5) > low(6) == low(20)

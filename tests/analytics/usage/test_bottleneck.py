@@ -8,6 +8,7 @@ import simpy
 
 import foundation_lab as fl
 from foundation_lab import analytics, lab
+from foundation_lab.analytics.display import about_of
 from foundation_lab.analytics.usage.actors import Requesters
 from foundation_lab.analytics.usage.bottleneck import find_bottleneck, unknown_use
 from foundation_lab.analytics.usage.statistics import figures_of
@@ -314,5 +315,5 @@ def test_replicas_that_together_outrank_the_bottleneck_get_a_note(at_db, has_not
     fl.Workload(sim, "users", fl.timestamps([0] * 6), page)
     sim.run()
     assert named(sim.recording) == "db"
-    caption = analytics.conclusion(analytics.resource_usage(sim.recording)).caption
+    caption = about_of(analytics.resource_usage(sim.recording)).caption
     assert ("farm" in caption) == has_note

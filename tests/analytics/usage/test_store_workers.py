@@ -8,6 +8,7 @@ import pytest
 import simpy
 
 from foundation_lab import analytics, lab
+from foundation_lab.analytics.display import about_of
 from foundation_lab.recording.recording import Recording
 
 END = 600
@@ -279,7 +280,7 @@ def test_text_names_the_workers_and_the_frame_names_the_store():
     _, run = recorded(blocked, others=[packer])
     usage = analytics.resource_usage(run)
     assert usage.filter(is_bottleneck=True)["resource"].item().endswith("belt")
-    for text in (analytics.conclusion(usage).caption, run._repr_html_()):
+    for text in (about_of(usage).caption, run._repr_html_()):
         assert re.search(r"bottleneck is the worker that takes from \S*belt \(packer", text)
 
 

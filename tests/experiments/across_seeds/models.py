@@ -14,8 +14,10 @@ from foundation_lab import (
     analytics,
     exponential,
     inject,
+    lab,
     poisson,
 )
+from foundation_lab.analytics.display import about_of
 from tests.experiments.models import sweep_here
 
 
@@ -69,12 +71,8 @@ def outages():
 @cache
 def analysed(name):
     """Return what an analysis finds in `outages`."""
-    return getattr(analytics, name)(outages())
+    return getattr(lab if name in lab.__all__ else analytics, name)(outages())
 
 
 def caption(result):
-    return analytics.conclusion(result).caption
-
-
-def outcome(result):
-    return analytics.conclusion(result).outcome
+    return about_of(result).caption

@@ -5,16 +5,14 @@ import polars as pl
 import pytest
 from scipy import stats
 
-from foundation_lab import analytics
+from foundation_lab import analytics, lab
 from foundation_lab.experiments.across_seeds.mean_curves import mean_of
 from foundation_lab.experiments.experiment import SameRuns
 from tests.experiments.across_seeds.models import (
     analysed,
-    caption,
     clinic,
     listed,
     outages,
-    outcome,
     shop,
 )
 from tests.experiments.models import sweep_here
@@ -27,51 +25,37 @@ def runs():
 
 
 def test_percentiles_are_those_of_all_runs_for_each_setting_and_stream(runs):
-    found = analysed("percentiles")
-    assert found["outage", "stream"].rows() == [
+    found = analysed("percentiles").frame
+    assert set(found["outage", "stream"].rows()) == {
         (None, "orders"), (None, "search"), (1.0, "orders"), (1.0, "search")
-    ]  # fmt: skip
-    durations = pl.concat(run.requests.filter(service="orders")["duration"] for run in runs)
-    row = found.row(2, named=True)
-    assert (row["count"], row["seeds"]) == (len(durations), 4)
-    assert [row["mean"], row["max"]] == pytest.approx([durations.mean(), durations.max()])
-    assert row["p90"] == pytest.approx(durations.quantile(0.9), rel=0.016)
-    assert row["p90_low"] < row["p90"] < row["p90_high"]
-    assert "`orders` percentiles include" in str(found)
+    }  # fmt: skip
+    successes = (run.requests.filter(service="orders", outcome="ok") for run in runs)
+    row = found.filter(outage=1.0, stream="orders").row(0, named=True)
+    assert row["p99"] == pytest.approx(pl.concat(successes)["duration"].quantile(0.99), rel=0.016)
+    assert row["p99_low"] < row["p99"] < row["p99_high"]
 
 
 def test_percentiles_take_further_groups_or_services(runs):
     results = sweep_here(shop, seeds=1, until=20, overrides={"outage": 1.0})
-    by_outcome = analytics.percentiles(results, by="outcome").filter(outcome="error")
+    by_outcome = lab.percentiles(results, by="outcome").frame.filter(outcome="error")
     failed = (runs[0].requests["outcome"] == "error").sum()
     assert by_outcome["stream", "count"].rows() == [("orders", failed)]
-    assert "db" in analytics.percentiles(results, by="service")["service"]
-
-
-def test_slope_has_the_interval_of_student_over_the_slopes_of_the_seeds():
-    slopes = [0.002, 0.003, 0.004, 0.005, -0.0002]
-    found = analytics.trend(listed(lambda seed, times: 1 + slopes[seed] * times, seeds=5))
-    row = found.row(0, named=True)
-    expected = stats.ttest_1samp(slopes, 0).confidence_interval()
-    assert [row["low"], row["high"]] == pytest.approx(expected, abs=2e-4)
-    assert (row["direction"], row["rising"], row["falling"]) == ("increasing", 4, 1)
-    assert caption(found).startswith("`duration` gradually rose")
-    assert "in 4 of 5 seeds" in caption(found)
+    assert "db" in lab.percentiles(results, by="service").frame["service"]
 
 
 def test_drifts_in_both_directions_are_no_trend_of_the_system():
-    found = analytics.trend(listed(lambda seed, times: 2 + (-1) ** seed * times / 400, seeds=4))
-    assert (found["direction"][0], outcome(found)) == ("none", "not found")
+    found = lab.trends(listed(lambda seed, times: 2 + (-1) ** seed * times / 400, seeds=4))
+    assert found.outcome != "found"
 
 
 def test_overload_of_a_few_seeds_is_counted():
-    found = analytics.trend(listed(lambda seed, times: 1 + (seed < 2) * times / 10, count=100))
-    assert (found["direction"][0], outcome(found)) == ("none", "found")
+    found = lab.trends(listed(lambda seed, times: 1 + (seed < 2) * times / 10, count=100))
+    assert found.outcome == "found"
     assert "in 2 of" in str(found)
 
 
 def test_incident_that_a_slope_does_not_show_is_the_headline():
-    found = analytics.trend(listed(lambda _, times: 1 + 4 * (abs(times - 200) < 30), seeds=3))
+    found = lab.trends(listed(lambda _, times: 1 + 4 * (abs(times - 200) < 30), seeds=3))
     assert "temporarily rose" in str(found)
 
 
@@ -79,15 +63,15 @@ def test_equal_runs_prove_no_trend():
     noise = np.random.default_rng(1).random(100)
     with pytest.warns(SameRuns):
         results = sweep_here(lambda: {"time": range(100), "wait": noise}, seeds=3)
-    found = analytics.trend(results)
-    assert found["direction"][0] == "none"
+    found = lab.trends(results)
+    assert found.outcome == "not found"
     assert "All seeds produced the same run" in str(found)
 
 
 def test_simpy_model_has_its_slope_in_its_own_unit():
-    found = analytics.trend(sweep_here(clinic, seeds=3, until=100), "wait")
-    assert found["slope_per_second"][0] == pytest.approx(0.5, rel=0.03)
-    assert "/unit" in caption(found)
+    found = lab.trends(sweep_here(clinic, seeds=3, until=100), column="wait")
+    assert found.frame["slope"][0] == pytest.approx(1, rel=0.03)
+    assert "/unit" in found.headline
 
 
 def test_series_are_means_across_seeds(runs):

@@ -1,8 +1,7 @@
 import numpy as np
-import polars as pl
 import pytest
 
-from foundation_lab import analytics, lab
+from foundation_lab import lab
 from foundation_lab.reporting.drawing.marks import Band, Line, Points
 from foundation_lab.reporting.result_plots.plots import plot
 from tests.experiments.across_seeds.models import analysed, listed, outages
@@ -13,12 +12,18 @@ def marks(chart, kind, panel=0):
 
 
 def test_trend_is_drawn_on_the_mean_of_the_seeds_with_its_band():
-    chart = plot(analytics.trend(listed(lambda seed, times: 1 + seed + times / 100, seeds=3)))
-    (mean, fitted), (band,) = marks(chart, Line), marks(chart, Band)
-    for line in (mean, fitted):
-        assert line.y == pytest.approx(2 + np.arange(5, 400, 10) / 100, rel=0.1)
-    assert np.median(band.high - mean.y) == pytest.approx(4.3 / 3**0.5, rel=0.1)
-    assert chart.finding.startswith("duration gradually rose")
+    chart = plot(lab.trends(listed(lambda seed, times: 1 + seed + times / 100, seeds=3)))
+    mean, (band,) = marks(chart, Line)[0], marks(chart, Band)
+    assert mean.y == pytest.approx(2 + np.arange(5, 400, 10) / 100, rel=0.1)
+    assert ((band.low < mean.y) & (mean.y < band.high)).all()
+
+
+def test_tail_percentile_has_its_intervals():
+    found = analysed("percentiles")
+    points = marks(plot(found), Points)[-1]
+    highest = found.frame.sort("p99").row(-1, named=True)
+    assert points.x_intervals.low[0] == pytest.approx(1000 * highest["p99_low"])
+    assert any("outage=1.0" in name for name in points.y)
 
 
 def test_filtered_series_keep_their_bands_and_settings():
@@ -35,28 +40,18 @@ def test_period_is_shaded_only_in_the_panels_of_its_stream():
     found = analysed("anomalies")
     chart = plot(found)
     shaded = {chart.panels[box.panel].heading: (box.start.x, box.end.x) for box in chart.guides}
-    assert set(shaded.values()) == {found["time", "end"].row(0)}
+    assert set(shaded.values()) == {found.frame["start", "end"].row(0)}
     assert all("orders" in heading for heading in shaded)
 
 
 def test_both_sides_of_a_change_have_a_band():
-    changes = analysed("what_changed")
+    changes = analysed("compare")
     after = changes.findings[0].blocks.filter(side="after")
     assert marks(plot(changes), Band)[1].high == pytest.approx(100 * after["high"].to_numpy())
 
 
-@pytest.mark.parametrize(("name", "low"), [("percentiles", "p50_low"), ("correlations", "low")])
-def test_estimates_have_their_intervals(name, low):
-    rows = analysed(name)
-    points = marks(plot(rows), Points)[0]
-    first = rows.filter(pl.col("significant")) if name == "correlations" else rows
-    factor = 1000 if name == "percentiles" else 1
-    assert points.x_intervals.low[0] == pytest.approx(factor * first[low][0])
-    assert any("outage=1.0" in name for name in points.y)
-
-
 def test_answers_are_sections_of_a_report(tmp_path):
-    found = [analysed(name) for name in ("anomalies", "what_changed")]
+    found = [analysed(name) for name in ("anomalies", "compare")]
     sections = {"Across seeds": [*found, lab.plot(found[0])]}
     page = lab.report(outages(), tmp_path / "report.html", sections=sections).read_text("utf-8")
     assert "to 100 % between" in page

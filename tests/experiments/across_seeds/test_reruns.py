@@ -10,28 +10,28 @@ from foundation_lab import analytics, lab
 from foundation_lab.errors import EventsNotKept, InvalidRecording, ModelFailed
 from foundation_lab.experiments.across_seeds.reruns import repeat
 from foundation_lab.experiments.running.pool import Workers
-from tests.experiments.across_seeds.models import caption, listed, shop
+from tests.experiments.across_seeds.models import listed, shop
 from tests.experiments.models import queue, sweep_here
 
 
 def test_scenario_that_kept_no_events_is_analysed_also_from_its_folder(tmp_path):
     results = sweep_here("first_run", seeds=3, until=1, out=tmp_path)
-    found = analytics.percentiles(results, q=0.9)
+    found = lab.percentiles(results, q=0.9).frame
     assert found.select("p90", "p90_low").row(0) == results.percentile(0.9)["estimate", "low"].row(
         0
     )
     loaded = lab.load(tmp_path)
-    assert analytics.percentiles(loaded, q=0.9).equals(found)
+    assert lab.percentiles(loaded, q=0.9).frame.equals(found)
 
 
 def test_saved_function_names_what_it_lacks_and_keeps_its_warm_up(tmp_path):
     results = sweep_here(shop, seeds=2, until=2, warm_up=1, out=tmp_path)
     with pytest.raises(InvalidRecording, match=r"lab.load\(folder, model=shop\)"):
-        analytics.percentiles(lab.load(tmp_path))
+        lab.percentiles(lab.load(tmp_path))
     loaded = lab.load(tmp_path, model=shop)
     loaded.workers = results.workers
-    ends = [results.recording(row).requests["time"] for row in (0, 1)]
-    assert analytics.percentiles(loaded)["count"].sum() == sum((own >= 1).sum() for own in ends)
+    starts = [results.recording(row).requests["start"] for row in (0, 1)]
+    assert lab.percentiles(loaded).frame["count"].sum() == sum((own >= 1).sum() for own in starts)
 
 
 class Inline(Executor):
@@ -52,8 +52,8 @@ def test_executor_of_the_sweep_is_used_until_it_is_closed():
     executor = Inline()
     results = lab.sweep(shop, seeds=2, until=1, executor=executor, progress=False)
     executor.calls = 0
-    expected = analytics.percentiles(sweep_here(shop, seeds=2, until=1))
-    assert analytics.percentiles(results).equals(expected)
+    expected = lab.percentiles(sweep_here(shop, seeds=2, until=1)).frame
+    assert lab.percentiles(results).frame.equals(expected)
     assert executor.calls >= 2
     assert copy.deepcopy(results).workers.executor is None
     executor.is_open = False
@@ -91,7 +91,7 @@ def test_model_that_has_changed_is_refused_if_its_runs_were_not_kept(returns_lis
     results = sweep_here(model, seeds=2)
     work[0] = 0.03
     with pytest.raises(InvalidRecording, match="the model has changed since"):
-        analytics.percentiles(results)
+        lab.percentiles(results)
 
 
 @pytest.mark.parametrize(
@@ -99,37 +99,34 @@ def test_model_that_has_changed_is_refused_if_its_runs_were_not_kept(returns_lis
 )
 def test_model_without_events_names_a_remedy(model, remedy):
     with pytest.raises(EventsNotKept, match=remedy):
-        analytics.trend(sweep_here(model, seeds=2))
+        lab.trends(sweep_here(model, seeds=2))
 
 
 def test_failed_runs_are_stated():
     with pytest.warns(ModelFailed):
         results = listed(lambda seed, _: 1 / (seed != 2), count=20, seeds=4)
-    found = analytics.percentiles(results)
-    assert found.select("seeds", "count").row(0) == (3, 60)
+    found = lab.percentiles(results)
+    assert found.frame["count"].to_list() == [60]
     assert "1 of 4 runs failed, so the results are based on the other 3" in str(found)
     with pytest.warns(ModelFailed):
         results = listed(lambda *_: 1 / 0, seeds=2)
     with pytest.raises(ValueError, match=r"no completed runs to analyse.*ZeroDivisionError"):
-        analytics.percentiles(results)
+        lab.percentiles(results)
 
 
 def test_run_that_cannot_be_analysed_is_stated_and_a_wrong_column_is_an_error():
     results = sweep_here(lambda seed: {"wait" if seed else "delay": np.arange(9) + seed}, seeds=3)
-    assert "1 of 3 runs could not be analysed" in str(analytics.percentiles(results, "wait"))
+    assert "1 of 3 runs could not be analysed" in str(lab.percentiles(results, column="wait"))
     with pytest.raises(ValueError, match="Did you mean 'delay'"):
-        analytics.percentiles(results, "delays")
-    with pytest.raises(ValueError, match="needs times"):
-        analytics.trend(results)
+        lab.percentiles(results, column="delays")
+    with pytest.raises(ValueError, match="'time' is not a column"):
+        lab.trends(results)
 
 
 def test_one_seed_gets_a_caution():
-    assert "One seed may not be representative" in caption(analytics.trend(listed(seeds=1)))
+    assert "One seed may not be representative" in str(lab.trends(listed(seeds=1)))
 
 
-def test_trend_is_a_measure_and_a_table_names_the_other_way():
-    results = sweep_here(shop, seeds=2, until=1, measure=analytics.trend)
-    slope = analytics.trend(results.recording(1)).slope_per_second
-    assert results.frame["slope_per_second"][1] == slope
+def test_measure_that_is_a_table_names_the_other_way():
     with pytest.warns(ModelFailed, match="pass the sweep's results to the analysis"):
         sweep_here(shop, seeds=1, until=1, measure=analytics.time_series)

@@ -67,7 +67,7 @@ def test_lists_are_cut_by_position_and_plotted_with_their_cut_off():
 
     found = analytics.warm_up(lab.sweep(model, {"cold": [0, 100, 200]}, seeds=2, workers=0))
     assert found["warm_up"].to_list() == [0, 100, 200]
-    assert analytics.conclusion(found).outcome == "found"
+    assert set(found["verdict"]) == {"settled"}
     figure = lab.plot(found)
     assert [shape.x0 for shape in figure.layout.shapes if shape.type == "line"] == [100, 200]
     assert "cold=200" in figure.layout.title.text
@@ -83,13 +83,13 @@ def test_overload_leads_the_result_and_an_earlier_warm_up_is_ignored():
     results = lab.sweep(shop, {"slots": [8, 1]}, seeds=3, until=20, warm_up=15, workers=0)
     found = analytics.warm_up(results)
     assert found["verdict"].to_list() == ["settled", "not settled"]
-    assert analytics.conclusion(found).outcome == "not found"
+    assert "slots=1" in str(found).splitlines()[0]
     assert min(lab.plot(found).data[-1].x) < 1
 
 
 def test_single_run_with_a_huge_batch_has_ten_windows():
     found = analytics.warm_up(lab.sweep(lambda seed: [1.0] * 99, seeds=1, workers=0), batch=999)
-    assert analytics.conclusion(found).outcome == "undecided"
+    assert found["verdict"].to_list() == ["undecided"]
     assert len(lab.plot(found).data[-1].x) == 10
 
 

@@ -69,9 +69,9 @@ def test_busy_queue_needs_a_long_run(keep):
 
 
 @pytest.mark.parametrize(("load", "is_correlated"), [(0.9, True), (0.05, False)])
-def test_interval_of_a_percentile_of_a_queue_says_that_it_rests_on_one_run(load, is_correlated):
+def test_interval_of_the_mean_of_a_queue_says_that_it_rests_on_one_run(load, is_correlated):
     run = lab.run(queue, until=100, overrides={"load": load})
-    table = analytics.percentiles(run.requests, q=0.95, confidence=0.95)
+    table = analytics.steady_state(run.requests)
     assert ("Single run" in table._repr_html_()) == is_correlated
 
 

@@ -12,7 +12,7 @@ from pathlib import Path
 import polars as pl
 import pytest
 
-from foundation_lab import analytics, lab
+from foundation_lab import lab
 from foundation_lab.experiments.running import idle_workers, pool
 from foundation_lab.experiments.running.process import Process
 from foundation_lab.testing import virtual_time
@@ -78,7 +78,7 @@ def test_repeated_sweep_reuses_its_worker_and_leaves_no_thread():
 
 
 def test_analysis_reuses_the_worker_of_its_sweep(started):
-    analytics.percentiles(lab.sweep(lambda seed: {"wait": [seed, 2, 3]}, seeds=2))
+    lab.percentiles(lab.sweep(lambda seed: {"wait": [seed, 2, 3]}, seeds=2))
     assert len(started) == 1
 
 

@@ -10,7 +10,6 @@ import pytest
 from hypothesis import given, strategies as st
 from numpy.typing import NDArray
 
-from foundation_lab.analytics import percentiles
 from foundation_lab.recording.aggregates import sketch
 from foundation_lab.recording.aggregates.moments import SCALE, Moments, add_moments
 from foundation_lab.recording.aggregates.sketch import Sketch, Sketches, numbers_at, places_of
@@ -60,11 +59,10 @@ def test_quantiles_are_exact_within_one_percent(name: str, size: int) -> None:
         assert found.quantile(q) == pytest.approx(np.quantile(values, q), abs=near / 128), q
 
 
-def test_quantiles_equal_those_of_analytics() -> None:
+def test_quantiles_equal_those_of_numpy() -> None:
     values = np.random.default_rng(SEED).exponential(1.0, 999)
-    row = percentiles(pl.DataFrame({"duration": values}), q=QS).row(0)
     found = Sketch.of(values)
-    assert [found.quantile(q) for q in QS] == pytest.approx(row[4:], rel=1 / 128)
+    assert [found.quantile(q) for q in QS] == pytest.approx(np.quantile(values, QS), rel=1 / 128)
 
 
 def test_small_integers_are_exact() -> None:

@@ -8,6 +8,7 @@ import polars as pl
 import pytest
 
 from foundation_lab import Simulation, analytics, formats, lab, telemetry
+from foundation_lab.analytics.display import about_of
 from tests.recording.failures.jobs import (
     events,
     frame,
@@ -191,7 +192,7 @@ def test_cell_report_comparison_and_gate_each_have_the_caution(carrier, tmp_path
     texts.append(lab.report(run, tmp_path / "run.md").read_text(encoding="utf-8"))
     assert [text.count("despite") for text in texts] == [1, 1, 1]
     assert len(lines_in(lab.compare(run, pasted(run)).cautions)) == 1
-    assert len(lines_in(analytics.conclusion(analytics.red_metrics(run)).cautions)) == 1
+    assert len(lines_in(about_of(analytics.time_series(run)).cautions)) == 1
     assert "with_failures" in str((lab.breakdown if carrier is spans else lab.investigate)(run))
     with pytest.warns(UserWarning, match="with_failures") as warned:
         verdicts = lab.gate(run, at_most={"error_rate": "1%"})

@@ -226,15 +226,20 @@ def test_a_slow_client_excuses_no_hang_of_a_fast_one_also_after_saving(tmp_path)
     assert main_work(both).standstill == pytest.approx(110, abs=1)
 
 
-@pytest.mark.parametrize("name", ["percentiles", "trend", "anomalies", "correlations", "cdf"])
-def test_caption_of_an_analysis_counts_the_overdue_work(name):
+@pytest.mark.parametrize("analysis", [analytics.heat_map, analytics.steady_state])
+def test_caption_of_an_analysis_counts_the_overdue_work(analysis):
     hung, healthy = (lab.run(two_clients, until=until) for until in (100, 79))
     words = f"excluded: {len(main_work(hung).overdue)} requests"
-    analysis = getattr(analytics, name)
-    sources = {"correlations": [hung], "anomalies": [hung.requests, hung.work()]}
-    for given in sources.get(name, [hung, hung.requests, hung.work()]):
+    for given in (hung, hung.requests, hung.work()):
         assert words in analysis(given)._repr_html_()
     assert "stuck" not in analysis(healthy)._repr_html_().lower()
+
+
+@pytest.mark.parametrize("verb", [lab.percentiles, lab.trends, lab.anomalies, lab.correlations])
+def test_analysis_of_ended_rows_counts_the_overdue_work_of_their_run(verb):
+    hung = lab.run(two_clients, until=100)
+    for given in (hung, hung.requests, hung.work()):
+        assert str(len(main_work(hung).overdue)) in str(verb(given))
 
 
 def test_a_delayed_message_is_not_overdue_before_its_time():

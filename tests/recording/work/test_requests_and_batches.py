@@ -4,7 +4,7 @@ import json
 
 import pytest
 
-from foundation_lab import analytics, formats
+from foundation_lab import analytics, formats, lab
 from foundation_lab.alerting import AlertRule, RecordingRule, RuleGroup, ThresholdRule, backtest
 from foundation_lab.analytics.display import about_of
 from foundation_lab.reporting import summarise
@@ -95,19 +95,16 @@ def test_a_backtest_of_other_rules_says_nothing_of_batches(recording):
 
 def test_analysis_of_all_spans_says_that_they_are_not_the_requests(recording):
     with pytest.warns(UserWarning, match="200 spans from consumers and 100 requests"):
-        result = analytics.red_metrics(recording)
+        result = analytics.heat_map(recording)
     assert about_of(result).rows.startswith("200 calls, 100 failed")
 
 
-def test_anomalies_point_to_the_messages_of_a_stalled_consumer(tmp_path):
+def test_anomalies_find_the_messages_of_a_stalled_consumer(tmp_path):
     recording = traces(tmp_path, stalls=True)
-    with pytest.warns(UserWarning, match="a consumer's messages do"):
-        assert analytics.anomalies(recording).is_empty()
-    assert len(analytics.anomalies(recording.work("messages"), by="service")) == 1
-    for rows in (recording.requests, recording.calls):
-        assert "recording.work('messages')" in about_of(analytics.anomalies(rows)).caption
+    for given in (recording, recording.work("messages")):
+        assert lab.anomalies(given).outcome == "found"
 
 
 def test_anomalies_do_not_warn_of_steady_messages(recording, recwarn):
-    assert analytics.anomalies(recording).is_empty()
+    assert lab.anomalies(recording).frame.is_empty()
     assert not recwarn

@@ -69,8 +69,8 @@ def test_wrappers(kind):
     assert_agrees(sim, watched)
     run = sim.recording
     assert refusals(sim) == len(run.calls.filter(service="it", outcome="rejected"))
-    for table in (analytics.percentiles, analytics.red_metrics):
-        assert table(run, by="service").filter(service="it")["count"].sum() == len(watched)
+    table = lab.percentiles(run, by="service").frame
+    assert table.filter(service="it")["count"].sum() == len(watched)
 
 
 @pytest.mark.parametrize("kind", [kind for kind in WRAPPERS if kind.startswith(GATES)])
@@ -234,7 +234,7 @@ def test_a_pool_that_rarely_delays_has_all_its_checkouts():
     watched = stopwatch(sim, lambda: pool.call(db.request))
     run, errors = sim.recording, np.mean([not is_ok for _, is_ok in watched])
     assert 0 < len(run.calls.filter(service="it")) < len(watched) / 2
-    table = analytics.percentiles(run, by="service").filter(service="it")
+    table = lab.percentiles(run, by="service").frame.filter(service="it")
     assert table.select("count", "p50").row(0) == (len(watched), 0)
     arrow = analytics.service_map(run).filter(service="connection:it")
     assert arrow.select("count", "errors").row(0) == pytest.approx((len(watched), errors))

@@ -107,7 +107,9 @@ def test_hidden_index_is_no_column_whether_or_not_rows_are_hidden():
 
 
 def test_styled_result_keeps_its_sheet_unless_something_is_hidden():
-    result = analytics.percentiles(pd.DataFrame({"duration": [1.0], "k": ["a"]}), by="k")
+    result = analytics.steady_state(
+        pd.DataFrame({"time": [0], "duration": [1.0], "k": ["a"]}), by="k"
+    )
     assert sheets(result.style, numbers=True) == sheets(result, numbers=True)
     assert in_markdown(result.style) == in_markdown(result)
     assert sheets(result.style.hide()) == sheets(result)
@@ -164,8 +166,8 @@ def test_format_that_raises_is_not_replaced_by_the_value(shown, note):
 
 
 def test_title_and_caption_of_a_result_do_not_quote_what_is_masked():
-    calls = pd.DataFrame({"duration": [1.0, 2.0], "tenant": ["acme", "zeta"]})
-    result = analytics.percentiles(calls, by="tenant")
+    calls = pd.DataFrame({"time": [0, 1], "duration": [1.0, 2.0], "tenant": ["acme", "zeta"]})
+    result = analytics.steady_state(calls, by="tenant")
     sections = Sections(result.style.hide(["tenant"], axis=1))
     assert "tenant" in str(Sections(result.style).for_workbook())
     assert "tenant" not in str(sections.for_workbook()) + sections.markdown() + sections.html()
@@ -302,7 +304,9 @@ def test_only_a_table_that_does_not_fit_gives_a_warning(monkeypatch):
 
 @pytest.mark.parametrize("numbers", [False, True])
 def test_a_styled_analysis_keeps_its_units_but_not_what_is_hidden(numbers):
-    result = analytics.percentiles(pd.DataFrame({"duration": [0.25, 0.5, 0.75]}))
+    result = analytics.steady_state(
+        pd.DataFrame({"time": [0, 1, 2], "duration": [0.25, 0.5, 0.75]})
+    )
     whole = in_sheet(result, numbers=numbers)
     hidden = in_sheet(result.style.hide([result.columns[-1]], axis=1), numbers=numbers)
     assert hidden == [row[:-1] for row in whole]

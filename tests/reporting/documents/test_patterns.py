@@ -67,7 +67,9 @@ def test_healthy_services_have_no_finding():
 
 
 def test_noise_is_no_drift():
-    assert not any(drift_of(requests(np.ones_like, seed, count=300)).trend for seed in range(100))
+    assert not any(
+        drift_of(requests(np.ones_like, seed, count=300)).has_trend for seed in range(100)
+    )
 
 
 @pytest.mark.parametrize(
@@ -164,7 +166,7 @@ def test_a_trend_that_the_mix_of_clients_hides_is_named_with_its_client():
     buyers = requests(lambda share: 4 * np.ones_like(share), 2, "buyers", count=8000)
     dice = np.random.default_rng(3)
     fewer_buyers = buyers.filter(dice.random(len(buyers)) > buyers["time"].to_numpy() / 600)
-    assert drift_of(pl.concat([visitors, fewer_buyers])).trend is None
+    assert not drift_of(pl.concat([visitors, fewer_buyers])).has_trend
     _, trend, *_ = of_rows(visitors, fewer_buyers)
     assert column(trend, "stream") == ["visitors", "buyers"]
     assert column(trend, "shape") == ["gradual", "flat"]

@@ -33,7 +33,7 @@ def cells(page):
 
 
 def test_sections_follow_the_key_figures_in_the_given_order(run, tmp_path):
-    table = analytics.percentiles(run, by="service")
+    table = lab.percentiles(run, by="service", q=0.9)
     figure = charts.plot(table).update_layout(title_text="My own figure")
     own = ["## Advice\nBuy **three** more.", table, "## Picture", figure, views.explore(run)]
     page = write_report(run, tmp_path / "r.html", sections=own).read_text(encoding="utf-8")
@@ -80,7 +80,7 @@ def test_dict_gives_the_headings():
         lambda: pd.Series([MARKUP], name=MARKUP),
         lambda: pd.DataFrame({"n": [MARKUP]}).style,
         lambda: pd.DataFrame({"n": [1]}, index=[MARKUP]).style,
-        lambda: analytics.percentiles(pl.DataFrame({"duration": [1.0], "k": [MARKUP]}), by="k"),
+        lambda: lab.percentiles(pl.DataFrame({"duration": [1.0], "k": [MARKUP]}), by="k"),
         lambda: {MARKUP},
     ],
     ids=range(10),
@@ -164,7 +164,7 @@ def test_own_charts_count_seconds_like_the_rest_of_the_page():
 
 def test_captions_do_not_address_the_programmer():
     calls = {"sequence": [1, 2], "start": 0.0, "duration": 1.0, "outcome": ["error", "ok"]}
-    table = analytics.percentiles(pl.DataFrame(calls))
+    table = analytics.heat_map(pl.DataFrame(calls))
     assert "filter by" in table._repr_html_()
     text = BeautifulSoup(Sections(table).html(), "html.parser").text
     assert "The table includes failures." in text
@@ -199,8 +199,8 @@ def test_reference_link_finds_its_definition_anywhere_and_prefers_that_of_its_te
 
 
 def test_results_and_frames_have_more_rows_than_in_a_notebook_and_no_note_on_frames():
-    calls = pl.DataFrame({"service": [f"s{n}" for n in range(60)], "duration": 0.1})
-    for table in (calls, analytics.percentiles(calls, by="service")):
+    calls = pl.DataFrame({"service": [f"s{n}" for n in range(60)], "time": 0, "duration": 0.1})
+    for table in (calls, analytics.heat_map(calls, by="service", bins=1)):
         page = shown([table])
         assert len(cells(page)) == 61
         assert "rows × columns" not in page.text

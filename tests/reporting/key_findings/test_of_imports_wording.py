@@ -13,7 +13,7 @@ from foundation_lab.reporting.key_findings import answer, reasons
 from foundation_lab.reporting.views.evidence import Evidence
 from tests.reporting.worlds import imported_incident
 
-RISE = Drift(None, 0.04, 0.06, trend=object(), is_steady=True)
+RISE = Drift(None, 0.04, 0.06, has_trend=True, is_steady=True)
 
 
 @pytest.fixture(scope="module")

@@ -21,7 +21,6 @@ FIGURES = {
     "latency": lambda: charts.latency(run()),
     "journey": lambda: charts.waterfall(run(), journey=True),
     "trends": lambda: lab.plot(lab.trends(run())),
-    "trend": lambda: lab.plot(analytics.trend(run().requests, "duration")),
     "service map": lambda: lab.plot(analytics.service_map(run())),
     "heat map": lambda: lab.plot(analytics.heat_map(run().requests, window=5)),
     "sequence": lambda: charts.sequence_diagram(lab.run("agents_vote", until=6)),

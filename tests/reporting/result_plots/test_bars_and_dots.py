@@ -4,9 +4,8 @@ import numpy as np
 import polars as pl
 import pytest
 
-from foundation_lab import analytics
-from foundation_lab.analytics.display import About, about_of
-from foundation_lab.reporting.result_plots import series_plots, usage_plots
+from foundation_lab.analytics.display import About
+from foundation_lab.reporting.result_plots import usage_plots
 from foundation_lab.reporting.result_plots.parts import has_fixed_interval
 
 
@@ -24,17 +23,6 @@ from foundation_lab.reporting.result_plots.parts import has_fixed_interval
 )
 def test_samples_have_a_fixed_interval_if_three_quarters_of_the_steps_are_alike(steps, expected):
     assert has_fixed_interval(np.cumsum([0, *steps])) == expected
-
-
-@pytest.mark.parametrize(("count", "medians"), [(399, []), (400, [40])])
-def test_cloud_of_four_hundred_dots_gets_a_line_of_medians(count, medians):
-    dice = np.random.default_rng(1)
-    rows = pl.DataFrame(
-        {"time": dice.exponential(size=count).cumsum(), "value": dice.random(count)}
-    )
-    found = analytics.trend(rows, "value")
-    chart = series_plots.trend(found, rows, about_of(found))
-    assert [len(each.x) for each in chart.marks if each.name == "median"] == medians
 
 
 def test_bars_of_neighbouring_windows_leave_a_gap():

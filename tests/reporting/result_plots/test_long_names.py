@@ -10,13 +10,11 @@ from foundation_lab import (
     Simulation,
     Window,
     Workload,
-    analytics,
     inject,
     lab,
     poisson,
 )
 from foundation_lab.reporting.drawing.labels import labels_of, numbered
-from foundation_lab.reporting.result_plots.parts import parts_of
 
 PREFIX = "the regional checkout service of the online shop in "
 NAMES = [f"{PREFIX}Europe", f"{PREFIX}Asia"]
@@ -38,12 +36,6 @@ def test_only_colliding_labels_grow():
     assert [labels[name].rpartition("…")[2] for name in NAMES] == ["Europe", "Asia"]
 
 
-def test_part_has_the_label_that_it_has_among_all_groups():
-    every = dict(parts_of(LOG, ["route"]))
-    ((label, rows),) = parts_of(LOG.filter(route=NAMES[1]), ["route"], named_as_in=LOG)
-    assert every[label].equals(rows)
-
-
 def test_each_row_of_an_error_budget_has_a_bar_of_its_own():
     def shop(seed=1):
         sim = Simulation(seed)
@@ -60,7 +52,7 @@ def test_each_row_of_an_error_budget_has_a_bar_of_its_own():
 
 
 def test_percentiles_have_a_row_for_each_group():
-    figure = lab.plot(analytics.percentiles(LOG, "duration", by="route"))
+    figure = lab.plot(lab.percentiles(LOG, by="route"))
     assert {len(set(trace.y)) for trace in figure.data} == {2}
 
 

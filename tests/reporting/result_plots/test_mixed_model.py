@@ -11,7 +11,7 @@ from foundation_lab.clock import Clock
 from foundation_lab.errors import UnknownName
 from foundation_lab.formatting import duration_text
 from foundation_lab.reporting import charts
-from foundation_lab.reporting.palette import BLACK, BLUE, PALE, SKY
+from foundation_lab.reporting.palette import BLACK, BLUE, SKY
 from foundation_lab.reporting.result_plots.plots import plot
 from foundation_lab.reporting.svg.time_axis import Windows
 from tests.food_delivery import END, food_delivery
@@ -20,11 +20,10 @@ from tests.reporting.drawn import Picture, assert_near
 RESULTS = {
     "run": lambda run: run,
     "requests": lambda run: run.requests,
-    "trend": analytics.trend,
-    "anomalies": analytics.anomalies,
-    "change points": lambda run: analytics.change_points(run.work("messages")),
+    "trends": lab.trends,
+    "anomalies": lab.anomalies,
     "time series": analytics.time_series,
-    "windows": lambda run: analytics.tumbling(run.requests, 10),
+    "windows": lambda run: analytics.time_series(run.requests, 10),
     "usage": lambda run: analytics.resource_usage(run, window=10),
 }
 
@@ -47,7 +46,7 @@ def test_faults_have_their_dates_on_a_wall_clock():
         until=30,
         overrides=["start=2026-03-02T12:00:00+05:30", "faults[0].start=10"],
     )
-    (fault,) = plot(analytics.tumbling(run.requests, 2)).faults
+    (fault,) = plot(analytics.time_series(run.requests, 2)).faults
     assert fault.start == np.datetime64("2026-03-02T12:00:10")
 
 
@@ -59,7 +58,9 @@ def test_plot_of_a_short_period_keeps_its_own_range_and_the_faults_within_it():
 
 def test_runs_with_different_faults_have_no_bands():
     runs = {"whole": food_delivery(), "early": food_delivery().between(0, 20)}
-    assert not plot(analytics.tumbling({name: run.requests for name, run in runs.items()})).faults
+    assert not plot(
+        analytics.time_series({name: run.requests for name, run in runs.items()})
+    ).faults
 
 
 def test_short_span_late_in_a_run_has_distinct_labels():
@@ -103,57 +104,32 @@ def test_name_selects_a_stream_or_a_service():
 
 
 def test_value_of_a_window_lasts_from_its_start_to_its_end():
-    windows = analytics.tumbling(food_delivery().requests, 10)
-    (shape,) = Picture(chart_of("windows")).shapes("rate")
-    assert_near(shape[:2], [(0, windows["rate"][0]), (10, windows["rate"][0])], within=0.1)
-    assert_near(shape[-1], (END, windows["rate"][-1]), within=0.1)
+    rates = analytics.time_series(food_delivery().requests, 10).filter(series="rate of menus")[
+        "value"
+    ]
+    shape = Picture(chart_of("windows")).shapes("menus")[0]
+    assert_near(shape[:2], [(0, rates[0]), (10, rates[0])], within=0.1)
+    assert_near(shape[-1], (END, rates[-1]), within=0.1)
 
 
 def test_unusual_periods_are_marked_in_the_panels_of_their_streams():
-    found, chart = analytics.anomalies(food_delivery()), chart_of("anomalies")
-    names = [panel.heading.partition(":")[0] for panel in chart.panels]
-    marked = {(names[box.panel], box.start.x, box.end.x) for box in chart.guides}
-    assert marked == set(found.select("stream", "time", "end").rows())
-    assert chart.panels[0].heading == "orders: failed (%)"
-    assert chart.panels[-1].heading == "menus: median duration (ms)"  # it has no period of its own
-    assert chart.finding.startswith("orders error rate rose from 0.76 % to 96.7 %")
-
-
-def test_only_streams_without_an_incident_get_the_interval_of_a_slope():
-    chart = chart_of("trend")
-    labels = [(label.panel, label.text.partition(":")[0]) for label in chart.guides]
-    assert labels == [(panel, "interval of the slope") for panel in (0, 3)]
+    found, chart = lab.anomalies(food_delivery()), chart_of("anomalies")
+    marked = {(chart.panels[box.panel].heading, box.start.x, box.end.x) for box in chart.guides}
+    of_streams = found.frame.filter(~pl.col("stream").str.contains("end to end"))
+    assert len(of_streams) > 1
+    for stream, *period in of_streams["stream", "start", "end"].rows():
+        assert any(name.startswith(stream) for name, *own in marked if own == period)
 
 
 def test_percentiles_are_sorted_on_a_scale_that_a_zero_does_not_spoil():
-    table = analytics.percentiles(food_delivery(), by="service")
-    chart, ranked = plot(table), table.sort("p99", descending=True, maintain_order=True)
+    found = lab.percentiles(food_delivery(), by="service")
+    chart, ranked = plot(found), found.frame.sort("p99", descending=True, maintain_order=True)
     (panel,) = chart.panels
     assert (list(panel.y.categories), panel.x.scale) == (ranked["service"].to_list(), "log")
-    assert [points.colour for points in chart.marks] == [PALE, SKY, BLUE, BLACK]
+    assert [points.colour for points in chart.marks] == [SKY, BLUE, BLACK]
     assert list(chart.marks[-1].x[:-1]) == ranked["p99"][:-1].to_list()
     assert panel.x.range[0] < 0.9 * np.nanmin(chart.marks[0].x)
     assert "percentiles of 0 are not drawn: dispatch_jobs" in chart.notes
-    assert chart.finding.startswith("The p99 is highest for dispatcher (")
-
-
-def test_percentiles_by_numbers_keep_their_order_and_clear_the_names():
-    rows = pl.DataFrame({"size": [1, 2, 3], "duration": [0.0, 9.0, 5.0]})
-    (panel,) = plot(analytics.percentiles(rows, by="size")).panels
-    assert list(panel.y.categories) == ["1", "2", "3"]
-    assert panel.x.range == pytest.approx((-0.36, 9.36))
-
-
-def test_correlations_without_a_finding_say_so_and_show_the_strongest_pairs():
-    noise = np.random.default_rng(1).normal(size=(3, 60))
-    pairs = analytics.correlations(
-        pl.DataFrame({"time": range(60), **dict(zip("abc", noise, strict=True))})
-    )
-    for result in (pairs, pairs.clone()):
-        figure = lab.plot(result)
-        assert figure.layout.title.text.startswith("No significant correlation")
-        assert [trace.type for trace in figure.data] == ["scatter"]
-        assert_near(np.abs(figure.data[0].x), pairs["unshifted"].abs().sort(descending=True))
 
 
 def test_latency_has_a_panel_for_each_client():

@@ -2,10 +2,8 @@
 
 from __future__ import annotations
 
-from dataclasses import replace
 from datetime import UTC, datetime, timedelta
 
-import plotly.graph_objects as go
 import polars as pl
 import pytest
 
@@ -36,25 +34,13 @@ def calls(tmp_path_factory):
 
 
 RESULTS = {
-    "Rate, errors and durations": lambda c: analytics.red_metrics(c, window="1m", by="service"),
-    "Percentiles": lambda c: analytics.percentiles(c, by="service", confidence=0.95),
-    "Histogram": lambda c: analytics.histogram(c, by="service", scale="log"),
-    "Cumulative distribution": lambda c: analytics.cdf(c, by="service"),
     "Distribution over time": lambda c: analytics.heat_map(c, window="1m", bins=5, scale="log"),
-    "Difference of the second to the first": lambda c: analytics.compare(c.head(300), c.tail(300)),
-    "Trends": lambda c: analytics.trends(c, "duration", by="service"),
     "Means": analytics.steady_state,
-    "Correlations": lambda c: analytics.correlations(c, by="service", window="5s", max_lag="10s"),
     "Services": analytics.service_map,
     "duration": lambda c: c.select("time", "duration"),
-    "Rate and values": lambda c: analytics.tumbling(c, "1m", "duration", by="service"),
+    "Series over time": lambda c: analytics.time_series(c, "1m"),
     "What the request waited for": analytics.critical_path,
     "Self time of the services": analytics.self_times,
-}
-
-
-FINDINGS = {
-    "Percentiles": "The p99 is 0.056 throughout",
 }
 
 
@@ -64,8 +50,7 @@ def test_result_of_calls_is_recognised_by_its_columns(calls, title):
     assert charts.plot(result).data
     for each in (result.clone(), result.lazy(), result.to_pandas()):  # these have only columns
         figure = charts.plot(each)
-        assert figure.layout.title.text == FINDINGS.get(title, title)
-        assert title in {figure.layout.title.text, figure.layout.title.subtitle.text}
+        assert figure.layout.title.text == title
         assert figure.data
     assert f">{title}</text>" in figure.svg()
 
@@ -86,31 +71,9 @@ def test_crowded_map_writes_only_the_figures_of_failing_calls():
     assert [each.text[0] for each in figure.data[:-1] if each.text] == tooltips
 
 
-def test_results_of_a_series_are_drawn_on_it():
-    options = {"time": "timestamp"}
-    changes = analytics.change_points(LOAD, "cpu", **options)
-    unusual = analytics.anomalies(LOAD, "cpu", "1h", **options)
-    trend = analytics.trend(LOAD, "cpu", **options)
-    for result in (changes, unusual, trend):
-        figure = charts.plot(result, LOAD, "cpu", **options)
-        assert isinstance(figure, go.Figure)
-        assert len(figure.data[0].y) == len(LOAD)
-    assert len(charts.plot(changes, LOAD, "cpu", **options).layout.shapes) == len(changes)
-
-
-def test_scores_and_baselines_show_the_expected_band():
-    scores = analytics.anomaly_scores(LOAD, "cpu", time="timestamp")
-    usual = analytics.baseline(LOAD, "cpu", "1m", period="1h", time="timestamp")
-    for result in (scores, usual):
-        assert "expected" in {trace.name for trace in charts.plot(result, column="cpu").data}
-
-
 def test_series_with_dates_as_text_is_drawn():
     texts = LOAD.with_columns(pl.col("timestamp").dt.strftime("%Y-%m-%d %H:%M:%S"))
-    scores = analytics.anomaly_scores(texts, "cpu")
-    changes = analytics.change_points(texts, "cpu")
-    for figure in (charts.plot(scores, column="cpu"), charts.plot(changes, texts, "cpu")):
-        assert figure.layout.xaxis.title.text != "time (s)"
+    assert charts.plot(texts, column="cpu").layout.xaxis.title.text != "time (s)"
 
 
 def test_text_that_is_no_date_is_refused():
@@ -124,72 +87,25 @@ def test_rows_that_are_left_out_are_counted_in_the_subtitle():
         {"time": range(100), "host": [n // 2 for n in range(100)], "duration": [1.0, 2.0] * 50}
     )
     for result, note in (
-        (analytics.percentiles(calls, by="host"), "the first 30 of 50 rows"),
+        (lab.percentiles(calls, by="host"), "the first 30 of 50 rows"),
         (analytics.heat_map(calls, by="host", bins=2), "the first 6 of 50 groups"),
     ):
         assert charts.plot(result).layout.title.subtitle.text.endswith(note)
 
 
 def test_windows_of_several_groups_have_a_line_each(calls):
-    found = analytics.tumbling(calls, "1m", by="service")
+    found = lab.percentiles(calls, window="1m", by="service").frame.drop("stream", strict=False)
     lines = charts.plot(found, column="count").data
     assert [(line.name, len(line.x)) for line in lines] == [("shop", 10), ("stock", 10)]
 
 
-@pytest.mark.parametrize("average", [analytics.moving_average, analytics.ewma])
-def test_moving_averages_of_several_groups_have_a_line_each(average):
+def test_groups_of_a_frame_have_a_line_each():
     load = pl.DataFrame({"time": [0, 0, 1, 1], "host": ["a", "b"] * 2, "cpu": [1, 9, 2, 8]})
-    found = average(load, "cpu", by="host")
-    for figure in (charts.plot(found), charts.plot(found.clone())):
-        lines = [(line.name, list(line.y)) for line in figure.data]
-        assert lines == [("a", pytest.approx([1, 1.5], 0.01)), ("b", pytest.approx([9, 8.5], 0.01))]
-    numbered = found.with_columns(host=pl.Series([1, 2] * 2))
+    lines = [(line.name, list(line.y)) for line in charts.plot(load).data]
+    assert lines == [("a", [1, 2]), ("b", [9, 8])]
+    numbered = load.with_columns(host=pl.Series([1, 2] * 2))
     figure = charts.plot(numbered, column="cpu", by="host")
     assert [line.name for line in figure.data] == ["1", "2"]
-
-
-@pytest.mark.parametrize("by", [None, "host"])
-def test_scores_and_anomalies_of_several_groups_have_a_panel_each(by):
-    load = pl.DataFrame({"time": [n // 2 for n in range(200)], "host": ["a", "b"] * 100})
-    load = load.with_columns(cpu=pl.col("time") % 5 + 50 * (pl.col("host") == "b"))
-    load[150, "cpu"] = 30
-    scores = analytics.anomaly_scores(load, "cpu", by="host")
-    usual = analytics.baseline(load, "cpu", 1, by="host", period=10)
-    found = analytics.anomalies(load, "cpu", by="host")
-    for figure in (
-        charts.plot(scores, column="cpu", by=by),
-        charts.plot(usual, column="cpu", by=by),
-        charts.plot(found, load, "cpu", by=by),
-        charts.plot(found.clone(), load, "cpu", by=by),
-        *map(charts.plot, (scores, usual, found)),
-    ):
-        lines = {line.name: line for line in figure.data}
-        assert lines["a"].yaxis == lines["unusual"].yaxis != lines["b"].yaxis
-        assert [max(lines[name].y) for name in "ab"] == [30, 54]
-        assert len(lines["a"].x) == 100
-        assert list(lines["unusual"].y) == [30]
-
-
-def test_lowest_anomalies_are_drawn_where_there_are_many():
-    flagged = pl.DataFrame({"time": range(1500), "value": [9] * 1400 + [-99] * 100})
-    found = flagged.with_columns(score=pl.col("value").cast(pl.Float64), is_start=True)
-    assert min(charts.plot(found).data[0].y) == -99
-
-
-def test_analyses_of_rates_are_drawn_and_not_the_rates(calls):
-    rates = analytics.red_metrics(calls, window="10s")
-    rates[30, "p50"] = 9.0
-    average = charts.plot(analytics.moving_average(rates, "p50", "1m"), column="p50")
-    assert [line.name for line in average.data] == ["p50", "moving average"]
-    found = charts.plot(analytics.anomalies(rates, "p50"), rates, "p50")
-    assert [line.name for line in found.data] == ["p50", "unusual"]
-    assert [line.name for line in charts.plot(rates, column="p50").data] == ["p50"]
-
-
-def test_scores_have_a_line_at_the_threshold():
-    scores = analytics.anomaly_scores(LOAD, "cpu")
-    (threshold,) = charts.plot(scores, column="cpu").layout.shapes
-    assert threshold.y0 == threshold.y1 == 1
 
 
 def test_steps_of_a_request_are_bars_from_its_start():
@@ -223,24 +139,13 @@ def test_chain_of_events_is_drawn_by_service():
 
 
 def test_single_window_is_visible(calls):
-    figure = charts.plot(analytics.red_metrics(calls, window="1h"))
+    figure = charts.plot(analytics.time_series(calls, window="1h"))
     assert {line.mode for line in figure.data} == {"lines+markers"}
 
 
-def test_difference_of_a_quantile_is_drawn_with_its_interval(calls):
-    found = analytics.quantile_difference(calls.head(300), calls.tail(300), q=0.5)
-    (point,) = charts.plot(found).data
-    assert list(point.x) == pytest.approx([1000 * found.difference])
-
-
-def test_column_must_be_given_where_there_are_several():
-    scores = analytics.anomaly_scores(LOAD, "cpu", time="timestamp")
-    with pytest.raises(ValueError, match=r"column= to select one of \['cpu', 'disk'\]"):
-        charts.plot(scores.clone())
+def test_unknown_column_is_refused():
     with pytest.raises(ValueError, match="column='gpu' is not in the dataframe"):
         charts.plot(LOAD, column="gpu")
-    with pytest.raises(ValueError, match="Use charts"):
-        charts.plot(replace(analytics.trend(LOAD, "cpu", time="timestamp")))
 
 
 def test_long_series_is_downsampled_and_keeps_its_extremes():

@@ -1,14 +1,12 @@
 """A result needs nothing else to be drawn and shown: its values, units, groups and gaps."""
 
-import pickle
-
 import numpy as np
 import polars as pl
 import pytest
 
 from foundation_lab import alerting, analytics, lab
 from foundation_lab.reporting import summarise
-from foundation_lab.reporting.drawing.marks import Line, Points
+from foundation_lab.reporting.drawing.marks import Points
 from foundation_lab.reporting.result_plots.plots import plot
 from tests.analytics import kinds
 
@@ -25,13 +23,8 @@ def calls(times, durations):
 def test_durations_are_drawn_in_the_unit_of_their_axis():
     rows = calls([1, 2, 3], [0.010, 0.020, 0.060])
     for result, name, side, values in (
-        (analytics.percentiles(rows), "p50", "x", [20]),
-        (analytics.cdf(rows), "", "x", [10, 20, 60]),
-        (analytics.histogram(rows, bins=1), "", "x", [10, 60]),
         (analytics.heat_map(rows, bins=1), "values", "y", [10, 60]),
         (analytics.steady_state(rows), "", "x", [30]),
-        (analytics.moving_average(rows), "moving average", "y", [10, 15, 30]),
-        (analytics.tumbling(rows, 10, "duration"), "p50", "y", [20]),
     ):
         chart = plot(result)
         mark = marks(chart)[name]
@@ -41,34 +34,29 @@ def test_durations_are_drawn_in_the_unit_of_their_axis():
 
 
 def test_unit_is_not_guessed_from_a_name_nor_kept_after_a_change():
-    in_milliseconds = pl.DataFrame({"duration": [10.0, 20.0]})
-    assert plot(analytics.cdf(in_milliseconds)).panels[0].x.title == "duration"
-    changed = analytics.cdf(calls([1, 2], [0.01, 0.02]))
-    changed[0, "value"] = 10.0
-    assert plot(changed).panels[0].x.title == "value"
+    in_milliseconds = pl.DataFrame({"time": [1, 2], "duration": [10.0, 20.0]})
+    assert plot(analytics.heat_map(in_milliseconds)).panels[0].y.title == "duration"
+    changed = analytics.heat_map(calls([1, 2], [0.01, 0.02]))
+    changed[0, "low"] = 0.0
+    assert plot(changed).panels[0].y.title == "value"
 
 
 def test_analysis_of_a_result_keeps_its_unit():
-    windows = analytics.red_metrics(kinds.nested().requests, window=5)
-    assert plot(analytics.trend(windows, "p50")).panels[0].y.title == "p50 (ms)"
+    times = analytics.self_times(kinds.nested())
+    assert plot(analytics.heat_map(times, "self_time")).panels[0].y.title == "self_time (s)"
 
 
-def test_trend_is_drawn_through_its_values_and_said_in_words():
-    times = np.array([*range(100), 170, 240])  # the middle of the time is not that of the values
-    found = analytics.trend(calls(times, 0.1 + times / 60_000))
-    chart = plot(found)
-    assert chart.finding.endswith("(+1 ms/min)")
-    assert list(marks(chart)["trend"].y[[0, -1]]) == pytest.approx([100, 104])
-    assert "(+1 ms/min)" in found._repr_html_()
-    assert pickle.loads(pickle.dumps(found)) == found
+def test_trend_is_said_in_words():
+    times = np.arange(240)
+    found = lab.trends(calls(times, 0.1 + times / 60_000))
+    assert plot(found).finding.endswith("(+1 ms/min)")
 
 
 def test_failed_requests_stand_out_in_the_picture_and_the_caption():
     requests = kinds.access_log().requests.sample(fraction=0.5, seed=1)
-    found = analytics.trend(requests)
     failed = requests.filter(outcome="error").sort("time")["duration"]
-    assert list(marks(plot(found))["failed"].y) == pytest.approx(list(1000 * failed))
-    assert "The table includes failures" in found._repr_html_()
+    assert list(marks(plot(requests))["failed"].y) == pytest.approx(list(1000 * failed))
+    assert "The table includes failures" in analytics.heat_map(requests)._repr_html_()
 
 
 def test_heat_map_of_a_long_time_joins_its_windows():
@@ -84,26 +72,22 @@ def test_pause_breaks_a_line_and_a_lone_value_gets_a_marker():
     assert list(dot.x) == [12]
 
 
-def test_random_arrivals_break_an_average_only_at_an_outage():
+def test_random_arrivals_break_a_line_only_at_an_outage():
     times = np.random.default_rng(1).exponential(0.05, 1500).cumsum()
     rows = calls(times, 0.1).filter(~pl.col("time").is_between(30, 40))
-    line = marks(plot(analytics.moving_average(rows)))["moving average"]
+    line = marks(plot(rows.select("time", "duration")))["duration"]
     assert list(line.x[np.isnan(line.y)]) == pytest.approx([40], abs=0.5)
 
 
-def test_each_service_has_its_own_average_and_none_hides_another():
-    found = analytics.moving_average(kinds.nested(), window=10, by="service")
-    lines = {mark.name: mark for mark in plot(found).marks if isinstance(mark, Line)}
-    for name, line in lines.items():
-        own = found.filter(service=name)["moving_average"]
-        assert list(line.y[~np.isnan(line.y)]) == pytest.approx(list(1000 * own))
-    assert list(lines) == ["index", "db", "api", "readers"]
-    assert (lines["db"].dash, lines["readers"].dash) == ("solid", "dash")
+def test_line_that_would_hide_another_is_dashed():
+    rows = pl.DataFrame({"time": range(9), "db": range(9), "api": range(9), "index": 3})
+    dashes = {name: line.dash for name, line in marks(plot(rows)).items()}
+    assert dashes == {"db": "solid", "api": "dash", "index": "solid"}
 
 
 def test_results_of_a_log_are_drawn_by_its_clock():
     log = kinds.access_log()
-    for result in (analytics.trend(log), analytics.ewma(log.requests), analytics.tumbling(log)):
+    for result in (analytics.heat_map(log), analytics.time_series(log)):
         first = plot(result).marks[0].x[0]
         assert abs(first - np.datetime64("2026-03-02T12:00")) < np.timedelta64(1, "s")
 
@@ -126,21 +110,6 @@ def test_bars_of_tables_have_their_values():
     assert sum(drawn.values()) == len(messages)
 
 
-def test_correlation_that_may_be_chance_has_no_colour():
-    (heat,) = plot(analytics.correlations(kinds.nested().calls).clone()).marks
-    api, db, index = (list(heat.x).index(name) for name in ("api", "db", "index"))
-    assert heat.cells[api][db] > 0.9
-    assert (heat.cells[api][index], heat.labels[api][index][0]) == (0, "(")
-
-
-def test_wide_result_shows_the_columns_that_were_added():
-    shown = analytics.moving_average(kinds.nested().requests)._repr_html_()
-    assert ">moving_average<" in shown
-    assert "correlation_id" not in shown
-    assert ">outcome<" in shown
-    assert "12 columns are not shown" in shown
-
-
 @pytest.mark.parametrize(
     ("result", "words"),
     [
@@ -149,7 +118,6 @@ def test_wide_result_shows_the_columns_that_were_added():
         (lambda: analytics.mmc_d(1, 2, 1, 1), "timeouts"),
         (lambda: analytics.machine_repairman(1, 1, 2), "500 ms"),
         (lambda: analytics.confidence_interval([1, 3], 0.5), "is 2, with a confidence interval"),
-        (lambda: analytics.BestLag(-2.0, 0.9, 30), "second series leads by 2 s: 0.90"),
         (lambda: analytics.littles_law(calls([4, 6], [4, 2])), "each stayed for 3 s"),
         (lambda: summarise(kinds.nested()), "Requests by client"),
         (lambda: lab.reproduce(lab.run("first_run", until=0.2)), "The run was reproduced"),

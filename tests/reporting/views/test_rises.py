@@ -9,7 +9,7 @@ from foundation_lab.analytics.analyses.trends.latency_drift import Drift
 from foundation_lab.reporting.views.evidence import Evidence
 from tests.reporting.worlds import play
 
-RISE = Drift(pl.DataFrame({"time": [0, 1999]}), 1, 2, trend=object(), is_steady=True)
+RISE = Drift(pl.DataFrame({"time": [0, 1999]}), 1, 2, has_trend=True, is_steady=True)
 
 
 def is_incident(median=2.0, tail=1.0, failures=0, rise=RISE):

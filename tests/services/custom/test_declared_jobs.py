@@ -5,6 +5,7 @@ import pytest
 
 import foundation_lab as fl
 from foundation_lab import analytics, lab
+from foundation_lab.analytics.display import about_of
 from foundation_lab.analytics.named_series.grid import Grid
 from foundation_lab.analytics.named_series.service_series import series_of_services
 from foundation_lab.analytics.usage.totals import rows_of_totals
@@ -511,7 +512,7 @@ def test_time_outside_work_is_declared_or_doubted(before, after, is_declared):
     run = lab.run(lambda seed: built(loop, [0, 1]), until=10)
     assert list(doubtful_utilisations(run.facts)) == ([] if is_declared else ["it"])
     assert run.facts.resources[0].away_seconds == (0 if is_declared else 4)
-    caption = analytics.conclusion(analytics.resource_usage(run)).caption
+    caption = about_of(analytics.resource_usage(run)).caption
     assert ("job.finish()" in caption) != is_declared
 
 

@@ -90,7 +90,7 @@ def test_loans_are_the_work_of_a_model():
     recording = recorded(numbered_beds)
     assert recording.work().select("wait", "hold", "outcome").unique().rows() == [(0, 3, "ok")]
     assert recording.work()["sequence"].is_unique().all()
-    assert analytics.percentiles(recording)["count"].to_list() == [49]
+    assert analytics.heat_map(recording)["count"].sum() == 49
 
 
 # -- Queues and stocks -----------------------------------------------------------------------------

@@ -272,9 +272,9 @@ WITH_TIMES = {
     "dict": lambda run, time: lab.percentiles({"a": run, "b": run}, end=time(300)).frame,
     "trends": lambda run, time: lab.trends(run, end=time(600)).frame,
     "breakdown": lambda run, time: lab.breakdown(run, start=time(400)).frame,
-    "tumbling": lambda run, time: analytics.tumbling(run, time(50), start=time(100)),
-    "older": lambda run, time: analytics.percentiles(run, start=time(100), end=time(300)),
-    "ewma": lambda run, time: analytics.ewma(run, half_life=time(30)),
+    "series": lambda run, time: analytics.time_series(run, time(50), start=time(100)),
+    "mean": lambda run, time: analytics.steady_state(run, start=time(100), end=time(300)),
+    "heat map": lambda run, time: analytics.heat_map(run, window=time(30)),
     "horizon": lambda run, time: pl.DataFrame(
         [analytics.littles_law(run.between(), horizon=Period(time(10), time(90))).arrival_rate]
     ),
@@ -304,8 +304,8 @@ def test_a_metric_is_sampled_every_15_seconds_by_default():
 
 
 def test_a_number_for_a_dataframe_is_in_seconds_like_the_dataframe():
-    windows = analytics.tumbling(declared().work(), 600)
-    assert (windows["end"] - windows["start"])[0] == 600
+    windows = analytics.time_series(declared().work(), 600)
+    assert windows["time"].diff()[1] == 600
 
 
 def test_a_plain_number_is_refused_for_runs_with_different_units():
@@ -414,7 +414,7 @@ ON_THE_CLOCK = {
     "run": lambda time: lab.run(clinic, until=time(60)),
     "aggregate": lambda time: lab.aggregate(clinic, until=time(60)),
     "replay": lambda time: lab.replay(undeclared(), until=time(60)),
-    "dataframe": lambda time: analytics.tumbling(undeclared().work().head(50), time(60)),
+    "dataframe": lambda time: analytics.time_series(undeclared().work().head(50), time(60)),
     "sweep": lambda time: sweep_of_clinic(until=time(60)),
     "analysis of a sweep": lambda time: analytics.time_series(sweep_of_clinic(), window=time(20)),
     "warm-up": lambda time: sweep_of_clinic(warm_up=time(60)),

@@ -238,11 +238,11 @@ def examine(source: Source) -> Summary:
         whole = calls_of(subject.all_work, has_ends=has_ends) if subject.whole else calls
         found[label] = search_work(
             calls, horizon, count, blocks_for(count), backdrop=backdrop, whole=whole
-        ).findings
+        )
         if source.scope.keys == ("stream",):
             pools.setdefault(label._replace(key=(wording.pool_name(label.noun),)), []).append(calls)
     pooled = {
-        label: search_work(Calls.joined(parts), horizon, count, backdrop=backdrop).findings
+        label: search_work(Calls.joined(parts), horizon, count, backdrop=backdrop)
         for label, parts in pools.items()
         if sum(len(part) < _SMALL_STREAM for part in parts) > 1
     }

@@ -39,6 +39,7 @@ from foundation_lab.analytics.stats.excursions import (
     fit_drift,
     logarithms,
 )
+from foundation_lab.analytics.stats.floats import rescaled
 from foundation_lab.presentation.values import SECONDS
 
 if TYPE_CHECKING:
@@ -219,6 +220,7 @@ def _scaled(values: Numbers) -> Numbers:
     """Return logarithms or, if there are negative values, divide by two standard deviations."""
     scaled = logarithms(values)
     if scaled is None and values.any():
+        values = rescaled(values)  # their squares may overflow
         return np.asarray(values / (2 * values.std() or 1.0))
     return values if scaled is None else scaled
 

@@ -54,8 +54,8 @@ from foundation_lab.analytics.stats.excursions import (
     find_undecided,
     without_drift,
 )
+from foundation_lab.analytics.stats.mann_kendall import trend_direction
 from foundation_lab.analytics.stats.short_arrays import quantiles_of, row_means
-from foundation_lab.analytics.stats.slopes import has_trend
 
 if TYPE_CHECKING:
     from foundation_lab.analytics.stats.floats import Numbers
@@ -79,14 +79,6 @@ _LEAST_SCORE: Final = 4
 _IN_WINDOW: Final = 20
 _MOST_WINDOWS: Final = 60
 """The minimum mean number of calls per window in a plot, and the maximum number of windows."""
-
-
-class Searched(NamedTuple):
-    """The `findings` for a set of calls, and their `periods` as indices into `order`."""
-
-    findings: Findings
-    periods: list[Period]
-    order: Numbers
 
 
 class _Candidate(NamedTuple):
@@ -133,7 +125,7 @@ def search_work(
     *,
     backdrop: Backdrop | None = None,
     whole: Calls | None = None,
-) -> Searched:
+) -> Findings:
     """Search the calls of one subject out of `subjects`. `backdrop` lists the run's faults.
 
     If `calls` were selected by their start, pass the `whole` stream to count all completions.
@@ -198,8 +190,7 @@ def search_work(
         Timeline.of(work, horizon, anomalies, windows),
         Profile.of(work, horizon, judged.start, signals),
     )
-    findings = _with_completions(findings, calls if whole is None else whole, horizon)
-    return Searched(findings, _as_rows(candidates, search.periods, len(calls)), order)
+    return _with_completions(findings, calls if whole is None else whole, horizon)
 
 
 def _with_completions(findings: Findings, calls: Calls, period: Interval) -> Findings:
@@ -241,14 +232,6 @@ def _sustained_failures(failed: Numbers) -> list[Period]:
     if low is None or low <= 2 * usual:
         return []
     return [Period(np.arange(rise.start, rise.stop), _score(failed, rise), frozenset({FAILING}))]
-
-
-def _as_rows(candidates: list[_Candidate], sharp: list[Period], count: int) -> list[Period]:
-    """Return the periods for `analytics.anomalies`, which lists every `sharp` one separately."""
-    found = [each.period for each in candidates if each.outcome is Outcome.FOUND]
-    is_new = outside(sharp, count)
-    further = [each for each in found if is_new[each.calls].any()]
-    return merge_overlaps([*sharp, *further])
 
 
 def _as_work(calls: Calls, horizon: Interval) -> Pieces:
@@ -431,4 +414,4 @@ def _confirmed_drift(search: Search) -> float:
         return 0.0
     values = search.slowness[is_known][:: is_known.sum() // MOST_BLOCKS + 1]
     places = np.arange(len(values), dtype=np.float64)
-    return change if has_trend(places, values, 0.95) else 0.0
+    return change if trend_direction(places, values, 0.95) else 0.0

@@ -92,20 +92,12 @@ class Calls:
     route: Numbers
 
     @classmethod
-    def of_rows(cls, rows: pl.DataFrame, time: str = "time", *, has_dates: bool = False) -> Calls:
-        """Return the calls in some rows, whose column `time` holds the user's column `time`."""
+    def of_rows(cls, rows: pl.DataFrame) -> Calls:
+        """Return the calls in some rows."""
         end = pl.col("time").cast(pl.Float64)
         duration = pl.col("duration").cast(pl.Float64)
         duration = pl.when(duration.is_finite()).then(duration)
-        length = duration.fill_null(0).clip(0)
-        if time == "start":
-            start, end = end, end + length
-        elif time != "time":  # the user chose another clock
-            start = end
-        elif rows.schema["start"].is_numeric() and not has_dates:
-            start = pl.col("start").cast(pl.Float64).fill_nan(None).fill_null(end)
-        else:
-            start = end - length
+        start = pl.col("start").cast(pl.Float64).fill_nan(None).fill_null(end)
         names = [name for name in _ROUTE if name in rows.columns]
         route = pl.struct(names).hash().reinterpret(signed=True) if names else pl.lit(0)
         failed = (~IS_OK).cast(pl.Float64)

@@ -102,13 +102,6 @@ class Finding(NamedTuple):
         return is_lower and self.topic.quantity == LATENCY
 
     @property
-    def direction(self) -> str:
-        """The corresponding `Trend.direction`. Only a gradual change in the values has one."""
-        if self.outcome is not Outcome.FOUND or self.metric == ERROR_RATE or not self.change.slope:
-            return "none"
-        return "increasing" if self.change.slope > 0 else "decreasing"
-
-    @property
     def fitted(self) -> Numbers | None:
         """The fitted value in each window, if a shape was found."""
         is_shown = self.outcome is Outcome.FOUND and not self.affected
@@ -236,10 +229,6 @@ class Trends(NamedTuple):
         """Return the findings with some groups first, among those that have the same outcome."""
         rows = sorted(self.rows, key=lambda found: (*_rank(found)[:2], found.group not in groups))
         return self._replace(rows=rows)
-
-    def named(self, name: str) -> Trends:
-        """Return the findings for one stream."""
-        return Trends(*([found for found in own if found.topic.name == name] for own in self))
 
 
 def find_trends(groups: Sequence[Sequence[History]], confidence: float = 0.95) -> Trends:

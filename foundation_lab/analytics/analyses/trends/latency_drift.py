@@ -12,8 +12,8 @@ from typing import Final, NamedTuple
 import numpy as np
 import polars as pl
 
-from foundation_lab.analytics.stats.floats import Numbers
-from foundation_lab.analytics.stats.slopes import Trend, can_be_tested, trend_of
+from foundation_lab.analytics.stats.floats import DURATION_DIGITS, Numbers
+from foundation_lab.analytics.stats.mann_kendall import trend_direction
 
 LEAST_CHANGE: Final = 1.15
 """The ratio between the beginning and the end from which a trend is trouble. The value is a
@@ -75,20 +75,20 @@ class Drift(NamedTuple):
         series: `time` and `duration` of successive groups of successful requests.
         first: The typical latency at the beginning, in seconds.
         last: The same at the end.
-        trend: The trend of `series`; ``None`` unless it is both significant and large.
+        has_trend: Whether `series` has a trend that is both significant and large.
         is_steady: Whether there is such a trend, and it spreads over the whole time.
     """
 
     series: pl.DataFrame
     first: float
     last: float
-    trend: Trend | None = None
+    has_trend: bool = False
     is_steady: bool = False
 
     @property
     def rises(self) -> bool:
         """Whether there is a trend towards slower requests."""
-        return self.trend is not None and self.last > self.first
+        return self.has_trend and self.last > self.first
 
     def at(self, time: float) -> float:
         """Return the latency at a time, on a straight line from the first to the last."""
@@ -104,12 +104,11 @@ def drift_of(requests: pl.DataFrame, least_change: float = LEAST_CHANGE) -> Drif
     times, values = series["time"].to_numpy(), series["duration"].to_numpy()
     count = max(len(values) // _PARTS, 1)
     first, last = float(values[:count].mean()), float(values[-count:].mean())
-    if max(first, last) <= least_change * min(first, last) or not can_be_tested(times):
+    if max(first, last) <= least_change * min(first, last):
         return Drift(series, first, last)
-    trend = trend_of(times, values, _CONFIDENCE, is_seconds=True)
-    if trend.direction != ("increasing" if last > first else "decreasing"):
+    if trend_direction(times, values.round(DURATION_DIGITS), _CONFIDENCE) != np.sign(last - first):
         return Drift(series, first, last)
-    return Drift(series, first, last, trend, _is_steady(times, values))
+    return Drift(series, first, last, has_trend=True, is_steady=_is_steady(times, values))
 
 
 def _typical_latencies(requests: pl.DataFrame) -> pl.DataFrame | None:

@@ -29,6 +29,7 @@ from foundation_lab.analytics.named_series.table import measures_in, values_in
 from foundation_lab.analytics.subjects import (
     are_named_series,
     are_samples,
+    note_on_overdue,
     refuse_several,
     require_calls,
 )
@@ -144,7 +145,7 @@ class _Reader:
             Formatter(clock, timed.about.in_model_time),
             has_times=self.time is not None,
             origin=timed.origin,
-            cautions=(*self._cautions_on_kind(), *self.cautions),
+            cautions=(*note_on_overdue(self.frame), *self._cautions_on_kind(), *self.cautions),
             notes=tuple(self.notes),
             peers=peers,
         )

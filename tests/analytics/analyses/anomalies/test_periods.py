@@ -25,7 +25,7 @@ def test_an_outage_of_the_first_calls_begins_with_the_run_unless_they_are_late(
     first, duration, interval
 ):
     work = as_pieces(first + TIMES, np.full(600, duration), during(0, 50))
-    (found,) = search_work(calls_of(work), (0, 610)).findings.anomalies
+    (found,) = search_work(calls_of(work), (0, 610)).anomalies
     assert (found.start, found.end, found.levels) == (*interval, (0, 1))
 
 

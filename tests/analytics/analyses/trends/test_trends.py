@@ -10,9 +10,10 @@ import foundation_lab as fl
 from foundation_lab import lab
 from foundation_lab.analytics.analyses.trends import wording
 from foundation_lab.analytics.analyses.trends.findings import find_trends
-from foundation_lab.analytics.analyses.trends.history import Topic, as_work, history_of, replicates
+from foundation_lab.analytics.analyses.trends.history import Topic, history_of, replicates
 from foundation_lab.recording.dataframes import Backdrop
 from foundation_lab.reporting.result_plots.plots import plot
+from tests.analytics.analyses.trends.work import as_work
 
 T = np.arange(401.0)
 STARTS = np.arange(4001) / 10

@@ -1,53 +1,10 @@
-"""Bends in place of stairs, and the drift of requests, in series without noise."""
+"""The drift of the typical latency, mostly in series without noise."""
 
 import numpy as np
 import polars as pl
 import pytest
-from foundation_lab.analytics.frames_api.series.piecewise_trends import replace_stairs
 
 from foundation_lab.analytics.analyses.trends.latency_drift import drift_of
-
-PLACES = np.arange(120.0)
-STAIRS = [20, 40, 60, 80, 100]
-
-
-def changes(values, steps=STAIRS, least=5, strictness=3):
-    return replace_stairs(values, steps, least, strictness)
-
-
-def test_straight_or_smooth_rise_has_no_change():
-    assert changes(PLACES) == changes(PLACES**2) == changes(np.exp(PLACES / 40)) == []
-    assert changes(PLACES, [60]) == changes(PLACES, []) == []
-
-
-@pytest.mark.parametrize("seed", range(5))
-def test_noise_neither_makes_nor_hides_stairs(seed):
-    noise = np.random.default_rng(seed).normal(0, 0.2, len(PLACES))
-    assert changes(PLACES / 20 + noise) == []
-    assert changes(PLACES // 20 + noise) == STAIRS
-
-
-def test_real_stairs_stay():
-    assert changes(PLACES // 20) == STAIRS
-
-
-@pytest.mark.parametrize("unit", [1e-200, 1, 1e200])
-def test_ramp_changes_where_it_begins(unit):
-    assert changes(unit * np.maximum(PLACES - 50.5, 0), [65, 80, 100]) == [51]
-
-
-def test_bend_is_exact_between_the_places_that_are_searched():
-    ramp = np.maximum(np.arange(1000) - 502.5, 0)
-    assert changes(ramp, [600, 700, 800, 900]) == [503]
-
-
-def test_smooth_hill_changes_where_it_turns():
-    assert changes(-((PLACES - 59.5) ** 2), [10, 25, 95, 110], strictness=10) == [60]
-
-
-def test_sudden_step_stays_before_a_ramp():
-    values = np.concatenate([np.full(40, -500.0), np.maximum(PLACES - 50.5, 0)])
-    assert changes(values, [40, 105, 120, 140]) == [40, 91]
 
 
 def requests(durations, each=5):
@@ -67,7 +24,7 @@ def test_ends_of_a_drift_are_the_means_of_a_sixth_of_the_groups():
 
 def test_fall_is_a_trend_but_no_rise():
     found = drift_of(requests(60 - np.arange(48)))
-    assert (found.trend.direction, found.is_steady, found.rises) == ("decreasing", True, False)
+    assert (found.has_trend, found.is_steady, found.rises) == (True, True, False)
 
 
 @pytest.mark.parametrize(("factor", "rises"), [(1.14, False), (1.16, True)])
