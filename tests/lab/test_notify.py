@@ -191,3 +191,21 @@ def test_sweep_flushes_no_notifier_and_leaves_nothing_pending(server, way):
     hook = Mailer(server.url)
     results = lab.sweep(lambda seed: outage(seed, url=None, way=way, hook=hook), **FEW)
     assert (results.frame["digest"].count(), flushed, hook.pending) == (2, [], [])
+
+
+@pytest.mark.parametrize("way", ["with", "left open"])
+def test_sweep_does_not_call_a_notifier_that_sends_at_once(way):
+    mails = []
+
+    class Mailer(InMemoryNotifier):
+        def notify(self, notification):
+            mails.append(notification.rule)
+
+    def model(seed):
+        return outage(seed, url=None, way=way, hook=Mailer("mail"))
+
+    with pytest.warns(UserWarning, match="'mail'"):
+        results = lab.sweep(model, seeds=[1], until=40, workers=0)
+    assert mails == []
+    assert results.frame["digest"].to_list() == [lab.run(model, seed=1, until=40).digest]
+    assert mails == ["Always"]

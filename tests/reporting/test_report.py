@@ -13,13 +13,13 @@ import numpy as np
 import polars as pl
 import pytest
 from bs4 import BeautifulSoup
+from foundation_lab.reporting.key_findings.tiles import tiles
 
 from foundation_lab import formats, lab
 from foundation_lab.formatting import duration_text
 from foundation_lab.recording.recording import Recording
 from foundation_lab.reporting import summarise, write_report
 from foundation_lab.reporting.documents.run_page import MAX_EMBEDDED, MAX_ROWS, render
-from foundation_lab.reporting.key_findings.tiles import tiles
 from foundation_lab.reporting.views.evidence import Evidence
 from foundation_lab.reporting.views.view import in_script
 from foundation_lab.simulation.engine import Simulation

@@ -9,7 +9,9 @@ from foundation_lab.alerting.notifying.notifiers import InMemoryNotifier, Notifi
 from foundation_lab.alerting.notifying.recipients import Recipients, unix_time
 from foundation_lab.alerting.on_events.alert import description_of, labels_of
 from foundation_lab.alerting.templates import Template
+from foundation_lab.errors import warn_without_failing
 from foundation_lab.telemetry.masking import message_of
+from foundation_lab.telemetry.muting import may_notify
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Mapping, Sequence
@@ -43,6 +45,7 @@ class Dispatcher:
         self._epoch = None if recipients.start is None else unix_time(recipients.start)
         names = [notifier.name for notifier in notifiers]
         self.failures: list[str] = []
+        self._skipped: set[str] = set()
         self._notifiers = dict(zip(names, notifiers, strict=True))
         if len(self._notifiers) < len(notifiers):
             raise ValueError(f"Notifier names must be unique, got {names}.")
@@ -53,10 +56,13 @@ class Dispatcher:
     def deliver(self, delivery: AlertDelivery, rules: Mapping[str, Rule | AlertRule]) -> bool:
         """Return whether the notifier exists and has accepted the notification."""
         notifier = self._notifiers.get(delivery.notifier)
+        if notifier is None:
+            return False
+        if not (may_notify() or _only_keeps(notifier)):
+            self._warn_of_skipping(notifier.name)
+            return True
         notification = notification_of(delivery, rules, self._epoch)
-        return notifier is not None and self._succeeds(
-            notifier, lambda: notifier.notify(notification)
-        )
+        return self._succeeds(notifier, lambda: notifier.notify(notification))
 
     def flush(self) -> None:
         """Flush all notifiers."""
@@ -86,6 +92,15 @@ class Dispatcher:
             for name, posted in found
             for about in (posted.notification,)
         )
+
+    def _warn_of_skipping(self, name: str) -> None:
+        if name not in self._skipped:
+            self._skipped.add(name)
+            warn_without_failing(
+                f"Notifier {name!r} is not called, because this run sends no notifications. To "
+                "let the model react to alerts, handle the event 'alert.firing'.",
+                UserWarning,
+            )
 
     def _succeeds(self, notifier: Notifier, call: Callable[[], object]) -> bool:
         try:
@@ -141,6 +156,12 @@ def _rendered(text: str, data: Mapping[str, object]) -> str:
         return Template.of(text).rendered(data, {"$": data})
     except ValueError:
         return text
+
+
+def _only_keeps(notifier: Notifier) -> bool:
+    """Return whether `notify` is one of ours, which send nothing. The user's may send at once."""
+    method = getattr(notifier.notify, "__func__", None)
+    return method in (InMemoryNotifier.notify, HttpNotifier.notify)
 
 
 def _results(notifier: Notifier) -> list[Posted]:

@@ -323,7 +323,7 @@ class FunctionSource:
     ) -> Recording:
         """Make the run of a recording again; see `Repeatable`.
 
-        Notifiers may act on the model, so an unchanged repeat calls them unless it `is_muted`.
+        An unchanged repeat fills the model's notifiers in memory again, unless it `is_muted`.
         """
         purpose: Purpose = "repeat" if is_muted or prepare is not None else "reproduction"
         if prepare is not None and self.obstacle is not None:
