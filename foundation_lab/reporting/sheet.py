@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import math
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from typing import TYPE_CHECKING, Any, Final, TypeAlias
@@ -94,11 +95,11 @@ class Sheet:
         rows = [list(row) for row in table.rows]
         for place, unit in self._measured().items():
             for number, row in enumerate(rows):
-                if unit == SLOPE and row[place] is not None:
-                    row[place] = self.write.slope(row[place], by_row[number] if by_row else NUMBER)
+                value, own = row[place], unit if isinstance(unit, str) else unit[number]
+                if own == SLOPE and value is not None and not math.isnan(value):
+                    row[place] = self.write.slope(value, by_row[number] if by_row else NUMBER)
                 else:
-                    own = unit if isinstance(unit, str) else unit[number]
-                    row[place] = self.write.value(row[place], own)
+                    row[place] = self.write.value(value, own)
         columns = tuple(Column(column.name, "text") for column in table.columns)
         return table._replace(columns=columns, rows=tuple(map(tuple, rows)))
 

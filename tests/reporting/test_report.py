@@ -13,14 +13,12 @@ import numpy as np
 import polars as pl
 import pytest
 from bs4 import BeautifulSoup
-from foundation_lab.reporting.key_findings.tiles import tiles
 
 from foundation_lab import formats, lab
 from foundation_lab.formatting import duration_text
 from foundation_lab.recording.recording import Recording
 from foundation_lab.reporting import summarise, write_report
 from foundation_lab.reporting.documents.run_page import MAX_EMBEDDED, MAX_ROWS, render
-from foundation_lab.reporting.views.evidence import Evidence
 from foundation_lab.reporting.views.view import in_script
 from foundation_lab.simulation.engine import Simulation
 from foundation_lab.telemetry import events as e
@@ -302,16 +300,14 @@ def test_page_shows_objectives_first() -> None:
     assert [row[1:3] for row in rows] == [["250 ms", "missed"], ["100 %", "met"]]
 
 
-def parts_of(recording: Recording) -> tuple[list[list[str]], list[str], list[str]]:
-    """Return the texts of the key figures, and the anchors above the appendix and within it."""
+def parts_of(recording: Recording) -> tuple[list[str], list[str], list[str]]:
+    """Return figures of the first stream, and the anchors above the appendix and within it."""
     page = BeautifulSoup(render(recording), "html.parser")
     appendix = page.select_one("details.appendix").extract()
-    cards = [
-        [tile.name, tile.value, tile.detail, *["missed"] * tile.is_bad]
-        for tile in tiles(Evidence(recording), summarise(recording))
-    ]
+    row = read_table(str(page), "overview")[0]
+    figures = [row[name] for name in ("stream", "count", "failed", "p99") if name in row]
     anchors = ([each["id"] for each in part.select("section[id]")] for part in (page, appendix))
-    return cards, *anchors
+    return figures, *anchors
 
 
 def test_page_of_requests_marks_failures_and_folds_the_table_of_an_only_client() -> None:
@@ -320,12 +316,7 @@ def test_page_of_requests_marks_failures_and_folds_the_table_of_an_only_client()
         for n in range(8)
     ]
     assert parts_of(play(ends, until=10.0)) == (
-        [
-            ["Requests", "8", "0.8 per second, including failures"],
-            ["Success rate", "75 %", "2 failed", "missed"],
-            ["Latency p50", "100 ms", "of successful requests"],
-            ["Latency p99", "100 ms", "of successful requests"],
-        ],
+        ["web", "8", "2", "100 ms"],
         ["answer", "overview"],
         ["analyses", "method", "clients", "events", "playback", "explore", "again"],
     )
@@ -336,11 +327,7 @@ def test_page_of_own_events_names_them_and_claims_no_success() -> None:
     sim.run(until=2)
     sim.telemetry.emit("shop.sold", {"duration": 1})
     assert parts_of(sim.recording) == (
-        [
-            ["shop.sold events", "1", "0.5 per second"],
-            ["Latency p50", "1 s", "of shop.sold events, by their duration"],
-            ["Latency p99", "1 s", "of shop.sold events, by their duration"],
-        ],
+        ["shop.sold", "1", "—", "1 s"],
         ["answer", "overview"],
         ["analyses", "events", "again"],
     )
@@ -367,13 +354,9 @@ def test_appendix_of_an_import_has_its_requests_with_filters_and_all_routes() ->
     assert len(page.select(".appendix #routes tbody tr")) == len(routes)
 
 
-def test_key_figures_say_why_they_have_no_latency_and_count_what_has_not_ended() -> None:
+def test_overview_counts_what_has_not_ended_and_invents_no_latency() -> None:
     failed = (1.0, e.request.Finished("web", "error", None, 0.1))
-    cards, _, _ = parts_of(play([*[(0.0, e.request.Started("web"))] * 3, failed], until=2.0))
-    assert [each[2] for each in cards] == [
-        "1.5 per second, including failures",
-        "1 failed, 2 never ended",
-        *["no request succeeded"] * 2,
-    ]
+    figures, _, _ = parts_of(play([*[(0.0, e.request.Started("web"))] * 3, failed], until=2.0))
+    assert figures == ["web", "3", "3", "—"]
     untimed = formats.read_calls(pl.DataFrame({"time": [1.0, 2.0], "status": 200}), duration="none")
-    assert parts_of(untimed)[0][-1][2] == "no durations recorded"
+    assert parts_of(untimed)[0][-1] == "—"

@@ -16,7 +16,7 @@ if TYPE_CHECKING:
     from collections.abc import Generator
 
     from foundation_lab import Recording
-    from foundation_lab.services import Message
+    from foundation_lab.services import QueueMessage
 
 WARM_UP = 1_000.0
 UNTIL = 13_000.0
@@ -31,7 +31,7 @@ def run(rate: float, servers: int, seed: int) -> Recording:
     queue = Queue(sim, "jobs", visibility_timeout=None)
     times = sim.stream("test.work")
 
-    def handle(_message: Message) -> Generator[Any, Any, None]:
+    def handle(_message: QueueMessage) -> Generator[Any, Any, None]:
         yield times.expovariate(1.0)
 
     for number in range(servers):

@@ -1,6 +1,6 @@
 """The sections of a report that cover agents.
 
-Start with `findings`, which produces the text and the key metrics. The chart of sessions over time
+Start with `findings`, which produces the text and the key figures. The chart of sessions over time
 is in `foundation_lab.reporting.recording_charts.agents`.
 
 - `idle_agents`: finds agents that do nothing.

@@ -324,7 +324,7 @@ def test_a_page_plots_the_first_four_measures_and_variants_as_rows():
     page = over_n(*(measured(a=n, b=n, c=n, d=n, e=n) for n in (1, 2, 3))).view()
     assert page.title == "shop: a, b, c and d by n"
     assert 'class="figure"' in page.body
-    assert [each.name for each in page.opening.tables] == ["settings", "runs"]
+    assert [each.table.name for each in page.opening.sheets] == ["settings", "runs"]
     assert over_n(served(own=1), served(own=2)).view().title == "shop: own by n"
     both = over_n(served(own=1), served(mean=1, own=2)).view()  # the verdict speaks of both
     assert both.title == "shop: own and mean latency by n"

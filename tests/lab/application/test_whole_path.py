@@ -13,10 +13,8 @@ from starlette.routing import Route
 
 from foundation_lab import Simulation, lab, telemetry, testing
 from foundation_lab.errors import InvalidRecording
-from foundation_lab.formatting import share_text
 from foundation_lab.recording.texts.redaction import is_shown
 from foundation_lab.reporting.key_findings.problems import problems_of
-from foundation_lab.reporting.key_findings.tiles import tiles
 from foundation_lab.reporting.views.evidence import Evidence
 from foundation_lab.summary.summary import summarise
 
@@ -112,8 +110,6 @@ def test_every_outermost_span_is_judged(wall, tmp_path):
     ]
     failed = dict(lab.overview(run).frame.select("stream", "failed").rows())
     assert (failed["shop.pay"], failed["shop.browse"]) == (20, 0)
-    alarming = [card for card in tiles(evidence, summarise(run)) if card.is_bad]
-    assert [card[1] for card in alarming] == [share_text(0.8)]
     assert lab.percentiles(run, by="service").frame["count"].sum() == 500
     lab.report(run, tmp_path / "shop.html")
 

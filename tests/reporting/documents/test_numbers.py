@@ -10,8 +10,8 @@ import pytest
 from bs4 import BeautifulSoup
 
 from foundation_lab import lab
-from foundation_lab.presentation.values import PER_SECOND, SECONDS
-from foundation_lab.reporting.sheet import Sheet
+from foundation_lab.presentation.values import PER_SECOND, SECONDS, SHARE
+from foundation_lab.reporting.sheet import SLOPE, Sheet
 from foundation_lab.reporting.tables import Column, Table
 from foundation_lab.reporting.workbook import workbook
 from tests.lab.inputs import car_wash, depot_run
@@ -79,6 +79,17 @@ def test_text_has_the_unit_of_each_row(book):
     assert (p50["before"], p50["after"]) == ("100 ms", "400 ms")
     rows = book({"a": run(), "b": run()}, numbers=False)["objectives"]
     assert [row["at most"] for row in rows] == ["250 ms", "50 %"] * 2
+
+
+def test_a_slope_is_in_the_unit_of_its_row():
+    columns = Column("value", "text"), Column("slope", "text")
+    rows = (0.5, 0.002), (0.5, 0.002), (math.nan, math.nan), (None, None)
+    units = {"value": [SECONDS, SHARE, SECONDS, SECONDS], "slope": SLOPE}
+    assert Sheet(Table("trend", "", columns, rows), units).as_text().rows == (
+        ("500 ms", "+2 ms/s"),
+        ("50 %", "+0.2 %/s"),
+        *[("—", "—")] * 2,
+    )
 
 
 def test_commands_write_numbers(tmp_path):

@@ -102,7 +102,7 @@ def test_only_a_rerun_names_a_cause(may_rerun, word):
     run = run_with(("db", 40, 10))
     faults = Evidence(run, may_call_function=may_rerun).faults
     assert word in verdict_table(run, faults).card.table.headings[-1].split()
-    assert word in table_of_splits(run, faults.for_sheets()[1]).title.split()
+    assert word in table_of_splits(run, faults.splits).title.split()
 
 
 @pytest.mark.parametrize(
