@@ -4,7 +4,7 @@ import json
 
 import pytest
 
-from foundation_lab import formats
+from foundation_lab import formats, lab
 from tests.analytics.changes.models import bakery_run
 from tests.cli.running import command_line, refused
 
@@ -47,6 +47,13 @@ def test_a_saved_recording_is_compared_with_a_file(tmp_path):
     done = compare(tmp_path, "--json", "--by", "route", before="saved", pay=300)
     (finding,) = json.loads(done.stdout)["findings"]
     assert (finding["conditions"], finding["is_regression"]) == ({"route": "GET /pay/{id}"}, True)
+
+
+def test_json_has_the_rows_of_the_frame(tmp_path):
+    runs = bakery_run(baked=1), bakery_run(baked=0.3)
+    folders = [run.save(tmp_path / name) for run, name in zip(runs, "ab", strict=True)]
+    done = command_line("compare", *map(str, folders), "--json", folder=tmp_path)
+    assert json.loads(done.stdout)["metrics"] == lab.compare(*folders).frame.to_dicts()
 
 
 def test_the_gate_does_not_pass_on_too_few_requests_or_wrong_options(tmp_path):
