@@ -70,7 +70,7 @@ def _scores(values: Numbers, times: Numbers) -> Numbers:
     scores = np.fmax.reduce([patterns, _extremes(values), _spikes(values, times)]) / _MARGIN
     scores[:HISTORY] = np.nan
     follows_event = _largest_before(scores > 1, SEGMENT) > 0
-    return np.where(follows_event, scores / _GROWTH, scores)
+    return np.asarray(np.where(follows_event, scores / _GROWTH, scores))
 
 
 def _largest_before(values: Numbers, count: int) -> Numbers:
