@@ -81,6 +81,29 @@ def test_text_has_the_unit_of_each_row(book):
     assert [row["at most"] for row in rows] == ["250 ms", "50 %"] * 2
 
 
+def test_units_by_row_leave_a_column_named_unit_and_flags_alone():
+    columns = tuple(Column(name, "text") for name in ("unit", "value", "met"))
+    table = Table("rows", "", columns, (("A", 0.5, True),))
+    sheet = Sheet(table, {"value": [SECONDS], "met": SHARE})
+    assert sheet.as_numbers().columns[1:] == (
+        ("value", "number"),
+        ("met", "text"),
+        ("metric unit", "text"),
+    )
+    assert sheet.as_text().rows == (("A", "500 ms", True),)
+
+
+def test_sheets_have_the_headings_and_the_clock_of_the_page(book):
+    dated = lab.run(
+        "failing_database",
+        until=4,
+        overrides={"start": "2026-03-02T12:00:00Z", "faults[0].start": 1},
+    )
+    found = book(dated, numbers=False)
+    assert "stuck" in found["clients"][0]
+    assert found["periods"][0]["from"] == dated.clock.text(0) != "0 s"
+
+
 def test_a_slope_is_in_the_unit_of_its_row():
     columns = Column("value", "text"), Column("slope", "text")
     rows = (0.5, 0.002), (0.5, 0.002), (math.nan, math.nan), (None, None)
@@ -103,7 +126,13 @@ def test_commands_write_numbers(tmp_path):
 
 @pytest.mark.parametrize(
     ("value", "number_format"),
-    [(1234.5, ["#,##0.000"]), (0.0123, ["0.000###"]), (1e-7, []), (1234, ["#,##0"])],
+    [
+        (1234.5, ["#,##0.000"]),
+        (0.0123, ["0.000###"]),
+        (-0.0123, ["0.000###"]),
+        (1e-7, []),
+        (1234, ["#,##0"]),
+    ],
 )
 def test_a_number_format_keeps_three_digits(value, number_format):
     table = Table("rates", "", (Column("rate", "text"),), ((value,),))
