@@ -73,7 +73,14 @@ MAIN_NAMES = {
 """For each task, the names as users write them, each with the manual page that explains it."""
 
 FURTHER_ANALYSES = {
-    "Tables of a run": ["time_series", "resource_usage", "worker_pools", "service_map", "journeys"],
+    "Tables of a run": [
+        "time_series",
+        "heat_map",
+        "resource_usage",
+        "worker_pools",
+        "service_map",
+        "journeys",
+    ],
     "Following requests": [
         "critical_path",
         "self_times",

@@ -22,8 +22,8 @@ OPEN_WORK: Final = "open work"
 def series_of_stream(name: str, pieces: Pieces, grid: Grid) -> list[Measured]:
     """Return the series of one stream.
 
-    Failures and latencies count when the work ends. By their starts, the last
-    windows of an overloaded run would hold only the work that was fast enough to end.
+    Failures and latencies count when the work ends. By their starts, the last windows of an
+    overloaded run would hold only the work that was fast enough to end.
     """
     ended, succeeded = pieces[~pieces.is_open], pieces[pieces.is_ok]
     failures = grid.means(ended.end, ended.is_failed.astype(np.float64))

@@ -97,3 +97,11 @@ def test_large_sparse_file_is_analysed_under_a_memory_cap(tmp_path, shape):
     env = os.environ | {"POLARS_MAX_THREADS": "1", "OPENBLAS_NUM_THREADS": "1"}
     command = [sys.executable, "-c", ANALYSE_WITHIN_2_GB]
     assert int(subprocess.check_output(command, cwd=tmp_path, env=env)) == frame.height
+
+
+@pytest.mark.parametrize("lag", [2, 40])
+def test_lag_is_found_beside_a_gap(lag):
+    web = np.random.default_rng(1).normal(size=480)
+    frame = pl.DataFrame({"time": TIMES["gap"], "web": web, "db": np.roll(web, lag)})
+    found = lab.correlations(frame, max_lag=lag * STEP).frame.row(0, named=True)
+    assert (abs(found["lag"]), found["r"]) == pytest.approx((lag * STEP, 1))

@@ -66,3 +66,22 @@ def test_each_row_of_a_matrix_has_its_own_scale_and_mean():
     assert rescaled(rows).tolist() == [[3 / 8, -10 / 8], [1 / 2, 3 / 2]]
     assert without_mean(rows).tolist() == [[6.5, -6.5], [-1 / 64, 1 / 64]]
     assert rescaled(np.empty((2, 0))).shape == (2, 0)
+
+
+def lagged(log):
+    series = log.select("time", "other", value="duration")
+    return lab.correlations(series, max_lag=30).frame["lag", "r"].row(0)
+
+
+@pytest.mark.parametrize("sentinel", [1e6, 1e12, 1e300])
+def test_huge_value_without_a_partner_does_not_change_a_correlation(sentinel):
+    log = LOG.clone()
+    expected = lagged(log)
+    log[599, "duration"] = sentinel
+    assert lagged(log) == pytest.approx(expected)
+
+
+@pytest.mark.parametrize("period", [7, 10, 12])
+def test_wave_follows_itself_without_a_lag(period):
+    wave = np.sin(2 * np.pi * ROWS / period)
+    assert lagged(LOG.with_columns(duration=wave, other=wave))[0] == 0
