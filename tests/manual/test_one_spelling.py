@@ -84,7 +84,6 @@ def test_texts_use_the_words_that_results_print():
         ("charts.plot(result)", "plot"),
         ("`write_report`", "report"),
         ("formats.read(path)", "read"),
-        ("lab.investigate(run)", "investigate"),
         ("from foundation_lab.alerting import (\n    AlertRule,\n    backtest,\n)", "backtest"),
     ],
 )

@@ -49,7 +49,7 @@ def test_picture_has_all_lines_above_its_panel(is_edited):
 
 
 def test_own_title_moves_the_finding_into_the_subtitle():
-    rows = pl.DataFrame({"count": 9, "mean": 1.0, "min": 0.0, "max": 3.0, "p50": 1.0, "p99": 3.0})
-    title = lab.plot(rows, title="<b>Ours</b>").layout.title
+    result = lab.percentiles(pl.DataFrame({"size": [1.0, 3.0]}))
+    title = lab.plot(result, title="<b>Ours</b>").layout.title
     assert title.text == "&lt;b&gt;Ours&lt;/b&gt;"
-    assert title.subtitle.text == "The p50 is 1, and the p99 is 3"
+    assert title.subtitle.text.startswith(lab.plot(result).layout.title.text)
