@@ -128,3 +128,9 @@ def test_a_sweep_shows_times_and_rates_with_units() -> None:
     assert {name: results._metric(name).unit for name in units} == units
     assert not results._metric("p99").is_latency  # that would change verdicts
     assert results._metric("visit.throughput").text(15 / 3600) == "15/h"
+
+
+def test_plot_of_several_runs_has_the_same_windows_in_any_unit() -> None:
+    minutes, seconds = (lab.plot({"a": run_in(unit)}).data[0].x for unit in ("minutes", "seconds"))
+    assert len(minutes) > 10
+    assert np.allclose(minutes, seconds)

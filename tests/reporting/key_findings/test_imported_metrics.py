@@ -31,6 +31,10 @@ STEP = np.repeat([20, 45], 100) + NOISE
             "depth rose from 45 to 100 at 1,170 s",
         ),
         ({"depth": np.linspace(0, 199, 200)}, "the level of depth ranges from 9.5 to 190"),
+        (
+            {"depth": np.repeat([20, 50, 80, 110, 80, 50, 20], [40, *[24] * 5, 40]) + NOISE},
+            "the level of depth ranges from 20 to 110",
+        ),
         ({"depth": 20 + NOISE}, "the level of no metric doubles or halves"),
     ],
 )
