@@ -228,7 +228,8 @@ def trends(
         An `Analysis` whose frame has the columns `stream`, `metric`, `shape`, `start`, `end`,
         `baseline`, `value`, `slope` (per second, for gradual changes only) and `outcome`. Each
         stream has one row for the latency percentile that changed most, and another for its error
-        rate if that changed.
+        rate if that changed. A time series with several steps has a row for each, with the levels
+        just before and after it, and a ``gradual`` row if it also drifts between them.
 
     Raises:
         ValueError: If a name is unknown, the selection is empty, or the data has no timestamps.

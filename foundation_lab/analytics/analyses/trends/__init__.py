@@ -8,6 +8,8 @@ Start with `analysis`.
 - `fitting`: fits the templates to the histories of one or more seeds.
 - `change`: converts a fit to times and measured values.
 - `episodes`: the heights of repeated peaks, and the incidents that a fit leaves out.
+- `staircase`: several steps in a series, or a step within a drift.
+- `heavy_tails`: the test for drift in a very skewed series.
 - `wording`: the headline and caveats.
 - `latency_drift`: the simpler drift test that reports and root cause analysis apply to imports.
 """

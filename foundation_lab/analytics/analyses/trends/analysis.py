@@ -19,6 +19,7 @@ from foundation_lab.presentation.values import SECONDS, TEXT, TIME
 if TYPE_CHECKING:
     from collections.abc import Callable
 
+    from foundation_lab.analytics.analyses.trends.change import Change
     from foundation_lab.analytics.explore.result import Analysis
     from foundation_lab.analytics.explore.source import Source
     from foundation_lab.analytics.explore.study import Study
@@ -66,7 +67,8 @@ def conclude(
     rows, curves = [], []
     for found in trends.rows:
         variant, label, _ = subjects[found.group]
-        rows.append(Row(variant, label, _values(found), found.unit))
+        changes = found.staircase.changes if found.staircase else [found.change]
+        rows += [Row(variant, label, _values(found, change), found.unit) for change in changes]
         curves.append(_curve(found, variant.name))
     headline, outcome = wording.headline(trends), trends.outcome
     growing = [one for one in study.leftovers if one.work.is_growing]
@@ -117,10 +119,10 @@ def _unfinished_by_subject(source: Source) -> dict[Label, Unfinished]:
     return {label: of_stream.get(label.key[:1], Unfinished()) for label in labels}
 
 
-def _values(found: Finding) -> dict[str, Any]:
-    shape = None if found.p_value is None or found.has_backlog else found.change.shape.value
+def _values(found: Finding, change: Change) -> dict[str, Any]:
+    shape = None if found.p_value is None or found.has_backlog else change.shape.value
     verdict = {"metric": found.metric, "shape": shape, "outcome": found.outcome.value}
-    return found.change._asdict() | verdict
+    return change._asdict() | verdict
 
 
 def _curve(found: Finding, variant: str) -> Curve:

@@ -31,6 +31,7 @@ from foundation_lab.recording.aggregates import intervals
 if TYPE_CHECKING:
     from collections.abc import Collection, Sequence
 
+    from foundation_lab.analytics.analyses.trends.staircase import Staircase
     from foundation_lab.analytics.stats.floats import Numbers
 
 
@@ -102,6 +103,11 @@ class Finding(NamedTuple):
         return is_lower and self.topic.quantity == LATENCY
 
     @property
+    def staircase(self) -> Staircase | None:
+        """The steps that describe a series better than its shape. Each seed would have its own."""
+        return self.seeds[0].staircase if len(self.seeds) == 1 else None
+
+    @property
     def fitted(self) -> Numbers | None:
         """The fitted value in each window, if a shape was found."""
         is_shown = self.outcome is Outcome.FOUND and not self.affected
@@ -111,6 +117,8 @@ class Finding(NamedTuple):
     def levels(self) -> Numbers:
         """The shape in each window, scaled to the measured values unless it is gradual."""
         change, times = self.change, self.windows.middles
+        if self.staircase:
+            return np.asarray(np.interp(times, self.staircase.times, self.staircase.levels))
         if change.fit is None or (change.slope is None and change.peaks <= 1):
             after = change.baseline if change.peaks else np.nan
             during = np.where(times < change.end, change.value, after)
@@ -183,7 +191,7 @@ class Finding(NamedTuple):
     def lingers(self) -> bool:
         """Whether the last tenth of the run is still far from the baseline after a single peak."""
         change, values = self.change, self.windows.values
-        if change.peaks != 1 or self.affected:
+        if change.peaks != 1 or self.affected or self.staircase:
             return False
         return all(
             (value > change.baseline) == (change.value > change.baseline)
@@ -335,6 +343,8 @@ def _chance_of(affected: int, seeds: int) -> float:
 def _judged(found: Finding, tests: int, *, is_significant: bool) -> Finding:
     if found.p_value is None:
         return found
+    if found.staircase:  # it has passed a stricter test, even if no single shape fits
+        return found._replace(outcome=Outcome.FOUND)
     change = found.change
     is_latency_peak = change.peaks == 1 and found.topic.quantity and found.metric != ERROR_RATE
     if is_latency_peak and found.size < OF_LOGARITHMS.huge_rise:

@@ -62,6 +62,9 @@ _WARM_UP: Final = 6
 _COLLAPSE: Final = 25
 """An early rise with this score per seed is a collapse, not just an empty queue filling up."""
 
+_RATED: Final = 200
+"""The most averages on which a curve is rated. With more, slow noise would pass for a change."""
+
 _ROUNDING: Final = 1e-9
 """Smaller relative differences are floating-point noise. It also guards divisions by zero."""
 
@@ -134,6 +137,20 @@ def mean_of_seeds(values: Numbers) -> Numbers:
     known = np.isfinite(values).sum(axis=0)
     is_known = (known > 0) & (2 * known >= np.median(known))
     return np.where(is_known, np.nansum(values, axis=0) / known.clip(min=1), np.nan)
+
+
+def likelihood_of(values: Numbers, curve: Numbers) -> float:
+    """Return twice the log likelihood of a curve through any number of values."""
+    values, curve = averages(values, _RATED)[None], averages(curve, _RATED)[None]
+    low, spread = values.min(), np.ptp(values) or 1.0
+    values, curve = (values - low) / spread, (curve - low) / spread
+    return float(_likelihoods(values, np.ones_like(values), curve, _ROUNDING).max())
+
+
+def averages(values: Numbers, most: int) -> Numbers:
+    """Return the means of up to `most` equally long runs of values. The last may be shorter."""
+    firsts = np.arange(0, len(values), math.ceil(len(values) / most))
+    return np.asarray(np.add.reduceat(values, firsts) / np.diff(firsts, append=len(values)))
 
 
 def _without_spikes(values: Numbers) -> Numbers:
@@ -294,7 +311,7 @@ def _likelihoods(values: Numbers, weights: Numbers, curves: Numbers, least_noise
     """Return twice the log likelihood for each correlation and curve (Prais-Winsten)."""
     parts = []
     for row, weight in zip(values, weights, strict=True):
-        terms = (np.vstack([np.ones(WINDOWS), row, curves]) * weight)[:, np.isfinite(row)]
+        terms = (np.vstack([np.ones(len(row)), row, curves]) * weight)[:, np.isfinite(row)]
         # With autocorrelation r, x[t] - r * x[t - 1] has independent noise. The first value has no
         # predecessor, so it is scaled to the same variance. The axes are (r, term, window).
         first = terms[:, :1] * np.sqrt(1 - _CORRELATIONS**2)

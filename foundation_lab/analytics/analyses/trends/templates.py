@@ -20,6 +20,9 @@ WINDOWS: Final = 40
 SHORTEST: Final = 3
 """The minimum length of a temporary change, in windows. Anything shorter is a spike."""
 
+LINE_PENALTY: Final = 2
+"""The `Family.penalty` of a straight line through the whole run."""
+
 _SHORTEST_RAMP: Final = 6
 """A change that takes fewer windows is a step."""
 
@@ -80,7 +83,7 @@ def families() -> tuple[Family, ...]:
         for sharpness in (2, 8)
     ]
     return (
-        Family(Shape.GRADUAL, 2, np.array([_ramp(0, WINDOWS)])),
+        Family(Shape.GRADUAL, LINE_PENALTY, np.array([_ramp(0, WINDOWS)])),
         Family(Shape.GRADUAL, 14, np.array(ramps + curved)),
         Family(Shape.STEP, 11, np.array(jumps)),
         Family(Shape.STEP, 15, np.array(steps)),
