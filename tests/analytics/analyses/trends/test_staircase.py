@@ -36,6 +36,7 @@ def assert_steps(frame, starts, levels):
         ([70, 301, 512], [50, 44, 30, 25]),
         ([100, 200, 300, 400, 500], [-30, -25, -20, -15, -10, -5]),
         ([150, 300, 450], [20, 30, 45, 25]),
+        ([100, 200, 300, 400, 500], [20, 30, 40, 30, 20, 10]),  # no single shape is significant
     ],
 )
 def test_each_step_has_a_row(starts, levels, sigma):
@@ -115,3 +116,8 @@ OTHERS = {
 @pytest.mark.parametrize("kind", OTHERS)
 def test_other_changes_keep_one_row(kind):
     assert [len(trends(OTHERS[kind](noise(seed))).frame) for seed in range(8)] == [1] * 8
+
+
+@pytest.mark.parametrize("seed", [29, 44])
+def test_a_walk_that_resembles_steps_keeps_one_row(seed):
+    assert len(trends(OTHERS["noisy walk"](noise(seed))).frame) == 1
