@@ -13,7 +13,7 @@ import numpy as np
 import polars as pl
 
 from foundation_lab.analytics.analyses.anomalies.findings import strictness
-from foundation_lab.analytics.analyses.anomalies.novelty import HISTORY, novelty
+from foundation_lab.analytics.analyses.anomalies.novelty import HISTORY, SEGMENT, novelty
 from foundation_lab.analytics.analyses.anomalies.unusual_periods import NORMAL_MAD
 from foundation_lab.analytics.metrics.ledger import ROUNDING
 from foundation_lab.analytics.stats.autocorrelation import autocorrelations
@@ -43,6 +43,11 @@ _MOST_NEIGHBOURS: Final = 10_000
 _LEAST_MEMORY: Final = 3
 """The standard errors by which successive values must correlate for a series to have a pattern."""
 
+_WIDE: Final = 2.5
+_FEWEST_WIDE: Final = 3
+"""In a burst, this many values of a segment are 2.5 standard deviations above the median, and as
+many below it. In normal noise, fewer than one segment in a million has both."""
+
 _PERIODIC: Final = 0.55
 """An autocorrelation between those of two and of three repetitions."""
 
@@ -65,12 +70,14 @@ def find_outliers(
     """Yield the outliers of one series out of `subjects`, whose `levels` each index some values.
 
     New records are bound to occur in mere noise, and in the values of single events, such as the
-    waits in a queue. There, and in a series too short to score, an outlier must be `far_out`.
+    waits in a queue. There, and in a series too short to score, an outlier must be `far_out`,
+    unless it begins a burst of variance.
     """
     is_far_out, is_patterned = np.zeros((2, len(values)), dtype=bool)
     for rows in levels:
         is_far_out[rows] = far_out(values[rows], subjects) != 0
-        is_patterned[rows] = not are_events and _has_pattern(values[rows])
+        if not are_events and len(rows) >= 2 * HISTORY:  # or some values have no score either way
+            is_patterned[rows] = _has_pattern(values[rows]) or _begins_burst(values[rows])
     is_candidate = is_far_out | is_patterned
     if not is_candidate.any():
         return
@@ -117,11 +124,22 @@ def is_periodic(values: Numbers) -> bool:
 
 def _has_pattern(values: Numbers) -> bool:
     """Return whether values follow their predecessors or a cycle. Ranks limit a spike's weight."""
-    if len(values) < 2 * HISTORY:  # some values have no score in either direction
-        return False
     ranks = pl.Series(values).rank().to_numpy() - (len(values) + 1) / 2
     error = (ranks @ ranks) / math.sqrt(len(ranks))
     return bool(abs(ranks[1:] @ ranks[:-1]) > _LEAST_MEMORY * error) or is_periodic(ranks)
+
+
+def _begins_burst(values: Numbers) -> Numbers:
+    """Mark each value that begins a segment with values far from the median on both sides.
+
+    Such a burst can have so many values that it widens the bulk, and none of them is `far_out`.
+    """
+    deviations = values - median(values)
+    sizes = np.abs(deviations[deviations != 0])  # with ties, a step of 1 in a count could be wide
+    reach = _WIDE * NORMAL_MAD * median(sizes) if len(sizes) else math.inf
+    sides = deviations > reach, deviations < -reach
+    above, below = (np.convolve(side, np.ones(SEGMENT))[SEGMENT - 1 :] for side in sides)
+    return np.asarray(np.minimum(above, below) >= _FEWEST_WIDE)
 
 
 def _neighbours(times: Numbers, row: int, window: float) -> slice | None:

@@ -60,6 +60,9 @@ WARM_UP: Final = 0.05
 _COLLAPSE: Final = 10
 """A drop by this factor is a collapse, even if it comes early enough to end a warm-up."""
 
+_SWING: Final = 3
+"""The factor by which an oscillation exceeds both the usual noise and the change of the mean."""
+
 _FINE: Final = OF_LOGARITHMS._replace(least_rise=math.log(1.05))
 """A finer scale for steady metrics such as availability, where changes far below 25 % matter."""
 
@@ -98,7 +101,8 @@ def search_series(
         if outlier.deviation > 0 or not only_rises
         if not any(_is_edge(outlier, rows, sides[rows.start]) for rows in stretches)
     ]
-    periods = [*map(_Period, stretches), *_periods_of(outliers, values)]
+    periods = [_period_of_shift(rows, values, values[levels[0]]) for rows in stretches]
+    periods += _periods_of(outliers, values)
     scaled = _scaled(values)
     drift = float(fit_drift(scaled)[-1]) if len(values) else 0.0
     is_level = not periods and not shifts and abs(drift) < math.log(2)
@@ -175,6 +179,21 @@ def _sides(values: Numbers, shifts: list[Excursion], subjects: int) -> Numbers:
             if sides[rows].any():
                 sides[rows] = side
     return sides
+
+
+def _period_of_shift(rows: slice, values: Numbers, usual: Numbers) -> _Period:
+    """Return the rows of a shift, or only its first wide swing if the level has not changed.
+
+    An oscillation looks like a drop in logarithms: 30 and 70 have the geometric mean 46, not 50.
+    """
+    if not len(usual):
+        return _Period(rows)
+    level = np.median(usual)
+    swings, noise = np.abs(values[rows] - level), np.abs(usual - level).mean()
+    if swings.mean() <= _SWING * max(noise, abs(values[rows].mean() - level)):
+        return _Period(rows)
+    first = rows.start + int(np.argmax(swings >= np.median(swings)))
+    return _Period(slice(first, first + 1))
 
 
 def _find_shifts(

@@ -141,6 +141,31 @@ def test_the_end_of_an_opening_shift_has_no_row(chance):
     assert periods(series(values)) == [(0, 100)]
 
 
+@pytest.mark.parametrize(("size", "length"), [(300, 20), (1500, 100), (1500, 400), (8000, 300)])
+@pytest.mark.parametrize("level", [0, 50, 1000])
+def test_a_burst_of_variance_is_found(chance, size, length, level):
+    values, begin = chance.normal(size=size), size * 3 // 5
+    values[begin : begin + length] *= 8
+    found = starts(level + values)
+    assert begin <= found[0] < begin + 20
+    assert found[-1] < begin + length
+
+
+def test_an_oscillation_is_not_a_change_of_level(chance):
+    values = chance.normal(50, 1, 1500)
+    values[900:940] += np.tile([20, -20], 20)
+    found = lab.anomalies(series(values)).frame
+    assert found["start"].is_between(900 * STEP, 910 * STEP).all()
+    assert found["value"].to_list() == values[(found["start"] // STEP).cast(int)].tolist() != []
+    assert (found["count"] == 1).all()
+
+
+def test_a_drop_that_also_swings_is_a_change_of_level(chance):
+    values = chance.normal(50, 1, 1500)
+    values[900:941] += np.resize([-30, 5], 41)
+    assert (900, 941) in periods(series(values))
+
+
 def test_a_dip_in_latency_is_no_anomaly(chance):
     values = chance.normal(100, 1, 500)
     values[300] = 10
@@ -176,6 +201,11 @@ def test_a_counter_has_an_anomaly_only_when_it_is_reset(chance):
 @pytest.mark.parametrize("shape", ["normal", "exponential", "lognormal", "poisson"])
 def test_noise_has_no_anomaly(chance, shape):
     assert lab.anomalies(series(getattr(chance, shape)(size=5000))).outcome == "not found"
+
+
+def test_counts_that_are_mostly_equal_have_no_bursts(chance):
+    assert not any(starts(chance.poisson(0.6, 1500)) for _ in range(15))
+    assert not any(starts(chance.normal(9, 0.45, 1500).round()) for _ in range(15))
 
 
 def test_a_wandering_series_has_few_outliers_and_fewer_among_many(chance):
