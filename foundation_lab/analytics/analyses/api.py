@@ -69,8 +69,8 @@ def percentiles(
             expression, or a function of the dataframe. Implies ``kind="requests"``.
         q: Quantiles to compute, from 0 to 1. Defaults to p50, p95 and p99.
         window: Window size, such as ``"30s"``, for one row per stream and window. Windows
-            begin at `start` or with the run, and are cut off at its end. Work belongs to the
-            window in which it started.
+            begin at `start` or with the run, and are cut off at its end, but not at the last
+            sample of a time series. Work belongs to the window in which it started.
         every: Time between the starts of windows. Defaults to `window`. A shorter step gives
             moving averages and percentiles.
 

@@ -45,15 +45,24 @@ class Windows:
             return 0
         return max(2 - math.floor(math.log10(min(self.length, self.step))), 1)
 
-    def over(self, period: tuple[float, float], origin: float) -> dict[int, tuple[float, float]]:
+    def over(
+        self, period: tuple[float, float], origin: float, cutoff: float = -math.inf
+    ) -> dict[int, tuple[float, float]]:
         """Return the start and end of each window in a period, numbered from 0 at `origin`.
+
+        Windows are cut off at the end of the period, or at a later `cutoff`. In that case, the
+        period's last instant needs a window too.
 
         >>> Windows(4.0, 4.0).over((5.0, 10.0), origin=0.0)
         {1: (4.0, 8.0), 2: (8.0, 10.0)}
+        >>> Windows(4.0, 4.0).over((5.0, 8.0), origin=0.0, cutoff=math.inf)
+        {1: (4.0, 8.0), 2: (8.0, 12.0)}
         """
         first, last = period
         skipped = max(math.floor((first + ROUNDING - origin - self.length) / self.step) + 1, 0)
         total = max(math.ceil((last - ROUNDING - origin) / self.step), 1)
+        if cutoff > last + ROUNDING:
+            total, last = math.floor((last + ROUNDING - origin) / self.step) + 1, cutoff
         self.require_few((total - skipped) * self.step)
         starts = {number: origin + number * self.step for number in range(skipped, total)}
         # Rounded like start times, so the fourth window of 0.1 s starts at exactly 0.3.

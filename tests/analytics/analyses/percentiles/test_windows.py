@@ -24,7 +24,7 @@ INPUTS = {
     "simpy": (lambda: lab.run(car_wash), {}),
     "seeds of unequal length": (lambda: lab.sweep(car_wash, seeds=4, **QUIET), {}),
     "log": (request_log, {"failed": pl.col("status") >= 500}),
-    "series": (lambda: pl.DataFrame({"time": range(51), "depth": np.arange(51) % 7}), {}),
+    "series": (lambda: pl.DataFrame({"time": range(50), "depth": np.arange(50) % 7}), {}),
 }
 
 
@@ -89,6 +89,26 @@ def test_moving_averages_and_percentiles_agree_with_numpy(kind):
 def test_windows_begin_at_the_start_and_are_cut_at_the_end(times, options, expected):
     frame = lab.percentiles(requests(times), **options).frame
     assert frame["start", "end", "count"].rows() == expected
+
+
+@pytest.mark.parametrize(
+    ("options", "expected"),
+    [
+        ({"window": 1}, [(0, 1, 1), (1, 2, 2), (2, 3, 3), (3, 4, 4), (4, 5, 100)]),
+        ({"window": 2, "every": 1, "start": 2}, [(2, 4, 3.5), (3, 5, 52), (4, 6, 100)]),
+        ({"window": 3}, [(0, 3, 2), (3, 6, 52)]),
+        ({"window": 1, "every": 3}, [(0, 1, 1), (3, 4, 4)]),
+        ({"window": 2, "end": 3}, [(0, 2, 1.5), (2, 3, 3)]),
+        ({"window": 2, "end": 4}, [(0, 2, 1.5), (2, 4, 3.5)]),
+        ({"window": 2, "end": 5}, [(0, 2, 1.5), (2, 4, 3.5), (4, 5, 100)]),
+    ],
+)
+@pytest.mark.parametrize("step", [0.1, 86_400])
+def test_every_window_of_a_series_is_half_open(options, expected, step):
+    days = pl.DataFrame({"time": step * np.arange(5), "x": [1, 2, 3, 4, 100]})
+    frame = lab.percentiles(days, **{name: step * one for name, one in options.items()}).frame
+    rows = frame.select(pl.col("start", "end") / step, "mean").rows()
+    assert rows == [pytest.approx(row) for row in expected]
 
 
 def test_a_window_without_successes_is_a_gap_in_the_table_and_the_plot():
