@@ -37,6 +37,12 @@ class Note(str):
         return note
 
 
+class Legend(str):
+    """A footer clause that explains the marks in a table, and is omitted along with that table."""
+
+    __slots__ = ()
+
+
 def statement_of(text: str) -> str:
     """Return a `Note` without its advice, or any other string unchanged."""
     return text.statement if isinstance(text, Note) else text

@@ -68,7 +68,7 @@ def workbook(
     """Return a workbook; the same content gives the same bytes.
 
     Args:
-        lists: The first sheets by name, each with headings and their values.
+        lists: The first sheets by name, each with headings and their values. A tuple holds lines.
         sheets: The further sheets.
         is_report: Whether a later report may replace the file, as long as nobody has edited it.
         numbers: Whether measurements are numbers, or else the text that other formats show.
@@ -117,7 +117,8 @@ def _write_list(sheet: Any, rows: Sequence[tuple[str, Any]], styles: dict[str, A
     sheet.set_column(0, 0, _HEADING_WIDTH)
     sheet.set_column(1, 1, _TEXT_WIDTH)
     sheet.fit_to_pages(1, 0)
-    for row, (heading, value) in enumerate(rows):
+    for row, (heading, given) in enumerate(rows):
+        value = ("\n".join(given) or None) if isinstance(given, tuple) else given
         _write_cell(sheet, row, 0, heading, styles["heading"])
         _write_cell(sheet, row, 1, value, styles["prose"])
         lines = max(_lines(heading, _HEADING_WIDTH), _lines(str(value), _TEXT_WIDTH))

@@ -11,7 +11,7 @@ from foundation_lab.analytics.objectives.layout import MOST_TURNED, Matrix
 from foundation_lab.formatting import count_text, first_few, joined, number_text
 from foundation_lab.presentation.card import Card
 from foundation_lab.presentation.cells import MOST_ROWS
-from foundation_lab.presentation.prose import Note, code, plain
+from foundation_lab.presentation.prose import Legend, Note, code, plain
 from foundation_lab.presentation.table import Phrase, Strong, TextTable
 
 if TYPE_CHECKING:
@@ -40,7 +40,7 @@ def card_of(table: ObjectiveTable) -> Card:
     return Card(
         headline_of(table),
         Matrix.of(TextTable(headings, rows, {"met"}), len(targets)),
-        footer=list(_legend(table, places)),
+        footer=list(map(Legend, _legend(table, places))),
         details=_on_common_misses(table),
         findings=_reasons(table, places),
     )

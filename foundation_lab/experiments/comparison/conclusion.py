@@ -24,7 +24,7 @@ from foundation_lab.experiments.metrics import names_of_journeys
 from foundation_lab.formatting import count_text, first_few, joined
 from foundation_lab.presentation.card import Card
 from foundation_lab.presentation.cells import MOST_ROWS
-from foundation_lab.presentation.prose import Note, code, plain, sentence
+from foundation_lab.presentation.prose import Legend, Note, code, plain, sentence
 from foundation_lab.presentation.table import Strong, TextTable
 from foundation_lab.recording.objectives.names import quantile_of, split
 
@@ -45,9 +45,9 @@ _MOST_NAMED: Final = 4
 
 _ONLY_SUCCESSES: Final = "latency excludes failures"
 _POOLED: Final = "estimates from all runs"
-_MARKED: Final = "marked values differ significantly from the first row"
+_MARKED: Final = Legend("marked values differ significantly from the first row")
 _TESTS: Final = "tests are paired by seed: a jackknife of pooled percentiles, and a t-test of means"
-_POSSIBLY: Final = (
+_POSSIBLY: Final = Legend(
     "“possibly” marks a difference from the first row that is significant alone (p < 0.05), "
     "but not after correcting for all metrics and settings"
 )
@@ -320,7 +320,10 @@ def _on_marks(results: Results, columns: Sequence[Judged]) -> list[str]:
     is_marked = any(column.differs for column in columns)
     if not any(any(tentative_verdicts(column, results)[:MOST_ROWS]) for column in columns):
         return [_MARKED] * is_marked
-    return [_POSSIBLY, *["the other marks are significant after that correction"] * is_marked]
+    return [
+        _POSSIBLY,
+        *[Legend("the other marks are significant after that correction")] * is_marked,
+    ]
 
 
 def _footer(results: Results, columns: Sequence[Judged], *, cli: bool) -> Iterator[str]:

@@ -14,7 +14,7 @@ from foundation_lab.presentation.values import PER_SECOND, SECONDS, SHARE
 from foundation_lab.reporting.sheet import SLOPE, Sheet
 from foundation_lab.reporting.tables import Column, Table
 from foundation_lab.reporting.workbook import workbook
-from tests.lab.inputs import car_wash, depot_run
+from tests.lab.inputs import car_wash, depot_run, depot_sweep
 from tests.reporting.documents.kiosk import KINDS, SHORT, kiosk, records, result, run
 from tests.reporting.pages import sheets, table_rows
 from tests.verdicts.case import command
@@ -79,6 +79,22 @@ def test_text_has_the_unit_of_each_row(book):
     assert (p50["before"], p50["after"]) == ("100 ms", "400 ms")
     rows = book({"a": run(), "b": run()}, numbers=False)["objectives"]
     assert [row["at most"] for row in rows] == ["250 ms", "50 %"] * 2
+
+
+def test_text_rounds_the_p_values_of_a_sweep(book):
+    rows = book(depot_sweep(), numbers=False)["settings"]
+    assert {type(row["p_value"]) for row in rows} == {str}
+
+
+def test_a_workbook_does_not_explain_the_marks_of_a_page(tmp_path):
+    results = lab.sweep(kiosk, {"delay": [0.1, 0.4]}, seeds=2, **SHORT)
+    assert "✗" in results._repr_html_()
+    assert "✗" not in str(sheets(lab.report(results, tmp_path / "r.xlsx")))
+
+
+def test_a_run_without_defects_has_an_empty_cell_for_them(tmp_path):
+    rows = sheets(lab.report(run(), tmp_path / "r.xlsx"))["run"]
+    assert [any(cells) for name, *cells in rows if name == "defects"] == [False]
 
 
 def test_units_by_row_leave_a_column_named_unit_and_flags_alone():
