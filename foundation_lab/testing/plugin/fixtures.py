@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING, Any
 
 import pytest
 
-from foundation_lab.errors import DoubtfulRuntimeWarning, warn
+from foundation_lab.errors import DoubtfulRuntimeWarning, warn, warn_without_failing
 from foundation_lab.testing.objectives import warn_of_objectives
 from foundation_lab.testing.plugin.hanging import watch
 from foundation_lab.testing.plugin.internals import why_no_fixtures
@@ -203,6 +203,14 @@ def virtual_time(request: pytest.FixtureRequest, sim: Simulation) -> Iterator[An
     runtime = runtime_of(request.config, sim)
     with runtime.installed(), runtime.running():
         yield sim
+        # The test's mocks are gone, so a job that waits to delete a file would delete the real one.
+        stopped = runtime.abandon_unfinished_threads()
+    if stopped:
+        warn_without_failing(
+            f"These threads had not finished when the test ended, and were stopped: "
+            f"{', '.join(stopped)}. Join them in the test if their work matters.",
+            UserWarning,
+        )
 
 
 # -- Functions bound to `sim` ----------------------------------------------------------------------

@@ -21,6 +21,7 @@ from foundation_lab.simulation.asyncio_loop.blocking import (
 from foundation_lab.simulation.asyncio_loop.limits import MET, Limit
 from foundation_lab.simulation.asyncio_loop.loop import Idle
 from foundation_lab.simulation.asyncio_loop.poller import Hold, Watch, poller_of
+from foundation_lab.simulation.kernel.instant_hooks import next_instant
 from foundation_lab.simulation.kernel.process import MainProgramError, Process
 from foundation_lab.simulation.kernel.timer import Timer
 from foundation_lab.simulation.kernel.waiting import describe_event
@@ -125,6 +126,7 @@ class ThreadScheduler:
         self._ends: WeakKeyDictionary[threading.Thread, Any] = WeakKeyDictionary()
         self.running_body: ThreadBody | None = None
         self.is_closing = False
+        self._is_abandoned = False
         self.starts_lasting = False
         self.keeps_idle = poller_of(sim).is_of_a_suite
         self.is_ending = False
@@ -339,12 +341,30 @@ class ThreadScheduler:
         self._lasting.clear()
         self.keeps_idle = False
 
+    def abandon_unfinished(self) -> list[str]:
+        """Let the block terminate its threads instead of joining them, if that would run any work.
+
+        If nothing is due, a join can only end idle pools or report a deadlock, so it still happens.
+
+        Returns:
+            The names of the threads that are then terminated, except for daemons and idle workers.
+        """
+        self._is_abandoned = next_instant(self.sim) < inf
+        return [
+            process.name
+            for process, thread in self._processes.items()
+            if self._is_abandoned and self._is_awaited(process)
+            if not (thread in pools._threads_queues and isinstance(process._target, EndlessWait))
+        ]
+
     def join_all(self) -> None:
         """Wait for all threads but daemons, and end the idle threads of pools.
 
         After a disturbance, which may have kept the test from stopping its threads, the wait ends
         after `LAST_INSTANTS`, or when only something outside of the simulation could end it.
         """
+        if self._is_abandoned:
+            return
         self.is_closing = True
         shut = WeakSet(pool for pool in self.pools if pool._shutdown)
         self._late_jobs = 0
@@ -472,7 +492,7 @@ class ThreadScheduler:
         for pool in self.pools:  # a pool that outlives the block must start new threads then
             pool._threads.intersection_update(map(self._processes.get, kept))
             pool._idle_semaphore = threading.Semaphore(0)
-        self.is_closing = False
+        self.is_closing = self._is_abandoned = False
         self._processes = {each: thread for each, thread in self._processes.items() if each in kept}
         self._inherited = list(self._processes)
         if kept:

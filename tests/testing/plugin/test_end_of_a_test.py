@@ -1,0 +1,53 @@
+"""The fixture `virtual_time` runs none of the application's pending work after a test."""
+
+import pytest
+
+from tests.testing.inner import run_pytest
+
+pytest_plugins = ["pytester"]
+
+CLEAN_UP = """
+import os, threading, time
+from concurrent.futures import ThreadPoolExecutor
+from unittest import mock
+
+def clean_up(after=3600):
+    if after:
+        time.sleep(after)
+    os.remove("orders.txt")
+
+def test_it(virtual_time):
+    with mock.patch("os.remove"):
+        START
+"""
+
+
+@pytest.mark.parametrize("options", [[], ["--lab-audit"], ["--lab-seeds=2"]], ids=str)
+@pytest.mark.parametrize(
+    "start",
+    [
+        "threading.Thread(target=clean_up).start(); time.sleep(1)",
+        "threading.Thread(target=clean_up, args=[0]).start()",
+        "threading.Timer(30, clean_up, [0]).start()",
+        "ThreadPoolExecutor(1).submit(clean_up); time.sleep(1)",
+    ],
+)
+def test_pending_work_is_stopped_with_a_warning(pytester, start, options):
+    orders = pytester.maketxtfile(orders="real data")
+    pytester.makepyfile(CLEAN_UP.replace("START", start))
+    result = run_pytest(pytester, *options)
+    result.assert_outcomes(passed=1)
+    result.stdout.fnmatch_lines(["*had not finished*"])
+    assert orders.exists()
+
+
+def test_an_idle_pool_beside_a_timer_ends_in_silence(pytester):
+    start = "pool = ThreadPoolExecutor(); pool.submit(list).result(); virtual_time.call_in(9, list)"
+    pytester.makepyfile(CLEAN_UP.replace("START", start))
+    run_pytest(pytester).assert_outcomes(passed=1, warnings=0)
+
+
+def test_a_thread_that_can_never_finish_is_still_an_error(pytester):
+    start = "threading.Thread(target=threading.Event().wait).start(); time.sleep(1)"
+    pytester.makepyfile(CLEAN_UP.replace("START", start))
+    run_pytest(pytester).assert_outcomes(passed=1, errors=1)
