@@ -60,6 +60,7 @@ class Doubts:
 
     def __init__(self) -> None:
         self._doubts: list[str] = []
+        self._recorded: set[str] = set()  # certain doubts that went to a recorder of the test
         self._has_failed = False
         self._watching = ExitStack()
         self._test: pytest.Item | None = None  # while it is watched
@@ -70,7 +71,7 @@ class Doubts:
     @pytest.hookimpl(wrapper=True, tryfirst=True)
     def pytest_runtest_setup(self, item: pytest.Item) -> Generator[None, None, None]:
         """Start watching, once pytest has applied the test's filters."""
-        self._doubts, self._has_failed = [], False
+        self._doubts, self._recorded, self._has_failed = [], set(), False
         bench = item.stash.get(BENCH, None)
         # A search disturbs its runs on purpose, and has already judged the undisturbed one.
         if bench is None or bench.run is None:
@@ -101,6 +102,8 @@ class Doubts:
         self, call: pytest.CallInfo[Any]
     ) -> Generator[None, pytest.TestReport, pytest.TestReport]:
         """Turn the doubts into the phase's exception, before other plugins look at it."""
+        if self._recorded:
+            self._collect_passed_on()
         if call.when == "teardown":
             self.pytest_unconfigure()
         if call.when != "setup" and call.excinfo is None and self._doubts and not self._has_failed:
@@ -120,10 +123,20 @@ class Doubts:
         self._watching.callback(TEST_WATCHERS.remove, self._collect_certain)
 
     def _collect_certain(self, message: str, category: type[Warning], frame: FrameType) -> None:
-        is_read = _destination() != self._usual_destination and not self._is_diverted()
         own_filters = (e for e in warnings.filters if not is_among(e, self._blanket_filters))
-        if not (is_read or any(_ignores(each, message, category, frame) for each in own_filters)):
+        if any(_ignores(each, message, category, frame) for each in own_filters):
+            return
+        if _destination() == self._usual_destination or self._is_diverted():
             self._note(message, category, f"{frame.f_code.co_filename}:{frame.f_lineno}")
+        else:
+            self._recorded.add(message)
+
+    def _collect_passed_on(self) -> None:
+        """Collect the doubts that `pytest.warns` has issued again, because it expected others."""
+        _, shown, _ = self._usual_destination
+        for each in getattr(shown, "__self__", ()):  # pytest's list of the test's warnings
+            if str(each.message) in self._recorded:
+                self._note(each.message, each.category, f"{each.filename}:{each.lineno}")
 
     def _note(self, message: object, category: type[Warning], place: str) -> None:
         self._doubts.append(f"{message}\n  ({category.__name__} at {place})")

@@ -7,6 +7,7 @@ from typing import TYPE_CHECKING
 from foundation_lab.telemetry.event import catalogue
 from foundation_lab.telemetry.events import coordination
 from foundation_lab.telemetry.near_names import family_of, why_misnamed
+from foundation_lab.testing.vacuity.emitted_literals import emitted_literals
 from foundation_lab.testing.vacuity.subject import INTRODUCTIONS, families_of_components
 
 if TYPE_CHECKING:
@@ -33,7 +34,8 @@ def why_no_event(wanted: Wanted, subject: Subject) -> str | None:
             f"service_id={stem!r}."
         )
     offered = frozenset[str]().union(*(part.families or () for part in subject.parts))
-    return why_misnamed(wanted.pattern, tuple(subject.event_names), offered)
+    reason = why_misnamed(wanted.pattern, tuple(subject.event_names), offered)
+    return None if reason and any(map(wanted.matches_name, emitted_literals())) else reason
 
 
 def why_no_session(subject: Subject) -> str | None:

@@ -11,7 +11,7 @@ from hypothesis import given, strategies as st
 from foundation_lab.errors import UnknownName
 from foundation_lab.simulation.engine import Simulation
 from foundation_lab.testing import (
-    Sweep,
+    SweepVerdicts,
     always,
     bind,
     eventually,
@@ -270,8 +270,8 @@ def test_an_exception_in_the_block_propagates_through_a_monitor() -> None:
 # -- sweeps --------------------------------------------------------------------------------------
 
 
-def swept(*properties: Property, texts: str) -> Sweep:
-    sweep = Sweep("test_shop")
+def swept(*properties: Property, texts: str) -> SweepVerdicts:
+    sweep = SweepVerdicts("test_shop")
     for seed, text in enumerate(texts):
         sweep.add(seed, run(*properties, said=[(1.0, text)]))
     return sweep
@@ -300,7 +300,7 @@ def test_sometimes_fails_if_no_run_hits_it() -> None:
 
 def test_a_sweep_without_runs_fails() -> None:
     with pytest.raises(AssertionError, match="there were no runs"):
-        Sweep().check()
+        SweepVerdicts().check()
 
 
 def test_a_property_describes_itself() -> None:

@@ -138,6 +138,16 @@ def test_right_field_named_timeout(virtual_time, refute_event):
     with refute_event("loan.refused", timeout=10):
         lend(), lend(timeout=3)
 
+def renew():
+    telemetry.emit("loan.reused")
+    with telemetry.span("loan.refuse"):
+        pass
+
+@pytest.mark.parametrize("name", ["loan.reused", "loan.refuse"])
+def test_right_name_that_the_application_also_has(virtual_time, refute_event, name):
+    with refute_event(name):
+        lend()
+
 def test_right_refutation(virtual_time, refute_event):
     with refute_event("loan.refused", book=2):
         lend()

@@ -146,7 +146,7 @@ def test_ignored_by_class(refute_event):
 DOUBTFUL = {"check", "objective", "stream", "second_seed", "setup", "status", "thread"}
 DOUBTFUL |= {"beside_another_warning", "capture", "gate", "open_case", "method", "queued_job"}
 DOUBTFUL |= {"miss_after_a_gate"}
-CERTAIN = {"check", "capture", "gate"}
+CERTAIN = {"check", "beside_another_warning", "capture", "gate"}
 
 
 @pytest.mark.parametrize(
