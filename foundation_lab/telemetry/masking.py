@@ -34,6 +34,9 @@ PRIVATE_NAME: Final = (
 _PLACES: Final = (
     # Each is a sign that the text must contain, and a pattern whose group precedes the password.
     ("@", rf"""(://{USER_OF_URL}:)(?:{PASSWORD_OF_URL}(?:@[^\s/?"]*)?|[^\s/?"]+)(?=@)"""),
+    # A password can look like a port and a path, but only the paths of web pages contain "@".
+    ("@", rf"""((?<!http)(?<!https)://{USER_OF_URL}:)[0-9]*/[^\s"@]*(?=@)"""),
+    ("@", r"""(://)[\w-]{20,}(?=@)"""),  # a token in the place of the user
     ("@tcp(", r"""(\w:)[^\s"']+(?=@tcp\()"""),  # Go's driver of MySQL has no scheme
     ("@unix(", r"""(\w:)[^\s"']+(?=@unix\()"""),
     ("=", rf"""(?i)([?&][\w.-]*?(?:{PRIVATE_NAME})=)[^\s&#"']+"""),

@@ -2,6 +2,7 @@
 
 from concurrent.futures import ThreadPoolExecutor
 from functools import partial
+from threading import Event, Thread
 
 import pytest
 
@@ -108,6 +109,11 @@ def test_sweep_sends_nothing_and_has_the_events_of_a_run(server, way):
     assert len(server.received) == 1
 
 
+def in_a_pool(model, seed):
+    with ThreadPoolExecutor(1) as pool:
+        return pool.submit(model, seed, way="with").result()
+
+
 FEW = {"seeds": 2, "until": 40, "workers": 0}
 LIMIT = {"at_most": {"web.error_rate": 0.5}}
 RERUNS = {
@@ -120,6 +126,7 @@ RERUNS = {
     "nested run": lambda model, _: lab.sweep(
         lambda seed: lab.run(model, seed=seed, until=40, notify=True), seeds=2, workers=0
     ),
+    "in a pool": lambda model, _: lab.sweep(lambda seed: in_a_pool(model, seed), **FEW),
     "impact": lambda _, run: lab.impact(run),
     "anomalies": lambda _, run: lab.anomalies(run, seeds=3),
     "reproduce": lambda _, run: lab.reproduce(run),
@@ -163,10 +170,13 @@ def test_sweep_does_not_mute_another_thread_that_shares_its_notifier(server):
         sim = outage(seed, url=None, hook=hook)
         hook.flush()
         assert server.received == []
-        with ThreadPoolExecutor(1) as pool:
-            pool.submit(alerts.finish).result()
+        is_due.set()
+        other.join()
         return sim
 
+    is_due = Event()
+    other = Thread(target=lambda: is_due.wait(60) and alerts.finish())
+    other.start()
     lab.sweep(model, seeds=1, workers=0)
     assert [(body["payload"]["class"], body["dedup_key"]) for _, body in server.received] == [
         ("Real", key)

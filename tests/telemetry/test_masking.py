@@ -34,6 +34,15 @@ def test_password_is_masked(text, password):
     assert recorded(text.replace("{}", password)) == text.replace("{}", "***")
 
 
+@pytest.mark.parametrize("password", ["/Zq1", "12/Zq15"])
+def test_password_that_looks_like_a_path_is_masked(password):
+    assert recorded(f"postgres://shop:{password}@db/shop") == "postgres://shop:***@db/shop"
+
+
+def test_token_in_place_of_the_user_is_masked():
+    assert recorded(f"https://{'k3y_' * 6}@code.test/shop") == "https://***@code.test/shop"
+
+
 @pytest.mark.parametrize("password", ["'a b'", '"a;b"', "{a;b}"])
 def test_quoted_password_is_masked(password):
     assert recorded(f"pwd={password};ssl=on") == "pwd=***;ssl=on"
