@@ -17,7 +17,7 @@ from foundation_lab.quantities import MOST_REQUESTS
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator
 
-HIGH_RATE: Final = 1e7
+HIGH_RATE: Final = 1e6
 """Arrivals per second above which the length of the run is taken at its word."""
 
 
@@ -65,7 +65,7 @@ class LoadLimit:
         if rate > HIGH_RATE and rate * seconds > self.most_requests:
             period = "without an end time" if seconds == math.inf else f"for {seconds:g} s"
             raise ValueError(
-                f"Workload {workload!r} would send {rate:.3g} requests per second {period}, but "
-                f"the limit is {self.most_requests:g} requests per run. Lower the rate or the "
-                "load factor, or pass an earlier until=."
+                f"Workload {workload!r} would draw up to {rate:.3g} arrivals per second {period}, "
+                f"but the limit is {self.most_requests:g} per run. Lower the peak rate or the load "
+                "factor, or pass an earlier until=."
             )

@@ -1,6 +1,7 @@
 """Stepping through a simulation records what running it does."""
 
 import asyncio
+import threading
 import time
 
 import pytest
@@ -44,6 +45,24 @@ def test_steps_give_the_events_of_a_run(build):
     assert len(ran.recording) > 20
     assert stepped.recording.events.equals(ran.recording.events)
     assert stepped.recording.digest == ran.recording.digest
+
+
+def test_steps_advance_while_a_real_thread_sleeps():
+    def pack():
+        time.sleep(2)  # lab: allow-sleep the thread is on the simulation's clock
+        telemetry.emit("shop.packed")
+
+    async def order():
+        threading.Thread(target=pack).start()
+        await asyncio.sleep(5)
+        telemetry.emit("shop.sent")
+
+    sim = Simulation()
+    sim.task(order())
+    for _ in range(50):
+        if sim.peek() < 10:
+            sim.step()
+    assert sim.recording.events["time", "event"].rows() == [(2, "shop.packed"), (5, "shop.sent")]
 
 
 def test_nothing_is_recorded_between_two_steps():

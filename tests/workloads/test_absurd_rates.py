@@ -65,6 +65,18 @@ def test_an_absurd_count_or_scale_is_refused():
             sim.run(until=10)
 
 
+def test_an_absurd_rate_is_refused_beside_a_coroutine():
+    sim, _ = website(poisson(1e12))
+
+    async def wait():
+        await sim.as_future(sim.timeout(1))
+
+    waiting = wait()
+    with pytest.raises(ValueError, match="'web'"):
+        sim.run_async(waiting)
+    waiting.close()
+
+
 def test_a_high_rate_is_judged_again_for_each_run():
     sim, web = website(constant_rate(1e9))
     sim.run(until=50.5e-9)

@@ -168,9 +168,8 @@ class RealThreads(Hold):
             self._has_warned = True
             warn(
                 f"The thread {thread.thread.name!r} {reason}. It continues in real time, so "
-                "timeouts may expire before it responds. Run the code in virtual_time (requires "
-                "the 'threads' extra), or start the thread before the run if it is not part of "
-                "the model.",
+                "timeouts may expire before it responds. Run the code in virtual_time, or start "
+                "the thread before the run if it is not part of the model.",
                 DoubtfulRuntimeWarning,
             )
 
