@@ -26,8 +26,16 @@ from foundation_lab.recording.objectives.declaring import (
     limit_in_seconds,
     limit_value,
 )
-from foundation_lab.recording.work.kinds import JOURNEYS, MESSAGES, REQUESTS, only_publish
+from foundation_lab.recording.work.declared.entities import HOW_TO_DECLARE
+from foundation_lab.recording.work.kinds import (
+    MESSAGES,
+    OBSERVED,
+    REQUESTS,
+    no_journeys_in_simpy,
+    only_publish,
+)
 from foundation_lab.summary.indicators.readings import UNKNOWN_UNIT, reading_of_totals
+from foundation_lab.summary.indicators.subjects import no_outcomes_in_simpy
 from foundation_lab.summary.indicators.waiters import NOT_GRANTED, too_few_granted
 from foundation_lab.summary.judge import Judgement, Reading, is_within, judge, objection
 from foundation_lab.summary.objectives import LATENCIES
@@ -47,6 +55,9 @@ PER_SECOND: Final = "1/s"
 """The unit of a rate, which an axis may replace likewise."""
 
 _UNITS: Final[dict[vocabulary.Unit | None, str]] = {"time": SECONDS, "rate": PER_SECOND}
+
+_OBSERVED: Final = {kind.plural: quantity for kind, quantity in OBSERVED.items()}
+"""The word for the duration of undeclared SimPy work, by its `Reading.plural`."""
 
 _TITLES: Final = {
     "success": "success rate",
@@ -80,6 +91,7 @@ class Metric(NamedTuple):
         declared_unit: `SECONDS` or `PER_SECOND` for a time or a rate of a SimPy model that declares
             its time unit. It changes only how the metric is shown.
         highest_rate: The highest value of such a rate, which chooses one unit for all its values.
+        quantity: The word for the duration of its work, such as ``lifetime``.
     """
 
     name: str
@@ -93,13 +105,14 @@ class Metric(NamedTuple):
     is_read: bool = False
     declared_unit: str = ""
     highest_rate: float = 0.0
+    quantity: str = LATENCY
 
     @property
     def title(self) -> str:
         """Its name in a sentence or on an axis, such as ``mean latency of web``."""
         key = _last_key(self.name)
         if self.is_latency or self.is_read:
-            what = vocabulary.title(key)
+            what = vocabulary.title(key, self.quantity)
         elif self.is_measured or key not in _TITLES:
             return self.name
         else:
@@ -261,8 +274,8 @@ def metric_named(name: str, outcomes: Sequence[Outcome]) -> Metric:
         metric = _percentile(name, outcomes) or _figure(name, outcomes) or _event(name, outcomes)
         metric = metric or _of_service(name, outcomes) or _of_vocabulary(name, outcomes)
     if metric is None:
-        error = _unmeasured(name, outcomes) or _unknown_of_service(name, outcomes)
-        raise error or _unknown_metric(name, outcomes)
+        error = _unobserved(name, outcomes) or _unmeasured(name, outcomes)
+        raise error or _unknown_of_service(name, outcomes) or _unknown_metric(name, outcomes)
     return with_declared_unit(metric, outcomes)
 
 
@@ -347,19 +360,36 @@ def _remedy_for_journeys(name: str, outcomes: Sequence[Outcome]) -> str | None:
             f"These runs did not measure journeys. Pass {journeys.OPTION}, and make sure the model "
             "keeps its events."
         )
-    whose = vocabulary.split(name)[0]
-    if any(is_simpy_model(each.events) for each in outcomes) and not _is_in_use(whose, outcomes):
-        return (
-            f"For an entity's time in the system, use '{JOURNEYS.name}.{name}'. Include it in the "
-            f"sweep's metrics or limits, or pass {journeys.OPTION}."
-        )
     return None
 
 
+def _unobserved(name: str, outcomes: Sequence[Outcome]) -> UnknownName | None:
+    """Return the error for a metric of a SimPy model that needs a declaration or a request."""
+    if not (journeys.is_of_work(name) and any(is_simpy_model(each.events) for each in outcomes)):
+        return None
+    whose, key = vocabulary.split(name)
+    declared = dict.fromkeys(entity for each in outcomes for entity in each.declared)
+    if journeys.uses_name([whose]):
+        return UnknownName(f"Cannot measure {name!r}: {no_journeys_in_simpy(declared)}.")
+    is_known = _is_in_use(whose, outcomes)
+    if vocabulary.is_of_outcomes(key) and (is_known or not declared):
+        return UnknownName(f"Cannot measure {name!r}: {no_outcomes_in_simpy(declared)}.")
+    if is_known:
+        return UnknownName(
+            f"These runs did not measure {name!r}. Pass metrics=[{name!r}] to the sweep."
+        )
+    if whose or declared:
+        return None
+    return UnknownName(
+        f"Unknown metric {name!r}. Name a process function, as in 'customer.{key}', or "
+        f"{HOW_TO_DECLARE}."
+    )
+
+
 def _is_in_use(whose: str, outcomes: Sequence[Outcome]) -> bool:
-    """Return whether a prefix is that of a resource, an event or a measured value."""
-    names = {name for each in outcomes for name in (*each.figures, *each.events)}
-    return bool(whose) and any(f"{name}.".startswith(f"{whose}.") for name in names)
+    """Return whether a prefix is that of a SimPy resource or process function."""
+    signs = f"{whose}.still_waiting", f"{whose}.exceptions"
+    return any(sign in each.all_figures for each in outcomes for sign in signs)
 
 
 def names_a_share(name: str) -> bool:
@@ -532,7 +562,8 @@ def _of_service(name: str, outcomes: Sequence[Outcome]) -> Metric | None:
 
 def _of_vocabulary(name: str, outcomes: Sequence[Outcome]) -> Metric | None:
     """Return a metric such as ``web.error_rate``, which has no column by default."""
-    if not any(_read(name, outcome) for outcome in outcomes):
+    reading = next(filter(None, (_read(name, outcome) for outcome in outcomes)), None)
+    if reading is None:
         return None
     key = _last_key(name)
     is_time = vocabulary.unit_of(key) == "time" and _are_in_seconds(outcomes)
@@ -543,6 +574,7 @@ def _of_vocabulary(name: str, outcomes: Sequence[Outcome]) -> Metric | None:
         is_latency=is_time and vocabulary.is_of_work(key),
         is_wait=is_time and vocabulary.is_of_resources(key),
         is_read=True,
+        quantity=_OBSERVED.get(reading.plural, LATENCY),
     )
     if (q := vocabulary.percentile_of(key)) is not None:
         return metric._replace(kind="percentile", source=REQUESTED + name, q=q)
@@ -563,6 +595,8 @@ def _read(name: str, outcome: Outcome) -> Reading | None:
     if whose not in streams or key not in vocabulary.OF_WORK:
         return None
     work, plural = streams[whose]
+    if plural in _OBSERVED and vocabulary.is_of_outcomes(key):
+        return None
     return reading_of_totals(key, work)._replace(defects=outcome.defects, plural=plural)
 
 

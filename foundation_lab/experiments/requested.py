@@ -50,7 +50,7 @@ def unmeasured(metrics: Iterable[str], outcome: Outcome) -> list[str]:
             return False
         if name in outcome.events or catalogue.get(name):
             return False
-        if names.deadline_of(key) or names.is_of_resources(key) or key in names.PARTICULAR:
+        if names.deadline_of(key) or not names.is_of_work(key):
             return True
         return whose not in outcome.streams and whose not in outcome.measured
 

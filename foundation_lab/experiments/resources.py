@@ -2,19 +2,19 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Mapping, Sequence
 from typing import Any, Final
 
 from foundation_lab.analytics.usage.history import OF_SIMPY
 from foundation_lab.analytics.usage.reading import Usage, is_too_large
 from foundation_lab.analytics.usage.totals import rows_of_totals
 from foundation_lab.formatting import share_text
-from foundation_lab.presentation.prose import Note, code
+from foundation_lab.presentation.prose import Note
 from foundation_lab.recording.aggregates.aggregates import Aggregates
 from foundation_lab.recording.recording import Recording
-from foundation_lab.summary.indicators.waiters import ITEMS, granted_share, waiters_at
+from foundation_lab.summary.indicators.waiters import ITEMS, REQUESTS, granted_share
 from foundation_lab.telemetry.events.simpy import ResourceChanged
-from foundation_lab.telemetry.store_facts import POOL, QUEUE
+from foundation_lab.telemetry.store_facts import POOL
 
 USUAL: Final = ("utilisation", "mean_wait", "p95_wait", "still_waiting")
 """The figures of a resource that are shown by default."""
@@ -25,18 +25,10 @@ FURTHER: Final = (
 )  # fmt: skip
 
 _USUAL_OF_ITEMS: Final = ("mean_item_wait", "p95_item_wait", "items_left")
-"""The figures of a store that is a queue, which are shown instead of those of its idle workers."""
+"""The figures of a store's items that are shown by default."""
 
 _FURTHER_OF_ITEMS: Final = ("items", "taken_share")
 
-_OF_IDLE_WORKERS: Final = (
-    "mean_wait",
-    "p95_wait",
-    "max_wait",
-    "mean_queue",
-    "max_queue",
-    "still_waiting",
-)
 
 OF_SERVICES: Final = (
     *USUAL,
@@ -81,13 +73,9 @@ def usage_of(run: Recording | Aggregates) -> Rows:
 
 
 def service_figures(usage: Rows) -> dict[str, float | int | None]:
-    """Return the figures that are shown only on request, by metric.
-
-    These are the figures of services with slots, and the utilisation of a SimPy queue's workers.
-    """
+    """Return the figures that are shown only on request, by metric: those of services with slots."""
     rows = [row for row in usage if row["kind"] not in OF_SIMPY][:MOST_RESOURCES]
-    queues = [row for row in usage if row.get("role") == QUEUE][:MOST_RESOURCES]
-    return {f"{row['resource']}.utilisation": row["utilisation"] for row in queues} | {
+    return {
         f"{row['resource']}.{name}": row[name]
         for row in rows
         for name in OF_SERVICES
@@ -107,27 +95,11 @@ def resource_figures(usage: Rows) -> dict[str, Any]:
     for row in [row for row in usage if row["kind"] in OF_SIMPY][:MOST_RESOURCES]:
         missing = _NOT_OF_SLOTS if row["kind"] == "resource" else _ONLY_OF_SLOTS
         missing = ("preempted",) if row["role"] == POOL else missing
-        of_items = (*_USUAL_OF_ITEMS, *_FURTHER_OF_ITEMS) if row["role"] == QUEUE else ()
+        of_items = (*_USUAL_OF_ITEMS, *_FURTHER_OF_ITEMS) if row["items"] is not None else ()
         for name in (*USUAL, *FURTHER, *of_items):
             if name not in missing:
                 figures[f"{row['resource']}.{name}"] = row[name]
     return figures
-
-
-def on_idle_workers(metrics: Iterable[str], runs: Sequence[Mapping[str, Any]]) -> list[str]:
-    """Return a sentence on each metric that describes the idle workers of a queue, not its jobs."""
-    cautions: list[str] = []
-    for metric in dict.fromkeys(metrics):
-        store, _, figure = metric.rpartition(".")
-        if figure in _OF_IDLE_WORKERS and waiters_at(store, runs) is ITEMS:
-            cautions.append(
-                Note(
-                    f"{store} is treated as a queue, so {code(metric)} describes idle workers "
-                    "waiting for an item",
-                    f"for its items, use {store}.mean_item_wait or {store}.items_left.",
-                )
-            )
-    return cautions
 
 
 def overload_cautions(settings: Mapping[str, Sequence[Mapping[str, Any]]]) -> list[str]:
@@ -138,10 +110,15 @@ def overload_cautions(settings: Mapping[str, Sequence[Mapping[str, Any]]]) -> li
     """
     every = [figures for runs in settings.values() for figures in runs]
     names = dict.fromkeys(name for figures in every for name in figures)
-    resources = [name.rpartition(".")[0] for name in names if name.endswith(".granted_share")]
+    waits = [
+        (name.rpartition(".")[0], waiters)
+        for name in names
+        for waiters in (REQUESTS, ITEMS)
+        if name.endswith(f".{waiters.share}")
+    ]
     cautions: list[str] = []
-    for resource in resources:
-        shares = {label: granted_share(resource, runs) for label, runs in settings.items()}
+    for resource, waiters in waits:
+        shares = {label: granted_share(resource, waiters, runs) for label, runs in settings.items()}
         low = [
             share_text(share) + (f" ({label})" if len(shares) > 1 or "=" in label else "")
             for label, share in shares.items()
@@ -149,7 +126,6 @@ def overload_cautions(settings: Mapping[str, Sequence[Mapping[str, Any]]]) -> li
         ]
         if low:
             listed = ", ".join(low[:_MOST_LISTED]) + (", ..." if low[_MOST_LISTED:] else "")
-            waiters = waiters_at(resource, every)
             subject, served = waiters.words
             cautions.append(
                 Note(
@@ -164,6 +140,4 @@ def overload_cautions(settings: Mapping[str, Sequence[Mapping[str, Any]]]) -> li
 def is_further(name: str, names: set[str]) -> bool:
     """Return whether a metric is a figure of a resource that is shown only on request."""
     resource, _, figure = name.rpartition(".")
-    if f"{resource}.{ITEMS.share}" in names:
-        return figure in {*USUAL, *FURTHER, *_FURTHER_OF_ITEMS}
-    return figure in FURTHER and f"{resource}.still_waiting" in names
+    return figure in {*FURTHER, *_FURTHER_OF_ITEMS} and f"{resource}.still_waiting" in names

@@ -332,11 +332,11 @@ class Facts(msgspec.Struct, frozen=True):
         resources: The capacities of services, and the use of their slots that no event states.
         requesters: For each request to a SimPy resource, the number of the process on whose behalf
             it was made, or 0; packed as integers of four bytes.
-        stores: The role of each SimPy store, and the stays of its items.
+        stores: The declared role of each SimPy store, and the stays of its items.
         handovers: For each hold that another process than its requester ended, pairs of the number
-            of its request and of a step that carried it on; packed likewise. A step is the number
-            of a process, or the negative number of the put of an item.
-        entities: How the processes and items of a SimPy model are related; ``None`` in recordings
+            of its request and of a process that carried it on; packed likewise. Up to version
+            0.10.0, a negative number stood for the put of an item.
+        entities: How the processes of a SimPy model are related; ``None`` in recordings
             of version 0.6.0 and earlier.
         is_of_application: Whether `lab.record` took the events from a real application.
         objectives: The SLOs that were added in Python. Those of a scenario are in `scenario`.

@@ -153,7 +153,11 @@ def _facts_in_seconds(facts: Facts, unit: TimeUnit) -> Facts:
     )
     if (entities := facts.entities) is not None:
         sleeps = converted(entities.sleeps, 5, slice(1, 3))
-        entities = replace(entities, sleeps=sleeps, looks=converted(entities.looks, 2, slice(1, 2)))
+        wins = entities.won_by_timers and {
+            name: times and converted(times, 1, slice(1))
+            for name, times in entities.won_by_timers.items()
+        }
+        entities = replace(entities, sleeps=sleeps, won_by_timers=wins)
     return replace(
         facts,
         time_unit=unit,

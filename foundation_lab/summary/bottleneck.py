@@ -1,13 +1,12 @@
 """Where requests wait, in sentences; `analytics.usage.bottleneck` decides what the bottleneck is.
 
 A resource is not called so without reserve if processes wait longer for plain events, of which a
-model may have built a resource of its own. A store that is a queue is named by its `staff`, since
-the remedy is more workers and not a larger store.
+model may have built a resource of its own.
 """
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, Final
+from typing import TYPE_CHECKING
 
 from foundation_lab.analytics.metrics.backlog import is_backlog_in_queue
 from foundation_lab.analytics.usage.bottleneck import Bottleneck
@@ -22,25 +21,15 @@ from foundation_lab.summary.simpy_models import OWN_UNIT, ModelResource
 from foundation_lab.summary.usage import ServiceUsage
 from foundation_lab.telemetry.events.simpy import UNKNOWN_FIGURES, ResourceChanged
 from foundation_lab.telemetry.resource_facts import CUSTOM_SERVICE
-from foundation_lab.telemetry.store_facts import POOL, QUEUE, STOCK
+from foundation_lab.telemetry.store_facts import POOL, QUEUE
 
 if TYPE_CHECKING:
-    from collections.abc import Container, Mapping
+    from collections.abc import Container
 
-    from foundation_lab.analytics.usage.simpy_models.store_workers import Staff
     from foundation_lab.summary.summary import Summary
 
-_ROLES: Final = {POOL: "a pool", QUEUE: "a queue of jobs", STOCK: "a stock of goods"}
 
-_NO_STAFF: Final[Mapping[str, Staff]] = {}
-
-_MOST_STORES: Final = 4
-"""The stores whose roles a sentence gives; a model may have one for each customer."""
-
-
-def finding(
-    summary: Summary, staff: Mapping[str, Staff] = _NO_STAFF, batched: Container[str] = ()
-) -> tuple[str, bool]:
+def finding(summary: Summary, batched: Container[str] = ()) -> tuple[str, bool]:
     """Return the opening sentence for a SimPy model, and whether it reports trouble.
 
     The work that is left at the `batched` resources only waits for the next batch.
@@ -63,19 +52,19 @@ def finding(
 
     longest, served = resources[0], _served(summary)
     parts, reservation = [], _reservation(summary)
+    if summary.bottleneck.resource is None and summary.bottleneck.clauses:
+        parts.append(f"the bottleneck is {among_services(summary)}")
     if longest not in served and longest.mean_queue:
         parts.append(f"the longest queue is at the {_kind(longest)}: {_waits(longest, summary)}")
     if served:
         among = "among SimPy's resources, " if reservation else "among the resources, "
-        parts.append((among if parts or reservation else "") + _of_slots(summary, staff))
+        parts.append((among if parts or reservation else "") + _of_slots(summary))
     parts = parts or ["no get or put had to wait"]
     is_trouble = any(_has_backlog(each, batched) for each in served)
     return "; ".join(parts + _other_backlogs(summary, batched) + reservation), is_trouble
 
 
-def evidence(
-    summary: Summary, staff: Mapping[str, Staff] = _NO_STAFF, batched: Container[str] = ()
-) -> list[tuple[str, str]]:
+def evidence(summary: Summary, batched: Container[str] = ()) -> list[tuple[str, str]]:
     """Return what the opening sentence rests on, as headings and sentences."""
     lines = []
     served = _served(summary)
@@ -89,23 +78,21 @@ def evidence(
             text += f", or {share_text(length / total)} of all waiting for slots"
         lines.append(("Evidence", f"{text}."))
         others = [each for each in queued[1:] if each.resource != summary.bottleneck.resource]
-        lines += [
-            ("Runner-up", f"{_use(each, staff)}: {_waits(each, summary)}.") for each in others[:1]
-        ]
+        lines += [("Runner-up", f"{_use(each)}: {_waits(each, summary)}.") for each in others[:1]]
         busiest = max(served, key=lambda each: each.utilisation or 0)
         if busiest is not first and first.utilisation is not None:  # otherwise it may be busier
-            lines.append(("Busiest", f"{_use(busiest, staff)}."))
+            lines.append(("Busiest", f"{_use(busiest)}."))
     if backlogs := [each.resource for each in served if _has_backlog(each, batched)]:
         text = (
             f"Wait times at {', '.join(backlogs[:3])} exclude many requests that are still waiting"
         )
         lines.append(("Backlog", f"{text}."))
-    lines += _on_roles(summary)
+    lines += _on_stores(summary)
     lines.append(("Basis", basis(summary)))
     return lines + [("Note", f"{note}.") for note in summary.imported]
 
 
-def among_services(summary: Summary, staff: Mapping[str, Staff] = _NO_STAFF) -> str | None:
+def among_services(summary: Summary) -> str | None:
     """Return the bottleneck of a run in seconds with its figures, or why it is unknown."""
     found = summary.bottleneck
     resources: list[ServiceUsage | ModelResource] = [*summary.usage, *summary.model_resources]
@@ -116,7 +103,7 @@ def among_services(summary: Summary, staff: Mapping[str, Staff] = _NO_STAFF) -> 
         return f"{found.resource} (a rate limiter): {'; '.join(_reasons(found))}"
     if isinstance(resource, ModelResource) and resource.role == QUEUE:
         waits = f"items waited {duration_text(resource.mean_item_wait)} on average"
-        return "; ".join([f"{_use(resource, staff)}: {waits}", *_reasons(found)])
+        return "; ".join([f"{_use(resource)}: {waits}", *_reasons(found)])
     is_queue = any(queue.name == resource.resource for queue in summary.queues)
     noun = "message" if is_queue else "request"
     parts = []
@@ -131,7 +118,7 @@ def among_services(summary: Summary, staff: Mapping[str, Staff] = _NO_STAFF) -> 
         outage = f" and was down for {duration_text(down)}" if down else ""
         requests = count_text(resource.requests, noun)
         parts.append(f"it rejected {rejected:,} of {requests}{outage}")
-    return "; ".join([f"{_use(resource, staff)}: {', '.join(parts)}", *_reasons(found)])
+    return "; ".join([f"{_use(resource)}: {', '.join(parts)}", *_reasons(found)])
 
 
 def basis(summary: Summary) -> str:
@@ -160,21 +147,23 @@ def _reasons(found: Bottleneck) -> list[str]:
     return [share, *found.clauses] if found.share else list(found.clauses)
 
 
-def _of_slots(summary: Summary, staff: Mapping[str, Staff]) -> str:
+def _of_slots(summary: Summary) -> str:
     served = _served(summary)
     if summary.bottleneck.resource not in {None, *(each.resource for each in served)}:
-        return f"the bottleneck is {among_services(summary, staff)}"
+        return f"the bottleneck is {among_services(summary)}"
     if not served[0].waiters.mean_queue:
         if not served[0].has_slots:
             return "no item had to wait in a queue"
-        return f"no request had to wait; the busiest resource is {_use(served[0], staff)}"
+        return f"no request had to wait; the busiest resource is {_use(served[0])}"
     for each in served:
         if each.resource == summary.bottleneck.resource:
-            opening = f"the bottleneck is {_use(each, staff)}: {_waits(each, summary)}"
+            opening = f"the bottleneck is {_use(each)}: {_waits(each, summary)}"
             return "; ".join([opening, *_reasons(summary.bottleneck), *_unseen_blocking(summary)])
     longest = served[0]
-    where = f"{_use(longest, staff)}: {_waits(longest, summary)}"
-    parts = [f"there is no bottleneck; the longest queue is at {where}"]
+    where = f"{_use(longest)}: {_waits(longest, summary)}"
+    parts = [f"the longest queue is at {where}"]
+    if not summary.bottleneck.clauses:  # otherwise it is unknown
+        parts.insert(0, "there is no bottleneck")
     if cause := summary.bottleneck.waits_for.get(longest.resource):
         parts.append(f"{longest.resource} is held up by {cause}")
     return "; ".join(parts)
@@ -209,17 +198,11 @@ def _other_backlogs(summary: Summary, batched: Container[str]) -> list[str]:
     ][:1]
 
 
-def _on_roles(summary: Summary) -> list[tuple[str, str]]:
-    """Return a line on the roles in which the stores were read."""
-    stores = [each for each in summary.model_resources if each.kind == "store"]
-    roles = [f"{store.resource} is {_ROLES[store.role]}" for store in stores if store.role]
-    if not roles:
-        remedy = "record the model again to see how long items waited"
-        return [("Stores", f"Wait times refer to get() calls; {remedy}.")] if stores else []
-    text = ", ".join(roles[:_MOST_STORES])
-    if others := len(roles[_MOST_STORES:]):
-        text += f", and {others:,} more are in the table of stores"
-    return [("Stores", f"{text}. To override this, set the store's role attribute.")]
+def _on_stores(summary: Summary) -> list[tuple[str, str]]:
+    """Return a line on stores whose items a recording of an earlier version has not followed."""
+    if all(each.items is not None for each in summary.model_resources if each.kind == "store"):
+        return []
+    return [("Stores", "Wait times refer to get() calls; record the model again for its items.")]
 
 
 def _reservation(summary: Summary) -> list[str]:
@@ -242,11 +225,8 @@ def _kind(store: ModelResource) -> str:
     return kind if store.resource == kind else f"{kind} {store.resource}"
 
 
-def _use(resource: ModelResource | ServiceUsage, staff: Mapping[str, Staff]) -> str:
+def _use(resource: ModelResource | ServiceUsage) -> str:
     role = resource.role if isinstance(resource, ModelResource) else None
-    if workers := staff.get(resource.resource):
-        busy = [] if resource.utilisation is None else [f"{share_text(resource.utilisation)} busy"]
-        return workers.text(resource.resource, *busy)
     if role == QUEUE:
         return f"{resource.resource} (a queue)"
     if isinstance(resource, ModelResource) and not resource.has_slots:

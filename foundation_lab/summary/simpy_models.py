@@ -9,6 +9,7 @@ import polars as pl
 from msgspec.structs import astuple
 
 from foundation_lab.analytics.usage.history import OF_SIMPY
+from foundation_lab.recording.entities.counts import process_counts
 from foundation_lab.recording.excerpt import whole_run
 from foundation_lab.recording.recording import Recording
 from foundation_lab.summary.description import Description, Share, Table, table_of_entries
@@ -51,10 +52,7 @@ class ModelResource(msgspec.Struct, frozen=True):
         "Resources of the model",
         "resource, kind, capacity, requests, utilisation, mean_level, mean_queue, max_queue, "
         "mean_wait, p95_wait, mean_hold, withdrawn, preempted, still_waiting",
-        note=(
-            "Wait times cover granted requests, or get() calls on a store or "
-            "container. For a store used as a queue, they measure worker idle time."
-        ),
+        note=("Wait times cover granted requests, or get() calls on a store or container."),
     )
 
     resource: str
@@ -102,28 +100,28 @@ class ModelResource(msgspec.Struct, frozen=True):
 
 
 class ModelStore(ModelResource, frozen=True):
-    """A store, for a table of the figures that its role gives it."""
+    """A store, for a table of the figures of its items."""
 
     about: ClassVar = Description(
         "Stores of the model",
-        "store = resource, role, pool_size, utilisation, items, mean_item_wait, p95_item_wait, "
+        "store = resource, role, pool_size, utilisation, mean_level, items, mean_item_wait, p95_item_wait, "
         "items_left",
-        note="A pool holds items that are borrowed and returned, a queue holds jobs waiting "
-        "for a worker, and a stock holds goods. To override a store's role, set it in the model, "
-        'as in store.role = "stock".',
+        note="Item waits are the time in store. A store has a utilisation only if the model "
+        'declares store.role = "pool".',
     )
 
 
 class ModelProcess(msgspec.Struct, frozen=True):
     """The processes of one generator function; lifetimes are those of the ones that ended.
 
+    `failed` counts those that raised an exception, and `timer_wins` the races that a timer won.
     `mean_event_wait` is the length of their waits for plain events, and `mean_event_queue` the
     number of them that were in such a wait, on average over time.
     """
 
     about: ClassVar = Description(
         "Processes of the model",
-        "process, started, ended, failed, running, mean_lifetime, p95_lifetime",
+        "process, started, ended, exceptions = failed, timer_wins, running, mean_lifetime, p95_lifetime",
         note="Processes that started during a warm-up count only as running.",
     )
 
@@ -136,6 +134,7 @@ class ModelProcess(msgspec.Struct, frozen=True):
     p95_lifetime: float | None
     mean_event_wait: float | None = None
     mean_event_queue: float | None = None
+    timer_wins: int | None = None
 
 
 def table_on_clock(name: str, entry_type: Any, entries: Sequence[Any], run: Run) -> Table:
@@ -170,8 +169,10 @@ def model_resources(recording: Recording) -> tuple[ModelResource, ...]:
 
 
 def model_stores(resources: tuple[ModelResource, ...]) -> tuple[ModelStore, ...]:
-    """Return those of some resources that are stores with a known role."""
-    return tuple(ModelStore(*astuple(resource)) for resource in resources if resource.role)
+    """Return those of some resources that are stores whose items were followed."""
+    return tuple(
+        ModelStore(*astuple(resource)) for resource in resources if resource.items is not None
+    )
 
 
 def model_processes(recording: Recording) -> tuple[ModelProcess, ...]:
@@ -183,7 +184,7 @@ def model_processes(recording: Recording) -> tuple[ModelProcess, ...]:
     first = 0 if warm_up is None else number.filter(is_start & (pl.col("time") >= warm_up)).min()
     rows = recording.frame(ProcessChanged, ["time", "name", "change", "number", "duration"])
     counted = pl.col("is_counted")
-    lifetime = pl.col("duration").filter(counted & (change == "ended"))
+    lifetime = pl.col("duration").filter(counted & ~is_start)
     by_name = (
         rows.with_columns(is_counted=(number >= first).fill_null(value=False))
         .group_by(process="name", maintain_order=True)
@@ -195,7 +196,13 @@ def model_processes(recording: Recording) -> tuple[ModelProcess, ...]:
         )
     )
     waits = _waits_for_events(recording)
-    return tuple(ModelProcess(**row, **waits.get(row["process"], {})) for row in by_name.to_dicts())
+    counts = process_counts(recording)
+    return tuple(
+        ModelProcess(
+            **row, **waits.get(row["process"], {}), timer_wins=counts[row["process"]]["timer_wins"]
+        )
+        for row in by_name.to_dicts()
+    )
 
 
 def _waits_for_events(recording: Recording) -> dict[str, dict[str, Any]]:

@@ -25,8 +25,8 @@ STAY_FIELDS: Final = ("entered", "left", "done", "put", "get", "put_back", "take
 """The fields of one stay of an item in a store.
 
 The first three are times, which are infinite if they have not come. In a pool, `done` is the return
-of the item, or the same as `left` if it left the pool for good. In a queue, it is the time at which
-the taker asked for the next item, or ended.
+of the item. Otherwise it is the time at which the taker asked for the next item, or
+ended.
 
 The next three are the numbers of the requests that brought the item, took it and returned it, or 0
 if the model edited the list of items instead. `taker` is the number of the process that took it.
@@ -38,13 +38,17 @@ class StoreFacts(msgspec.Struct, frozen=True):
 
     Attributes:
         name: The name of the store in its events.
-        role: One of `ROLES`.
+        stated_role: One of `ROLES`, or an empty string.
         stays: The `STAY_FIELDS` of each stay, as packed doubles.
-        added: The numbers of the items that came without a put, as packed integers of four bytes;
-            see `foundation_lab.telemetry.entity_facts`.
+        is_declared: Whether the model has set that role. Up to version 0.10.0, it could be a guess.
     """
 
     name: str
-    role: str
+    stated_role: str = msgspec.field(name="role")
     stays: bytes = b""
-    added: bytes = b""
+    is_declared: bool = False
+
+    @property
+    def role(self) -> str | None:
+        """The role that the model has declared, if any."""
+        return self.stated_role if self.is_declared else None

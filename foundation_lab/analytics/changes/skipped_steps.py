@@ -11,14 +11,14 @@ from collections import Counter
 from typing import TYPE_CHECKING, NamedTuple
 
 from foundation_lab.analytics.changes.skip_rule import is_skipped
-from foundation_lab.analytics.metrics.end_to_end import derived_name
+from foundation_lab.analytics.metrics.end_to_end import derived_name, process_streams
 from foundation_lab.recording.remembered import once_per_run
 from foundation_lab.recording.work import kinds
 from foundation_lab.recording.work.journeys.members import (
     BACKGROUND,
     Reach,
     reach_of,
-    reach_of_entities,
+    reach_of_processes,
 )
 
 if TYPE_CHECKING:
@@ -54,11 +54,11 @@ class Skip(NamedTuple):
 @once_per_run
 def reach_in(run: Recording) -> dict[str, Reach]:
     """Return the steps of each client's journeys, or nothing if they cannot be traced."""
+    if kinds.has_entities(run) and process_streams(run):
+        return reach_of_processes(run)
     journeys = kinds.work_named(run, kinds.JOURNEYS.name)
     if journeys.kind != kinds.JOURNEYS or kinds.obstacle_to_derived_work(run):
         return {}
-    if kinds.has_entities(run):
-        return reach_of_entities(run)
     return reach_of(run, journeys.ended, journeys.unfinished)
 
 

@@ -280,9 +280,7 @@ def _of_run(run: Recording, query: Query) -> Source:
         omits_stuck_work=bool(omitted),
         leading=tuple(stream.name for stream in leading_streams(run)),
         doubts=tuple(doubts_about(run, shown).items()),
-        advisories=advisories_on(
-            run, [(one.kind, None if one.is_pooled else one.group) for one in shown]
-        ),
+        advisories=advisories_on(run),
     )
     behind = list(map(subjects.of_stream, parents))
     return Source(run, query, scope, found, parents=behind, horizon=horizon, pooled=pooled)

@@ -27,7 +27,7 @@ class Label(NamedTuple):
     Attributes:
         key: The values of the result's key columns, such as ``("web",)``.
         noun: The word for one work item, such as ``request``. Empty for a series.
-        quantity: What the values measure: ``latency`` or another column. Empty if the subject's
+        quantity: What the values measure: one of the `DURATIONS`, or another column. Empty if the subject's
             name already describes it.
         unit: The unit of the values.
         has_outcomes: Whether failures are recorded, so that an error rate can be computed.
@@ -107,7 +107,7 @@ class Subject:
 def of_stream(stream: Stream) -> Subject:
     """Return a whole stream of a recording, including its unfinished work."""
     has_outcomes = work_named(stream.recording, stream.kind.name).has_outcomes
-    label = Label((stream.name,), stream.noun, has_outcomes=has_outcomes)
+    label = Label((stream.name,), stream.noun, stream.kind.quantity, has_outcomes=has_outcomes)
     return Subject(label, stream.pieces, lambda: stream.ended, stream=stream)
 
 

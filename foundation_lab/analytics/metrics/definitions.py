@@ -23,6 +23,7 @@ from foundation_lab.analytics.metrics.ledger import ROUNDING
 from foundation_lab.analytics.metrics.table import METRICS, QUANTILES
 from foundation_lab.instants import latest
 from foundation_lab.presentation.values import COUNT
+from foundation_lab.recording.work import kinds
 
 if TYPE_CHECKING:
     from collections.abc import Iterator, Sequence
@@ -175,7 +176,10 @@ class Metrics(NamedTuple):
     drained: int = 0
 
 
-LATENCY: Final = "latency"
+LATENCY: Final = kinds.LATENCY
+
+DURATIONS: Final = (LATENCY, *kinds.OBSERVED.values())
+"""The words for the duration of work."""
 
 UNITS: Final = {name: metric.unit for name, metric in METRICS.items()}
 

@@ -29,7 +29,6 @@ from foundation_lab.recording.traces.failures import (
 from foundation_lab.recording.traces.self_times import measure_own_times
 from foundation_lab.recording.traces.trees import NO_ROW, find_parents, rows_of
 from foundation_lab.recording.work.kinds import AGENT_MESSAGES, SESSIONS, work_of
-from foundation_lab.telemetry import store_facts
 from foundation_lab.telemetry.events import backend, cache, custom_service, event_loop, rate_limiter
 from foundation_lab.telemetry.pattern import StoredName
 from foundation_lab.telemetry.resource_facts import CUSTOM_SERVICE, HOLDING
@@ -145,8 +144,7 @@ def _of_resources(usage: Usage, grid: Grid, chosen: Numbers) -> Iterator[Measure
         name, counts = resource.name, np.nan_to_num(requests[number])
         if resource.kind in _ONE_REQUEST_FOR_EACH_CALL and resource.is_complete:
             yield Measured(name, LOAD, SERVICE, PER_SECOND, counts / np.diff(grid.edges), counts)
-        # Stores that are queues have no such series in released results, whose columns must stay.
-        has_limit = resource.role != store_facts.QUEUE and np.isfinite(utilisation[number]).any()
+        has_limit = np.isfinite(utilisation[number]).any()
         if has_limit:
             yield Measured(name, UTILISATION, SERVICE, SHARE, utilisation[number], counts)
         if has_limit or (queue[number] > 0).any():

@@ -31,8 +31,6 @@ from foundation_lab.analytics.usage.statistics import (
     TIMES,
     Figures,
     figures_of,
-    in_windows,
-    with_figures_of_roles,
 )
 from foundation_lab.clock import ModelClock, Moment
 from foundation_lab.formatting import count_text, unit_of
@@ -44,7 +42,7 @@ from foundation_lab.recording.missing_data import gaps_in
 from foundation_lab.recording.recording import Recording
 from foundation_lab.recording.time_units import CLOCK_UNIT, has_unknown_unit
 from foundation_lab.telemetry.pattern import StoredName
-from foundation_lab.telemetry.store_facts import POOL, QUEUE
+from foundation_lab.telemetry.store_facts import POOL
 from foundation_lab.time_units import HOW_TO_DECLARE_A_UNIT
 
 EVENT: Final = "foundation.simpy.resource"
@@ -65,6 +63,8 @@ _OF_STORES: Final = (
     "pool_size", "items", "mean_item_wait", "p95_item_wait", "items_left", "taken_share",
 )  # fmt: skip
 """The figures that follow `role`."""
+
+_IN_WINDOWS: Final = ("requests", "utilisation", "mean_level", "mean_queue", "mean_wait")
 
 _OF_SERVICES: Final = (
     "resource", "kind", "capacity", "requests", "utilisation", "mean_queue", "max_queue",
@@ -98,15 +98,12 @@ def resource_usage(
     continues its wait. For an event loop, an asynchronous server and cores, each step of work is a
     request. On shared cores, the requests beyond the number of cores count as waiting.
 
-    A SimPy store has a `role`. It is a ``pool`` if its items are borrowed and put back; a ``queue``
-    if they are jobs, which workers take one after the other; and a ``stock`` if customers take them
-    away, or nobody does. To choose the role, set it in the model, as in ``dock.role = "queue"``.
-    The gets of a queue are idle workers, so read its `mean_item_wait` instead of its `mean_wait`.
-    Surplus parts and unread signals are never the bottleneck. If one process acquires a slot or an
-    item and another releases it, both count as its holders, as do the stages between them.
-
-    A queue's worker is busy from the moment that it takes its first item, except while it waits for
-    a get, a put or a request. Every ``env.timeout`` therefore counts as work, even a break.
+    Every SimPy store has the waits of its gets, and the time that its items spent in it. The model
+    may declare its `role` before it runs, as in ``beds.role = "pool"``: a ``pool`` if its items are
+    borrowed and put back, a ``queue`` if they are jobs for workers, and a ``stock`` if they are
+    goods. Only a pool has a utilisation. The bottleneck is unknown if more waits at a store without
+    a role than at any other candidate. If one process acquires a slot or an item and another
+    releases it, both count as its holders.
 
     In a `Simulation`, a SimPy resource is found only if an attribute or a function variable of a
     service or workload refers to it when the run starts. `lab.record` captures the others, and
@@ -127,7 +124,7 @@ def resource_usage(
         window: A duration, to get the metrics over time. There is then a row for each resource
             and window: `time` (its start), `resource`, `kind`, `requests`, `utilisation`,
             `mean_level`, `mean_queue`, the `mean_wait` of the requests granted in it, `role`, and
-            the `mean_item_wait` of the items that were taken from a queue in it.
+            the `mean_item_wait` of the items that were taken from a store in it.
         rate_limiter: Whether to add a last row if the bottleneck is a rate limiter, which has no
             capacity or utilisation. Otherwise only the caption names it. Does not apply with `by`
             or `window`.
@@ -139,12 +136,10 @@ def resource_usage(
           If a name is taken, the kind is appended: ``api.cores``, ``db.pool``.
         - `capacity`: at the end; infinite without a limit
         - `requests`: for a store or container, the gets; so for the waits and `withdrawn`
-        - `utilisation`: the share of the slots' time in use; null for containers and stocks. A
+        - `utilisation`: the share of the slots' time in use; only resources and pools have it. A
           slot that is still in use after the model lowered the capacity counts as a slot. So do
           those of a service that is down, unless it never returns. Consumers that are scaled to
-          zero have no slots. For a store that is a queue, it is the share of time in which its
-          workers are neither starved nor blocked; null if that is unknown, as for workers that
-          poll.
+          zero have no slots.
         - `mean_level`: slots in use, items or amount
         - `mean_queue`, `max_queue`: waiting requests, or gets and puts
         - `mean_wait`, `p95_wait`, `max_wait`: with the requests that were granted at once. Shared
@@ -161,10 +156,10 @@ def resource_usage(
           must be at least 5 % of the time that work spends in the system, and its holders must be
           working, not starved or blocked; otherwise no resource is. Null if that is unknown, and
           the caption says why. To enlarge a queue means to add processes that take from it.
-        - `role`: that of a store; null in a frame of events, which do not tell items apart
+        - `role`: that which the model has declared for a store; null in a frame of events
         - `pool_size`: the items of a pool at the end, with those that are borrowed
-        - `items`, `items_left`: the items that entered a queue, and those still in it at the end
-        - `mean_item_wait`, `p95_item_wait`: the time in the queue of the items that were taken
+        - `items`, `items_left`: the items that entered a store, and those still in it at the end
+        - `mean_item_wait`, `p95_item_wait`: the time in the store of the items that were taken
         - `taken_share`: the share of the items that were taken, on which these waits rest
 
         Figures are null if the model hid the changes that they rest on, as by replacing a queue
@@ -240,15 +235,11 @@ def existing(usage: Usage) -> Array:
 def between_edges(usage: Usage, edges: Array) -> pl.DataFrame:
     """Return the rows of ``resource_usage(window=...)`` for any windows."""
     resources = usage.history.resources
-    numbers = np.arange(len(resources))
-    figures = in_windows(usage.history, edges, numbers)
+    figures = usage.in_windows(edges)
     times = pl.Series("time", np.tile(edges[:-1], len(resources)))
-    rows = numbers.repeat(len(edges) - 1)
-    has_roles = usage.by_role.history is not usage.history
-    meant = usage.in_windows_by_role(edges, numbers) if has_roles else figures
-    combined = with_figures_of_roles(figures, meant, usage.history, rows)
-    columns = [_column(name, combined[name]) for name in figures]
-    of_items = _roles(resources)[rows], _column("mean_item_wait", combined["mean_item_wait"])
+    rows = np.arange(len(resources)).repeat(len(edges) - 1)
+    columns = [_column(name, figures[name]) for name in _IN_WINDOWS]
+    of_items = _roles(resources)[rows], _column("mean_item_wait", figures["mean_item_wait"])
     return pl.DataFrame([times, *_names(resources)[rows], *columns, *of_items])
 
 
@@ -383,31 +374,23 @@ def _about(usage: Usage, groups: list[str], source: object) -> About:
 
 def _on_stores(usage: Usage) -> tuple[str, ...]:
     """Return a note on the figures of stores that are easily misread."""
-    stores = [resource for resource in usage.history.resources if resource.kind == "store"]
-    if any(store.role == QUEUE for store in stores):
-        return (
-            (
-                "for a queue, pending gets represent idle workers, and mean_item_wait is the jobs' "
-                "waiting time"
-            ),
-        )
-    if any(store.role is None and not store.lost for store in stores):
-        remedy = "pass the recording" if usage.recording is None else "record the model again"
-        return (
-            Note(
-                "a store's waiting times refer to its get requests",
-                f"for item waiting times, {remedy}",
-            ),
-        )
-    return ()
+    stores = [
+        each.name for each in usage.history.resources if each.kind == "store" and not each.lost
+    ]
+    if not stores:
+        return ()
+    statement = "a store's waiting times refer to its get requests"
+    if usage.recording is not None and usage.recording.facts.stores:
+        return (f"{statement}, and mean_item_wait is the time that its items spent in it",)
+    remedy = "pass the recording" if usage.recording is None else "record the model again"
+    return (Note(statement, f"for the time in store, {remedy}"),)
 
 
 def _on_bottleneck(usage: Usage) -> list[str]:
     found = usage.bottleneck
     if found.resource is not None:
-        staff = usage.staff.get(found.resource)
         return [
-            f"the bottleneck is {staff.text(found.resource) if staff else found.resource}",
+            f"the bottleneck is {found.resource}",
             *(f"note that {text}" for text in found.clauses),
         ]
     if found.clauses:

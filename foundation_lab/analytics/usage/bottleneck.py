@@ -19,7 +19,7 @@ the waits that appear at no resource, such as those for a supply without supplie
 
 from __future__ import annotations
 
-from collections.abc import Callable, Collection, Mapping
+from collections.abc import Callable, Collection, Mapping, Sequence
 from typing import Final
 
 import msgspec
@@ -86,6 +86,28 @@ def unknown_use(history: History, figures: Figures) -> Bottleneck | None:
         return None
     name = history.resources[is_unknown.argmax()].name
     return Bottleneck(None, {}, (f"the recording does not say how busy {name} was",))
+
+
+def unless_in_doubt(
+    found: Bottleneck, resources: Sequence[Resource], figures: Figures
+) -> Bottleneck:
+    """Return an unknown bottleneck if more waits at a store without a role than at the one found.
+
+    Either side of such a store may be the work. Its items may be jobs or goods, and those that wait
+    for one may be customers or idle workers. A store from which nothing is taken holds up nothing.
+    """
+    is_unclear = np.array([each.kind == "store" and each.role is None for each in resources], bool)
+    is_read = (figures["requests"] > 0) | (figures["taken_share"] > 0)
+    longer_side = np.fmax(figures["mean_level"], figures["mean_queue"])
+    unclear = np.nan_to_num(longer_side * (is_unclear & is_read))
+    has_items_waiting = np.array([each.role == QUEUE for each in resources], bool)
+    queues = np.where(has_items_waiting, figures["mean_level"], figures["mean_queue"])
+    rival = queues[[each.name == found.resource for each in resources]].sum()
+    if unclear.max(initial=0) <= rival:
+        return found
+    name = resources[unclear.argmax()].name
+    reason = f'the store {name} does not declare its role as "queue", "pool" or "stock"'
+    return Bottleneck(None, {}, (reason,))
 
 
 def find_bottleneck(

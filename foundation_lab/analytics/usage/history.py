@@ -42,7 +42,7 @@ class Resource(NamedTuple):
         is_shared: Whether requests share its slots, instead of taking turns.
         is_complete: Whether the requests that have no event are known.
         lost: Which figures are unknown: ``level``, ``all``, or none if it is empty.
-        role: The role of a store, if the recording states it; or ``undeclared`` for such a service.
+        role: The role of a store, if the model declares it; or ``undeclared`` for such a service.
         has_hidden_limit: Whether requests may wait at a limit that its capacity does not state.
     """
 

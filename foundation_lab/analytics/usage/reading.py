@@ -13,7 +13,12 @@ import numpy as np
 
 from foundation_lab.analytics.usage import permits
 from foundation_lab.analytics.usage.actors import Actors
-from foundation_lab.analytics.usage.bottleneck import Bottleneck, find_bottleneck, unknown_use
+from foundation_lab.analytics.usage.bottleneck import (
+    Bottleneck,
+    find_bottleneck,
+    unknown_use,
+    unless_in_doubt,
+)
 from foundation_lab.analytics.usage.custom_services import on_undeclared, with_undeclared
 from foundation_lab.analytics.usage.history import WITHOUT_SLOTS, Array, History, Resource
 from foundation_lab.analytics.usage.other_waits import with_other_waits
@@ -23,14 +28,20 @@ from foundation_lab.analytics.usage.simpy_models.resources import (
     has_first_states,
     history_of_changes,
 )
-from foundation_lab.analytics.usage.simpy_models.store_workers import Staff, staff_of, store_workers
-from foundation_lab.analytics.usage.simpy_models.stores import ByRole, by_role, with_roles
+from foundation_lab.analytics.usage.simpy_models.stores import (
+    ByRole,
+    by_role,
+    history_of_items,
+    with_roles,
+)
 from foundation_lab.analytics.usage.statistics import (
+    OF_ITEMS,
+    OF_POOLS,
     Figures,
     as_rows,
     figures_of,
     in_windows,
-    with_figures_of_roles,
+    with_further,
 )
 from foundation_lab.analytics.usage.surplus import without_surplus
 from foundation_lab.analytics.usage.time_in_system import TimeInSystem, time_in_system
@@ -42,7 +53,7 @@ from foundation_lab.recording.traces.balancers import replicas_of
 from foundation_lab.recording.work.custom_services import doubtful_utilisations, undeclared_services
 from foundation_lab.telemetry.events.simpy import ResourceChanged, is_simpy_model
 from foundation_lab.telemetry.resource_facts import measured
-from foundation_lab.telemetry.store_facts import QUEUE
+from foundation_lab.telemetry.store_facts import POOL, QUEUE, StoreFacts
 
 MOST_SORTED_EVENTS: Final = 2_000_000
 """Above this number of events, summaries and reports use totals, which need little memory."""
@@ -86,20 +97,22 @@ class Usage:
         if self.by_role.history is not self.history:
             plain = figures_of(self.history, self.first, self.last)
         meant = {name: values[self.by_role.places] for name, values in self.figures_by_role.items()}
-        numbers = np.arange(len(self.by_role.places))
-        is_queue, of_workers = self.history.in_role(QUEUE), np.full(len(numbers), np.nan)
-        if self._workers is not None:
-            rows, places = self._rows_of_workers(self._workers, numbers)
-            of_workers[rows] = figures_of(self._workers, self.first, self.last)["utilisation"][
-                places
-            ]
-        meant["utilisation"] = np.where(is_queue, of_workers, meant["utilisation"])
-        return with_figures_of_roles(plain, meant, self.history, numbers)
+        of_items = {} if self._items is None else figures_of(self._items, self.first, self.last)
+        return self._combined(plain, meant, of_items, np.arange(len(self.by_role.places)))
+
+    def in_windows(self, edges: Array) -> Figures:
+        """Return the figures of each resource in each window."""
+        every = np.arange(len(self.history.resources))
+        plain = meant = in_windows(self.history, edges, every)
+        if self.by_role.history is not self.history:
+            meant = self.in_windows_by_role(edges, every)
+        of_items = {} if self._items is None else in_windows(self._items, edges, every)
+        return self._combined(plain, meant, of_items, every.repeat(len(edges) - 1))
 
     @cached_property
     def by_role(self) -> ByRole:
         """The history in which pools and queues have slots."""
-        return by_role(self.history, () if self.recording is None else self.recording.facts.stores)
+        return by_role(self.history, self._stores)
 
     @cached_property
     def figures_by_role(self) -> Figures:
@@ -109,24 +122,12 @@ class Usage:
     def in_windows_by_role(self, edges: Array, chosen: Array) -> Figures:
         """Return `in_windows` for some resources, with the items of a queue as those that wait.
 
-        The utilisation and the level of a queue are those of its workers, if they are known.
+        A queue has no utilisation or level, because nothing shows when its workers are busy.
         """
         figures = in_windows(self.by_role.history, edges, self.by_role.places[chosen])
-        shape = len(chosen), len(edges) - 1
-        levels = {name: figures[name].reshape(shape) for name in ("utilisation", "mean_level")}
-        for values in levels.values():
-            values[self.history.in_role(QUEUE)[chosen]] = np.nan
-        if self._workers is not None:
-            rows, places = self._rows_of_workers(self._workers, chosen)
-            of_workers = in_windows(self._workers, edges, places)
-            for name, values in levels.items():
-                values[rows] = of_workers[name].reshape(-1, shape[1])
-        return figures | {name: values.ravel() for name, values in levels.items()}
-
-    @cached_property
-    def staff(self) -> dict[str, Staff]:
-        """The workers of each store that is a queue, if the recording shows them."""
-        return {} if self.recording is None else staff_of(self.recording)
+        is_queue = self.history.in_role(QUEUE)[chosen].repeat(len(edges) - 1)
+        unknown = ("utilisation", "mean_level")
+        return figures | {name: np.where(is_queue, np.nan, figures[name]) for name in unknown}
 
     @property
     def rows(self) -> list[dict[str, Any]]:
@@ -144,6 +145,7 @@ class Usage:
             )
         elif found is None:
             found = find_bottleneck(history, period, lambda: None, TimeInSystem)
+        found = unless_in_doubt(found, self.history.resources, self.figures)
         doubts = {} if self.recording is None else doubtful_utilisations(self.recording.facts)
         clauses = (*found.clauses, *on_undeclared(self._undeclared), *map(str, doubts.values()))
         return msgspec.structs.replace(found, clauses=clauses)
@@ -157,7 +159,7 @@ class Usage:
             return None
         place = names.index(self.bottleneck.resource)
         figures = figures_of(limiters, self.first, self.last)
-        figures = with_figures_of_roles(figures, figures, limiters, np.arange(len(names)))
+        figures = with_further(figures, OF_POOLS | OF_ITEMS, {}, np.zeros(len(names), bool))
         return [limiters.resources[place]], {name: each[[place]] for name, each in figures.items()}
 
     def edges(self, window: float) -> Array:
@@ -174,17 +176,20 @@ class Usage:
             )
         return np.append(self.first + window * np.arange(count), self.last)
 
-    @cached_property
-    def _workers(self) -> History | None:
-        """The history of the workers of those queues whose utilisation is known."""
-        found = None if self.recording is None else store_workers(self.recording)
-        return found.history if found is not None and found.history.resources else None
+    def _combined(self, plain: Figures, meant: Figures, of_items: Figures, rows: Array) -> Figures:
+        """Add the figures of pools and of items, given the resource of each row."""
+        followed = {store.name for store in self._stores}
+        has_items = np.array([each.name in followed for each in self.history.resources], bool)
+        figures = with_further(plain, OF_POOLS, meant, self.history.in_role(POOL)[rows])
+        return with_further(figures, OF_ITEMS, of_items, has_items[rows])
 
-    def _rows_of_workers(self, workers: History, chosen: Array) -> tuple[Array, Array]:
-        """Return which of some resources have a history of workers, and their indices in it."""
-        numbers = {each.name: number for number, each in enumerate(workers.resources)}
-        places = np.array([numbers.get(self.history.resources[n].name, -1) for n in chosen], int)
-        return np.flatnonzero(places >= 0), places[places >= 0]
+    @property
+    def _stores(self) -> tuple[StoreFacts, ...]:
+        return () if self.recording is None else self.recording.facts.stores
+
+    @cached_property
+    def _items(self) -> History | None:
+        return history_of_items(self.history, self._stores) if self._stores else None
 
     @cached_property
     def _undeclared(self) -> frozenset[str]:
@@ -274,8 +279,7 @@ def _bottleneck_of(
     if history.holds_goods().any() and (known := actors.requesters(history.spans)):
         history = permits.with_loans(history, known.of_spans)
     if history.having(*WITHOUT_SLOTS).any() and (known := actors.requesters(history.spans)):
-        who, stores = known.of_spans, recording.facts.stores
-        history = without_surplus(history, who, actors.are_jobs(who), stores)
+        history = without_surplus(history, known.of_spans, actors.are_jobs(known.of_spans))
     if limiters is not None:
         history = permits.with_limiters(history, limiters)
     history = with_undeclared(with_other_waits(history, recording), recording, undeclared)

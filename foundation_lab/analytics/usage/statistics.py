@@ -20,7 +20,6 @@ from foundation_lab.analytics.usage.history import (
     rounding_error,
 )
 from foundation_lab.telemetry.resource_facts import BUFFERED, GRANTED, HOLDING, WITHDRAWN
-from foundation_lab.telemetry.store_facts import POOL, QUEUE
 
 Figures = dict[str, Array]
 """Columns with a value for each resource; NaN if it is unknown or does not apply."""
@@ -36,19 +35,18 @@ TIMES: Final = (
     "p95_item_wait",
 )  # fmt: skip
 
-_OF_ROLES: Final = {
-    POOL: {"utilisation": "utilisation", "mean_hold": "mean_hold", "pool_size": "capacity"},
-    QUEUE: {
-        "utilisation": "utilisation",
-        "items": "requests",
-        "mean_item_wait": "mean_wait",
-        "p95_item_wait": "p95_wait",
-        "items_left": "waiting_without_puts",
-        "taken_share": "granted_share",
-        "items_removed": "withdrawn",
-    },
+OF_POOLS: Final = {"utilisation": "utilisation", "mean_hold": "mean_hold", "pool_size": "capacity"}
+"""The figures that a pool adds to a store, and their names for a resource with slots."""
+
+OF_ITEMS: Final = {
+    "items": "requests",
+    "mean_item_wait": "mean_wait",
+    "p95_item_wait": "p95_wait",
+    "items_left": "waiting_without_puts",
+    "taken_share": "granted_share",
+    "items_removed": "withdrawn",
 }
-"""The figures that each role adds to a store, and their names for a resource with slots."""
+"""The figures of a store's items, and their names in a history in which these wait."""
 
 
 def figures_of(history: History, first: float, last: float) -> Figures:
@@ -105,25 +103,21 @@ def in_windows(history: History, edges: Array, chosen: Array) -> Figures:
     return _mask_unknown(figures, history, resource)
 
 
-def with_figures_of_roles(
-    figures: Figures, of_slots: Figures, history: History, resource: Array
+def with_further(
+    figures: Figures, names: Mapping[str, str], further: Figures, applies: Array
 ) -> Figures:
-    """Return the figures of a history together with those that the roles of its stores add.
+    """Return the figures, with some further ones in the rows to which these apply.
 
     Args:
         figures: The figures of the plain history.
-        of_slots: For the same rows, the statistics of the history in `stores.ByRole`.
-        history: The plain history.
-        resource: The index of the resource of each row.
+        names: `OF_POOLS` or `OF_ITEMS`.
+        further: For the same rows, the figures of the history that those names refer to.
+        applies: Whether each row gets them.
     """
-    combined = dict(figures)
-    for role, names in _OF_ROLES.items():
-        has_role = history.in_role(role)[resource]
-        for name, name_of_slots in names.items():
-            if name_of_slots in of_slots:
-                known = combined.get(name, np.nan)
-                combined[name] = np.where(has_role, of_slots[name_of_slots], known)
-    return combined
+    return figures | {
+        name: np.where(applies, further.get(source, np.nan), figures.get(name, np.nan))
+        for name, source in names.items()
+    }
 
 
 def as_rows(resources: Sequence[Resource], figures: Mapping[str, Array]) -> list[dict[str, Any]]:

@@ -40,7 +40,6 @@ from foundation_lab.experiments.gating.recorded import (
     model_or_recording,
 )
 from foundation_lab.experiments.gating.setting import changes_in, setting_of
-from foundation_lab.experiments.gating.timer_wins import on_timer_wins
 from foundation_lab.experiments.gating.weak_limits import on_weak_limits
 from foundation_lab.experiments.journeys import wanted_for
 from foundation_lab.experiments.layout import Layout
@@ -503,7 +502,7 @@ class Verdicts(Result, Redirecting):
 
     @property
     def _advisories(self) -> list[Advisory]:
-        return [*self.results._advisories, *on_timer_wins(self._complete.values())]
+        return list(self.results._advisories)
 
     def _setting(self) -> list[str]:
         if self._is_recorded or self._overrides is None:

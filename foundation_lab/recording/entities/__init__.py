@@ -1,19 +1,12 @@
-"""Reconstructs the entities of a SimPy model: its processes, queue items and their journeys.
+"""What was observed of the processes of a SimPy model.
 
-Start with `journeys`, which combines the rows from `processes` and `items` into each entity's time
-in the system. `steps` breaks that time down. For resource usage across preemptions, see
-`recording.work.visits`.
+Nothing here says what an entity is, or whether it failed: a cache hit and a customer who balks
+produce the same events. Only the model can declare that; see `recording.work.declared`.
 
-The input is the set of arrays in `tables`, from which five modules infer the model's structure:
-
-- `replies`: which items a producer waited on for a reply.
-- `waits`: what each process waited for.
-- `roles`: which processes are entities, and which are sources or workers.
-- `handling`: when a worker finished with an item.
-- `links`: which process or item continues the journey of another.
-
-The inference is frozen. Where it fails, the user declares the entity with a span or an event; see
-`recording.work.declared`.
-
-`arrays` contains their shared search routines, and `frames` their shared columns.
+- `processes`: a row for each process, with its lifetime.
+- `counts`: the exceptions and timer wins of each process function.
+- `steps`: breaks down a lifetime, following the processes that it awaits.
+- `waits`: for how long each request and sub-process blocked its process.
+- `tables`: the processes and requests as arrays, which the others read.
+- `arrays`: their shared search routines.
 """

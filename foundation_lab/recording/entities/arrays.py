@@ -27,18 +27,6 @@ def marked(size: int, positions: Array) -> Array:
     return mask
 
 
-def largest(size: int, owners: Array, values: Array) -> Array:
-    """Return each owner's largest value, or -inf if it has none."""
-    found = np.full(size, -np.inf)
-    np.maximum.at(found, owners, values.astype(float, copy=False))
-    return found
-
-
-def smallest(size: int, owners: Array, values: Array) -> Array:
-    """Return each owner's smallest value, or inf if it has none."""
-    return -largest(size, owners, -values.astype(float, copy=False))
-
-
 def keys(owners: Array, times: Array) -> Array:
     """Encode (owner, time) pairs as complex numbers, which numpy sorts lexicographically."""
     both = np.empty(len(owners), complex)

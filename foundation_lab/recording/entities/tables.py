@@ -1,4 +1,4 @@
-"""The processes, requests and items of a SimPy model as arrays.
+"""The processes and requests of a SimPy model as arrays.
 
 Processes and requests are indexed by their number, and index 0 means "none". The time of something
 that has not happened yet is infinite. The tables cover the whole run, including the warm-up.
@@ -17,7 +17,7 @@ import polars as pl
 from foundation_lab.recording.entities.arrays import Array, integers, marked, pairs
 from foundation_lab.telemetry.entity_facts import EntityFacts
 from foundation_lab.telemetry.events import simpy
-from foundation_lab.telemetry.store_facts import POOL, QUEUE, STAY_FIELDS
+from foundation_lab.telemetry.store_facts import POOL, STAY_FIELDS
 
 if TYPE_CHECKING:
     from foundation_lab.recording.recording import Recording
@@ -50,6 +50,14 @@ def once_per_recording(find: Callable[[Recording], T]) -> Callable[[Recording], 
 def relations_of(recording: Recording) -> EntityFacts:
     """Return the `EntityFacts` of a recording, or empty ones if it has none."""
     return recording.facts.entities or EntityFacts()
+
+
+def record_again(what: str) -> ValueError:
+    """Return the error for information that a recording from an older version lacks."""
+    return ValueError(
+        f"Cannot compute {what}, because this recording lacks the links between processes. Record "
+        "the model again with lab.record()."
+    )
 
 
 class Processes(NamedTuple):
@@ -109,19 +117,16 @@ class Requests(NamedTuple):
 
     Attributes:
         names: The names of the resources, stores and containers.
-        roles: For each name, the role of the store, if it is a store.
         resource: The index into `names`.
         action: `SLOT`, `PUT` or `GET`, or -1 if the request was replaced or changes were missed.
         process: The process that made the request.
         principal: The process on whose behalf it was made.
         answered: When it was granted or withdrawn.
         released: When the slot was released.
-        level: The level of the resource after the grant.
         is_attended: Whether the process was still waiting for the request when it was answered.
     """
 
     names: list[str]
-    roles: Array
     resource: Array
     action: Array
     process: Array
@@ -129,24 +134,19 @@ class Requests(NamedTuple):
     asked: Array
     answered: Array
     released: Array
-    level: Array
     is_granted: Array
     is_preempted: Array
     is_attended: Array
-
-    def at_queues(self, action: int) -> Array:
-        """Return the request numbers of the puts, or of the gets, on queues."""
-        return np.flatnonzero((self.action == action) & (self.roles == QUEUE)[self.resource])
 
 
 @once_per_recording
 def requests_of(recording: Recording) -> Requests:
     """Return the slot requests, gets and puts in a recording."""
-    columns = ["time", "resource", "change", "action", "request", "level"]
+    columns = ["time", "resource", "change", "action", "request"]
     events, facts = recording.frame(simpy.ResourceChanged, columns), recording.facts
     names = events["resource"].unique(maintain_order=True).to_list() or [""]
-    role_of = {store.name: store.role for store in facts.stores}
-    roles = np.array([role_of.get(name, "") for name in names])
+    pools = [store for store in facts.stores if store.role == POOL]
+    is_pool = np.isin(names, [pool.name for pool in pools])
     number, time = events["request"].to_numpy(), events["time"].to_numpy()
     resources, change = _codes(events["resource"], names), _codes(events["change"], _CHANGES)
     actions = _codes(events["action"], (*_ACTIONS, "all"))
@@ -163,15 +163,13 @@ def requests_of(recording: Recording) -> Requests:
 
     resource, action = _placed(size, number, resources, 0), _placed(size, number, actions, -1)
     is_lost = marked(len(names), resources[actions == len(_ACTIONS)])
-    action[(action == GET) & (roles == POOL)[resource]] = SLOT
+    action[(action == GET) & is_pool[resource]] = SLOT
     action[ended_by("merged") | is_lost[resource]] = action[0] = -1
     is_granted = ended_by("granted", "released", "preempted")
     withdrawn = np.where(ended_by("withdrawn", "declined"), last_time, np.inf)
     released = np.where(ended_by("released", "preempted"), last_time, np.inf)
-    for store in facts.stores:
-        if store.role == POOL:
-            loans = _fields(store.stays)
-            released[loans["get"].astype(int)] = loans["done"]
+    loans = _fields(b"".join(pool.stays for pool in pools))
+    released[loans["get"].astype(int)] = loans["done"]
 
     requesters, relations = integers(facts.requesters), relations_of(recording)
     principal = _placed(size, np.arange(len(requesters)) + 1, requesters, 0)
@@ -180,7 +178,6 @@ def requests_of(recording: Recording) -> Requests:
     process[made] = askers
     return Requests(
         names=names,
-        roles=roles,
         resource=resource,
         action=action,
         process=process,
@@ -188,85 +185,9 @@ def requests_of(recording: Recording) -> Requests:
         asked=of_last("requested", time),
         answered=np.where(is_granted, of_last("granted", time), withdrawn),
         released=released,
-        level=of_last("granted", events["level"].to_numpy()),
         is_granted=is_granted,
         is_preempted=ended_by("preempted"),
         is_attended=~marked(size, integers(relations.unattended)),
-    )
-
-
-class Items(NamedTuple):
-    """The items that were put into stores, including those whose put was not granted.
-
-    Attributes:
-        number: The item's number in `EntityFacts`.
-        store: The index of its store in `Requests.names`.
-        putter: The process that put it.
-        start: When the put was requested, even if the store was full.
-        left: When the item was taken or removed, or its put was withdrawn.
-        put, get, taker: See `STAY_FIELDS`.
-        is_queued: Whether the store is a queue.
-        is_taken: Whether a process took the item to work on it.
-    """
-
-    number: Array
-    store: Array
-    putter: Array
-    start: Array
-    entered: Array
-    left: Array
-    put: Array
-    get: Array
-    taker: Array
-    is_queued: Array
-    is_taken: Array
-
-    def positions(self, numbers: Array) -> Array:
-        """Convert item numbers to indices, with -1 for unknown items."""
-        both = np.append(self.number, numbers)
-        size = both.max(initial=0) - both.min(initial=0) + 1  # negative numbers count from the end
-        found: Array = _placed(size, self.number, np.arange(len(self.number)), -1)[numbers]
-        return found
-
-
-@once_per_recording
-def items_of(recording: Recording) -> Items:
-    """Return the items of a recording."""
-    requests, stores = requests_of(recording), recording.facts.stores
-    stays = _fields(b"".join(store.stays for store in stores))
-    position_of = {name: position for position, name in enumerate(requests.names)}
-    sizes = [len(store.stays) // (8 * len(STAY_FIELDS)) for store in stores]
-    store = np.array([position_of[each.name] for each in stores], int).repeat(sizes)
-    puts = requests.at_queues(PUT)
-    outside = puts[~requests.is_granted[puts]]
-
-    def with_outside(field: str, value: Array | float) -> Array:
-        return np.append(stays[field], np.broadcast_to(value, len(outside)))
-
-    store = np.append(store, requests.resource[outside])
-    put = with_outside("put", outside).astype(int)
-    get, taker = with_outside("get", 0).astype(int), with_outside("taker", 0).astype(int)
-    entered, left = (
-        with_outside("entered", np.inf),
-        with_outside("left", requests.answered[outside]),
-    )
-    number, putter = put.copy(), requests.process[put]
-    if recording.facts.entities is not None:
-        number[put == 0] = added = integers(b"".join(each.added for each in stores))
-        putter[put == 0] = integers(recording.facts.entities.adders)[-added - 1]
-    has_gets = marked(len(requests.names), store[get > 0])
-    return Items(
-        number=number,
-        store=store,
-        putter=putter,
-        start=np.where(put > 0, requests.asked[put], entered),
-        entered=entered,
-        left=left,
-        put=put,
-        get=get,
-        taker=taker,
-        is_queued=(requests.roles == QUEUE)[store],
-        is_taken=(entered <= left) & (left < np.inf) & ((get > 0) | ~has_gets[store]),
     )
 
 
@@ -276,15 +197,14 @@ class Sleeps(NamedTuple):
     process: Array
     start: Array
     end: Array
-    event: Array
     has_occurred: Array
 
 
 def sleeps_of(recording: Recording) -> Sleeps:
     """Return the waits for plain events in a recording."""
-    packed = np.frombuffer(relations_of(recording).sleeps).reshape(-1, len(Sleeps._fields))
-    process, start, end, event, has_occurred = packed.T
-    return Sleeps(process.astype(int), start, end, event.astype(int), has_occurred > 0)
+    packed = np.frombuffer(relations_of(recording).sleeps).reshape(-1, 5)
+    process, start, end, _, has_occurred = packed.T
+    return Sleeps(process.astype(int), start, end, has_occurred > 0)
 
 
 def _fields(stays: bytes) -> dict[str, Array]:

@@ -38,6 +38,9 @@ OF_RESOURCES: Final[dict[str, Unit]] = {
 }
 """The keys of a resource, apart from `STARTED_WITHIN`. They are columns of `resource_usage`."""
 
+OF_PROCESSES: Final[dict[str, Unit]] = {"exceptions": "number", "timer_wins": "number"}
+"""The keys that only a process function of a SimPy model has."""
+
 REACH: Final = "reach"
 REDELIVERED: Final = "redelivered"
 PARTICULAR: Final[dict[str, Unit]] = {
@@ -144,9 +147,9 @@ def unit_of(key: str) -> Unit | None:
     """Return what a key measures, or ``None`` if it is not in the vocabulary."""
     if deadline_of(key):
         return "share"
-    return (
-        "time" if quantile_of(key) is not None else (OF_WORK | OF_RESOURCES | PARTICULAR).get(key)
-    )
+    if quantile_of(key) is not None:
+        return "time"
+    return (OF_WORK | OF_RESOURCES | OF_PROCESSES | PARTICULAR).get(key)
 
 
 def is_share(key: str) -> bool:
@@ -161,7 +164,13 @@ def is_of_resources(key: str) -> bool:
 
 def is_of_work(key: str) -> bool:
     """Return whether every stream has this key."""
-    return unit_of(key) is not None and not is_of_resources(key) and key not in PARTICULAR
+    is_deadline_of_work = key.startswith(SUCCESS_WITHIN) and deadline_of(key) is not None
+    return key in OF_WORK or quantile_of(key) is not None or is_deadline_of_work
+
+
+def is_of_outcomes(key: str) -> bool:
+    """Return whether a key counts successes or failures."""
+    return key in {"success", "error_rate", "failed", "goodput"} or key.startswith(SUCCESS_WITHIN)
 
 
 def is_in_totals(key: str) -> bool:
@@ -179,14 +188,14 @@ def higher_is_better(key: str) -> bool | None:
     return False if is_cost or quantile_of(key) is not None else None
 
 
-def title(key: str) -> str:
-    """Return a key as it reads in a sentence.
+def title(key: str, quantity: str = "latency") -> str:
+    """Return a key as it reads in a sentence. `quantity` is the word for the duration.
 
     >>> title("p99"), title("error_rate"), title("success_within_2s")
     ('p99 latency', 'error rate', 'success within 2 s')
     """
     if quantile_of(key) is not None:
-        return f"{key.replace('_', '.')} latency"
+        return f"{key.replace('_', '.')} {quantity}"
     if deadline_of(key):
         key = re.sub(r"(?<=\d)(?=[a-z]+$)", " ", key)
     return _TITLES.get(key, key.replace("_", " "))
@@ -233,7 +242,9 @@ def require_known(name: str) -> None:
     if unit_of(key):
         return
     hint = "Use a name such as 'web.error_rate', 'web.p99' or 'db.utilisation'."
-    if similar := nearest(key, [*OF_WORK, *_USUAL_PERCENTILES, *OF_RESOURCES, *PARTICULAR]):
+    if similar := nearest(
+        key, [*OF_WORK, *_USUAL_PERCENTILES, *OF_RESOURCES, *OF_PROCESSES, *PARTICULAR]
+    ):
         hint = f"Did you mean {join(whose, similar[0])!r}?"
     raise UnknownName(f"Unknown metric {name!r}. {suggestion_for(name) or hint}")
 

@@ -6,7 +6,7 @@ modules find the work items:
 - `rows`: a dataframe for each built-in kind of work.
 - `deliveries`: when messages waited for a consumer, in their queue or in a prefetch buffer.
 - `traced_messages`: messages in imported traces.
-- `stores`, `visits`: work at SimPy stores, and resource usage that resumes after preemption.
+- `stores`: the items in SimPy stores, and the loans of pools.
 - `custom_events`: user-defined events that have a duration.
 - `custom_services`: the services whose waiting and service cannot be separated.
 - `service_calls`: the calls that count towards each service.

@@ -187,11 +187,6 @@ def resource_uses(recording: Recording) -> pl.DataFrame:
     A store that is a pool counts as a resource.
     """
     is_counted = pl.col("start") >= (recording.facts.warm_up or -float("inf"))
-    return numbered_resource_uses(recording).filter(is_counted).drop("request")
-
-
-def numbered_resource_uses(recording: Recording) -> pl.DataFrame:
-    """Return the `resource_uses` of the whole run, with the number of each `request`."""
     changes = as_changes_of_slots(recording.frame(simpy.ResourceChanged), recording)
     lost = changes.filter(change="lost", action="all")["resource"]
     change, time = pl.col("change"), pl.col("time")
@@ -204,12 +199,11 @@ def numbered_resource_uses(recording: Recording) -> pl.DataFrame:
             start=time.filter(change == "requested").first(),
             granted=time.filter(change == "granted").last(),
         )
-        .filter(change != "merged", pl.col("start").is_not_null())
+        .filter(change != "merged", is_counted)
     )
     has_ended = change.is_in(list(_ENDS_OF_A_USE))
     end = pl.when(has_ended).then(time)
     return uses.select(
-        "request",
         "start",
         "correlation_id",
         "resource",

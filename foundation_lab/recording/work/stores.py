@@ -1,7 +1,4 @@
-"""The work at the stores of a SimPy model: the loans of pools, and the items of queues.
-
-`foundation_lab.simulation.simpy_models.stores` finds the role of each store.
-"""
+"""The work at the stores of a SimPy model: the loans of pools, and the items of all others."""
 
 from __future__ import annotations
 
@@ -70,12 +67,18 @@ def as_changes_of_slots(changes: pl.DataFrame, recording: Recording) -> pl.DataF
 
 
 def queued_items(recording: Recording) -> pl.DataFrame:
-    """Return the items of queues after the warm-up, each from its put until it was taken."""
+    """Return the items in stores after the warm-up, each from its put until it was taken.
+
+    A pool has loans instead. A store from which nothing was ever taken only collects results,
+    unless it is declared as a queue.
+    """
     first, last = recording.horizon
     first = max(first, recording.facts.warm_up or -math.inf)
     until = last if recording.facts.whole_run is None else recording.facts.whole_run.until
     is_inside = pl.col("entered").is_between(first, last, "left" if last < until else "both")
-    stays = stays_of(recording.facts.stores).filter(is_inside, role=QUEUE)
+    is_read = pl.col("left").is_finite().any().over("resource") | pl.col("role").eq_missing(QUEUE)
+    stays = stays_of(recording.facts.stores)
+    stays = stays.filter(is_inside, is_read, pl.col("role").ne_missing(POOL))
     has_left = pl.col("left").is_finite() & (pl.col("left") <= until)
     changes = recording.frame(
         simpy.ResourceChanged, ["sequence", "time", "resource", "change", "request"]

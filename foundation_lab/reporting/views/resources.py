@@ -19,7 +19,6 @@ from foundation_lab.summary.simpy_models import OWN_UNIT
 from foundation_lab.telemetry.store_facts import QUEUE
 
 if TYPE_CHECKING:
-    from foundation_lab.analytics.usage.simpy_models.store_workers import Staff
     from foundation_lab.recording.recording import Recording
     from foundation_lab.reporting.drawing.scales import Numbers
     from foundation_lab.summary.simpy_models import ModelResource
@@ -65,17 +64,13 @@ def resources_of(recording: Recording, summary: Summary, most: int = MOST_RESOUR
 
     cells = [f"<small>{heading}</small>" for heading in _HEADINGS]
     for resource, number, level, queue in zip(shown, places[chosen], levels, queues, strict=True):
-        staff = usage.staff.get(resource.resource)
-        top = (
-            staff.size
-            if staff
-            else _top(history.steps.capacity[history.steps.resource == number], level)
+        top = _top(history.steps.capacity[history.steps.resource == number], level)
+        no_level = (
+            "not known" if resource.role == QUEUE or resource.mean_level is None else "0 throughout"
         )
-        figure = resource.utilisation if resource.role == QUEUE else resource.mean_level
-        no_level = "not known" if figure is None else "0 throughout"
         name = safe(resource.resource, _LONGEST_NAME)
         cells += [
-            f"<div><b>{name}</b><small>{_level_text(resource, top, staff)}</small></div>",
+            f"<div><b>{name}</b><small>{_level_text(resource, top)}</small></div>",
             _panel(band, area(level / top, "busy", _HEIGHTS), no_level),
             _panel(band, area(queue / longest, "wait", _HEIGHTS), "nothing waited"),
             _wait_text(resource, in_model_time=unit is None),
@@ -108,14 +103,9 @@ def _panel(band: str, shapes: str, otherwise: str) -> str:
     return f'<div class="panel">{stretched(shapes, WINDOWS)}{band}</div>'
 
 
-def _level_text(resource: ModelResource, top: float, staff: Staff | None) -> str:
+def _level_text(resource: ModelResource, top: float) -> str:
     if resource.role == QUEUE:
-        if staff is None or resource.utilisation is None:
-            return "queue of items"
-        workers = safe(
-            f"{count_text(staff.size, 'worker')} ({', '.join(staff.functions)})", _LONGEST_NAME
-        )
-        return f"{workers}, {share_text(resource.utilisation)} busy"
+        return "queue of items"
     if resource.has_slots:
         return f"{share_text(resource.utilisation)} of {number_text(top)} busy"
     return f"mean level {number_text(resource.mean_level)} of {number_text(top)}"
@@ -128,6 +118,9 @@ def _wait_text(resource: ModelResource, *, in_model_time: bool) -> str:
         text = partial(model_time_text, in_model_time=in_model_time)
         waits = f"mean {text(waiters.mean_wait)}, p95 {text(waiters.p95_wait)}"
     counts = [count_text(waiters.total, waiters.noun)]
+    if resource.role != QUEUE and resource.mean_item_wait is not None:
+        stay = model_time_text(resource.mean_item_wait, in_model_time=in_model_time)
+        counts.append(f"mean time in store {stay}")
     left_out = {"still waiting": waiters.still_waiting, "gave up": waiters.withdrawn}
     counts += [f"{count:,} {text}" for text, count in left_out.items() if count]
     return f"<div>{waits}<small>{', '.join(counts)}</small></div>"

@@ -6,9 +6,7 @@ its behaviour. Start with `block`, which detects new resources and processes.
 - `run`: the recording of one environment, built on `simulation.watching`.
 - `stores`: tracks items through stores.
 - `assigned_items`: tracks the lists that a model assigns to ``store.items``.
-- `lineage`: tracks work that is handed from one process to another.
-- `relations`: records the relationships needed to reconstruct journeys.
-- `races`: decides whether a process gave up because of a timer.
+- `races`: notes when a timer wins a race.
 - `model_bus`: records the events and spans that a plain SimPy model emits itself.
 - `script`: runs a model that is a Python script.
 """

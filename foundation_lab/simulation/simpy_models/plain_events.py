@@ -33,11 +33,10 @@ class Waiters(list[Any]):
         run_of: Returns the run of an environment by its id, while that is recorded.
     """
 
-    __slots__ = ("_env", "_number", "_run_of", "_waits")
+    __slots__ = ("_env", "_run_of", "_waits")
 
     def __init__(self, env: Any, run_of: Callable[[int], Run | None]) -> None:
         self._env = env
-        self._number = 0
         self._run_of = run_of
         self._waits: dict[int, tuple[Any, float]] = {}
 
@@ -71,8 +70,7 @@ class Waiters(list[Any]):
         self, run: Run, process: Any, began: float, end: float, *, has_occurred: bool = False
     ) -> None:
         if end > began and (number := run.own_number(process)):
-            self._number = self._number or next(run.event_numbers)
-            run.relations.sleeps.fromlist([number, began, end, self._number, has_occurred])
+            run.sleeps.fromlist([number, began, end, 0, has_occurred])
 
     def __iter__(self) -> Iterator[Any]:
         run = self._run_of(id(self._env))

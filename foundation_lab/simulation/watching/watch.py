@@ -33,9 +33,6 @@ _RARE_CHANGES: Final = ("insert", "extend", "clear", "__delitem__", "__setitem__
 _STEPS_OF_SIMPY: Final = frozenset({"_do_put", "_do_get"})
 """The methods in which a store changes its items for a put or a get."""
 
-_MOST_POLLERS: Final = 100
-"""A store with more takers has customers, whose looks at it are not worth noticing."""
-
 
 class Watch:
     """Emits the changes of a container; its subclasses do so for a store and for a resource.
@@ -273,7 +270,6 @@ class StoreWatch(Watch):
     last_level = 0
     _items: _Items | None = None
     _watches_get = False
-    _may_be_polled = True
 
     def level(self) -> float:
         """Return the number of items, for an event."""
@@ -300,12 +296,6 @@ class StoreWatch(Watch):
         result = self._run.adjust(self, partial(method, items, *arguments))
         self.ledger.edited(method.__name__, arguments, result)
         return result
-
-    def _notice_polls(self) -> None:
-        """Notice looks at the empty store, until a get has to wait or many processes have come."""
-        self._may_be_polled = self.last_level > 0 and self.ledger.takers <= _MOST_POLLERS
-        if self._items is not None:
-            self._items.__class__ = _PolledItems if self._may_be_polled else _Items
 
     def _is_moving_an_item(self) -> bool:
         """Return whether an item that now leaves the list of items stays in the store.
@@ -344,13 +334,6 @@ class StoreWatch(Watch):
         def append_get(request: Any) -> None:
             watched_append(request)
             self.ledger.asked(requesters[waiting[request][0] - 1])
-            if self._may_be_polled:
-                self._notice_polls()
-
-        def append_put(request: Any) -> None:
-            watched_append(request)
-            number, item = waiting[request][0], getattr(request, "item", None)
-            self.ledger.offered(item, number, request.proc, requesters[number - 1])
 
         def pop(index: int = -1) -> Any:
             request = plain_pop(index)
@@ -370,7 +353,9 @@ class StoreWatch(Watch):
                 ledger.granted(request, number, action)
             return request
 
-        queue.append, queue.pop = append_get if action == "get" else append_put, pop
+        queue.pop = pop
+        if action == "get":
+            queue.append = append_get
 
     def _replace_lists(self) -> None:
         super()._replace_lists()
@@ -533,16 +518,6 @@ class _Items(list[Any]):
 
     def __reduce_ex__(self, _protocol: object) -> tuple[Any, ...]:
         return list, (), None, iter(self)
-
-
-class _PolledItems(_Items):
-    """The items of a store at which no get has had to wait, so that its takers may be polling."""
-
-    def __len__(self) -> int:
-        length = list.__len__(self)
-        if not length and self.watch is not None:
-            self.watch.ledger.seen_empty()
-        return length
 
 
 def _adjusting(change: Callable[..., Any]) -> Callable[..., Any]:

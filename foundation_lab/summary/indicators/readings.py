@@ -7,16 +7,26 @@ from typing import TYPE_CHECKING, Final
 
 import numpy as np
 import polars as pl
+from msgspec.structs import replace
 
 from foundation_lab.analytics.metrics.definitions import Rules, percentiles_of
 from foundation_lab.analytics.metrics.ledger import pieces_of
 from foundation_lab.errors import UnknownName
+from foundation_lab.recording.entities.counts import process_counts
 from foundation_lab.recording.excerpt import whole_run
 from foundation_lab.recording.failures.cautions import cautions_on_failures
 from foundation_lab.recording.objectives import names
 from foundation_lab.recording.objectives.declaring import OF_JOURNEYS, Objective
 from foundation_lab.recording.time_units import has_unknown_unit
-from foundation_lab.recording.work.kinds import JOURNEYS, LEADERLESS, MESSAGES, Work, has_clients
+from foundation_lab.recording.work.declared.entities import HOW_TO_DECLARE
+from foundation_lab.recording.work.kinds import (
+    JOURNEYS,
+    LEADERLESS,
+    MESSAGES,
+    OBSERVED,
+    Work,
+    has_clients,
+)
 from foundation_lab.recording.work.leaderless import ELECTED
 from foundation_lab.summary import requests
 from foundation_lab.summary.indicators import particular
@@ -48,6 +58,11 @@ UNKNOWN_UNIT: Final = (
 
 _NEED_OUTCOMES: Final = ("success", "error_rate", "failed")
 
+_UNKNOWN_WINS: Final = (
+    "the process races timeouts against each other, or was recorded by an earlier version; "
+    + HOW_TO_DECLARE
+)
+
 _IDLE: Final = total_of((), Latency(), seconds=1)
 
 
@@ -75,6 +90,8 @@ class Meter:
             raise Unmeasurable(f"this part of the run starts at {begin:g}")
         if names.is_of_resources(objective.key):
             return self._of_resource(objective)
+        if objective.key in names.OF_PROCESSES:
+            return self._of_processes(objective)
         if objective.key in names.PARTICULAR:
             return Reading(
                 particular.value_of(self._run, objective), defects=self._run.facts.defects
@@ -103,6 +120,8 @@ class Meter:
         account = self._account(work, objective)
         included = [each for each in account.groups if group in {None, each.name}]
         totals = account.total if group is None else next(iter(included), _IDLE)
+        if work.kind in OBSERVED:  # a sweep derives further metrics from these totals
+            totals = replace(totals, success=None)
         reading = reading_of_totals(key, totals)._replace(
             defects=run.facts.defects,
             plural=work.kind.plural,
@@ -116,6 +135,14 @@ class Meter:
             (value,) = percentiles_of(self.latencies(objective), [reading.quantile])
             return reading._replace(value=value)
         return reading
+
+    def _of_processes(self, objective: Objective) -> Reading:
+        counts = process_counts(self._run, objective.start, objective.until)
+        if objective.client not in counts:
+            raise UnknownName.among("process", objective.client, list(counts))
+        if (count := counts[objective.client][objective.key]) is None:
+            raise Unmeasurable(_UNKNOWN_WINS)
+        return Reading(count, defects=self._run.facts.defects)
 
     def _of_leaderless(self, objective: Objective, reading: Reading) -> Reading | None:
         """Judge a cluster that never lost its leader, or that ends without one."""

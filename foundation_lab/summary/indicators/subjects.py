@@ -11,15 +11,18 @@ from foundation_lab.analytics.usage.reading import Usage
 from foundation_lab.errors import UnknownName
 from foundation_lab.formatting import first_few
 from foundation_lab.recording.objectives.declaring import OF_JOURNEYS, Objective
+from foundation_lab.recording.objectives.names import is_of_outcomes
 from foundation_lab.recording.work import kinds
 from foundation_lab.recording.work.custom_events import is_nested, own_work_of
 from foundation_lab.recording.work.custom_services import undeclared_services
-from foundation_lab.recording.work.declared.entities import leading_work
+from foundation_lab.recording.work.declared.entities import HOW_TO_DECLARE, leading_work
 from foundation_lab.recording.work.kinds import JOURNEYS, MESSAGES, REQUESTS, Work
 from foundation_lab.telemetry.events import queue
 from foundation_lab.telemetry.events.simpy import is_simpy_model
 
 if TYPE_CHECKING:
+    from collections.abc import Iterable
+
     from foundation_lab.recording.recording import Recording
     from foundation_lab.recording.schema import Facts
 
@@ -40,8 +43,23 @@ def stream_of(run: Recording, objective: Objective) -> Subject:
 
     Raises:
         UnknownName: The run has no such stream.
-        Unmeasurable: Its journeys cannot be derived.
+        Unmeasurable: Its journeys cannot be derived, or it limits outcomes that a SimPy model does
+            not declare.
     """
+    subject = _subject_of(run, objective)
+    if subject.work.kind in kinds.OBSERVED and is_of_outcomes(objective.key):
+        raise Unmeasurable(no_outcomes_in_simpy(leading_work(run)))
+    return subject
+
+
+def no_outcomes_in_simpy(declared: Iterable[str]) -> str:
+    """Return why SimPy's processes, resources and stores have no success rate, and the remedy."""
+    if names := " or ".join(map(repr, declared)):
+        return f"only the entities that a SimPy model declares can fail; use {names}"
+    return f"a SimPy model does not say what a failure is; {HOW_TO_DECLARE}"
+
+
+def _subject_of(run: Recording, objective: Objective) -> Subject:
     name = objective.client
     if objective.metric.startswith(OF_JOURNEYS):
         journeys = _journeys(run)
@@ -107,6 +125,8 @@ def _main_work(run: Recording, key: str) -> Work:
         return Work(REQUESTS, run)
     if is_simpy_model(run.counts):
         entities = leading_work(run)
+        if not entities and is_of_outcomes(key):
+            raise Unmeasurable(no_outcomes_in_simpy(entities))
     else:
         main = main_work_without_clients(run) or Work(REQUESTS, run)
         if not main.kind.is_own:
@@ -120,10 +140,8 @@ def _main_work(run: Recording, key: str) -> Work:
 
 
 def _other_stream(run: Recording, name: str) -> Subject:
-    if is_simpy_model(run.counts):  # analyses follow the work at a store until it is done
-        for stream in explored_streams(run):
-            if stream.name == name:
-                return Subject(stream.work, stream.group)
+    if name.startswith(f"{JOURNEYS.name}.") or name.endswith(kinds.end_to_end_name("")):
+        _journeys(run)  # raises with the reason if there are none
     try:
         work, group = kinds.stream_named(run, name)
     except ValueError:

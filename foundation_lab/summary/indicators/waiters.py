@@ -30,7 +30,7 @@ class Waiters(NamedTuple):
     words: tuple[str, str]
 
 
-_REQUESTS: Final = Waiters(
+REQUESTS: Final = Waiters(
     "requests",
     "granted_share",
     ("mean_wait", "p95_wait", "max_wait", "mean_queue", "max_queue"),
@@ -44,18 +44,15 @@ ITEMS: Final = Waiters(
 def too_few_granted(metric: str, figures: Mapping[str, Any]) -> bool:
     """Return whether a metric is a wait or a queue at a resource that granted too few requests."""
     resource, _, figure = metric.rpartition(".")
-    is_biased = figure in waiters_at(resource, [figures]).biased
-    return is_biased and granted_share(resource, [figures]) < LEAST_GRANTED
+    return any(
+        figure in waiters.biased and granted_share(resource, waiters, [figures]) < LEAST_GRANTED
+        for waiters in (REQUESTS, ITEMS)
+    )
 
 
-def waiters_at(resource: str, runs: Sequence[Mapping[str, Any]]) -> Waiters:
-    """Return who waits at a resource: the items of a queue, or else requests."""
-    return ITEMS if any(f"{resource}.{ITEMS.share}" in run for run in runs) else _REQUESTS
-
-
-def granted_share(resource: str, runs: Sequence[Mapping[str, Any]]) -> float:
+def granted_share(resource: str, waiters: Waiters, runs: Sequence[Mapping[str, Any]]) -> float:
     """Return the granted share of some runs together; 1 if few requests of a run had no grant."""
-    total, served, *_ = waiters_at(resource, runs)
+    total, served, *_ = waiters
     pairs = [(run.get(f"{resource}.{total}"), run.get(f"{resource}.{served}")) for run in runs]
     known = [(count, share) for count, share in pairs if count and share is not None]
     requests = sum(count for count, _ in known)

@@ -2,8 +2,8 @@
 
 import pytest
 import simpy
-
 from foundation_lab.recording.entities.items import store_items
+
 from tests.recording.entities.models import Job, arrive, feed, model, path, rows, use, worker
 
 

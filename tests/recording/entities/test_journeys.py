@@ -3,14 +3,14 @@
 import msgspec
 import pytest
 import simpy
+from foundation_lab.recording.entities.items import store_items
+from foundation_lab.recording.entities.journeys import has_journeys, journeys
+from foundation_lab.recording.work.visits import resource_visits
 
 from foundation_lab import Backend, Simulation, lab
 from foundation_lab.experiments.warm_up import with_warm_up
-from foundation_lab.recording.entities.items import store_items
-from foundation_lab.recording.entities.journeys import has_journeys, journeys
 from foundation_lab.recording.entities.processes import entity_kinds, processes
 from foundation_lab.recording.entities.steps import steps
-from foundation_lab.recording.work.visits import resource_visits
 from tests.recording.entities.models import Job, arrive, feed, model, path, rows, use, worker
 
 FRAMES = (processes, store_items, resource_visits, journeys)

@@ -2,12 +2,12 @@
 
 import pytest
 import simpy
+from foundation_lab.recording.work.visits import resource_visits
 from polars.testing import assert_frame_equal
 
 from foundation_lab import Simulation
 from foundation_lab.recording.entities.processes import entity_kinds, processes
 from foundation_lab.recording.work.rows import resource_uses
-from foundation_lab.recording.work.visits import resource_visits
 from tests.recording.entities.models import Job, arrive, feed, model, path, rows, use, worker
 
 

@@ -5,9 +5,9 @@ from collections import Counter
 
 import polars as pl
 import pytest
-
 from foundation_lab.recording.entities.items import store_items
 from foundation_lab.recording.entities.journeys import journeys
+
 from foundation_lab.recording.entities.processes import processes
 from foundation_lab.recording.entities.steps import steps
 from tests.recording.entities.systems import System

@@ -2,8 +2,8 @@
 
 import pytest
 import simpy
-
 from foundation_lab.recording.entities.journeys import journeys
+
 from foundation_lab.recording.entities.processes import processes
 from foundation_lab.recording.entities.steps import steps
 from tests.recording.entities.models import Job, arrive, model, path, rows, use, worker

@@ -27,14 +27,13 @@ from foundation_lab.analytics.metrics.end_to_end import explored_streams
 from foundation_lab.analytics.metrics.ledger import ROUNDING
 from foundation_lab.analytics.metrics.unfinished import Unfinished
 from foundation_lab.analytics.usage.blocking import NEGLIGIBLE
-from foundation_lab.analytics.usage.simpy_models.store_workers import staff_of
 from foundation_lab.presentation.values import SECONDS, SHARE, TEXT
 from foundation_lab.recording.entities import steps as of_entities
 from foundation_lab.recording.excerpt import whole_run
 from foundation_lab.recording.recording import Recording
 from foundation_lab.recording.work.declared import span_steps
 from foundation_lab.recording.work.declared.span_tree import span_tree
-from foundation_lab.recording.work.kinds import DERIVED, JOURNEYS, REQUESTS, has_entities, work_of
+from foundation_lab.recording.work.kinds import JOURNEYS, PROCESSES, REQUESTS, work_of
 
 if TYPE_CHECKING:
     from collections.abc import Iterator, Sequence
@@ -72,8 +71,7 @@ class Stages(NamedTuple):
         is_sampled: Whether any band had to be sampled.
         successes: The number of successful journeys.
         mixed_stages: The main reason for each stage that has such time.
-        doubts: The caveat, by entity, if the inferred journeys may be misread.
-        workers: For each stage that is a SimPy queue, the processes that take from it.
+        doubts: The caveats on its outcomes or its spans.
         are_spans: Whether the stages are the spans of an application.
         background: The inner spans that outlived their parents.
     """
@@ -83,7 +81,6 @@ class Stages(NamedTuple):
     successes: int
     mixed_stages: dict[str, str]
     doubts: dict[str, str]
-    workers: dict[str, tuple[str, ...]]
     are_spans: bool = False
     background: frozenset[str] = frozenset()
 
@@ -127,10 +124,9 @@ def conclude(study: Study[Summary]) -> Analysis:
     tables = sorted(filter(None, tables), key=_rank)
     rows = [row for rows in tables for row in rows]
     every = [stages for _, _, seeds in streams for stages in seeds]
-    workers = {store: names for stages in every for store, names in stages.workers.items()}
     cautions = list(_on_mixed_time(rows, every))
     first = tables[0] if tables else []
-    headline = wording.headline(first, workers)
+    headline = wording.headline(first)
     footer = wording.footer(_MOST_PER_BAND if any(one.is_sampled for one in every) else None)
     if first and all(stages.are_spans for stages in every):
         headline = wording.headline_of_spans(first)
@@ -194,8 +190,7 @@ def _stages(stream: Stream, sample: _Sample, steps: pl.DataFrame) -> Stages:
     mixed_stages = unseparated_stages(steps)
     doubts = doubts_about(stream.recording, [stream])
     times = _means(with_delays(whole_run(stream.recording), steps), chosen)
-    workers = {store: staff.functions for store, staff in staff_of(stream.recording).items()}
-    own = Stages(times, sample.is_sampled, sample.total, mixed_stages, doubts, workers)
+    own = Stages(times, sample.is_sampled, sample.total, mixed_stages, doubts)
     if tree is None:
         return own
     name = stream.kind.name
@@ -206,7 +201,7 @@ def _stages(stream: Stream, sample: _Sample, steps: pl.DataFrame) -> Stages:
 def _passes_services(stream: Stream) -> bool:
     """Return whether a stream's journeys pass through services, rather than spans or resources."""
     run = whole_run(stream.recording)
-    return not span_tree(run) and stream.kind == JOURNEYS and not has_entities(run)
+    return not span_tree(run) and stream.kind == JOURNEYS
 
 
 def _other_steps(stream: Stream, journeys: pl.DataFrame) -> pl.DataFrame:
@@ -214,7 +209,7 @@ def _other_steps(stream: Stream, journeys: pl.DataFrame) -> pl.DataFrame:
     run = whole_run(stream.recording)
     if tree := span_tree(run):
         return tree.steps(journeys).with_columns(doubt=pl.lit(None, pl.String))
-    follow = of_entities.steps if stream.kind in DERIVED.values() else span_steps.steps
+    follow = of_entities.steps if stream.kind == PROCESSES else span_steps.steps
     steps = follow(run, journeys)
     if any(work.kind == REQUESTS for work in work_of(run)):  # its processes call services
         return steps.with_columns(

@@ -16,11 +16,8 @@ if TYPE_CHECKING:
     from foundation_lab.analytics.explore.study import Row
 
 
-def headline(rows: Sequence[Row], workers: Mapping[str, Sequence[str]]) -> str:
-    """Name the stage in which one stream's slowest journeys spend the most time.
-
-    A SimPy queue is named by its `workers`, since it is they who are slow or too few.
-    """
+def headline(rows: Sequence[Row]) -> str:
+    """Name the stage in which one stream's slowest journeys spend the most time."""
     if not rows:
         return "no successful journey took any time"
     variant, label, values, unit = max(rows, key=lambda row: row.values["slowest"])
@@ -31,8 +28,6 @@ def headline(rows: Sequence[Row], workers: Mapping[str, Sequence[str]]) -> str:
         place = "waiting or in service at"
     journeys = f"the slowest {code(label.name)} journeys (mean {total})"
     stage = code(values["stage"])
-    if takers := workers.get(values["stage"]):
-        stage = f"{first_few(map(code, takers), 2)} (queue {stage})"
     clause = f"{journeys} spend {share} of their time {place} {stage}"
     return with_variant(variant.phrase, clause + _on_delays(values))
 

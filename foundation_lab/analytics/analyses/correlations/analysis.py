@@ -56,7 +56,7 @@ from foundation_lab.presentation.values import (
 )
 from foundation_lab.recording.recording import Recording
 from foundation_lab.recording.work.declared.span_tree import span_tree
-from foundation_lab.recording.work.kinds import JOURNEYS, PROCESSES, RESOURCE_VISITS, STORE_ITEMS
+from foundation_lab.recording.work.kinds import JOURNEYS, OF_SIMPY_MODELS, PROCESSES
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Iterator, Sequence
@@ -76,7 +76,7 @@ _OF_STREAMS: Final = {
 _OF_SERIES: Final = {"related": TEXT, "r": COEFFICIENT, "lag": SECONDS, "outcome": TEXT}
 
 _OF_ENTITIES: Final = {PROCESSES.noun, JOURNEYS.noun}
-_OF_STAGES: Final = {RESOURCE_VISITS.noun, STORE_ITEMS.noun}
+_OF_STAGES: Final = {kind.noun for kind in OF_SIMPY_MODELS}
 
 _MOST_PLOTTED: Final = 4
 

@@ -1,4 +1,4 @@
-"""Represents the SimPy stores that act as pools or queues as resources with slots.
+"""Represents the SimPy stores that are declared as pools or queues as resources with slots.
 
 In a pool, the items are the slots, and gets wait for them. In a queue, the consuming processes are
 the slots, and items wait for them, as do puts if the queue is full.
@@ -6,7 +6,7 @@ the slots, and items wait for them, as do puts if the queue is full.
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from typing import NamedTuple
 
 import numpy as np
@@ -41,6 +41,15 @@ def with_roles(plain: History, stores: Sequence[StoreFacts]) -> History:
     return plain._replace(resources=resources)
 
 
+def history_of_items(plain: History, stores: Sequence[StoreFacts]) -> History:
+    """Return a history of the same resources, in which the items of stores are those that wait."""
+    numbers = {resource.name: number for number, resource in enumerate(plain.resources)}
+    spans, every = _waits_of_items(_numbered_stays(stores, numbers)), np.arange(len(numbers))
+    created = plain.steps.time[plain.steps.resource.searchsorted(every)]
+    unlimited = Capacities(every, created, np.full(len(every), np.inf))
+    return History(plain.resources, spans, Steps.of(spans, unlimited))
+
+
 def by_role(plain: History, stores: Sequence[StoreFacts]) -> ByRole:
     """Return the history as the roles of its stores mean it."""
     places = np.arange(len(plain.resources))
@@ -51,23 +60,27 @@ def by_role(plain: History, stores: Sequence[StoreFacts]) -> ByRole:
     places[chosen] = len(places) + np.arange(len(chosen))
     resources = [plain.resources[index]._replace(kind="resource") for index in chosen]
     numbers = {resource.name: number for number, resource in enumerate(resources)}
-    stays = stays_of([store for store in stores if store.name in numbers]).with_columns(
-        pl.col("resource").replace_strict(numbers, return_dtype=pl.Int64)
-    )
+    stays = _numbered_stays(stores, numbers)
 
     owner = plain.spans.resource
     waits_for_slot = np.where(plain.spans.is_put, is_queue[owner], is_pool[owner])
     moved = plain.spans.take(waits_for_slot)
     moved = moved._replace(resource=places[moved.resource] - len(places))
-    spans = Spans.joined([moved, _waits_of_items(stays), _holds(stays)])
+    spans = Spans.joined([moved, _waits_of_items(stays.filter(role=QUEUE)), _holds(stays)])
     created = plain.steps.time[plain.steps.resource.searchsorted(chosen)]
     with_slots = History(resources, spans, Steps.of(spans, _capacities(stays, created)))
     others = plain._replace(spans=plain.spans.take(~waits_for_slot))
     return ByRole(others.followed_by(with_slots), places)
 
 
-def _waits_of_items(stays: pl.DataFrame) -> Spans:
-    items = stays.filter(role=QUEUE)
+def _numbered_stays(stores: Sequence[StoreFacts], numbers: Mapping[str, int]) -> pl.DataFrame:
+    """Return the stays in the stores that have a number, with that as their `resource`."""
+    return stays_of([store for store in stores if store.name in numbers]).with_columns(
+        pl.col("resource").replace_strict(numbers, return_dtype=pl.Int64)
+    )
+
+
+def _waits_of_items(items: pl.DataFrame) -> Spans:
     resource, entered, left, put, was_removed = _arrays(
         items, "resource", "entered", "left", "put", "was_removed"
     )
@@ -77,15 +90,8 @@ def _waits_of_items(stays: pl.DataFrame) -> Spans:
 
 def _holds(stays: pl.DataFrame) -> Spans:
     taken = stays.filter(~pl.col("was_removed"), pl.col("left").is_finite())
-    has_left_for_good = (pl.col("role") == POOL) & _has_gone()
-    resource, left, done, get = _arrays(
-        taken.filter(~has_left_for_good), "resource", "left", "done", "get"
-    )
+    resource, left, done, get = _arrays(taken, "resource", "left", "done", "get")
     return Spans.of(resource, HOLDING, left, done, request=get)
-
-
-def _has_gone() -> pl.Expr:
-    return (pl.col("done") == pl.col("left")) & (pl.col("put_back") == 0)
 
 
 def _capacities(stays: pl.DataFrame, created: Array) -> Capacities:

@@ -1,4 +1,4 @@
-"""The work that users declare with a span or an event, so that none is inferred.
+"""The work that users declare with a span or an event.
 
 - `span_table`: lists all spans with their parents.
 - `span_tree`: follows the critical path through the spans of an application.
@@ -8,7 +8,4 @@ The other modules are for the entities of a SimPy model:
 
 - `entities`: finds the declared work, and decides whether it leads the results.
 - `span_steps`: breaks down the time of a span.
-- `span_outcomes`: flags the successful spans whose process gave up.
-- `lost_races`: flags the successful journeys and spans that timed out.
-- `doubts`: flags the inferred journeys that need such a declaration.
 """

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Final
 
 import polars as pl
 
@@ -16,6 +16,11 @@ from foundation_lab.telemetry.pattern import StoredName
 if TYPE_CHECKING:
     from foundation_lab.recording.recording import Recording
     from foundation_lab.recording.work.custom_events import OwnWork
+
+HOW_TO_DECLARE: Final = (
+    'declare the entity with `telemetry.emit("entity", duration=env.now - arrived, outcome="ok")` '
+    'where it leaves, or wrap its steps in `with telemetry.span("entity"):`'
+)
 
 
 def leading_work(recording: Recording) -> list[str]:

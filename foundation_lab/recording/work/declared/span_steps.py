@@ -52,7 +52,7 @@ class _SpanPaths(Paths):
         awaited = np.flatnonzero(processes.is_awaited)
         self._in_progress = _InProgress(
             np.append(requests.process, processes.starter[awaited]),
-            np.append(waits.start, processes.start[awaited]),
+            np.append(requests.asked, processes.start[awaited]),
             np.append(np.where(is_held, requests.released, waits.end), waits.joined_until[awaited]),
         )
 

@@ -1,6 +1,6 @@
 """Journeys, each of which is a request together with all the work that it caused.
 
-Start with `rows`, which assembles the journeys. For SimPy models, see `recording.entities`.
+Start with `rows`, which assembles the journeys.
 
 - `parts`: the requests, messages and sessions that make up a journey.
 - `origins`: assigns each event to a journey.

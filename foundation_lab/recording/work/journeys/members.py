@@ -53,10 +53,10 @@ def reach_of(
     return found
 
 
-def reach_of_entities(recording: Recording) -> dict[str, Reach]:
-    """Count the resources that each kind of entity in a SimPy model is granted or puts items in."""
+def reach_of_processes(recording: Recording) -> dict[str, Reach]:
+    """Count the resources that each kind of process in a SimPy model is granted or puts items in."""
     rows = processes.processes(recording)
-    rows = rows.filter(pl.col("client").is_in(processes.entity_kinds(recording)))
+    rows = rows.filter(pl.col("client").is_in(processes.repeated_kinds(recording)))
     requests = requests_of(recording)
     granted = requests.is_granted
     steps = pl.DataFrame(

@@ -18,7 +18,7 @@ from foundation_lab.recording.storage.lookups import events_with_ids
 from foundation_lab.recording.work.declared import span_steps
 from foundation_lab.recording.work.journeys import parts
 from foundation_lab.recording.work.journeys.origins import origins_of, sequences
-from foundation_lab.recording.work.kinds import JOURNEYS, Work, has_entities
+from foundation_lab.recording.work.kinds import JOURNEYS, PROCESSES, Work, has_entities
 from foundation_lab.reporting.drawing.texts import call_name
 from foundation_lab.reporting.recording_charts.journeys import traced
 from foundation_lab.reporting.recording_charts.journeys.legs import (
@@ -67,15 +67,15 @@ def _with_id(run: Recording, request: str) -> pl.DataFrame:
 
 
 def _in_row(recording: Recording, number: int | None) -> pl.DataFrame:
-    work = Work(JOURNEYS, recording)
-    ended = work.ended
+    work = Work(PROCESSES if has_entities(recording) else JOURNEYS, recording)
+    ended = work.listed
     if number is None:
         slowest = ended["duration"].arg_max()
         return work.unfinished.head(1) if slowest is None else ended.slice(slowest, 1)
     if not -len(ended) <= number < len(ended):
         raise ValueError(
             f"request={number} is out of range. Pass the number of one of the {len(ended):,} rows "
-            "of run.work('journeys')."
+            f"of run.work({work.kind.name!r})."
         )
     return ended.slice(number, 1)
 
@@ -89,8 +89,8 @@ def _of_span(run: Recording, request: str) -> Journey | None:
     spans = spans.filter(traced.has_id(spans, request)).head(1)
     if spans.is_empty():
         raise ValueError(
-            f"No span found for request={request!r}. SimPy entities have no correlation ids, so "
-            "pass the number of a row of run.work('journeys')."
+            f"No span found for request={request!r}. SimPy processes have no correlation ids, so "
+            "pass the number of a row of run.work('processes')."
         )
     span = spans.row(0, named=True)
     if span["outcome"] is None or not span_steps.can_be_followed(run, spans):

@@ -5,10 +5,10 @@ from functools import partial
 
 import pytest
 import simpy
-
-from foundation_lab import analytics, lab, telemetry
 from foundation_lab.recording.entities.polling import informed_gets
 from foundation_lab.recording.work.declared.doubts import doubts_of
+
+from foundation_lab import analytics, lab, telemetry
 from tests.recording.entities.models import Job, arrive, feed, model, use, worker
 from tests.recording.work.declared.models import line, workshop
 

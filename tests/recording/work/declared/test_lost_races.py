@@ -8,9 +8,9 @@ from itertools import cycle
 
 import pytest
 import simpy
+from foundation_lab.recording.work.declared.lost_races import timed_out_journeys, timed_out_work
 
 from foundation_lab import Simulation, lab, telemetry
-from foundation_lab.recording.work.declared.lost_races import timed_out_journeys, timed_out_work
 from tests.recording.entities.models import arrive, feed, model, use
 
 ENGINES = pytest.mark.parametrize("make", [simpy.Environment, Simulation])

@@ -5,9 +5,9 @@ from contextlib import suppress
 
 import pytest
 import simpy
+from foundation_lab.recording.work.declared.span_outcomes import doubtful_successes
 
 from foundation_lab import lab, telemetry
-from foundation_lab.recording.work.declared.span_outcomes import doubtful_successes
 from tests.recording.entities.models import arrive, use
 
 
