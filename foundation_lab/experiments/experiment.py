@@ -12,7 +12,7 @@ from dataclasses import KW_ONLY, dataclass
 from datetime import timedelta
 from functools import cache, cached_property, partial
 from pathlib import Path
-from typing import Any, NamedTuple, Self, cast
+from typing import Any, Final, NamedTuple, Self, cast
 
 import numpy as np
 
@@ -94,6 +94,10 @@ from foundation_lab.time_units import (
 
 class TableNotWritten(RuntimeWarning):
     """The disk had no room for the table of results; the runs are saved and returned."""
+
+
+_SEEDS_TO_COMPARE: Final = 10
+"""A long experiment is checked for a fixed seed after this many runs, and not only at its end."""
 
 
 class SameRuns(DoubtfulResult, RuntimeWarning):
@@ -268,6 +272,7 @@ class Experiment:
             if finished.outcome.is_refusal:
                 raise UnusableModel(finished.outcome.error)
             self._keep(runs_of[task], task, finished)
+            self._require_independent_runs(runs_of[task])
             self._pass_on(finished.warnings)
             self._changed_variables.update(finished.changed)
             self._warn_of_first_failure(runs_of[task], task.seed)
@@ -275,6 +280,8 @@ class Experiment:
             self._apply_unit(finished.outcome)
             if self._show is not None:
                 self._show(self._done, self._planned + self.unplanned)
+        for runs in plan:  # all of them may have been resumed
+            self._require_independent_runs(runs)
 
     def so_far(self) -> Results:
         """Return the results of the finished runs."""
@@ -385,6 +392,16 @@ class Experiment:
         outcomes = (outcome for runs in self._entries for outcome in runs.finished)
         if found := dict.fromkeys(text for each in outcomes for text in collisions(each)):
             warn(printable(f"{' '.join(found)} Use a different name to avoid the conflict."))
+
+    def _require_independent_runs(self, runs: Runs) -> None:
+        """Refuse a model that sets its own seed, whose one sample would pass for many."""
+        is_due = len(runs.outcomes) in {_SEEDS_TO_COMPARE, len(runs.seeds)}
+        if is_due and runs.repeats_one_sample:
+            raise UnusableModel(
+                f"{self.name} sets its own random seed, so all seeds gave the same run, and no "
+                "verdict or interval can rest on them. Remove the seed, such as random.seed(42), "
+                "or use the function's `seed` parameter. For a single run, pass seeds=1."
+            )
 
     def _warn_of_same_runs(self) -> None:
         repeated = [runs for runs in self._entries if len(runs.finished) > 1]

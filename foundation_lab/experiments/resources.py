@@ -73,7 +73,7 @@ def usage_of(run: Recording | Aggregates) -> Rows:
 
 
 def service_figures(usage: Rows) -> dict[str, float | int | None]:
-    """Return the figures that are shown only on request, by metric: those of services with slots."""
+    """Return the figures of services with slots by metric; they are shown only on request."""
     rows = [row for row in usage if row["kind"] not in OF_SIMPY][:MOST_RESOURCES]
     return {
         f"{row['resource']}.{name}": row[name]
@@ -122,7 +122,7 @@ def overload_cautions(settings: Mapping[str, Sequence[Mapping[str, Any]]]) -> li
         low = [
             share_text(share) + (f" ({label})" if len(shares) > 1 or "=" in label else "")
             for label, share in shares.items()
-            if share < MOST_GRANTED
+            if share < MOST_GRANTED and (share or waiters is REQUESTS)  # or it collects results
         ]
         if low:
             listed = ", ".join(low[:_MOST_LISTED]) + (", ..." if low[_MOST_LISTED:] else "")

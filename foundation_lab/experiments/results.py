@@ -10,6 +10,7 @@ from functools import cached_property
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, Final, Literal, NamedTuple
 
+import msgspec
 import polars as pl
 
 from foundation_lab._interface.suggestions import explains_keywords, refuse_unknown_keywords
@@ -56,6 +57,7 @@ from foundation_lab.experiments.selection.best import Best
 from foundation_lab.experiments.selection.direction import direction_of
 from foundation_lab.experiments.selection.ranking import Ranking
 from foundation_lab.experiments.settings import as_text, column, labels
+from foundation_lab.experiments.stored_guesses import without_guesses
 from foundation_lab.formatting import count_text
 from foundation_lab.output.reservation import expanded
 from foundation_lab.presentation.prose import code, printable_note
@@ -157,12 +159,18 @@ class Runs:
         """
         if len(self.finished) <= 1:
             return False
-        first, *others = self.finished
+        first, *others = (msgspec.structs.replace(each, chance=None) for each in self.finished)
         if first.error or any(each != first for each in others):
             return False
         figures = first.figures.values()
         has_fraction = any(isinstance(each, float) and each % 1 > 0 for each in figures)
         return has_fraction or first.digest is not None or not self.model.takes_seed
+
+    @property
+    def repeats_one_sample(self) -> bool:
+        """Whether the model is random, but has given every seed the same random numbers."""
+        runs = self.finished
+        return len(runs) > 1 and runs[0].chance is not None and all(run == runs[0] for run in runs)
 
     def paired_with(self, other: Runs) -> list[tuple[Outcome, Outcome]]:
         """Return pairs of a run of this setting and the corresponding run of another."""
@@ -705,7 +713,8 @@ class Results(Result):
         for each in found.settings:
             known = saved.SavedModel(each.takes_seed, each.call, each.scenario, function)
             known.fault_changes = each.fault_changes
-            described = each.setting, known, each.seeds, each.finished, each.basis
+            outcomes = {seed: without_guesses(run) for seed, run in each.finished.items()}
+            described = each.setting, known, each.seeds, outcomes, each.basis
             runs.append(Runs(*described, each.is_unchanged, warm_up=each.warm_up))
         return Results(
             found.name,

@@ -22,7 +22,7 @@ import polars as pl
 from foundation_lab._interface.suggestions import explains_options
 from foundation_lab.analytics.arguments import require_confidence
 from foundation_lab.experiments.cautions import cautions_of
-from foundation_lab.experiments.cautions.coverage import on_uncovered_work
+from foundation_lab.experiments.cautions.coverage import uncovered_losses
 from foundation_lab.experiments.cautions.failed_runs import bad_news
 from foundation_lab.experiments.cautions.missed_objectives import on_missed_objectives
 from foundation_lab.experiments.comparison import tables
@@ -207,7 +207,7 @@ class Found(Result):
             setting = {f"{self.name}={as_text(self._judged.setting[self.name])}": runs}
             cautions += cautions_of(setting) if trust is None else bad_news(setting)
             cautions += on_missed_objectives(runs)
-            cautions += on_uncovered_work(runs, self.results.limits)
+            cautions += uncovered_losses(runs, self.results.limits)
         if trust is not None:
             cautions += caution_lines([trust], [self._subject])
         return list(map(printable_note, cautions))

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Sequence
+from contextlib import suppress
 from functools import partial
 from typing import ClassVar, Final
 
@@ -19,9 +20,10 @@ from foundation_lab.recording.objectives.stored import objectives_in
 from foundation_lab.recording.recording import Recording
 from foundation_lab.recording.schema import Facts
 from foundation_lab.recording.time_units import has_unknown_unit
+from foundation_lab.recording.work.kinds import OBSERVED
 from foundation_lab.summary.description import Description
 from foundation_lab.summary.indicators.readings import Meter, reading_of_aggregates
-from foundation_lab.summary.indicators.subjects import Unmeasurable
+from foundation_lab.summary.indicators.subjects import Unmeasurable, stream_of
 from foundation_lab.summary.judge import Judgement, Reading, judge
 from foundation_lab.summary.requests import ONLY_SUCCESSFUL, Client
 
@@ -52,6 +54,7 @@ class Verdict(msgspec.Struct, frozen=True):
         dated_by: ``start`` if the objective dates work by its start. JSON omits it otherwise.
         by_start: The verdict with ``dated_by="start"``, if the objective chose no dating and that
             verdict differs. JSON omits it otherwise.
+        quantity: The word for the duration, such as ``lifetime``. JSON omits it for a latency.
     """
 
     about: ClassVar = Description(
@@ -71,6 +74,7 @@ class Verdict(msgspec.Struct, frozen=True):
     dated_by: Dating | msgspec.UnsetType = msgspec.UNSET
     by_start: Verdict | msgspec.UnsetType = msgspec.UNSET
     declares_time_unit: bool | msgspec.UnsetType = msgspec.UNSET
+    quantity: str | msgspec.UnsetType = msgspec.UNSET
 
     @property
     def name(self) -> str:
@@ -149,6 +153,7 @@ def objectives(recording: Recording) -> tuple[Verdict, ...]:
             verdict = replace(verdict, in_model_time=True)
         elif recording.facts.time_unit:
             verdict = replace(verdict, declares_time_unit=True)
+        verdict = replace(verdict, quantity=_observed_quantity(recording, objective))
         if not _leaves_dating_open(objective, recording.facts):
             return verdict
         other = verdict_on(replace(objective, dated_by="start"))
@@ -167,10 +172,21 @@ def objectives_of_totals(
     return tuple(_verdict(objective, read) for objective in objectives_in(facts))
 
 
+def _observed_quantity(run: Recording, objective: Objective) -> str | msgspec.UnsetType:
+    """Return the word for the duration that an objective limits, unless that is a latency."""
+    if run.facts.entities is not None and names.quantile_of(objective.key) is not None:
+        with suppress(UnknownName, Unmeasurable):  # the verdict says so
+            return OBSERVED.get(stream_of(run, objective).work.kind, msgspec.UNSET)
+    return msgspec.UNSET
+
+
 def _leaves_dating_open(objective: Objective, facts: Facts) -> bool:
     """Return whether work can cross the edges of an objective that chose no dating."""
     has_edges = objective.has_period or facts.warm_up is not None
-    return has_edges and objective.dated_by is None and not names.is_of_resources(objective.key)
+    is_of_work = (
+        not names.is_of_resources(objective.key) and objective.key not in names.OF_PROCESSES
+    )
+    return has_edges and objective.dated_by is None and is_of_work
 
 
 def _verdict(objective: Objective, read: Callable[[Objective], Reading]) -> Verdict:

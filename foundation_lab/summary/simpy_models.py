@@ -104,8 +104,8 @@ class ModelStore(ModelResource, frozen=True):
 
     about: ClassVar = Description(
         "Stores of the model",
-        "store = resource, role, pool_size, utilisation, mean_level, items, mean_item_wait, p95_item_wait, "
-        "items_left",
+        "store = resource, role, pool_size, utilisation, mean_level, items, mean_item_wait, "
+        "p95_item_wait, items_left",
         note="Item waits are the time in store. A store has a utilisation only if the model "
         'declares store.role = "pool".',
     )
@@ -121,7 +121,8 @@ class ModelProcess(msgspec.Struct, frozen=True):
 
     about: ClassVar = Description(
         "Processes of the model",
-        "process, started, ended, exceptions = failed, timer_wins, running, mean_lifetime, p95_lifetime",
+        "process, started, ended, exceptions = failed, timer_wins, running, mean_lifetime, "
+        "p95_lifetime",
         note="Processes that started during a warm-up count only as running.",
     )
 

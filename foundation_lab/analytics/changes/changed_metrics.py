@@ -20,6 +20,7 @@ from foundation_lab.analytics.metrics.significance import change_size
 from foundation_lab.analytics.metrics.table import ADDED, KEY_LATENCIES, KEY_TAILS
 from foundation_lab.analytics.outcomes import Outcome
 from foundation_lab.analytics.replays.comparison import MUCH_SLOWER
+from foundation_lab.recording.work.kinds import LATENCY, quantity_of
 
 if TYPE_CHECKING:
     from collections.abc import Collection, Iterable, Mapping, Sequence
@@ -65,6 +66,16 @@ class Row:
     weight: float = 1
     stream: Contrast | None = field(default=None, repr=False)
     completions: tuple[float, float] | None = field(default=None, repr=False)
+
+    @property
+    def quantity(self) -> str:
+        """The word for its durations, such as ``latency`` or ``lifetime``."""
+        return quantity_of(self.noun)
+
+    @property
+    def has_outcomes(self) -> bool:
+        """Whether it has an error rate, unlike the undeclared work of a SimPy model."""
+        return self.quantity == LATENCY
 
     @property
     def presence(self) -> str:

@@ -10,6 +10,7 @@ from foundation_lab.analytics.changes.changed_metrics import Move
 from foundation_lab.analytics.changes.ranking import Concern, concern_of
 from foundation_lab.analytics.changes.settings import phrase_for
 from foundation_lab.analytics.changes.skip_rule import skip_clause
+from foundation_lab.analytics.explore.subjects import Label
 from foundation_lab.analytics.explore.wording import phrases
 from foundation_lab.analytics.explore.wording.unfinished import Leftover, on_cut_off_work
 from foundation_lab.analytics.metrics.definitions import UNITS
@@ -91,7 +92,7 @@ def harm_in(found: Overview, setting: str) -> str:
 def clause(move: Move, write: Formatter, *, is_named: bool = True) -> str:
     """Return a clause such as "`web` p99 latency rose from 95 ms to 12.6 s"."""
     row, (before, after), unit = move.row, move.values, unit_of(move.metric)
-    name = phrases.metric_name(move.metric, "" if row.noun == "value" else "latency")
+    name = phrases.metric_name(move.metric, "" if row.noun == "value" else row.quantity)
     if move.metric in _OTHERS:
         name = f"stuck {row.noun}s" if move.metric == "stuck" else _OTHERS[move.metric][0]
     if row.presence and move.metric in {"throughput", "rate"}:
@@ -148,7 +149,7 @@ def period_suffix(row: Row, write: Formatter) -> str:
 def footer(found: Overview) -> list[str]:
     """Return the legend of the table and the scope of the comparison."""
     rows = len(found.table_rows)
-    has_failures = any(any(row.values["failed"]) for row in found.rows)
+    has_failures = any(any(row.values["failed"]) for row in found.rows if row.has_outcomes)
     completions = [
         (row.name, row.period, found.write.change(*row.completions, PER_SECOND))
         for row in found.table_rows[:_MOST_ROWS]
@@ -160,6 +161,7 @@ def footer(found: Overview) -> list[str]:
         found.test,
         f"showing {_MOST_ROWS} of {rows:,} rows" * (rows > _MOST_ROWS),
         "latency and throughput exclude failures" * has_failures,
+        *phrases.on_durations(Label((row.name,), quantity=row.quantity) for row in found.rows),
         "times are in the model's unit" * found.write.in_model_time,
         *on_completions(completions, found.write),
     ]

@@ -16,7 +16,6 @@ from foundation_lab.analytics.explore.journey_cautions import cautions_on_journe
 from foundation_lab.analytics.explore.query import SERIES, STREAM, Query, Scope
 from foundation_lab.analytics.explore.subjects import Label, Subject
 from foundation_lab.analytics.frames import as_polars, time_column
-from foundation_lab.analytics.metrics.definitions import LATENCY
 from foundation_lab.analytics.metrics.end_to_end import (
     explored_streams,
     leading_streams,
@@ -49,7 +48,14 @@ from foundation_lab.recording.time_units import has_unknown_unit
 from foundation_lab.recording.traces.call_table import working_calls
 from foundation_lab.recording.work.deliveries import BufferTimes, buffer_times
 from foundation_lab.recording.work.estimates import caution_on, estimates_in
-from foundation_lab.recording.work.kinds import OF_SIMPY_MODELS, work_named, work_of
+from foundation_lab.recording.work.kinds import (
+    OBSERVED,
+    OF_SIMPY_MODELS,
+    kind_of_rows,
+    without_outcomes,
+    work_named,
+    work_of,
+)
 from foundation_lab.recording.work.service_calls import service_calls
 from foundation_lab.telemetry.events.queue import Delivered
 
@@ -335,7 +341,10 @@ def _of_services(run: Recording, query: Query) -> list[Subject]:
                 "This run has no completed service calls. Omit `by` to analyse its streams instead."
             )
     calls = _with_attributes(run, calls, query)
-    found = _of_work(calls, query, Label((), "call", has_outcomes=not run.facts.unknown_outcomes))
+    label = Label((), "call", has_outcomes=not run.facts.unknown_outcomes)
+    if (kind := kind_of_rows(calls)) is not None and kind in OBSERVED:
+        calls, label = without_outcomes(calls), Label((), kind.noun, kind.quantity)
+    found = _of_work(calls, query, label)
     return found if run.facts.files else list(map(_without_partial_outcomes, found))
 
 
@@ -388,7 +397,7 @@ def _of_work(rows: pl.DataFrame, query: Query, label: Label) -> list[Subject]:
     column = query.column or "duration"
     require_numbers(rows, "column", column)
     label = label._replace(
-        quantity=LATENCY if column == "duration" else column,
+        quantity=label.quantity if column == "duration" else column,
         unit=SECONDS if column in _DURATIONS else NUMBER,
     )
     return subjects.of_rows(rows, column, group_columns(rows, query.groups), label)

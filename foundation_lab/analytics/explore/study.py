@@ -15,6 +15,7 @@ from foundation_lab.analytics.explore.subjects import key_text
 from foundation_lab.analytics.explore.wording import unfinished as wording
 from foundation_lab.analytics.explore.wording.phrases import column_label, with_variant
 from foundation_lab.analytics.explore.wording.scope import scope_notes
+from foundation_lab.analytics.metrics.definitions import DURATIONS
 from foundation_lab.analytics.metrics.unfinished import Unfinished
 from foundation_lab.analytics.outcomes import Outcome
 from foundation_lab.presentation.card import Card
@@ -200,7 +201,7 @@ class Study(Generic[Summary]):
             variants=[variant.name for variant in self.variants],
             names=[", ".join(filter(None, [row.label.name, row.variant.name])) for row in rows],
             units=[row.unit for row in rows],
-            quantity=rows[0].label.quantity if rows else "",
+            quantity=_shared_quantity(rows),
             columns=tuple(columns.items()),
         )
 
@@ -270,3 +271,11 @@ def _cell(row: Row, name: str, unit: str) -> str:
     if unit == ROW_SLOPE and value is not None:
         return write.slope(value, row.unit)
     return write.value(value, row.unit if unit == ROW_UNIT else unit)
+
+
+def _shared_quantity(rows: Sequence[Row]) -> str:
+    """Return what the rows measure; a SimPy model mixes lifetimes with other durations."""
+    quantities = list(dict.fromkeys(row.label.quantity for row in rows))
+    if quantities[1:] and set(quantities) <= set(DURATIONS):
+        return "duration"
+    return quantities[0] if quantities else ""

@@ -27,8 +27,8 @@ class Label(NamedTuple):
     Attributes:
         key: The values of the result's key columns, such as ``("web",)``.
         noun: The word for one work item, such as ``request``. Empty for a series.
-        quantity: What the values measure: one of the `DURATIONS`, or another column. Empty if the subject's
-            name already describes it.
+        quantity: What the values measure: one of the `DURATIONS`, or another column. Empty if the
+            subject's name already describes it.
         unit: The unit of the values.
         has_outcomes: Whether failures are recorded, so that an error rate can be computed.
     """

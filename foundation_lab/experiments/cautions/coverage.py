@@ -17,7 +17,7 @@ from foundation_lab.experiments.downstream import OF_AGENTS, Traced
 from foundation_lab.experiments.journeys import uses_name
 from foundation_lab.experiments.metrics import Limit
 from foundation_lab.experiments.outcome import Outcome
-from foundation_lab.experiments.resources import on_idle_workers, overload_cautions
+from foundation_lab.experiments.resources import overload_cautions
 from foundation_lab.formatting import count_text, duration_text, number_text, share_text
 from foundation_lab.presentation.prose import Note, code
 from foundation_lab.recording.aggregates.intervals import wilson
@@ -55,15 +55,6 @@ class Gap(Note):
         gap = cls(note.statement, note.advice)
         gap.limit = Limit(metric, at_most, is_upper=True)
         return gap
-
-
-def on_uncovered_work(runs: Collection[Outcome], limits: Sequence[Limit]) -> list[str]:
-    """Return a caution on each limit on idle workers, followed by the `uncovered_losses`."""
-    limited = [limit.metric for limit in limits]
-    return [
-        *on_idle_workers(limited, [run.figures for run in runs]),
-        *uncovered_losses(runs, limits),
-    ]
 
 
 def uncovered_losses(runs: Collection[Outcome], limits: Sequence[Limit]) -> list[str]:

@@ -24,7 +24,6 @@ from foundation_lab.errors import (
 )
 from foundation_lab.experiments.cautions import run_length
 from foundation_lab.experiments.cautions.coverage import (
-    on_uncovered_work,
     uncovered_losses,
     unserved_at_resources,
 )
@@ -485,7 +484,7 @@ class Verdicts(Result, Redirecting):
     @property
     def cautions(self) -> list[str]:
         """Caveats that apply to this result."""
-        uncovered = on_uncovered_work(self._complete.values(), self.results.limits)
+        uncovered = uncovered_losses(self._complete.values(), self.results.limits)
         on_runs = self.results._cautions_on_runs
         if self._is_recorded:  # it is judged for what happened, not as a sample of a steady state
             on_length = set(run_length.cautions(self.results._by_label))

@@ -3,18 +3,27 @@
 # ruff: noqa: NPY002, TID251  (models use the global generator of numpy)
 from __future__ import annotations
 
+import random
+import sys
 from collections.abc import Iterator
 from contextlib import AbstractContextManager, contextmanager, nullcontext
-from typing import Final
+from contextvars import ContextVar
+from types import FrameType
+from typing import Any, Final
+from zlib import crc32
 
 import numpy as np
+from numpy.typing import NDArray
 
 from foundation_lab.errors import warn_without_failing
 from foundation_lab.simulation.concurrency.turns import private, replaced
 from foundation_lab.simulation.streams import Streams, stream_seed
+from foundation_lab.simulation.watching.names import is_of_model
 
 _LEGACY_SEEDS: Final = 2**32
 """The number of seeds that `numpy.random.seed` accepts."""
+
+_SOURCES: Final[ContextVar[list[int] | None]] = ContextVar("sources_of_chance", default=None)
 
 _LONGEST_DRAW: Final = 10.0
 """Seconds in which numpy fills an array of several gigabytes."""
@@ -30,8 +39,75 @@ def seeded(seed: int) -> Iterator[None]:
     streams = Streams(seed)
     with private(_state_of_numpy, np.random.set_state):
         np.random.seed(stream_seed(seed, "model.numpy") % _LEGACY_SEEDS)
-        with streams.for_model(), _entropy_of_numpy(streams):
+        with streams.for_model(), _entropy_of_numpy(streams), _noting_sources():
             yield
+
+
+@contextmanager
+def sources_of_chance() -> Iterator[list[int]]:
+    """Collect checksums that identify the random numbers of the models that are `seeded` inside.
+
+    They differ from seed to seed, unless the model sets a seed of its own. A model without
+    randomness has none. That tells the two apart, although all runs of either are equal.
+    """
+    token = _SOURCES.set(sources := [])
+    try:
+        yield sources
+    finally:
+        _SOURCES.reset(token)
+
+
+@contextmanager
+def _noting_sources() -> Iterator[None]:
+    """Note the seeds of the model's own generators, and the final states of the global ones."""
+    if (sources := _SOURCES.get()) is None:
+        yield
+        return
+    plain_seed, plain_generator = random.Random.seed, np.random.default_rng
+
+    def note(seed: object) -> None:
+        # Our own components create generators that they may never use.
+        if isinstance(seed, int | str) and not _is_called_by_package():
+            sources.append(crc32(repr(seed).encode()))
+
+    def seed(generator: random.Random, a: Any = None, version: int = 2) -> None:
+        note(a)
+        plain_seed(generator, a, version)
+
+    def default_rng(seed: Any = None) -> np.random.Generator:
+        note(seed)
+        return plain_generator(seed)
+
+    before = _global_states()
+    with replaced(random.Random, "seed", seed), replaced(np.random, "default_rng", default_rng):
+        yield
+    # A state is compared, because `from random import seed` would escape a replaced function.
+    for old, new in zip(before, _global_states(), strict=True):
+        if not np.array_equal(old, new) and _has_drawn(new):
+            sources.append(crc32(new.tobytes()))
+
+
+def _is_called_by_package() -> bool:
+    frame: FrameType | None = sys._getframe(1)
+    while frame is not None and frame.f_globals.get("__name__") in {__name__, "random"}:
+        frame = frame.f_back
+    return frame is None or not is_of_model(frame.f_code)
+
+
+def _global_states() -> list[NDArray[np.int64]]:
+    """Return the words and the position of the Mersenne Twisters of `random` and numpy."""
+    of_numpy: Any = np.random.get_state(legacy=False)["state"]
+    words = np.append(of_numpy.get("key", [0, 0]), of_numpy.get("pos", 0))
+    return [np.array(random.getstate()[1], np.int64), words.astype(np.int64)]
+
+
+def _has_drawn(state: NDArray[np.int64]) -> bool:
+    """Return whether a Mersenne Twister has been used since it was seeded.
+
+    Its first draw scrambles the words, in which both ways of seeding leave a pattern.
+    """
+    first, second = state[:2].tolist()
+    return first != 2**31 and second != (1812433253 * (first ^ first >> 30) + 1) % 2**32
 
 
 def _state_of_numpy() -> object:

@@ -57,7 +57,7 @@ def run_markdown(
         sections.markdown(),
         _section("Findings", _findings(findings)),
         _section(
-            "Latency breakdown",
+            f"{evidence.timed} breakdown",
             markdown.card(replace(breakdown._card, advisories=()).without_advice()),
         )
         if breakdown

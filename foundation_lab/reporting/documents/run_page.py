@@ -173,8 +173,8 @@ def _breakdown(evidence: Evidence, clock: Clock) -> tuple[list[Section], list[Se
     brief = replace(without_table(result), advisories=())
     table = Card("", card.table, card.footer)
     return (
-        [Section("breakdown", "Latency breakdown", brief.html() + chart.html)],
-        [Section("stages", "Latency by stage", table.html())],
+        [Section("breakdown", f"{evidence.timed} breakdown", brief.html() + chart.html)],
+        [Section("stages", f"{evidence.timed} by stage", table.html())],
     )
 
 

@@ -15,6 +15,7 @@ from foundation_lab.analytics.explore.query import Query, as_names
 from foundation_lab.analytics.explore.windows import Windows
 from foundation_lab.analytics.runs import RUN, Sweep
 from foundation_lab.analytics.usage.reading import is_too_large
+from foundation_lab.recording.entities.counts import process_counts
 from foundation_lab.recording.inputs import opens_paths
 from foundation_lab.recording.recording import Recording
 from foundation_lab.recording.work.kinds import LEADERLESS
@@ -71,8 +72,8 @@ def overview(
           run cut off, which `count` leaves out. A log has no rows for such work, so its 0 is
           displayed as unknown.
         - `resources`: `run`, `resource`, `utilisation`, `mean_wait` and `mean_queue`, as in
-          `analytics.resource_usage`. For a SimPy store that is a queue, read `mean_item_wait` and
-          `mean_level` instead of the last two.
+          `analytics.resource_usage`. A SimPy store also has `mean_item_wait`, its time in store,
+          and `mean_level`.
         - `series`: `run`, `kind` (``stream`` or ``resource``), `name`, `metric`, `start`, `end` and
           `value`. A stream has `arrivals` per second, `throughput`, `error_rate`, `p50`, `p99` and
           the mean `in_flight`. Outcomes belong to the window in which their work started.
@@ -159,12 +160,23 @@ def _measured(
     edges = np.array([*(start for start, _ in windows.values()), last]).clip(first, last)
     limits = Limits(source.data)
     tracks = list(stream_tracks(source, edges, limits))
-    problems = []
+    problems, processes = [], {}
     if isinstance(run := source.data, Recording):
         problems = tables.problems_of(run.facts)
+        processes = process_counts(run, first, last)
         if for_report and is_too_large(run):
             problems.append("resources are left out of the overview of so large a run")
         else:
             tracks += resource_tracks(run, edges, limits)
     is_log = not isinstance(run, Recording) or bool(run.facts.files)
-    return Run(label, source.scope, min(windows), edges, tracks, limits.verdicts, problems, is_log)
+    return Run(
+        label,
+        source.scope,
+        min(windows),
+        edges,
+        tracks,
+        limits.verdicts,
+        problems,
+        processes,
+        is_log,
+    )

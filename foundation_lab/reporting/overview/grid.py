@@ -16,6 +16,7 @@ from foundation_lab.analytics.metrics.table import QUANTILES
 from foundation_lab.formatting import count_text, nice_width
 from foundation_lab.presentation.prose import plain
 from foundation_lab.presentation.values import NUMBER, PER_SECOND, SECONDS, SHARE
+from foundation_lab.recording.work.kinds import OBSERVED
 from foundation_lab.reporting import palette
 from foundation_lab.reporting.drawing.chart import Axis
 from foundation_lab.reporting.drawing.marks import Band, Heat, Line, Marker, Points
@@ -133,11 +134,13 @@ def grid_of(runs: Runs) -> Grid:
         Row(plain(name), [Cell("", hidden, [_shading(spans, 1, 0.7)])] * columns, _LANE_HEIGHT)
         for name, spans in runs.lanes
     ]
+    is_observed = any(label.quantity in OBSERVED.values() for label in runs.labels)
+    quantity = "duration" if is_observed else "latency"
     notes = [
         f"windows of {runs.write.value(runs.windows.length, SECONDS)}"
         + " time units" * runs.write.in_model_time,
-        "errors and latency are dated by the start of their work",
-        "latency has a gap where there was no work, or all of it failed",
+        f"errors and {quantity} are dated by the start of their work",
+        f"{quantity} has a gap where there was no work, or all of it failed",
     ]
     notes += ["colour deepens over the range in each title; grey has no value"] * bool(margin)
     notes += ["waits are dated by their end"] * (RESOURCE in by_kind)
@@ -153,7 +156,7 @@ def _lines(runs: Runs, pairs: Sequence[tuple[Run, Track]], column: Column) -> Ce
     for run, track in pairs:
         for metric in column.metrics:
             texts = _texts(run, track, metric, column.unit)
-            marks.append(_line(runs, run, track.windows[track.shown(metric)], metric, texts))
+            marks.append(_line(runs, run, track.windows[metric], metric, texts))
             name = f"{_prefix(runs, run)}{metric if column.metrics[1:] else column.title}"
             tooltips.append((name, _padded(runs, run, texts, "")))
 
@@ -213,7 +216,7 @@ def _limits(runs: Runs, pairs: Sequence[tuple[Run, Track]], column: Column) -> d
             value = limit.at_least if limit.at_most is None else limit.at_most
             start, end = limit.verdict.start, limit.verdict.until
             period = [first if start is None else start, last if end is None else end]
-            if is_latency or limit.metric == track.shown(column.metrics[0]):
+            if is_latency or limit.metric == column.metrics[0]:
                 name = limit.metric if is_latency else "limit"
                 text = f"{name} {limit.text(column.unit, run.scope.write)}"
                 line = Line("limit", period, [value] * 2, palette.RED, width=1, dash="dash")
@@ -270,10 +273,7 @@ def _heat_maps(runs: Runs, kind: str) -> Row:
     for column in _COLUMNS[kind]:
         for metric in column.metrics:
             values = np.array(
-                [
-                    _padded(runs, run, track.windows[track.shown(metric)], np.nan)
-                    for run, track in pairs
-                ]
+                [_padded(runs, run, track.windows[metric], np.nan) for run, track in pairs]
             )
             texts = [
                 _padded(runs, run, _texts(run, track, metric, column.unit), "")
@@ -306,9 +306,7 @@ def _heat_maps(runs: Runs, kind: str) -> Row:
 
 def _texts(run: Run, track: Track, metric: str, unit: str) -> list[str]:
     """Return each window's value in words. A tail latency leads to the slowest request."""
-    texts = [
-        run.scope.write.value(each, unit) for each in track.windows[track.shown(metric)].tolist()
-    ]
+    texts = [run.scope.write.value(each, unit) for each in track.windows[metric].tolist()]
     if metric != "p99" or track.details is None:
         return texts
     return [

@@ -116,7 +116,8 @@ class Limits:
     def _by_stream(self) -> dict[tuple[str, str], list[Verdict]]:
         found: dict[tuple[str, str], list[Verdict]] = {}
         for verdict in self.verdicts:
-            if self._run is not None and not verdict.undecided and not _is_of_resource(verdict):
+            is_of_stream = not (_is_of_resource(verdict) or verdict.metric in names.OF_PROCESSES)
+            if self._run is not None and not verdict.undecided and is_of_stream:
                 work, group = stream_of(self._run, Objective(verdict.client, verdict.metric))
                 groups = work.groups if group is None else [group]
                 if len(groups) == 1:  # a limit on several streams together holds for none of them

@@ -15,18 +15,18 @@ from foundation_lab.analytics.metrics.ledger import ROUNDING
 from foundation_lab.analytics.metrics.table import COLUMNS
 from foundation_lab.analytics.named_series.grid import Grid
 from foundation_lab.analytics.queues.resource_usage import between_edges, existing
+from foundation_lab.analytics.usage.history import WITHOUT_SLOTS
 from foundation_lab.analytics.usage.reading import Usage
 from foundation_lab.recording.recording import Recording
 from foundation_lab.recording.texts.redaction import shown_error, shown_errors
 from foundation_lab.reporting.overview.limits import Limit, Limits
 from foundation_lab.reporting.request_ids import KIND, tooltips_of
-from foundation_lab.telemetry.store_facts import QUEUE
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator, Mapping, Sequence
 
     from foundation_lab.analytics.explore.source import Source
-    from foundation_lab.analytics.explore.subjects import Subject
+    from foundation_lab.analytics.explore.subjects import Label, Subject
     from foundation_lab.analytics.metrics.ledger import Pieces
     from foundation_lab.analytics.stats.floats import Numbers
     from foundation_lab.recording.work.kinds import Work
@@ -35,8 +35,8 @@ STREAM: Final = "stream"
 RESOURCE: Final = "resource"
 
 OF_RESOURCES: Final = ("utilisation", "mean_wait", "mean_queue")
-OF_STORES: Final = {"mean_wait": "mean_item_wait", "mean_queue": "mean_level"}
-"""What is shown of a SimPy store that is a queue, whose own waits are those of idle workers."""
+OF_STORES: Final = ("mean_item_wait", "mean_level")
+"""The further metrics of a SimPy store."""
 
 _START: Final = pl.col("time") - pl.col("duration").fill_null(0)
 
@@ -57,12 +57,14 @@ class Details(NamedTuple):
         failures: Its failures by error, the most frequent first.
         peak: The most work in flight, and when it was first reached; ``None`` without durations.
         slowest: The arguments of `lab.plot` for each window's slowest success, or an empty string.
+        label: What its durations are.
         unfinished: The number of each window's items that the end of the run cut off.
     """
 
     failures: Sequence[Failures]
     peak: tuple[int, float] | None
     slowest: Sequence[str]
+    label: Label
     unfinished: Numbers
 
 
@@ -84,10 +86,6 @@ class Track(NamedTuple):
     windows: Mapping[str, Numbers]
     limits: Sequence[Limit]
     details: Details | None = None
-
-    def shown(self, metric: str) -> str:
-        """Return the metric that is displayed under the heading of another; see `OF_STORES`."""
-        return OF_STORES.get(metric, metric) if self.totals.get("role") == QUEUE else metric
 
 
 def stream_tracks(source: Source, edges: Numbers, limits: Limits) -> Iterator[Track]:
@@ -117,6 +115,7 @@ def stream_tracks(source: Source, edges: Numbers, limits: Limits) -> Iterator[Tr
             _failures(subject, rows, source.data) if totals["failed"] else [],
             _peak(subject.all_work, period) if has_durations else None,
             _slowest(rows, edges),
+            subject.label,
             np.diff(definitions.places_between(cut_off, period, edges)),
         )
         own = [] if stream is None else limits.of_stream(stream, work)
@@ -132,9 +131,11 @@ def resource_tracks(run: Recording, edges: Numbers, limits: Limits) -> Iterator[
     for totals, rows, exists in zip(usage.rows, over_time, existing(usage), strict=True):
         if exists:
             name, metrics, shown = totals["resource"], [*OF_RESOURCES], dict(totals)
-            if totals["role"] == QUEUE:
-                metrics += OF_STORES.values()
-                shown |= {"requests": totals["items"], "withdrawn": None}
+            if totals["kind"] == "store":
+                metrics += OF_STORES
+            shown["level"] = totals["mean_level"] if totals["kind"] in WITHOUT_SLOTS else None
+            if totals["kind"] != "resource":
+                shown["preempted"] = None
             windows = {metric: rows[metric].to_numpy() for metric in metrics}
             yield Track(RESOURCE, name, shown, windows, limits.of_resource(name))
 

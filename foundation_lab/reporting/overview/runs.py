@@ -8,9 +8,10 @@ from typing import TYPE_CHECKING, Any, NamedTuple
 from foundation_lab.clock import Clock
 
 if TYPE_CHECKING:
-    from collections.abc import Sequence
+    from collections.abc import Mapping, Sequence
 
     from foundation_lab.analytics.explore.query import Scope
+    from foundation_lab.analytics.explore.subjects import Label
     from foundation_lab.analytics.explore.windows import Windows
     from foundation_lab.analytics.stats.floats import Numbers
     from foundation_lab.presentation.values import Formatter
@@ -30,6 +31,7 @@ class Run(NamedTuple):
         tracks: Its streams, followed by its resources.
         verdicts: Its objectives.
         problems: Clauses on its defects and missing data.
+        processes: The counts of each process function of a SimPy model.
         is_log: Whether it is an import or a dataframe, which may lack its unfinished work.
     """
 
@@ -40,6 +42,7 @@ class Run(NamedTuple):
     tracks: Sequence[Track]
     verdicts: Sequence[Verdict]
     problems: Sequence[str]
+    processes: Mapping[str, Mapping[str, int | None]]
     is_log: bool
 
 
@@ -55,6 +58,11 @@ class Runs(NamedTuple):
     def are_several(self) -> bool:
         """Whether tables and legends must name the runs."""
         return len(self.every) > 1
+
+    @property
+    def labels(self) -> list[Label]:
+        """The label of each stream of each run."""
+        return [track.details.label for run in self.every for track in run.tracks if track.details]
 
     @property
     def period(self) -> tuple[float, float]:

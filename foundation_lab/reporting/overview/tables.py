@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING, Final
 
 import numpy as np
 
-from foundation_lab.analytics.explore.wording.phrases import LATENCY_EXCLUDES_FAILURES, with_variant
+from foundation_lab.analytics.explore.wording.phrases import on_durations, with_variant
 from foundation_lab.analytics.metrics.table import COLUMNS, METRICS
 from foundation_lab.formatting import count_text, first_few, share_text
 from foundation_lab.presentation.card import Card
@@ -18,6 +18,8 @@ from foundation_lab.presentation.titled_tables import Table
 from foundation_lab.presentation.values import COUNT, MISSING, NUMBER, SECONDS, SHARE
 from foundation_lab.recording.missing_data import IN_BRIEF, gaps_in
 from foundation_lab.recording.recording import Recording
+from foundation_lab.recording.work.declared.entities import HOW_TO_DECLARE
+from foundation_lab.recording.work.kinds import OBSERVED
 from foundation_lab.reporting.overview.faults import period_text
 from foundation_lab.reporting.overview.measuring import RESOURCE, STREAM
 from foundation_lab.summary.slos.table import label_of, period_of, subject_of, verdict_table
@@ -43,14 +45,24 @@ RESOURCE_COLUMNS: Final = {
     "utilisation": ("utilisation", SHARE),
     "mean_wait": ("mean wait", SECONDS),
     "mean_queue": ("mean queue", NUMBER),
+    "level": ("mean level", NUMBER),
+    "mean_item_wait": ("time in store", SECONDS),
     "capacity": ("capacity", NUMBER),
     "requests": ("requests", COUNT),
     "withdrawn": ("left the queue", COUNT),
+    "preempted": ("preempted", COUNT),
     "rejected": ("rejected", COUNT),
 }
 """The heading and the unit of each column."""
 
-_NUMERIC: Final = {"observed", *(each for each, _ in (STREAM_COLUMNS | RESOURCE_COLUMNS).values())}
+_PROCESS_COLUMNS: Final = {"exceptions": "exceptions", "timer_wins": "timer wins"}
+
+_NUMERIC: Final = {
+    "observed",
+    *_PROCESS_COLUMNS.values(),
+    *(each for each, _ in (STREAM_COLUMNS | RESOURCE_COLUMNS).values()),
+}
+_ON_PROCESSES: Final = "a timer wins if a timeout ends a wait such as `request | env.timeout(1)`"
 _IN_TIME: Final = "succeeded"
 _MARKS: Final = {True: "✓", False: "✗"}
 
@@ -83,13 +95,14 @@ def cards_of(runs: Runs, study: Study[Source]) -> list[Card]:
 
 
 def details_of(runs: Runs) -> list[Card]:
-    """Return the exact peaks and the failures of the streams, and any resources."""
+    """Return the exact peaks and the failures of the streams, and any resources and processes."""
     peaks = _table(runs, STREAM, partial(_peaks, decimals=runs.windows.decimals))
     resources = _table(runs, RESOURCE, partial(_totals, columns=RESOURCE_COLUMNS))
     dating = "failures are dated by their end, but p99 and stuck work by the start"
     cards = [
         Card("Peaks and failures", peaks, [dating]),
         Card("Resources", resources, list(_on_resources(runs))),
+        Card("Processes", _processes(runs), [_ON_PROCESSES]),
     ]
     return [each for each in cards if each.table.rows]
 
@@ -116,8 +129,12 @@ def _clause(run: Run, *, is_named: bool) -> str:
 
 def _footer(runs: Runs) -> Iterator[str]:
     tracks = [track for _, track in runs.rows(STREAM)]
-    if any(track.totals["failed"] is not None for track in tracks):
-        yield LATENCY_EXCLUDES_FAILURES
+    yield from on_durations(runs.labels)
+    has_outcomes = any(label.has_outcomes for label in runs.labels)
+    if any(label.quantity in OBSERVED.values() for label in runs.labels):
+        yield Note(
+            "only a declared entity has an error rate", "" if has_outcomes else HOW_TO_DECLARE
+        )
     if any(track.totals["in_flight"] for track in tracks):
         yield "“in flight” is the work that the end cut off, which “count” leaves out"
     if any(each.in_time is not None for track in tracks for each in track.limits):
@@ -142,8 +159,8 @@ def _on_resources(runs: Runs) -> Iterator[str]:
     yield "waits exclude requests that were never served"
     if any(track.totals["kind"] == "consumers" for track in tracks):
         yield "a message that is delayed or awaits redelivery is in flight, but is not queued"
-    if any(track.shown("mean_wait") != "mean_wait" for track in tracks):
-        yield "a store's wait, queue and requests are those of its items"
+    if any(track.totals["kind"] == "store" for track in tracks):
+        yield "a store's wait, queue and requests are those of its gets"
 
 
 def _table(runs: Runs, kind: str, cells: Callable[[Run, Track], Mapping[str, str]]) -> TextTable:
@@ -151,6 +168,23 @@ def _table(runs: Runs, kind: str, cells: Callable[[Run, Track], Mapping[str, str
     return _laid_out(
         [{kind: one.name, **_run_cell(runs, run), **cells(run, one)} for run, one in pairs]
     )
+
+
+def _processes(runs: Runs) -> TextTable:
+    """Return the plain counts of each process function; a dash if one is unknown."""
+    rows = [
+        {
+            "process": name,
+            **_run_cell(runs, run),
+            **{
+                heading: run.scope.write.value(counts[key], COUNT)
+                for key, heading in _PROCESS_COLUMNS.items()
+            },
+        }
+        for run in runs.every
+        for name, counts in run.processes.items()
+    ]
+    return _laid_out(rows)
 
 
 def _run_cell(runs: Runs, run: Run) -> dict[str, str]:
@@ -165,7 +199,7 @@ def _laid_out(rows: Sequence[dict[str, str]]) -> TextTable:
 
 def _in_cells(track: Track) -> list[Limit]:
     columns = STREAM_COLUMNS if track.kind == STREAM else RESOURCE_COLUMNS
-    shown = {name: track.totals[name] for name in map(track.shown, columns)}
+    shown = {name: track.totals[name] for name in columns}
     return [limit for limit in track.limits if limit.is_about(shown)]
 
 
@@ -173,10 +207,13 @@ def _totals(run: Run, track: Track, columns: Mapping[str, tuple[str, str]]) -> d
     """Return cells such as ``1.2 s ✗ ≤ 1 s``, and then the share that met each latency limit."""
     cells, write, limits = {}, run.scope.write, _in_cells(track)
     for name, (heading, unit) in columns.items():
-        own = [limit for limit in limits if limit.metric == track.shown(name)]
+        own = [limit for limit in limits if limit.metric == name]
         verdicts = (f"{_MARKS[each.verdict.met]} {each.text(unit, write)}" for each in own)
-        text = " ".join([write.value(track.totals[track.shown(name)], unit), *verdicts])
+        text = " ".join([write.value(track.totals[name], unit), *verdicts])
         cells[heading] = text if all(limit.verdict.met for limit in own) else Strong(text)
+    for name in {"level", "mean_item_wait", "preempted"} & columns.keys():
+        if track.totals[name] is None:  # only SimPy has these, so the columns may be left out
+            cells[columns[name][0]] = ""
     if run.is_log and track.totals.get("in_flight") == 0:
         cells[columns["in_flight"][0]] = "unknown"
     shares = (

@@ -14,6 +14,7 @@ from foundation_lab.recording.objectives import names
 from foundation_lab.recording.objectives.declaring import OF_JOURNEYS
 from foundation_lab.recording.objectives.directions import on_reversed_limits
 from foundation_lab.recording.objectives.stored import objectives_in
+from foundation_lab.recording.work.kinds import LATENCY
 from foundation_lab.summary.indicators.doubts import (
     doubt_on,
     on_limits_beyond_the_run,
@@ -161,7 +162,7 @@ def subject_of(verdict: Verdict) -> str:
     """Return the metric of an objective as it reads in a sentence."""
     whose = f"{code(verdict.client)} " if verdict.client else ""
     extent = "end-to-end " if verdict.metric.startswith(OF_JOURNEYS) else ""
-    return whose + extent + names.title(names.split(verdict.name)[1])
+    return whose + extent + names.title(names.split(verdict.name)[1], verdict.quantity or LATENCY)
 
 
 def _limits(verdict: Verdict) -> str:

@@ -33,7 +33,7 @@ from foundation_lab.analytics.analyses.anomalies.stream_anomalies import (
 from foundation_lab.analytics.analyses.anomalies.unusual_periods import Calls
 from foundation_lab.analytics.explore.result import Analysis, Curve
 from foundation_lab.analytics.explore.study import ROW_UNIT, Row, Study, Variant
-from foundation_lab.analytics.metrics.definitions import LATENCY, UNITS
+from foundation_lab.analytics.metrics.definitions import DURATIONS, UNITS
 from foundation_lab.analytics.metrics.significance import is_far_less_work, mean_effect
 from foundation_lab.analytics.metrics.table import (
     KEY_TAILS,
@@ -223,7 +223,7 @@ def examine(source: Source) -> Summary:
     for route, subject in enumerate(source.subjects):
         label = subject.label
         if not label.noun or not (
-            label.quantity == LATENCY or is_low_normal(label.quantity, label.unit)
+            label.quantity in DURATIONS or is_low_normal(label.quantity, label.unit)
         ):
             found[label] = search_series(
                 subject.work,

@@ -127,7 +127,10 @@ def conclude(study: Study[Summary]) -> Analysis:
     cautions = list(_on_mixed_time(rows, every))
     first = tables[0] if tables else []
     headline = wording.headline(first)
-    footer = wording.footer(_MOST_PER_BAND if any(one.is_sampled for one in every) else None)
+    footer = wording.footer(
+        _MOST_PER_BAND if any(one.is_sampled for one in every) else None,
+        are_processes=any(row.label.noun == PROCESSES.noun for row in first),
+    )
     if first and all(stages.are_spans for stages in every):
         headline = wording.headline_of_spans(first)
         footer += wording.footer_of_spans({name for one in every for name in one.background})

@@ -9,6 +9,7 @@ from foundation_lab.analytics.explore.wording.phrases import with_variant
 from foundation_lab.analytics.usage.blocking import NEGLIGIBLE
 from foundation_lab.formatting import first_few, share_text
 from foundation_lab.presentation.prose import Note, code
+from foundation_lab.recording.work.kinds import PROCESSES
 
 if TYPE_CHECKING:
     from collections.abc import Collection, Iterator, Mapping, Sequence
@@ -26,7 +27,8 @@ def headline(rows: Sequence[Row]) -> str:
     place = "waiting for" if values["phase"] == "waiting" else "in service at"
     if 2 * values["slowest_mixed"] > values["slowest"]:
         place = "waiting or in service at"
-    journeys = f"the slowest {code(label.name)} journeys (mean {total})"
+    noun = PROCESSES.plural if label.noun == PROCESSES.noun else "journeys"
+    journeys = f"the slowest {code(label.name)} {noun} (mean {total})"
     stage = code(values["stage"])
     clause = f"{journeys} spend {share} of their time {place} {stage}"
     return with_variant(variant.phrase, clause + _on_delays(values))
@@ -95,7 +97,8 @@ def footer_of_spans(background: Collection[str]) -> list[str]:
     return clauses
 
 
-def footer(sample_size: int | None) -> list[str]:
+def footer(sample_size: int | None, *, are_processes: bool) -> list[str]:
     """Explain the typical and slowest bands."""
-    bands = "means of successful journeys: typical is p40 to p60, slowest is the top 5 %"
+    shown = "processes that ended" if are_processes else "successful journeys"
+    bands = f"means of {shown}: typical is p40 to p60, slowest is the top 5 %"
     return [bands if sample_size is None else f"{bands}; up to {sample_size} are sampled from each"]

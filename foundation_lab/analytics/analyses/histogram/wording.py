@@ -5,7 +5,7 @@ from __future__ import annotations
 from functools import partial
 from typing import TYPE_CHECKING, Any
 
-from foundation_lab.analytics.explore.wording.phrases import LATENCY_EXCLUDES_FAILURES, with_variant
+from foundation_lab.analytics.explore.wording.phrases import on_durations, with_variant
 from foundation_lab.formatting import first_few, share_text
 from foundation_lab.presentation.prose import code
 
@@ -35,7 +35,7 @@ def headline(bins: Sequence[Row]) -> str:
 
 def footer(rows: Sequence[Row], *, is_sweep: bool) -> list[str]:
     """Return the clauses that say what was counted."""
-    clauses = [LATENCY_EXCLUDES_FAILURES] if any(row.label.has_outcomes for row in rows) else []
+    clauses = on_durations(row.label for row in rows)
     return [*clauses, "counts are summed over the seeds"] if is_sweep else clauses
 
 

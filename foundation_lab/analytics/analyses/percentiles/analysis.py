@@ -13,10 +13,11 @@ from foundation_lab.analytics.analyses.percentiles.overall import Overall, overa
 from foundation_lab.analytics.explore.study import Row
 from foundation_lab.analytics.explore.wording.phrases import on_completions
 from foundation_lab.analytics.metrics.completions import completion_rates, differing_completion_rate
-from foundation_lab.analytics.metrics.definitions import LATENCY, measure, percentiles_of
+from foundation_lab.analytics.metrics.definitions import DURATIONS, measure, percentiles_of
 from foundation_lab.analytics.stats.quantiles import quantile_names
 from foundation_lab.presentation.values import SECONDS
 from foundation_lab.recording.aggregates.sketch import Sample
+from foundation_lab.recording.work.kinds import OF_SIMPY_MODELS
 
 if TYPE_CHECKING:
     from foundation_lab.analytics.explore.result import Analysis
@@ -72,7 +73,8 @@ def _distribution(subject: Subject, source: Source) -> Distribution:
     label, horizon, period = subject.label, source.horizon, source.scope.period
     found = Distribution(measure(work, period), percentiles, Sample.of(values))
     # Only a latency in seconds says when work finished, and an excerpt lacks the earlier work.
-    if horizon is None or (label.quantity, label.unit) != (LATENCY, SECONDS) or source.is_excerpt:
+    is_duration = label.quantity in DURATIONS and label.unit == SECONDS
+    if horizon is None or not is_duration or source.is_excerpt:
         return found
     return found._replace(
         completed=completion_rates(subject.all_work, horizon, np.array(period)).item(),
@@ -81,8 +83,9 @@ def _distribution(subject: Subject, source: Source) -> Distribution:
     )
 
 
-def _importance(row: Row, tail: str) -> tuple[bool, bool, float, int]:
+def _importance(row: Row, tail: str) -> tuple[bool, bool, bool, float, int]:
     """Rank declared entities first, and then subjects with no successes and hence no latency."""
     latency = -math.inf if math.isnan(row.values[tail]) else row.values[tail]
     leads = row.variant.scope.leads(row.label)
-    return leads, row.values["error_rate"] == 1, latency, row.values["count"]
+    is_stage = row.label.noun in {kind.noun for kind in OF_SIMPY_MODELS}  # of a process
+    return leads, not is_stage, row.values["error_rate"] == 1, latency, row.values["count"]

@@ -6,13 +6,14 @@ import math
 from typing import TYPE_CHECKING, Any
 
 from foundation_lab.analytics.explore.wording.phrases import (
-    LATENCY_EXCLUDES_FAILURES,
     column_label,
+    on_durations,
     with_variant,
 )
 from foundation_lab.analytics.metrics.definitions import LATENCY
 from foundation_lab.formatting import count_text, share_text, window_text
 from foundation_lab.presentation.prose import code
+from foundation_lab.recording.work.kinds import OBSERVED
 
 if TYPE_CHECKING:
     from collections.abc import Mapping, Sequence
@@ -35,13 +36,16 @@ def headline(rows: Sequence[Row], tail: str, typical: str) -> str:
     variant, label, values, unit = rows[0]
     name = code(label.name)
     numbers = listed({key: values[key] for key in (tail, typical)}, unit, variant.scope.write)
+    # A lifetime and a time in store are different things, so neither is "the highest".
+    is_observed = label.quantity in OBSERVED.values()
+    is_ranked = label.quantity and not (is_observed or variant.scope.leads(label))
     if values["error_rate"] == 1:
         clause = f"no {name} {_noun(label)} succeeded"
     elif math.isnan(values[tail]):
         clause = f"{name} has no {label.quantity} values"
     elif has_groups:
         clause = f"{name} is the highest: {numbers}"
-    elif len(rows) > 1 and label.quantity and not variant.scope.leads(label):
+    elif len(rows) > 1 and is_ranked:
         quantity = "tail latency" if label.quantity == LATENCY else code(label.quantity)
         clause = f"{name} has the highest {quantity}: {numbers}"
     else:
@@ -73,7 +77,7 @@ def headline_of_windows(peaks: Mapping[str, Row], tail: str, rows: Sequence[Row]
 
 def footer(rows: Sequence[Row], *, is_sweep: bool) -> list[str]:
     """Return the clauses that say what the percentiles include."""
-    clauses = [LATENCY_EXCLUDES_FAILURES] if any(row.label.has_outcomes for row in rows) else []
+    clauses = on_durations(row.label for row in rows)
     if is_sweep:
         clauses.append("seeds are pooled; low and high bound the 95 % confidence interval")
     return clauses

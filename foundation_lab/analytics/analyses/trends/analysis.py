@@ -10,7 +10,7 @@ from foundation_lab.analytics.analyses.trends.history import History, Topic, his
 from foundation_lab.analytics.explore.query import STREAM
 from foundation_lab.analytics.explore.result import Curve
 from foundation_lab.analytics.explore.study import ROW_SLOPE, ROW_UNIT, Row
-from foundation_lab.analytics.explore.wording.phrases import LATENCY_EXCLUDES_FAILURES
+from foundation_lab.analytics.explore.wording.phrases import on_durations
 from foundation_lab.analytics.explore.wording.unfinished import growing_backlog, where_it_grows
 from foundation_lab.analytics.metrics.unfinished import Unfinished
 from foundation_lab.analytics.outcomes import Outcome
@@ -77,7 +77,7 @@ def conclude(
         outcome = Outcome.UNDECIDED
     elif growing and study.is_sweep and not (trends.rows and trends.lead.has_backlog):
         headline += f"; {growing_backlog(growing[0].name, where_it_grows(growing))}"
-    footer = [LATENCY_EXCLUDES_FAILURES] if any(row.label.has_outcomes for row in rows) else []
+    footer = on_durations(row.label for row in rows)
     # With a heavy tail, one window is far above the others by chance. So a peak needs a test that
     # confirms it, or a fault at that time.
     confirmed = confirm(trends.outliers)

@@ -19,7 +19,7 @@ from foundation_lab.analytics.analyses.trends.fitting import (
 from foundation_lab.analytics.analyses.trends.history import ERROR_RATE, History, Topic, pooled
 from foundation_lab.analytics.analyses.trends.templates import Shape
 from foundation_lab.analytics.metrics.backlog import Backlog
-from foundation_lab.analytics.metrics.definitions import LATENCY
+from foundation_lab.analytics.metrics.definitions import DURATIONS
 from foundation_lab.analytics.metrics.significance import TAIL_LEAD, change_size, mean_effect
 from foundation_lab.analytics.metrics.table import QUANTILES
 from foundation_lab.analytics.metrics.unfinished import Unfinished
@@ -100,7 +100,7 @@ class Finding(NamedTuple):
     def is_gain(self) -> bool:
         """Whether a latency or an error rate fell. Other quantities have no good direction."""
         is_lower = self.change.value < self.change.baseline and not self.has_backlog
-        return is_lower and self.topic.quantity == LATENCY
+        return is_lower and self.topic.quantity in DURATIONS
 
     @property
     def staircase(self) -> Staircase | None:

@@ -23,7 +23,6 @@ from foundation_lab.analytics.explore.query import SERIES, STREAM, Query, Scope
 from foundation_lab.analytics.explore.subjects import Label, Subject
 from foundation_lab.analytics.explore.user_call import literal
 from foundation_lab.analytics.frames import Timed, as_polars, holds_seconds
-from foundation_lab.analytics.metrics.definitions import LATENCY
 from foundation_lab.analytics.named_series.frame_series import keys_of
 from foundation_lab.analytics.named_series.table import measures_in, values_in
 from foundation_lab.analytics.subjects import (
@@ -41,7 +40,7 @@ from foundation_lab.presentation.values import NUMBER, SECONDS, Formatter
 from foundation_lab.recording import dataframes
 from foundation_lab.recording.recording import Recording
 from foundation_lab.recording.schema import SAMPLE
-from foundation_lab.recording.work.kinds import REQUESTS, kind_of_rows
+from foundation_lab.recording.work.kinds import OBSERVED, REQUESTS, kind_of_rows, without_outcomes
 from foundation_lab.tables.roles.columns import percentile_columns
 from foundation_lab.tables.roles.failure_marks import needed_for
 from foundation_lab.tables.roles.time_columns import holds_instants
@@ -342,12 +341,14 @@ class _Reader:
                 rows, column, self.latency.columns[0] if self.latency else column
             )
         kind = kind_of_rows(rows) or REQUESTS
+        if kind in OBSERVED and "error" in rows.columns:
+            rows = without_outcomes(rows)
         label = Label(
             key=(),
             noun=kind.noun,
-            quantity=LATENCY if column == "duration" else column,
+            quantity=kind.quantity if column == "duration" else column,
             unit=SECONDS if is_seconds else NUMBER,
-            has_outcomes="outcome" in rows.columns,
+            has_outcomes="outcome" in rows.columns and kind not in OBSERVED,
         )
         groups = group_columns(rows, self.query.groups)
         # Nested calls share a client, so they can only be told apart by service. In an access log,

@@ -12,6 +12,7 @@ from foundation_lab.analytics.metrics.table import (
 from foundation_lab.formatting import first_few
 from foundation_lab.presentation.prose import code
 from foundation_lab.presentation.values import PER_SECOND
+from foundation_lab.recording.work.kinds import OBSERVED
 
 if TYPE_CHECKING:
     from collections.abc import Iterable
@@ -41,6 +42,18 @@ def metric_name(metric: str, quantity: str = "latency") -> str:
     if metric in LATENCIES:
         return f"{METRICS[metric].label} {quantity}".rstrip()
     return "work in flight" if metric == "in_flight" else metric.replace("_", " ")
+
+
+def on_durations(labels: Iterable[Label]) -> list[str]:
+    """Return the footer notes that say what the durations of some streams are."""
+    every = list(labels)
+    notes = [LATENCY_EXCLUDES_FAILURES] if any(label.has_outcomes for label in every) else []
+    names = {
+        quantity: dict.fromkeys(code(label.name) for label in every if label.quantity == quantity)
+        for quantity in OBSERVED.values()
+    }
+    shown = [f"{quantity} ({first_few(own, 3)})" for quantity, own in names.items() if own]
+    return [*notes, f"durations: {', '.join(shown)}"] if shown else notes
 
 
 def moved(before: float, after: float, unit: str, write: Formatter) -> str:

@@ -7,6 +7,7 @@ from typing import TYPE_CHECKING, Final, NamedTuple
 from foundation_lab.analytics.metrics.unfinished import Unfinished
 from foundation_lab.formatting import count_text, first_few, joined
 from foundation_lab.presentation.prose import code
+from foundation_lab.recording.work.kinds import LATENCY, quantity_of
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
@@ -16,6 +17,8 @@ NOT_COUNTED: Final = "latency excludes work that was still in flight at the end"
 STUCK: Final = "stuck work counts as failed"
 LATE_INCLUDED: Final = "includes slow work that finished after the run"
 LATE_EXCLUDED: Final = "excludes slow work that finished after the run"
+
+_STUCK_IS_COUNTED: Final = "counts include stuck work, but durations do not"
 
 _MOST_NAMED: Final = 3
 
@@ -32,9 +35,10 @@ class Leftover(NamedTuple):
 def on_cut_off_work(streams: Sequence[Leftover]) -> list[str]:
     """Return the caveat, if any, for streams whose slowest work has no latency."""
     affected = [one for one in streams if one.work.fills_tail(one.work.cut_off)]
-    return _counted(
-        NOT_COUNTED, [(one, one.work.in_flight or one.work.cut_off) for one in affected]
-    )
+    statement = NOT_COUNTED
+    if any(quantity_of(one.noun) != LATENCY for one in affected):
+        statement = "durations exclude work that was still in flight at the end"
+    return _counted(statement, [(one, one.work.in_flight or one.work.cut_off) for one in affected])
 
 
 def on_stragglers(streams: Sequence[Leftover]) -> list[str]:
@@ -45,7 +49,13 @@ def on_stragglers(streams: Sequence[Leftover]) -> list[str]:
 
 def on_stuck_work(streams: Sequence[Leftover]) -> list[str]:
     """Return the caveat, if any, for streams whose error rate includes stuck work."""
-    return _counted(STUCK, [(one, one.work.stuck) for one in streams])
+    stuck = [(one, one.work.stuck) for one in streams]
+    return [
+        *_counted(STUCK, [pair for pair in stuck if quantity_of(pair[0].noun) == LATENCY]),
+        *_counted(
+            _STUCK_IS_COUNTED, [pair for pair in stuck if quantity_of(pair[0].noun) != LATENCY]
+        ),
+    ]
 
 
 def on_late_work(streams: Sequence[Leftover], *, is_included: bool) -> list[str]:

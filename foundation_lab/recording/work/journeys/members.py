@@ -54,7 +54,7 @@ def reach_of(
 
 
 def reach_of_processes(recording: Recording) -> dict[str, Reach]:
-    """Count the resources that each kind of process in a SimPy model is granted or puts items in."""
+    """Count the resources that each kind of SimPy process is granted or puts items in."""
     rows = processes.processes(recording)
     rows = rows.filter(pl.col("client").is_in(processes.repeated_kinds(recording)))
     requests = requests_of(recording)
