@@ -34,6 +34,7 @@ if TYPE_CHECKING:
 METRIC_OF_MEASURE: Final = {"latency": "p50", "errors": "error_rate"}
 """The metric that a slice's `Change` reports, if its measure has another name."""
 
+_OF_OUTCOMES: Final = {"error_rate", "errors", "success"}
 _ALWAYS_SHOWN: Final = ("error_rate", *KEY_LATENCIES, "throughput", *ADDED)
 _SHOWN_AS: Final = {
     "errors": "error_rate",
@@ -66,6 +67,11 @@ class Row:
     weight: float = 1
     stream: Contrast | None = field(default=None, repr=False)
     completions: tuple[float, float] | None = field(default=None, repr=False)
+
+    def __post_init__(self) -> None:
+        if not self.has_outcomes:
+            unknown = dict.fromkeys(_OF_OUTCOMES & self.values.keys(), (math.nan, math.nan))
+            object.__setattr__(self, "values", {**self.values, **unknown})
 
     @property
     def quantity(self) -> str:
@@ -128,6 +134,8 @@ class Move:
     @classmethod
     def showing(cls, row: Row, measure: str, *, rose: bool) -> Move:
         """Show a tested measure as its standard metric, unless that would hide the change."""
+        if measure in _OF_OUTCOMES and not row.has_outcomes:  # only stuck work counts there
+            return cls(row, "stuck")
         shown = cls(row, _SHOWN_AS.get(measure, measure))
         return shown if shown.went(up=rose) or math.isnan(sum(shown.values)) else cls(row, measure)
 
@@ -376,6 +384,7 @@ class Overview:
             for row in dict.fromkeys(move.row for move in self.moves)
             for metric in ("error_rate", "throughput")
             if row.stream and not row.period and has_changed(row.stream, metric)
+            if row.has_outcomes or metric not in _OF_OUTCOMES
         )
         return [*self.moves, *consequences]
 
