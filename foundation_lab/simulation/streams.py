@@ -12,7 +12,7 @@ import random
 import struct
 import sys
 import uuid
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from contextlib import ExitStack, contextmanager
 from numbers import Integral
 from threading import get_ident
@@ -114,14 +114,16 @@ class Streams:
                     self._shared_state = random.getstate()
 
     @contextmanager
-    def for_model(self) -> Iterator[None]:
+    def for_model(self, on_seed: Callable[[object], None] = lambda _: None) -> Iterator[None]:
         """Seed the functions of `random`, and generators that are created without a seed.
 
         Unlike `shared`, it also replaces a seed that the program has set before the block. A
-        simulation in the block still gives libraries its own stream.
+        simulation in the block still gives libraries its own stream. `on_seed` gets the argument
+        with which each generator is seeded.
         """
 
         def seed(generator: random.Random, a: Any = None, version: int = 2) -> None:
+            on_seed(a)
             plain_seed(generator, self.entropy(SEED_BITS) if a is None else a, version)
 
         with turn(is_a_run=False) as own, _random_from(self.new("model.random").getstate()):

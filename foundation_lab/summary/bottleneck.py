@@ -189,11 +189,13 @@ def _unseen_blocking(summary: Summary) -> list[str]:
 
 
 def _other_backlogs(summary: Summary, batched: Container[str]) -> list[str]:
-    """Return a clause on the longest queue of items with a backlog, unless it is the bottleneck."""
+    """Return a clause on the first store with many items left, unless it is the bottleneck."""
     return [
-        f"{count_text(queue.waiters.still_waiting, 'item')} are left in {queue.resource}"
+        f"{count_text(queue.items_left or 0, 'item')} are left in {queue.resource}"
         for queue in summary.model_resources
-        if queue.role == QUEUE and _has_backlog(queue, batched)
+        if queue.role == QUEUE or (queue.role is None and queue.taken_share)
+        if is_backlog_in_queue(queue.items_left or 0, queue.items or 0)
+        if queue.resource not in batched
         if queue.resource != summary.bottleneck.resource
     ][:1]
 

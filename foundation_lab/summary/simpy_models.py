@@ -79,6 +79,7 @@ class ModelResource(msgspec.Struct, frozen=True):
     p95_item_wait: float | None = None
     items_removed: int | None = None
     items_left: int | None = None
+    taken_share: Share | None = None
 
     @property
     def has_slots(self) -> bool:

@@ -94,22 +94,19 @@ def clinic(seed, doctors=2, stopwatch=None):
 
 
 @pytest.mark.parametrize("warm_up", [None, 15])
-@pytest.mark.parametrize(
-    ("model", "group", "arguments"), [(mailer, "web", {}), (clinic, "patient", {"doctors": 4})]
-)
-def test_figures_equal_the_stopwatch_of_the_model(model, group, arguments, warm_up):
-    results = sweep(model, journeys=True, warm_up=warm_up, overrides=arguments)
+def test_figures_equal_the_stopwatch_of_the_model(warm_up):
+    results = sweep(mailer, journeys=True, warm_up=warm_up)
     pooled = []
     for row in results.frame.to_dicts():
-        model(row["seed"], stopwatch=(stopwatch := []), **arguments)
+        mailer(row["seed"], stopwatch=(stopwatch := []))
         durations = [duration for time, duration in stopwatch if time >= (warm_up or 0)]
         assert row["journeys.finished"] == len(durations)
         assert row["journeys.mean"] == pytest.approx(np.mean(durations))
         assert row["journeys.max"] == pytest.approx(max(durations))
         pooled += durations
-    estimates = results.summary("journeys.p90", f"journeys.{group}.p90")["estimate"].to_list()
+    estimates = results.summary("journeys.p90", "journeys.web.p90")["estimate"].to_list()
     assert estimates == pytest.approx([np.percentile(pooled, 90)] * 2, rel=0.03)
-    assert results.metrics("journeys.p90")[0].unit == ("s" if model is mailer else "")
+    assert results.metrics("journeys.p90")[0].unit == "s"
 
 
 def test_request_adds_columns_and_changes_no_other(shop):
@@ -155,10 +152,15 @@ def test_results_without_journeys_name_the_option(shop):
         results.percentile(0.9, "journeys")
 
 
-@pytest.mark.parametrize("journeys", [False, True])
-def test_guess_at_the_metric_of_an_entity_gets_its_spelling(journeys):
-    with pytest.raises(UnknownName, match=r"'journeys\.patient\.p95'"):
-        sweep(clinic, journeys=journeys).summary("patient.p95")
+@pytest.mark.parametrize("warm_up", [None, 15])
+def test_lifetimes_are_measured_on_request(warm_up):
+    with pytest.raises(UnknownName, match=r"metrics=\['patient\.mean'\]"):
+        sweep(clinic).summary("patient.mean")
+    results = sweep(clinic, metrics=["patient.mean"], warm_up=warm_up)
+    for row in results.frame.to_dicts():
+        clinic(row["seed"], stopwatch=(stopwatch := []))
+        durations = [duration for time, duration in stopwatch if time >= (warm_up or 0)]
+        assert row["patient.mean"] == pytest.approx(np.mean(durations))
 
 
 def test_entity_has_the_name_that_the_analyses_print():
@@ -223,7 +225,7 @@ def test_long_journeys_without_a_backlog_get_a_verdict(shop):
     assert lab.gate(shop(), seeds=5, at_most={"journeys.p99": 6}, overrides=slow, **HERE)
 
 
-@pytest.mark.parametrize("metric", ["journeys.p95", "journeys.patient.mean", "journeys.p999"])
+@pytest.mark.parametrize("metric", ["patient.p95", "patient.mean", "patient.p999"])
 @pytest.mark.parametrize(("doctors", "verdict"), [(1, "no verdict"), (2, "no verdict"), (4, "met")])
 def test_limit_does_not_pass_on_the_few_entities_that_were_served(metric, doctors, verdict):
     options = {"seeds": 2, "overrides": {"doctors": doctors}} | HERE

@@ -124,14 +124,9 @@ def test_intervals_hold_the_values_of_erlangs_formula():
         assert row["low"] < expected[row["metric"]] < row["high"] < 1.5 * row["low"]
 
 
-@pytest.mark.parametrize(
-    "model",
-    [lambda seed: bank(seed, own_seed=42), lambda _: np.random.default_rng(1).random()],
-    ids=["recording", "number"],
-)
-def test_model_with_its_own_seed_gives_a_warning(model):
+def test_equal_runs_without_a_known_source_of_chance_give_a_warning():
     with pytest.warns(SameRuns, match="remove it") as caught:
-        sweep(model)
+        sweep(lambda _: 0.5)
     assert caught[0].filename == __file__
 
 

@@ -7,31 +7,24 @@ import random
 import pytest
 import simpy
 
-from foundation_lab import lab, telemetry
+from foundation_lab import lab
 from foundation_lab.recording import advisories
 from tests.reporting.pages import sheets
 
 MARKER = "advice that breaks nothing"
 HERE = {"until": 400, "workers": 0, "seeds": 3}
-LIMIT = {"journeys.p50": 1000}
+LIMIT = {"customer.p50": 1000}
 
 
-def kiosk(seed=1, longest_queue=2, *, is_declared=False):
+def kiosk(seed=1, longest_queue=2):
     env, draw = simpy.Environment(), random.Random(seed)
     till = simpy.Resource(env)
 
-    def visit():
+    def customer():
         if len(till.queue) < longest_queue:
             with till.request() as turn:
                 yield turn
                 yield env.timeout(draw.expovariate(1 / 3))
-
-    def customer():
-        if is_declared:
-            with telemetry.span("visit"):
-                yield from visit()
-        else:
-            yield from visit()
 
     def arrivals():
         while True:
@@ -68,12 +61,12 @@ RESULTS = {
     "compare": lambda: lab.compare(run(), run(longest_queue=1)),
     "impact": lambda: lab.impact(lab.run("library_outage", until=130)),
     "sweep": sweep,
-    "sweep without limits": lambda: lab.sweep(kiosk, journeys=True, **HERE),
+    "sweep without limits": lambda: lab.sweep(kiosk, **HERE),
     "percentiles of a sweep": lambda: lab.percentiles(sweep()),
     "compare of a sweep": lambda: lab.compare(sweep()),
-    "best": lambda: sweep().best("journeys.p50"),
+    "best": lambda: sweep().best("customer.p50"),
     "find": lambda: lab.find(kiosk, "longest_queue", [1, 2], at_most=LIMIT, until=400, workers=0),
-    "gate": lambda: lab.gate(kiosk, at_most={"journeys.error_rate": "50%"}, **HERE),
+    "gate": lambda: lab.gate(kiosk, at_most=LIMIT, **HERE),
     "percentiles of a log": lambda: lab.percentiles(log(1)),
     "compare of logs": lambda: lab.compare(log(1), log(2)),
     "gate of a log": lambda: lab.gate(log(1), at_most={"p50": 1}),
@@ -86,7 +79,7 @@ def folder(tmp_path, monkeypatch):
 
 
 def advise(monkeypatch, *texts):
-    monkeypatch.setattr(advisories, "_on_inferences", lambda *_: texts)
+    monkeypatch.setattr(advisories, "_on_input", lambda *_: texts)
 
 
 def reports_of(subject):
@@ -136,19 +129,3 @@ def test_advisory_survives_saving_and_pickling(monkeypatch):
     advise(monkeypatch)
     assert MARKER in str(lab.Results.load("runs")).lower()
     assert MARKER in str(pickle.loads(stored)).lower()
-
-
-def test_inferred_balking_gets_an_advisory_only_where_it_is_shown():
-    def count(result):
-        return len(set(result._card.advisories))
-
-    balking, declared = run(), run(is_declared=True)
-    assert (balking.work("journeys")["error"] == "balked").any()
-    assert count(lab.percentiles(balking)) == 1
-    assert count(lab.percentiles(declared)) == 1  # the row `customer` is still inferred
-    assert count(lab.percentiles(balking, stream="till")) == 0
-    assert count(lab.percentiles(run(longest_queue=99))) == 0
-    assert count(lab.percentiles(declared, stream="visit")) == 0
-    assert count(lab.compare(balking, balking)) == 1
-    assert count(lab.sweep(kiosk, **HERE)) == 0
-    assert count(lab.sweep(kiosk, journeys=True, **HERE)) == 1

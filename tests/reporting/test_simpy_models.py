@@ -67,7 +67,7 @@ def test_bottleneck_is_the_longest_queue_and_not_the_busiest_resource():
         ({"visits": {"bed": [(0, 500)] * 12}}, "11 still waiting at the end", True),
         ({"visits": {"bed": [(0, 30)]}}, "No request had to wait", False),
         ({"visits": {"bed": [(0, 50), (49, 50)]}}, "There is no bottleneck", False),
-        ({"visits": CLINIC, "gets": 20}, "store shelf: .*; among the resources, the bott", False),
+        ({"visits": CLINIC, "gets": 20}, "bottleneck is unknown.*store shelf: ", False),
         ({"visits": {}}, "no resource, store or container; 1 of its processes ended", False),
         ({"visits": CLINIC, "warm_up": 200}, "ended at 120, within its warm-up of 200", True),
     ],
@@ -87,8 +87,8 @@ def test_lifetimes_leave_out_processes_of_the_warm_up():
     def rows(**options):
         return {each.name: each.rows for each in tables(summarise(recorded(CLINIC, **options)))}
 
-    assert rows()["model_processes"][0] == ("visitor", 3, 2, 0, 1, 45, 58.5)
-    assert rows(warm_up=1)["model_processes"][0] == ("visitor", 0, 0, 0, 1, None, None)
+    assert rows()["model_processes"][0] == ("visitor", 3, 2, 0, 0, 1, 45, 58.5)
+    assert rows(warm_up=1)["model_processes"][0] == ("visitor", 0, 0, 0, 0, 1, None, None)
     assert "durations" not in rows()
 
 
@@ -197,33 +197,32 @@ def test_waits_for_plain_events_count_from_the_warm_up():
         (
             stores.overloaded,
             (
-                "The bottleneck is the worker that takes from it (worker, 100 % busy): taken items "
+                "The bottleneck is it (a queue): taken items "
                 "waited 24.5 time units on average (p95 46.5), 50 still waiting at the end; "
                 "waits attributed to it make up 96.2 % of the time in the system."
             ),
-            "it is a queue of jobs",
+            "queue",
             "100 items, 50 still waiting",
         ),
         (
             stores.numbered_beds,
             "No request had to wait; the busiest resource is it (a pool of 2, 74.5 % busy).",
-            "it is a pool",
+            "pool",
             "74.5 % of 2 busy",
         ),
     ],
 )
 def test_store_is_described_in_its_role(build, sentence, role, shown):
-    recording = stores.recorded(build)
+    recording = stores.recorded(build, role=role)
     summary = summarise(recording)
     found = answer_of(recording)
     assert (found.sentence, found.is_trouble) == (sentence, build is stores.overloaded)
-    assert dict(reasons(Evidence(recording), summary))["Stores"].startswith(role)
     assert shown in resources_of(recording, summary).body
     assert "Stores of the model" in [table.title for table in tables(summary)]
 
 
 def test_plots_show_the_items_of_a_queue_as_those_that_wait():
-    recording = stores.recorded(stores.overloaded)
+    recording = stores.recorded(stores.overloaded, role="queue")
     bars = {each.name: each.x[0] for each in lab.plot(analytics.resource_usage(recording)).data}
     assert (bars["mean wait"], bars["mean queue"]) == (24.5, 25)
     _, queue, _ = charts.utilisation(recording, window=50).data

@@ -4,21 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable
 
-_ON_JOURNEYS = (
-    "may be only part of the time in the system",
-    "may be branches of one entity",
-    "although they may be scrap",
-)
 _ON_BACKLOGS = ("still in flight", "cut off by the end", "still wait")
-
-
-def doubts_stream(cautions: Iterable[str], stream: str) -> bool:
-    """Return whether a caution says that a stream may not be the entity, and how to declare it."""
-    return any(
-        f"`{stream}`" in text and "telemetry." in text and words in text
-        for text in cautions
-        for words in _ON_JOURNEYS
-    )
 
 
 def doubts_waits(cautions: Iterable[str], stage: str) -> bool:

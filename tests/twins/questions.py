@@ -15,7 +15,7 @@ import polars as pl
 import pytest
 
 from foundation_lab import Recording, analytics, lab
-from tests.twins.cautions import doubts_stream, doubts_waits, mentions_backlog, mentions_slowdown
+from tests.twins.cautions import doubts_waits, mentions_backlog, mentions_slowdown
 from tests.twins.truth import BANDS, is_clearly_slower, truth_of
 from tests.twins.ways import Way
 
@@ -54,7 +54,7 @@ class Twin:
         self.way, self.seed = way, seed
         self.truth, self.healthy_truth = truth_of(seed, slow=True), truth_of(seed, slow=False)
         self.system = self.truth.system
-        self.streams = way.streams(self.system)
+        self.streams = {client: {client} for client in self.system.routes}
 
     @cached_property
     def run(self):
@@ -73,8 +73,16 @@ class Twin:
         rows = _call(analytics.resource_usage, self.run).to_dicts()
         return {row["resource"]: row for row in rows}
 
+    @property
+    def claims_nothing(self) -> bool:
+        """Whether it is a SimPy model without declarations, which shows only what was observed."""
+        is_simpy = getattr(self.way.build, "func", self.way.build).__module__.endswith("with_simpy")
+        return is_simpy and not self.way.is_declared
+
     def rows(self, frame, stream: str) -> list[dict]:
-        """Return a stream's rows. Inferred journeys get a suffix if they outlast their request."""
+        """Return a stream's rows. Journeys get a suffix if they outlast their request."""
+        if self.claims_nothing and "scrap" in self.system.traits:
+            return []  # lifetimes include the scrap, unlike the true latencies
         journeys = [] if self.way.is_declared else frame.filter(stream=f"{stream} (end to end)")
         return (journeys if len(journeys) else frame.filter(stream=stream)).to_dicts()
 
@@ -100,8 +108,8 @@ def backlog(twin: Twin) -> Iterator[Answer]:
         return
     if mentions_backlog(cautions):
         yield RIGHT
-    elif all(doubts_stream(cautions, stream) for stream in twin.streams):
-        yield Answer("declined", str(cautions))
+    elif not any(twin.rows(twin.percentiles.frame, stream) for stream in twin.streams):
+        yield Answer("declined", "no stream describes the jobs")
     else:
         yield Answer("wrong", f"no caution mentions the backlog: {cautions}")
 
@@ -175,9 +183,6 @@ def anomaly(twin: Twin) -> Iterator[Answer]:
     for stream, clients in twin.streams.items():
         names = [row["stream"] for row in twin.rows(twin.percentiles.frame, stream)]
         for row in slowdowns.filter(pl.col("stream").is_in(names)).to_dicts():
-            if doubts_stream(result.cautions, stream):
-                yield Answer("declined", str(result.cautions))
-                continue
             rank = int(row["metric"].removeprefix("p"))
             true = twin.truth.percentile_between(clients, rank, row["start"], _end_of(twin, row))
             yield _compare(str(row), {"value": row["value"]}, {"value": true})
@@ -225,20 +230,16 @@ def gate(twin: Twin) -> Iterator[Answer]:
 
     options = {"seeds": [twin.seed], "until": twin.system.until, "workers": 0}
     for expected, at_most, at_least in (("met", above, below), ("missed", below, above)):
-        with warnings.catch_warnings(record=True, action="always") as caught:
+        with warnings.catch_warnings(action="ignore"):
             result = _call(
                 lab.gate, twin.way.model(), at_most=at_most, at_least=at_least, **options
             )
-        warned = [str(each.message) for each in caught]
         assert len(result.objectives) == len(above) + len(below), str(result)
         if bool(result) != all(each.verdict == "met" for each in result.objectives):
             yield Answer("wrong", f"the gate contradicts its objectives: {result}")
         for objective in result.objectives:
             stream = objective.name.removeprefix(prefix).partition(".")[0]
-            if doubts_stream(warned, stream):
-                yield Answer("declined", f"{objective.name}: {warned}")
-            else:
-                yield from _judge_objective(twin, stream, objective, expected, result.cautions)
+            yield from _judge_objective(twin, stream, objective, expected, result.cautions)
 
 
 QUESTIONS = {
@@ -288,8 +289,9 @@ def _percentiles(twin: Twin, *columns: str) -> Iterator[Answer]:
     result = twin.percentiles
     for stream, clients in twin.streams.items():
         rows = twin.rows(result.frame, stream)
-        if doubts_stream(result.cautions, stream):
-            yield Answer("declined", str(result.cautions))
+        if twin.claims_nothing and (not rows or "error_rate" in columns):
+            is_silent = all(row["error_rate"] is None for row in result.frame.to_dicts())
+            yield Answer("declined" if is_silent else "wrong", f"{stream}: {result.frame}")
         elif len(rows) != 1:
             yield Answer("wrong", f"{stream} has {len(rows)} rows: {result.frame}")
         else:
@@ -297,8 +299,6 @@ def _percentiles(twin: Twin, *columns: str) -> Iterator[Answer]:
 
 
 def _without_breakdown(twin: Twin, stream: str) -> Answer | None:
-    if doubts_stream(twin.breakdown.cautions, stream):
-        return Answer("declined", str(twin.breakdown.cautions))
     if not twin.rows(twin.breakdown.frame, stream):
         return Answer("declined", f"{stream} has no breakdown")
     return None

@@ -3,7 +3,7 @@
 from dataclasses import replace
 
 from tests.twins import with_services
-from tests.twins.cautions import doubts_stream, doubts_waits, mentions_backlog
+from tests.twins.cautions import doubts_waits, mentions_backlog
 from tests.twins.questions import QUESTIONS, Twin
 from tests.twins.ways import WAYS
 
@@ -35,12 +35,4 @@ def test_caution_about_a_stage_excuses_only_its_waits():
     cautions = Twin(WAYS["custom_without_jobs"], 0).breakdown.cautions
     assert doubts_waits(cautions, "drill")
     assert not doubts_waits(cautions, "oven")
-    assert not doubts_stream(cautions, "drill")
     assert not mentions_backlog(cautions)
-
-
-def test_caution_about_a_journey_excuses_only_that_stream():
-    cautions = Twin(WAYS["lists"], 0).percentiles.cautions
-    assert doubts_stream(cautions, "order")
-    assert not doubts_stream(cautions, "sample")
-    assert not doubts_waits(cautions, "order")

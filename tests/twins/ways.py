@@ -26,23 +26,6 @@ EVERYTHING = ON_ENTITIES | ON_STAGES | ON_STATIONS
 CLOSED = frozenset({"closed"})
 
 
-def _by_client(system: System) -> dict[str, set[str]]:
-    return {client: {client} for client in system.routes}
-
-
-def _by_first_store(system: System) -> dict[str, set[str]]:
-    streams: dict[str, set[str]] = {}
-    for client, route in system.routes.items():
-        # Jobs that visit only a later store of other jobs have no row of their own by default.
-        if len(route) > 1 or route[0] == system.routes["order"][0]:
-            streams.setdefault(route[0][0], set()).add(client)
-    return streams
-
-
-def _by_subprocess(system: System) -> dict[str, set[str]]:
-    return {"visit" if system.only_fans_out else "service": set(system.routes)}
-
-
 @dataclass(frozen=True)
 class Way:
     """One way of writing a system.
@@ -50,10 +33,8 @@ class Way:
     Attributes:
         build: Takes a system and a dict for the time at which each job ends; returns the model.
         answers: The questions that it must not decline.
-        is_declared: Whether the model declares its entities, so that journeys are not inferred.
-        streams: Returns the end-to-end streams of a system, each with the clients that it covers.
+        is_declared: Whether the model declares its entities, so that it needs no journeys.
         needs: The traits without which a system cannot be written in this way.
-        blurred_by: The traits that let it decline the questions about entities and stages.
         skips: The questions that are not asked.
         options: The keyword arguments that tell the analyses how to read the data.
     """
@@ -61,14 +42,9 @@ class Way:
     build: Callable[[System, dict[Job, float]], Any]
     answers: frozenset[str]
     is_declared: bool = False
-    streams: Callable[[System], dict[str, set[str]]] = _by_client
     needs: frozenset[str] = frozenset()
-    blurred_by: frozenset[str] = frozenset()
     skips: frozenset[str] = frozenset()
     options: dict[str, Any] = field(default_factory=dict)
-
-    def must_answer(self, system: System) -> frozenset[str]:
-        return self.answers & ON_STATIONS if self.blurred_by & system.traits else self.answers
 
     def model(self) -> Callable[..., Any]:
         """Return a model function. It draws its system, because a large closure slows runs."""
@@ -119,18 +95,13 @@ WAYS = {
         ON_ENTITIES | {"waits"},
         skips=frozenset({"stages"}),  # all service time is listed under the session's name
     ),
-    "resources": Way(partial(with_simpy.resources, declared=False), EVERYTHING),
+    "resources": Way(partial(with_simpy.resources, declared=False), ON_STATIONS),
     "resources_with_spans": Way(
         partial(with_simpy.resources, declared=True), EVERYTHING, is_declared=True
     ),
-    "stores": Way(
-        partial(with_simpy.stores, declared=False),
-        EVERYTHING,
-        streams=_by_first_store,
-        blurred_by=frozenset({"fan-out", "clients", "scrap"}),
-    ),
+    "stores": Way(partial(with_simpy.stores, declared=False), frozenset()),
     "stores_with_events": Way(
-        partial(with_simpy.stores, declared=True), ON_ENTITIES | ON_STATIONS, is_declared=True
+        partial(with_simpy.stores, declared=True), ON_ENTITIES | {"bottleneck"}, is_declared=True
     ),
     "variables_with_spans": Way(with_simpy.variables, ON_ENTITIES | ON_STAGES, is_declared=True),
     "lists": Way(partial(with_simpy.lists, declared=False), frozenset()),
@@ -140,7 +111,6 @@ WAYS = {
     "loops": Way(
         partial(with_simpy.loops, declared=False),
         ON_STATIONS,
-        streams=_by_subprocess,
         needs=CLOSED,
     ),
     "loops_with_spans": Way(

@@ -63,6 +63,8 @@ def stores(system, ends, *, declared):
     """Workers pass each job from store to store, and drop the scrap."""
     env, router = simpy.Environment(), Router()
     inboxes = {name: _named(simpy.Store(env), name) for name in system.servers}
+    for inbox in inboxes.values():
+        inbox.role = "queue" if declared else None
     finished, arrived = simpy.Store(env), {}
 
     def arrive(job):

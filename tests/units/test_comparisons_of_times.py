@@ -45,7 +45,6 @@ ALLOWED = {
     "services/rate_limiter/limits.py: now + wait >= time": "rounds a wait up",
     "simulation/simpy_models/plain_events.py: end > began": "SimPy's own instants",
     "simulation/simpy_models/races.py: end > race.time": "SimPy's own instants",
-    "simulation/simpy_models/stores.py: now > earlier.left": "SimPy's own instants",
     "simulation/simpy_models/run.py: now > began": "SimPy's own instants",
     "simulation/watching/watch.py: asked < began == now": "SimPy's own instants",
     "simulation/watching/watch.py: since[1] < its_own[1] == now": "SimPy's own instants",

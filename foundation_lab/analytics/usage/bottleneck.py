@@ -99,7 +99,7 @@ def unless_in_doubt(
     is_unclear = np.array([each.kind == "store" and each.role is None for each in resources], bool)
     is_read = (figures["requests"] > 0) | (figures["taken_share"] > 0)
     longer_side = np.fmax(figures["mean_level"], figures["mean_queue"])
-    unclear = np.nan_to_num(longer_side * (is_unclear & is_read))
+    unclear = np.nan_to_num(np.where(is_unclear & is_read, longer_side, 0))
     has_items_waiting = np.array([each.role == QUEUE for each in resources], bool)
     queues = np.where(has_items_waiting, figures["mean_level"], figures["mean_queue"])
     rival = queues[[each.name == found.resource for each in resources]].sum()
@@ -159,6 +159,9 @@ def find_bottleneck(
     roots = np.array([_root(each, causes) for each in range(len(names))])
     charges = history.sums(roots, queues)
     found = int(charges.argmax())
+    is_for_signals = history.having("other")[found] and charges[found] >= NEGLIGIBLE * total
+    if is_for_signals and history.in_role(QUEUE).any():  # the workers of a queue may be replying
+        return Bottleneck(None, waits_for, (f"most of the waiting is for {names[found]}",))
     if not has_slots[found] or not charges[found] >= NEGLIGIBLE * total > 0:
         return Bottleneck(None, waits_for)
     # All the time in undeclared services may be waiting. They count together, as replicas would.

@@ -66,7 +66,7 @@ def _per_client(limit: Limit, every: Sequence[Limit], runs: Sequence[Outcome]) -
     if whose not in {"", total} or not names.is_of_work(key) or is_measured:
         return
     if not whose and (entities := sorted({name for run in runs for name in run.declared})):
-        # A SimPy model's declared entities replace its inferred journeys.
+        # A SimPy model's declared entities take the place of journeys.
         unlimited = (name for name in entities if not same_limit_on(name, limit, every))
         yield from (limit._replace(metric=names.join(name, key)) for name in unlimited)
         return

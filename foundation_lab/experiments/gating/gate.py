@@ -151,7 +151,7 @@ def gate(
     Warns:
         UserWarning: If the gate passes although a fault never acted, or work failed, stalled or
             piled up where no limit covers it. Also if a limit seems to have the wrong unit or
-            direction, or applies to journeys or spans that may be misread. The verdict stands, even
+            direction, or applies to outcomes that may be misread. The verdict stands, even
             if warnings are errors.
 
     Raises:

@@ -8,7 +8,6 @@ import sys
 from collections.abc import Iterator
 from contextlib import AbstractContextManager, contextmanager, nullcontext
 from contextvars import ContextVar
-from types import FrameType
 from typing import Any, Final
 from zlib import crc32
 
@@ -39,7 +38,7 @@ def seeded(seed: int) -> Iterator[None]:
     streams = Streams(seed)
     with private(_state_of_numpy, np.random.set_state):
         np.random.seed(stream_seed(seed, "model.numpy") % _LEGACY_SEEDS)
-        with streams.for_model(), _entropy_of_numpy(streams), _noting_sources():
+        with streams.for_model(_note_seed), _entropy_of_numpy(streams), _noting_sources():
             yield
 
 
@@ -63,23 +62,14 @@ def _noting_sources() -> Iterator[None]:
     if (sources := _SOURCES.get()) is None:
         yield
         return
-    plain_seed, plain_generator = random.Random.seed, np.random.default_rng
-
-    def note(seed: object) -> None:
-        # Our own components create generators that they may never use.
-        if isinstance(seed, int | str) and not _is_called_by_package():
-            sources.append(crc32(repr(seed).encode()))
-
-    def seed(generator: random.Random, a: Any = None, version: int = 2) -> None:
-        note(a)
-        plain_seed(generator, a, version)
+    plain_generator = np.random.default_rng
 
     def default_rng(seed: Any = None) -> np.random.Generator:
-        note(seed)
+        _note_seed(seed)
         return plain_generator(seed)
 
     before = _global_states()
-    with replaced(random.Random, "seed", seed), replaced(np.random, "default_rng", default_rng):
+    with replaced(np.random, "default_rng", default_rng):
         yield
     # A state is compared, because `from random import seed` would escape a replaced function.
     for old, new in zip(before, _global_states(), strict=True):
@@ -87,11 +77,15 @@ def _noting_sources() -> Iterator[None]:
             sources.append(crc32(new.tobytes()))
 
 
-def _is_called_by_package() -> bool:
-    frame: FrameType | None = sys._getframe(1)
-    while frame is not None and frame.f_globals.get("__name__") in {__name__, "random"}:
+def _note_seed(seed: object) -> None:
+    """Note the seed of a generator, unless it is one of ours, which may never be used."""
+    if (sources := _SOURCES.get()) is None or not isinstance(seed, int | str):
+        return
+    frame = sys._getframe(2)  # beyond the replaced function
+    while frame.f_back and frame.f_globals.get("__name__") == "random":
         frame = frame.f_back
-    return frame is None or not is_of_model(frame.f_code)
+    if is_of_model(frame.f_code):
+        sources.append(crc32(repr(seed).encode()))
 
 
 def _global_states() -> list[NDArray[np.int64]]:

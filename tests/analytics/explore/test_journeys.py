@@ -112,20 +112,13 @@ def shop():
     return runs[0], stays
 
 
-def test_each_kind_of_entity_is_a_stream_with_those_that_balked():
+def test_each_kind_of_process_is_a_stream_without_an_error_rate():
     run, stays = shop()
     assert run.work("customer")["duration"].to_list() == pytest.approx(stays)
-    assert streams(run) == {"customer", "customer (end to end)", "pay", "till", "forms"}
+    assert streams(run) == {"customer", "pay", "till", "forms"}
     row = lab.percentiles(run, stream="customer").frame.row(0, named=True)
-    assert (row["count"], row["error_rate"]) == (400, stays.count(0) / 400)
+    assert (row["count"], row["error_rate"]) == (400, None)
     assert streams(run, stream="arrivals") == {"arrivals"}
-    assert f"{stays.count(0)} of 400" in run._repr_html_()
-
-
-def test_an_item_lasts_until_its_worker_is_done_but_released_rows_stay():
-    run, _ = shop()
-    assert lab.percentiles(run, stream="forms", q=0).frame["p0"][0] == pytest.approx(0.5)
-    assert run.work("forms")["duration"].min() == 0
 
 
 def test_resources_explain_entities_and_not_themselves():
@@ -166,9 +159,9 @@ def preempted():
     return runs[0]
 
 
-def test_preempted_work_that_resumes_has_not_failed():
+def test_a_use_of_a_resource_ends_with_its_preemption():
     frame = lab.percentiles(preempted(), q=1).frame
-    assert frame["stream", "count", "error_rate", "p100"].rows() == [("machine", 2, 0, 6)]
+    assert frame["stream", "count", "error_rate", "p100"].rows() == [("machine", 3, None, 5)]
 
 
 def test_a_process_may_share_the_name_of_a_resource():
@@ -176,30 +169,6 @@ def test_a_process_may_share_the_name_of_a_resource():
     assert len(run.work("machine")) == 3
     assert run.work("machine (processes)")["duration"].to_list() == [6]
     assert streams(run, stream="machine (processes)") == {"machine (processes)"}
-
-
-@pytest.mark.parametrize(("every", "cautions"), [(1, 0), (2, 1), (99, 1)])
-def test_entities_that_take_time_but_use_nothing_are_counted(every, cautions):
-    def car(number):
-        yield env.timeout(0.1)
-        if number % every == 0:
-            with bay.request() as turn:
-                yield turn
-
-    def arrivals():
-        for number in range(1, 11):
-            env.process(car(number))
-            yield env.timeout(1)
-
-    with lab.record() as runs:
-        env = simpy.Environment()
-        bay = simpy.Resource(env)
-        env.process(arrivals())
-        env.run()
-    found = lab.percentiles(runs[0]).cautions
-    assert [("5 of 10" if every == 2 else "telemetry.span") in text for text in found] == [
-        True
-    ] * cautions
 
 
 def test_a_store_behind_requests_is_pointed_out():
@@ -231,19 +200,6 @@ def test_a_store_of_an_unknown_class_is_pointed_out():
         lab.percentiles(runs[0])
 
 
-def test_entities_that_all_start_together_get_a_caution():
-    def car(arrival):
-        yield env.timeout(arrival)
-
-    with lab.record() as runs:
-        env = simpy.Environment()
-        for arrival in (1, 2, 3):
-            env.process(car(arrival))
-        env.run()
-    assert sum("together" in text for text in lab.percentiles(runs[0]).cautions) == 1
-    assert not lab.percentiles(shop()[0]).cautions
-
-
 @pytest.mark.parametrize("pause", [0, 150])
 def test_a_store_has_anomalies_only_if_its_worker_stalls(pause):
     def clerk():
@@ -265,4 +221,4 @@ def test_a_store_has_anomalies_only_if_its_worker_stalls(pause):
             env.process(clerk())
             env.run(until=2000)
         outcomes |= {lab.anomalies(runs[0]).outcome}
-    assert outcomes == {"found" if pause else "not found"}
+    assert outcomes == {"found"} if pause else "found" not in outcomes

@@ -22,9 +22,9 @@ class Plant:
         self.block.__exit__(*error)
         self.found = Usage.of(self.runs[0]).bottleneck
 
-    def make(self, name, kind=simpy.Store, *arguments):
+    def make(self, name, kind=simpy.Store, *arguments, role="queue"):
         part = kind(self.env, *arguments)
-        part.name = name
+        part.name, part.role = name, role
         return part
 
     def every(self, gap, action):

@@ -25,7 +25,7 @@ def test_surplus_part_and_its_line_are_never_the_bottleneck(
 ):
     with Plant() as plant:
         frames, painted, rims, spoked = map(plant.make, ["frames", "painted", "rims", "spoked"])
-        wheels = plant.make("wheels", simpy.Store, room)
+        wheels = plant.make("wheels", simpy.Store, room, role="stock")
         plant.fill(frames, 2)
         plant.fill(rims, 0.2)
         plant.worker([frames], painting, painted)
@@ -35,13 +35,13 @@ def test_surplus_part_and_its_line_are_never_the_bottleneck(
     assert plant.found.resource == expected
 
 
-def test_overloaded_worker_has_its_jobs_in_the_queue_that_grows_more_slowly():
+def test_overloaded_worker_has_its_jobs_in_the_queue_and_not_in_the_stock():
     def late_supplier():
         yield plant.env.timeout(10)
         plant.fill(wheels, 0.5)
 
     with Plant() as plant:
-        frames, wheels = plant.make("frames"), plant.make("wheels")
+        frames, wheels = plant.make("frames"), plant.make("wheels", role="stock")
         plant.fill(frames, 1)
         plant.env.process(late_supplier())
         plant.worker([wheels, frames], 2)
@@ -70,7 +70,7 @@ def test_surplus_is_recognised_in_an_early_part_of_the_run():
 
 def test_stock_of_consumables_is_not_the_queue_of_an_overloaded_worker():
     with Plant() as plant:
-        screws, orders = plant.make("screws"), plant.make("orders")
+        screws, orders = plant.make("screws", role="stock"), plant.make("orders")
         screws.items += [object() for _ in range(500)]
         for _ in range(100):
             orders.put(object())
@@ -104,7 +104,7 @@ def test_unread_signals_are_not_the_bottleneck(until):
             yield plant.env.timeout(100)
 
     with Plant(until) as plant:
-        belt, receipts = plant.make("belt"), plant.make("receipts")
+        belt, receipts = plant.make("belt"), plant.make("receipts", role="stock")
         plant.env.process(sender())
         plant.worker([belt], 1, receipts)
     assert plant.found.resource == "belt"
@@ -237,7 +237,7 @@ def test_store_whose_places_are_borrowed_can_be_the_bottleneck():
         yield places.get()
 
     with Plant() as plant:
-        places = plant.make("places", simpy.Store, 2)
+        places = plant.make("places", simpy.Store, 2, role="stock")
         plant.jobs(1, job)
     assert plant.found.resource == "places"
 

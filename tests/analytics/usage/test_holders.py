@@ -46,14 +46,11 @@ def diner(reply, cooks, then="answer"):
 
 
 @pytest.mark.parametrize("reply", ["store", "event"])
-def test_holder_that_awaits_a_reply_waits_in_the_queue_of_its_item(reply):
-    found = diner(reply, cooks=1)
-    assert (found.resource, found.waits_for) == ("orders", {"tables": "orders"})
-
-
-@pytest.mark.parametrize("reply", ["store", "event"])
-def test_holder_is_not_blocked_while_a_worker_works_on_its_item(reply):
-    assert diner(reply, cooks=8).resource == "tables"
+@pytest.mark.parametrize("cooks", [1, 8])
+def test_bottleneck_is_unknown_if_holders_await_replies_that_a_queue_may_delay(reply, cooks):
+    found = diner(reply, cooks)
+    assert (found.resource, found.waits_for) == (None, {"tables": "other processes"})
+    assert found.clauses
 
 
 @pytest.mark.parametrize("reply", ["store", "event"])

@@ -15,6 +15,7 @@ def clinic(seed=1, unit="minutes", nurses=3, opens=0):  # noqa: C901  (one model
     env = simpy.Environment(initial_time=opens * minute)
     nurse, samples = simpy.Resource(env, nurses), simpy.Store(env)
     beds, forms = simpy.Store(env), simpy.Store(env)
+    beds.role, samples.role = "pool", "queue"
     beds.items.extend(range(8))
 
     def about(minutes):

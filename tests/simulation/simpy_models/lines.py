@@ -87,7 +87,7 @@ class Line:
             if station.kind == "resource"
             else station.store(self._env)
         )
-        part.name = station.name
+        part.name, part.role = station.name, ROLES[station.kind]
         for number in range(size):
             if station.kind == "pool":
                 part.put(number)

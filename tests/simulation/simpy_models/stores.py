@@ -12,10 +12,12 @@ class Thing:
     """An item with an identity."""
 
 
-def recorded(build, until=100, store=simpy.Store, environment=simpy.Environment, **options):
+def recorded(
+    build, until=100, store=simpy.Store, environment=simpy.Environment, role=None, **options
+):
     with lab.record(seed=1, **options) as runs:
         shelf = store(env := environment())
-        shelf.name = "it"
+        shelf.name, shelf.role = "it", role
         build(env, shelf)
         env.run(until=until)
     return runs[0]

@@ -29,11 +29,12 @@ def test_roles_waits_backlogs_and_utilisations_equal_the_log(seed):
         wait, left = fmean(each.served - each.asked for each in served), len(visits) - len(served)
         assert row["role"] == ROLES[station.kind]
         busy = sum((END if each.left is None else each.left) - each.served for each in served)
-        assert row["utilisation"] == pytest.approx(busy / station.size / END)
         if station.kind == "queue":
+            assert row["utilisation"] is None
             assert (row["items"], row["items_left"]) == (len(visits), left)
             assert row["mean_item_wait"] == pytest.approx(wait)
         else:
+            assert row["utilisation"] == pytest.approx(busy / station.size / END)
             assert (row["requests"], row["still_waiting"]) == (len(visits), left)
             assert row["mean_wait"] == pytest.approx(wait)
 

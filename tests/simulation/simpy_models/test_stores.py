@@ -1,4 +1,4 @@
-"""A store is read in the role that its model gives it."""
+"""Every store shows its level and its items, and has a role only if the model declares one."""
 
 import weakref
 from itertools import count
@@ -50,36 +50,63 @@ POOLS = [
 
 @pytest.mark.parametrize("build", POOLS)
 def test_pool_has_the_figures_of_a_resource(build):
-    row = usage(build)
+    row = usage(build, role="pool")
     assert (row["role"], row["pool_size"], row["mean_hold"]) == ("pool", 2, 3)
     assert row["utilisation"] == pytest.approx((49 * 3 + 2) / 200)
 
 
-def test_pool_with_long_loans_is_known_before_most_have_ended():
+def test_pool_that_is_declared_after_its_first_loan_has_no_utilisation():
     def ward(env, store):
-        filled(store, range(100))
-        borrowers(env, store, 1, 80)
+        numbered_beds(env, store)
+        env.timeout(50).callbacks.append(lambda _: setattr(store, "role", "pool"))
 
-    assert usage(ward)["role"] == "pool"
+    assert usage(ward)["utilisation"] is None
+
+
+@pytest.mark.parametrize("token", [Thing, lambda: "bed"])
+def test_pool_grows_with_an_item_that_nobody_has_borrowed(token):
+    def ward(env, store):
+        def extension():
+            yield env.timeout(50.5)
+            store.put(token())
+
+        filled(store, [token(), token()])
+        borrowers(env, store, 2, 3)
+        env.process(extension())
+
+    row = usage(ward, role="pool")
+    assert (row["pool_size"], row["mean_hold"]) == (3, 3)
+
+
+def test_cleaner_may_return_a_new_token_for_a_borrower_that_has_left():
+    def ward(env, store):
+        def patient():
+            dirty.put((yield store.get()))
+
+        filled(store, [Thing(), Thing()])
+        workers(env, dirty := simpy.Store(env), 2, 3, lambda _: store.put(Thing()))
+        every(env, 2, patient)
+
+    row = usage(ward, role="pool")
+    assert (row["pool_size"], row["mean_hold"]) == (2, 3)
 
 
 def test_staff_that_is_sent_home_is_not_busy():
     def shifts(env, store):
         def end_of_shift():
             yield env.timeout(50.5)
-            yield store.get()
-            yield env.timeout(1000)
+            store.items.pop()
 
         filled(store, [Thing(), Thing()])
         borrowers(env, store, 2, 1)
         env.process(end_of_shift())
 
-    row = usage(shifts)
+    row = usage(shifts, role="pool")
     assert (row["pool_size"], row["utilisation"]) == (1, pytest.approx(50 / 150.5))
 
 
 def test_utilisation_of_a_pool_is_split_by_owner_and_by_window():
-    recording = recorded(numbered_beds)
+    recording = recorded(numbered_beds, role="pool")
     by_owner = analytics.resource_usage(recording, by="owner").filter(owner="borrower")
     assert by_owner.select("utilisation", "mean_hold").row(0) == (0.745, 3)
     windows = analytics.resource_usage(recording, window=50)
@@ -87,7 +114,7 @@ def test_utilisation_of_a_pool_is_split_by_owner_and_by_window():
 
 
 def test_loans_are_the_work_of_a_model():
-    recording = recorded(numbered_beds)
+    recording = recorded(numbered_beds, role="pool")
     assert recording.work().select("wait", "hold", "outcome").unique().rows() == [(0, 3, "ok")]
     assert recording.work()["sequence"].is_unique().all()
     assert analytics.heat_map(recording)["count"].sum() == 49
@@ -102,14 +129,36 @@ QUEUES = [
 ]  # fmt: skip
 
 
-@pytest.mark.parametrize(
-    ("build", "role"),
-    [*((build, "queue") for build in QUEUES), (bakery, "stock"), (finished_goods, "stock")],
-)
-def test_other_stores_are_queues_or_stocks(build, role):
+@pytest.mark.parametrize("build", [*POOLS, *QUEUES, bakery, finished_goods])
+def test_store_without_a_role_has_items_and_a_level_but_no_utilisation(build):
     row = usage(build)
-    assert (row["role"], row["items"] is None) == (role, role == "stock")
-    assert (row["utilisation"] is None) == (role == "stock" or build is dispatcher_of_jobs)
+    assert (row["role"], row["utilisation"], row["pool_size"]) == (None, None, None)
+    assert not row["is_bottleneck"]
+    assert row["items"] > 0
+    assert row["mean_level"] >= 0
+    assert (row["mean_item_wait"] is None) == (build is finished_goods)
+
+
+@pytest.mark.parametrize(
+    ("build", "role", "is_bottleneck"),
+    [(overloaded, None, None), (overloaded, "stock", False), (finished_goods, None, False)],
+)
+def test_bottleneck_is_unknown_if_the_items_that_wait_may_be_work(build, role, is_bottleneck):
+    assert usage(build, role=role)["is_bottleneck"] is is_bottleneck
+
+
+@pytest.mark.parametrize(("role", "stuck"), [(None, 0), ("stock", 0), ("queue", 90)])
+def test_only_the_items_of_a_queue_can_be_stuck(role, stuck):
+    def shelf(env, store):
+        def taker():
+            for _ in range(10):
+                yield store.get()
+
+        every(env, 1, lambda: store.put(Thing()))
+        env.process(taker())
+
+    row = lab.percentiles(recorded(shelf, role=role)).frame.row(0, named=True)
+    assert (row["count"] - 10, row["error_rate"]) == (pytest.approx(stuck, abs=stuck / 10), None)
 
 
 @pytest.mark.parametrize(
@@ -117,7 +166,7 @@ def test_other_stores_are_queues_or_stocks(build, role):
     [(simpy.Environment, simpy.Store), (Simulation, foundation_lab.PriorityStore)],
 )
 def test_queue_has_the_figures_of_its_items_beside_those_of_its_gets(environment, store):
-    row = usage(overloaded, environment=environment, store=store)
+    row = usage(overloaded, environment=environment, store=store, role="queue")
     assert (row["items"], row["items_left"], row["taken_share"]) == (100, 50, 0.5)
     assert (row["mean_item_wait"], row["is_bottleneck"]) == (24.5, True)
     assert (row["requests"], row["mean_wait"], row["still_waiting"]) == (50, 0, 0)
@@ -175,7 +224,7 @@ def test_subclass_that_needs_no_requests_has_a_level_and_waits():
         env.process(machine())
 
     row = usage(line, store=Buffer)
-    assert (row["role"], row["mean_level"], row["mean_item_wait"]) == ("queue", 0.5, 0.5)
+    assert (row["mean_level"], row["mean_item_wait"]) == (0.5, 0.5)
 
 
 @pytest.mark.parametrize("delay", [0, 0.25])
@@ -212,7 +261,7 @@ def test_items_that_a_subclass_moves_to_another_list_stay_in_the_store(delay):
         env.process(seller())
 
     row = usage(line, store=Oven)
-    assert (row["role"], row["mean_item_wait"], set(waits)) == ("queue", 0.5, {0.5})
+    assert (row["mean_item_wait"], set(waits)) == (0.5, {0.5})
     assert row["items_left"] == len(waits)
     assert row["mean_level"] == pytest.approx(len(waits) / 2, abs=1)
 
@@ -235,6 +284,7 @@ def test_answer_names_a_full_queue_whose_waits_for_room_are_unknown(work, is_dou
                     buffer.items.pop(0)
 
         buffer = simpy.Store(env, 2)
+        buffer.role = store.role = "queue"
         every(env, 1, lambda: store.put(Thing()))
         env.process(first_machine())
         env.process(second_machine())
@@ -266,8 +316,8 @@ def test_beds_that_open_late_and_return_through_a_queue_are_a_pool():
         env.process(cleaner())
         every(env, 1, patient)
 
-    rows = analytics.resource_usage(recorded(ward))
-    assert rows.select("role", "pool_size").rows() == [("pool", 4), ("queue", None)]
+    rows = analytics.resource_usage(recorded(ward, role="pool"))
+    assert rows.select("role", "pool_size").rows() == [("pool", 4), (None, None)]
     assert rows["utilisation"][0] == pytest.approx(0.5, abs=0.02)
 
 
@@ -281,7 +331,7 @@ def test_new_token_that_has_the_id_of_a_freed_one_ends_the_loan():
         filled(store, [Thing(), Thing()])
         every(env, 2, borrower)
 
-    row = usage(tools)
+    row = usage(tools, role="pool")
     assert (row["role"], row["pool_size"], row["utilisation"]) == ("pool", 2, 0.25)
 
 
@@ -297,7 +347,7 @@ def test_recording_keeps_no_finished_job_alive():
         every(env, 1, order)
         workers(env, store, 1, 0.5)
 
-    assert usage(shop)["role"] == "queue"
+    assert usage(shop)["items"] == 100
     assert max(most) <= 2
 
 
@@ -310,6 +360,7 @@ def test_full_buffer_passes_the_blame_to_the_workers_behind_it():
                 yield buffer.put(item)
 
         buffer = simpy.Store(env, 2)
+        buffer.role = store.role = "queue"
         every(env, 1, lambda: store.put(Thing()))
         env.process(first_machine())
         workers(env, buffer, 1, 2)
@@ -318,7 +369,7 @@ def test_full_buffer_passes_the_blame_to_the_workers_behind_it():
     assert rows.rows() == [("it", "buffer", False), ("buffer", None, True)]
 
 
-@pytest.mark.parametrize(("stated", "role"), [("stock", "stock"), ("nurses", "queue")])
+@pytest.mark.parametrize(("stated", "role"), [("stock", "stock"), ("nurses", None)])
 def test_model_can_state_the_role(stated, role):
     def build(env, store):
         store.role = stated
@@ -334,7 +385,7 @@ def test_items_count_from_the_warm_up_and_in_a_part_of_the_run():
 
 
 def test_saved_recording_keeps_the_roles(tmp_path):
-    recording = recorded(returned_by_cleaners)
+    recording = recorded(returned_by_cleaners, role="pool")
     recording.save(tmp_path / "run")
     saved = analytics.resource_usage(lab.load(tmp_path / "run"))
     assert saved.equals(analytics.resource_usage(recording))
@@ -343,7 +394,7 @@ def test_saved_recording_keeps_the_roles(tmp_path):
 def test_frame_of_events_says_that_it_has_no_roles():
     result = analytics.resource_usage(recorded(overloaded).frame("simpy.resource"))
     assert result["role"].to_list() == [None]
-    assert "for item waiting times, pass the recording" in result._repr_html_()
+    assert "for the time in store, pass the recording" in result._repr_html_()
 
 
 # -- Experiments -----------------------------------------------------------------------------------
@@ -357,21 +408,14 @@ def office(seed, clerks):
     return recorded(build)
 
 
-def test_sweep_shows_the_items_of_a_queue_and_not_its_idle_workers():
+def test_sweep_shows_the_gets_and_the_items_of_a_store():
     results = lab.sweep(office, {"clerks": [1, 3, 9]}, seeds=2, workers=0)
     of_items = ["it.mean_item_wait", "it.p95_item_wait", "it.items_left"]
-    of_workers = ["it.mean_wait", "it.p95_wait", "it.still_waiting"]
-    assert [metric.name for metric in results.metrics()] == of_items
-    assert not any(name in str(results) + results._repr_html_() for name in of_workers)
-    assert results.summary()["metric"].unique(maintain_order=True).to_list() == of_items
+    of_gets = ["it.mean_wait", "it.p95_wait", "it.still_waiting"]
+    assert [metric.name for metric in results.metrics()] == [*of_gets, *of_items]
     assert "Only 40 % (clerks=1) of the items in it were taken" in results.cautions[0]
 
 
 def test_find_counts_the_items_that_were_never_taken():
     found = lab.find(office, "clerks", [1, 2], "it.mean_item_wait", at_most=50, workers=0)
     assert found.value == 2
-
-
-def test_limit_on_idle_workers_names_the_metric_of_the_items():
-    found = lab.find(office, "clerks", [1, 3], "it.mean_wait", at_most=5, workers=0)
-    assert "for its items, use it.mean_item_wait" in str(found)

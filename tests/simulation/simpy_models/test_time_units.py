@@ -64,8 +64,8 @@ QUESTIONS = {
     "events": lambda run: run.events,
     "spans": lambda run: run.work(),
     "own events": lambda run: run.work("left"),
-    "journeys": lambda run: run.work("journeys"),
-    "store items": lambda run: run.work("store_items"),
+    "processes": lambda run: run.work("processes"),
+    "store items": lambda run: run.work("queued_items"),
     "resources": analytics.resource_usage,
     "percentiles": lambda run: lab.percentiles(run).frame,
     "trends": lambda run: lab.trends(run).frame,
@@ -93,9 +93,8 @@ def test_the_smallest_and_the_largest_unit(unit):
 def test_times_outside_the_events_are_converted(unit):
     def packed(facts):
         stays = b"".join(store.stays for store in facts.stores)
-        return [
-            np.frombuffer(each) for each in (stays, facts.entities.sleeps, facts.entities.looks)
-        ]
+        wins = b"".join(facts.entities.won_by_timers.values())
+        return [np.frombuffer(each) for each in (stays, facts.entities.sleeps, wins)]
 
     for found, expected in zip(
         packed(declared(unit).facts), packed(undeclared("seconds").facts), strict=True
@@ -328,7 +327,7 @@ def test_a_run_is_not_compared_with_one_of_unknown_unit():
         ("at_most", "nurse.mean_wait", 2, 120),
         ("at_most", "nurse.mean_wait", "2m", 120),
         ("at_most", "visit.p90", 600, 36_000),
-        ("at_most", "journeys.patient.p90", "10h", 36_000),
+        ("at_most", "patient.p90", "10h", 36_000),
         ("at_most", "nurse.utilisation", 0.9, 0.9),
         ("at_most", "nurse.max_queue", 50, 50),
         ("at_least", "visit.throughput", 0.12, 0.002),

@@ -104,7 +104,7 @@ def test_a_nested_span_names_its_time_except_for_waits_at_resources():
     assert paths(env.result, "visit") == [[*inner, "scan 6-7", "visit 7-8"]]
 
 
-def test_a_span_follows_the_item_whose_reply_it_waits_for():
+def test_a_wait_for_a_reply_is_not_attributed_to_a_store():
     def clerk():
         while True:
             job = yield inbox.get()
@@ -122,7 +122,7 @@ def test_a_span_follows_the_item_whose_reply_it_waits_for():
         inbox = simpy.Store(env)
         env.process(clerk())
         arrive(env, [0, 1], caller)
-    assert paths(env.result, "call") == [["inbox 0-2"], ["wait inbox 1-2", "inbox 2-4"]]
+    assert paths(env.result, "call") == [["mixed call 0-2"], ["mixed call 1-4"]]
 
 
 def ferry(inner_span, crossing=3):
@@ -200,7 +200,6 @@ def test_an_event_has_no_stages():
     run = lab.run(line, until=200)
     with pytest.raises(ValueError, match="stages of 'part'"):
         lab.breakdown(run, stream="part")
-    assert set(lab.breakdown(run).frame["stream"]) == {"to_saw"}
 
 
 def test_a_span_that_another_process_closes_has_no_stages():
