@@ -137,6 +137,7 @@ class Model:
         """Return a stage at a `Store` with workers, which get each job with `take`."""
         workers = self.draw.randint(1, 2)
         store = self.named(name, simpy.Store(self.env, room))
+        store.role = "queue"
         work = self.times(name, load * workers)
 
         def worker() -> Steps:
@@ -202,6 +203,7 @@ def assembly(model: Model) -> None:
     draw, env = model.draw, model.env
     fitter, *others = model.loads(2, 5)
     parts = model.named("parts", simpy.Store(env, draw.choice([20, 10_000])))
+    parts.role = "stock"
     gap = draw.uniform(0.5, 0.85)
 
     def deliver(part: Job) -> Steps:
@@ -232,6 +234,7 @@ def supplies(model: Model) -> None:
     draw, env = model.draw, model.env
     is_amount = draw.random() < 0.5
     shelf = model.named("shelf", simpy.Container(env) if is_amount else simpy.Store(env))
+    shelf.role = "stock"
     gap = draw.uniform(0.6, 1.4)
 
     def take(_job: Job) -> Steps:

@@ -1,6 +1,6 @@
 """The cost of `run.work("journeys")` and of `lab.breakdown`, relative to the simulation.
 
-Each run has about 100,000 requests or entities, and each output gets a fresh run. Ratios are
+Each run has about 100,000 requests or processes, and each output gets a fresh run. Ratios are
 medians of CPU time, after a small run has loaded the modules.
 """
 
@@ -66,6 +66,11 @@ def journeys(run: lab.Recording) -> None:
     run.work("journeys")
 
 
+def processes(run: lab.Recording) -> object:
+    """Return the rows of a SimPy model's processes."""
+    return run.work("processes")
+
+
 def cost(model: Callable[[float], lab.Recording], output: Callable[[lab.Recording], Any]) -> float:
     began = time.process_time()
     run = model(SECONDS)
@@ -76,7 +81,7 @@ def cost(model: Callable[[float], lab.Recording], output: Callable[[lab.Recordin
 
 if __name__ == "__main__":
     for model in (one_backend, uploads, simpy_clinic):
-        for output in (journeys, lab.breakdown):
+        for output in (processes if model is simpy_clinic else journeys, lab.breakdown):
             output(model(10))
             ratio = median(cost(model, output) for _ in range(ROUNDS))
             print(f"{model.__name__}, {output.__name__}: {ratio:.2f} simulations")

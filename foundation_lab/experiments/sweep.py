@@ -124,7 +124,7 @@ def sweep(
             row covers the data that was kept.
         measure: Function that takes the recording of a run and returns additional metrics.
         journeys: Whether to measure end-to-end latency, which covers a request and all the work
-            that it caused, or a SimPy entity's time in the system. Adds metrics such as
+            that it caused. Adds metrics such as
             ``journeys.p99`` and ``journeys.web.success``. Naming one of these in `metrics` or in a
             limit also turns it on.
         workers: Number of worker processes, or 0 to run in the current process. Defaults to one per
@@ -177,9 +177,12 @@ def sweep(
         itself. Metrics such as ``success_within_200ms`` are measured only if `metrics` or a limit
         names them.
 
-        **Journeys.** A SimPy process ``patient`` has ``journeys.patient.p95``, whereas a declared
-        entity goes by its own name, as in ``visit.p95``. Entities that arrive in the warm-up are
-        left out. Journeys make a scenario keep events, so its digests change and runs that were
+        **SimPy.** A declared entity has metrics such as ``visit.p95`` and ``visit.success``. A
+        process function has ``patient.exceptions``, ``patient.timer_wins`` and, if `metrics` names
+        them, lifetimes such as ``patient.p95``. Those that start in the warm-up are left out. A
+        model that sets its own random seed is refused, unless there is only one seed.
+
+        **Journeys.** They make a scenario keep events, so its digests change and runs that were
         saved without them are redone.
 
         **Custom metrics.** A function that runs its own model can return the simulation, a

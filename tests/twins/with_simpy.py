@@ -63,8 +63,6 @@ def stores(system, ends, *, declared):
     """Workers pass each job from store to store, and drop the scrap."""
     env, router = simpy.Environment(), Router()
     inboxes = {name: _named(simpy.Store(env), name) for name in system.servers}
-    for inbox in inboxes.values():
-        inbox.role = "queue" if declared else None
     finished, arrived = simpy.Store(env), {}
 
     def arrive(job):
@@ -89,6 +87,7 @@ def stores(system, ends, *, declared):
                 leave(job)
 
     for name, count in system.servers.items():
+        inboxes[name].role = "queue" if declared else None
         for _ in range(count):
             env.process(worker(name))
     add_source(env, system, arrive)

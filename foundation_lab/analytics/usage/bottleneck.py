@@ -159,11 +159,9 @@ def find_bottleneck(
     roots = np.array([_root(each, causes) for each in range(len(names))])
     charges = history.sums(roots, queues)
     found = int(charges.argmax())
-    is_for_signals = history.having("other")[found] and charges[found] >= NEGLIGIBLE * total
-    if is_for_signals and history.in_role(QUEUE).any():  # the workers of a queue may be replying
-        return Bottleneck(None, waits_for, (f"most of the waiting is for {names[found]}",))
     if not has_slots[found] or not charges[found] >= NEGLIGIBLE * total > 0:
-        return Bottleneck(None, waits_for)
+        is_notable = charges[found] >= NEGLIGIBLE * total
+        return Bottleneck(None, waits_for, _on_replies(history, found) if is_notable else ())
     # All the time in undeclared services may be waiting. They count together, as replicas would.
     unseen = history.integrals(steps.waiting, *period) + charges
     if unseen[history.in_role(UNDECLARED)].sum() > charges[found]:
@@ -178,6 +176,14 @@ def find_bottleneck(
     clauses += _larger_groups(history, charges, found, replicas())
     share = float(waited[(roots == found) & (queues > 0)].sum() / total) if of_work else None
     return Bottleneck(names[found], waits_for, tuple(clauses), share)
+
+
+def _on_replies(history: History, found: int) -> tuple[str, ...]:
+    """Return why the bottleneck is unknown if most waiting may be for the workers of a queue."""
+    may_be_replies = history.having("other")[found] and history.in_role(QUEUE).any()
+    return (
+        (f"most of the waiting is for {history.resources[found].name}",) if may_be_replies else ()
+    )
 
 
 def _losses(history: History, is_short: Array, period: tuple[float, float]) -> Array:

@@ -31,7 +31,15 @@ _MINOR_METRICS: Final = {metric.label for metric in METRICS.values() if not metr
 
 _OF_MODELS: Final = {"model_resources", "model_stores", "model_processes"}
 _ONLY_IN_REPORT: Final = {"kind", "max queue", "mean hold", "capacity"}
-_ONLY_IF_ANY: Final = {"utilisation", "withdrawn", "preempted", "failed"}
+_ONLY_IF_ANY: Final = {
+    "utilisation",
+    "withdrawn",
+    "preempted",
+    "exceptions",
+    "timer wins",
+    "role",
+    "pool size",
+}
 """The tables of a SimPy model, and the columns that they omit to fit a terminal."""
 
 

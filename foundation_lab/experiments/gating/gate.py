@@ -171,7 +171,7 @@ def gate(
         ``p99`` and ``journeys.p99``, the first limits response times instead. A named limit such as
         ``bulk.success`` applies as written, and ``journeys.bulk.success`` always replaces the
         general one. Objectives never loosen your limits, and those with a time window are not
-        split by client. SimPy entity types count as clients, as do queues and protocols whose work
+        split by client. Declared SimPy entities count as clients, as do queues and protocols whose work
         starts without a request. A client is judged only on the runs in which it sent something.
 
         The warning repeats `Verdicts.cautions`, and the filter ``ignore:The gate passed`` hides it.
@@ -331,7 +331,7 @@ def _on_untested_rules(runs: Sequence[Outcome]) -> list[str]:
 
 
 def _warn_of_doubtful_metrics(results: Results) -> None:
-    """Warn if a limit applies to SimPy entities or a custom service that may be misread."""
+    """Warn if a limit applies to outcomes or a custom service that may be misread."""
     (runs,) = results.runs
     metrics = [limit.metric for limit in results.limits]
     metrics += [verdict.name for run in runs.finished for verdict in run.verdicts]

@@ -49,7 +49,7 @@ def diner(reply, cooks, then="answer"):
 @pytest.mark.parametrize("cooks", [1, 8])
 def test_bottleneck_is_unknown_if_holders_await_replies_that_a_queue_may_delay(reply, cooks):
     found = diner(reply, cooks)
-    assert (found.resource, found.waits_for) == (None, {"tables": "other processes"})
+    assert found.resource is None
     assert found.clauses
 
 

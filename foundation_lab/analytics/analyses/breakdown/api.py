@@ -30,7 +30,7 @@ def breakdown(
     """Break down end-to-end latency by stage, into waiting time and service time.
 
     The analysis covers *journeys*. A journey is a request together with all the work that it
-    caused, or an entity's time in a SimPy model, which `telemetry.span` can declare. Its time is
+    caused. In a SimPy model, it covers the declared spans and the processes instead. The time is
     attributed to the stages on its critical path without overlap, so the parts add up to its
     duration. A caveat names any stage whose waiting and service cannot be separated. `lab.plot`
     draws the result as stacked bars.
@@ -43,7 +43,7 @@ def breakdown(
     Args:
         run: A recording of a simulation or an application, a dict of them, sweep results, or
             the path of a saved run.
-        stream: Clients, SimPy entities or spans to include. Defaults to all, slowest first.
+        stream: Clients, SimPy processes or spans to include. Defaults to all, slowest first.
         start: Include only journeys that started at or after this time, such as ``120`` (seconds)
             or ``"2m"``.
         end: Include only journeys that started before this time.
@@ -84,7 +84,8 @@ def breakdown(
         thread is a child only if that thread has the caller's context, and an event with a
         `duration` is never a stage.
 
-        **SimPy.** Resources that are created under one name after time 0 share a stage.
+        **SimPy.** A process or span is followed into the processes that it awaits, but not through
+        stores. Resources that are created under one name after time 0 share a stage.
     """
     if isinstance(run, Aggregates):
         raise TypeError(

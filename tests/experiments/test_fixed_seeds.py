@@ -1,0 +1,85 @@
+"""A model that sets its own seed gives one sample, so it gets no verdict across seeds."""
+
+# ruff: noqa: NPY002  (the models use the global generators)
+import random
+from random import seed as imported_seed
+
+import numpy as np
+import pytest
+import simpy
+
+from foundation_lab import lab
+from foundation_lab.experiments.experiment import SameRuns
+
+HERE = {"until": 30, "workers": 0}
+LIMIT = {"nurse.utilisation": 1}
+
+GENERATORS = {
+    "random": lambda seed: random.seed(seed) or random.random,
+    "imported": lambda seed: imported_seed(seed) or random.random,
+    "numpy": lambda seed: np.random.seed(seed) or np.random.random,
+    "Random": lambda seed: random.Random(seed).random,
+    "default_rng": lambda seed: np.random.default_rng(seed).random,
+}
+
+
+def clinic(draw, nurses=1):
+    env = simpy.Environment()
+    nurse = simpy.Resource(env, nurses)
+
+    def patients():
+        while True:
+            with nurse.request() as turn:
+                yield turn
+                yield env.timeout(draw())
+            yield env.timeout(1)
+
+    env.process(patients())
+    return env
+
+
+@pytest.mark.parametrize("name", GENERATORS)
+def test_fixed_seed_is_refused_unless_there_is_one_run(name):
+    def model(nurses=1):
+        return clinic(GENERATORS[name](42), nurses)
+
+    for experiment in (
+        lambda: lab.sweep(model, {"nurses": [1, 2]}, seeds=2, **HERE),
+        lambda: lab.gate(model, at_most=LIMIT, **HERE),
+        lambda: lab.find(model, "nurses", [1, 2], at_most=LIMIT, **HERE),
+    ):
+        with pytest.raises(ValueError, match="seeds=1"):
+            experiment()
+    assert lab.gate(model, at_most=LIMIT, seeds=1, **HERE)
+
+
+@pytest.mark.parametrize("name", GENERATORS)
+def test_seed_that_is_passed_on_is_no_fixed_seed(name):
+    assert lab.gate(lambda seed: clinic(GENERATORS[name](seed)), at_most=LIMIT, seeds=3, **HERE)
+
+
+@pytest.mark.parametrize("name", ["random", "numpy", None])
+def test_model_without_randomness_still_works(name):
+    def model():
+        if name:
+            GENERATORS[name](42)
+        return clinic(lambda: 0.5)
+
+    with pytest.warns(SameRuns):
+        assert lab.gate(model, at_most=LIMIT, seeds=3, **HERE)
+
+
+def test_draws_that_change_nothing_are_no_fixed_seed():
+    with pytest.warns(SameRuns):
+        assert lab.gate(
+            lambda: clinic(lambda: random.uniform(1, 1)), at_most=LIMIT, seeds=3, **HERE
+        )
+
+
+def test_resumed_sweep_is_refused_again(tmp_path):
+    def model():
+        return clinic(GENERATORS["random"](42))
+
+    for _ in range(2):
+        with pytest.raises(ValueError, match="seeds=1"):
+            lab.sweep(model, seeds=2, out=tmp_path / "runs", **HERE)

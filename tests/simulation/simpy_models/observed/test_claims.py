@@ -1,0 +1,114 @@
+"""A plain model shows only what was observed, and one line makes its entity exact."""
+
+from functools import cache
+
+import numpy as np
+import pytest
+
+from foundation_lab import analytics, lab
+from tests.reporting.pages import sheets
+from tests.simulation.simpy_models.observed import models
+from tests.simulation.simpy_models.observed.models import MODELS, Log
+
+HERE = {"until": 100, "workers": 0}
+THE_LINE = r"telemetry\.emit\("
+
+FOLLOWED_BY = {
+    "plain": "customer", "renege": "customer", "balk": "customer", "carwash": "car", "fuel": "car",
+    "cinema": "visitor", "dual_queue": "shopper", "cache": "lookup", "optional_step": "traveller",
+    "fallback": "car", "timer": "request", "timer_listed_last": "request",
+    "timer_listed_first": "request", "recursive": "packet", "balk_via_gate": "car",
+}  # fmt: skip
+"""The models in which one process lasts exactly as long as an entity."""
+
+
+@cache
+def recorded(model, *, is_declared=False, seed=1):
+    log = Log(is_declared=is_declared)
+    with lab.record(seed=seed) as runs:
+        model(log).run(until=400)
+    return runs[0], log.entities
+
+
+def reneging():
+    return models.renege(Log())
+
+
+@pytest.mark.parametrize("model", MODELS)
+def test_undeclared_model_has_no_error_rate_utilised_store_or_journey(model):
+    run, entities = recorded(model)
+    frame = lab.percentiles(run).frame
+    assert frame["error_rate"].count() == 0
+    assert analytics.resource_usage(run).filter(kind="store")["utilisation"].count() == 0
+    with pytest.raises(ValueError, match=THE_LINE):
+        lab.percentiles(run, stream="journeys")
+    if process := FOLLOWED_BY.get(model.__name__):
+        lifetimes = [duration for duration, _ in entities]
+        expected = len(entities), pytest.approx(np.median(lifetimes))
+        assert frame.filter(stream=process)["count", "p50"].row(0) == expected
+
+
+@pytest.mark.parametrize("model", MODELS)
+def test_declared_entity_equals_the_log(model):
+    run, entities = recorded(model, is_declared=True)
+    served = [duration for duration, is_ok in entities if is_ok]
+    row = lab.percentiles(run).frame.row(0, named=True)
+    assert (row["stream"], row["count"]) == ("entity", len(entities))
+    assert row["error_rate"] == pytest.approx(1 - len(served) / len(entities))
+    assert [row["p50"], row["p99"]] == pytest.approx(np.percentile(served, [50, 99]))
+
+
+@pytest.mark.parametrize("model", [models.renege, models.pipeline])
+def test_no_output_speaks_of_latency_or_has_an_error_rate(model, tmp_path):
+    run, other = recorded(model)[0], recorded(model, seed=2)[0]
+    analyses = lab.overview, lab.percentiles, lab.trends, lab.correlations, lab.histogram
+    results = [*(analyse(run) for analyse in analyses), lab.compare(run, other)]
+    texts = [*map(str, results), *(lab.plot(each).to_json() for each in results)]
+    texts.append(lab.report(run, tmp_path / "report.md").read_text(encoding="utf-8"))
+    texts.append(str(sheets(lab.report(run, tmp_path / "report.xlsx"))))
+    assert [text for text in texts if "latency" in text.lower()] == []
+    assert results[0].frame["error_rate"].count() == 0
+    assert results[-1].frame.filter(metric="error_rate")["after"].count() == 0
+    assert lab.percentiles(run.work()).frame["error_rate"].count() == 0
+
+
+def test_waits_leave_out_the_requests_that_were_withdrawn():
+    run, _ = recorded(models.renege)
+    expected = analytics.resource_usage(run)["p95_wait"][0]
+    for data, options in ((run, {"stream": "desk"}), (run.work("desk"), {})):
+        assert lab.percentiles(data, column="wait", **options).frame["p95"][0] == pytest.approx(
+            expected, rel=0.02
+        )
+    assert "withdrawn" in run.work("desk")["error"]
+
+
+UNOBSERVED = [
+    "success", "error_rate", "customer.success", "customer.error_rate", "customer.failed",
+    "customer.goodput", "customer.success_within_5", "desk.success", "journeys.p99",
+    "journeys.customer.success",
+]  # fmt: skip
+
+
+@pytest.mark.parametrize("metric", UNOBSERVED)
+def test_limit_on_what_was_not_observed_is_refused_with_the_declaration(metric):
+    limit = {"at_most": {metric: 1}}
+    run = recorded(models.renege)[0].with_objectives(**limit)
+    assert run.objective_table()["verdict"].to_list() == ["no verdict"]
+    assert "telemetry.emit(" in str(run.objective_table())
+    for refuse in (lab.gate, lab.sweep):
+        with pytest.raises(ValueError, match=THE_LINE):
+            refuse(reneging, seeds=2, **limit, **HERE)
+
+
+def test_search_and_gate_for_each_client_are_refused_too():
+    with pytest.raises(ValueError, match=THE_LINE):
+        lab.find(lambda size: reneging(), "size", [1], "customer.success", at_least=0.1, **HERE)
+    with pytest.raises(ValueError, match=THE_LINE):
+        lab.gate(reneging, each=True, at_most={"p99": 1000}, **HERE)
+
+
+def test_measured_lifetime_brings_no_success_rate():
+    results = lab.sweep(reneging, seeds=2, metrics=["customer.p99"], **HERE)
+    assert "lifetime" in results.metrics("customer.p99")[0].title
+    with pytest.raises(ValueError, match=THE_LINE):
+        results.summary("customer.success")
