@@ -121,6 +121,11 @@ class Metric(NamedTuple):
         return f"{what} of {whose}" if whose else what
 
     @property
+    def has_outcomes(self) -> bool:
+        """Whether its work may have a success rate, unlike the undeclared work of a SimPy model."""
+        return self.quantity == LATENCY
+
+    @property
     def whose(self) -> str | None:
         """The client or consumer of a latency or a success rate; empty if it is that of all work.
 

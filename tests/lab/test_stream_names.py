@@ -18,7 +18,7 @@ from tests.lab.inputs import application, car_wash, depot_run, depot_sweep
         (depot_run, "web (end to end)", "web (end to end)"),
         (depot_run, "journeys.office", "office (end to end)"),
         (lambda: lab.run(car_wash), "car", "car"),
-        (lambda: lab.run(car_wash), "bay (until done)", "bay"),
+        (lambda: lab.run(car_wash), "bay (resource uses)", "bay"),
         (application, "checkout", "checkout"),
     ],
 )

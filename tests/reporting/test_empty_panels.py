@@ -50,4 +50,4 @@ def test_every_panel_of_a_simpy_model_has_an_area():
     page = resources_of(runs[0], summarise(runs[0])).fragment()
     panels = re.findall(r'<div class="panel">.*?</svg>', page, re.DOTALL)
     styles = [re.findall(r'<path class="(\w+)"', panel) for panel in panels]
-    assert styles == [["busy"], ["wait"], ["wait"]]  # the rack's press and items; the belt's items
+    assert styles == [["busy"], ["wait"], ["busy"]]  # the rack's items and gets; the belt's items

@@ -44,7 +44,6 @@ ALLOWED = {
     "services/load_balancer/peak_ewma.py: latency >= FORGOTTEN": "a mark, no measured time",
     "services/rate_limiter/limits.py: now + wait >= time": "rounds a wait up",
     "simulation/simpy_models/plain_events.py: end > began": "SimPy's own instants",
-    "simulation/simpy_models/races.py: end > race.time": "SimPy's own instants",
     "simulation/simpy_models/run.py: now > began": "SimPy's own instants",
     "simulation/watching/watch.py: asked < began == now": "SimPy's own instants",
     "simulation/watching/watch.py: since[1] < its_own[1] == now": "SimPy's own instants",

@@ -376,6 +376,8 @@ def _allowing_for_failures(
     verdicts: list[Verdict | None], latency: Metric, results: Results
 ) -> list[Verdict | None]:
     """Return the verdicts on a latency, neutral where the faster setting failed many requests."""
+    if not latency.has_outcomes:
+        return verdicts
     outcomes = [each for runs in results.runs for each in runs.finished]
     (success,) = results.metrics(latency.success_name(outcomes))
     baseline = results.runs[0]

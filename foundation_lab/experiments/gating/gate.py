@@ -171,8 +171,8 @@ def gate(
         ``p99`` and ``journeys.p99``, the first limits response times instead. A named limit such as
         ``bulk.success`` applies as written, and ``journeys.bulk.success`` always replaces the
         general one. Objectives never loosen your limits, and those with a time window are not
-        split by client. Declared SimPy entities count as clients, as do queues and protocols whose work
-        starts without a request. A client is judged only on the runs in which it sent something.
+        split by client. Declared SimPy entities count as clients, as do queues and protocols whose
+        work starts without a request. A client is judged only on runs in which it sent something.
 
         The warning repeats `Verdicts.cautions`, and the filter ``ignore:The gate passed`` hides it.
 

@@ -128,6 +128,8 @@ def _success_behind(metric: Metric, results: Results) -> Metric | None:
     """Return the success rate of the metric's own stream, or else that of the main work."""
     whose, key = names.split(metric.name.removeprefix(BUILT_IN))
     own = names.join(whose, "success")
+    if not metric.has_outcomes:
+        return None
     if metric.is_read and names.is_of_work(key):  # its stream may have no stored figures
         return results._metric(metric.success_name(results._outcomes))
     for name in (BUILT_IN + own, own, f"{BUILT_IN}success", "success"):

@@ -30,6 +30,7 @@ def with_queue(seed=1, size=1000, keep="events"):
 def with_store(size=1000):
     env = simpy.Environment()
     rows = simpy.Store(env)
+    rows.role = "queue"
 
     def write():
         while True:

@@ -164,8 +164,9 @@ def test_the_use_of_a_resource_lasts_from_its_request_to_its_release():
             env.process(visit(arrival, patience))
         env.run(until=25)
     work = main_work(runs[0])
+    withdrawn = runs[0].work().filter(outcome="cancelled")
+    assert withdrawn["start", "time", "error", "wait"].rows() == [(2, 5, "withdrawn", 3)]
     assert lives(work, "wait", "hold") == [
-        (2, 5, "cancelled", "withdrawn", 3, None),
         (0, 10, "ok", None, 0, 10),
         (1, 20, "ok", None, 9, 10),
     ]

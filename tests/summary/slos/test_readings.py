@@ -85,7 +85,10 @@ def test_every_cell_of_the_analyses_can_have_an_objective(make):
     run = make()
     for row in lab.percentiles(run).frame.to_dicts():
         stream = row.pop("stream")
-        row["goodput"] = row.pop("throughput")
+        if row["error_rate"] is None:  # a SimPy model has not declared it
+            del row["error_rate"]
+        else:
+            row["goodput"] = row.pop("throughput")
         assert {key: observed(run, f"{stream}.{key}") for key in row} == pytest.approx(row)
     usage = analytics.resource_usage(run)
     for key, value in usage.select(pl.selectors.numeric()).row(0, named=True).items():

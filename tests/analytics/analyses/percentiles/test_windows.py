@@ -159,10 +159,10 @@ def test_the_headline_names_no_window_if_all_are_equal():
     assert not re.search(r"\d–\d", lab.percentiles(requests(range(9)), window=3).headline)
 
 
-def test_the_footer_states_the_unit_of_the_windows_and_what_latency_excludes():
+def test_the_footer_states_the_unit_of_the_windows_and_what_the_durations_are():
     footer = lab.percentiles(lab.run(car_wash), window=20).footer
     assert "20 units" in footer
-    assert "excludes failures" in footer
+    assert "lifetime (`car`)" in footer
 
 
 @pytest.mark.parametrize("name", ["p99_9", "p99.9", "p999"])

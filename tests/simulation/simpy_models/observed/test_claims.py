@@ -92,9 +92,8 @@ UNOBSERVED = [
 @pytest.mark.parametrize("metric", UNOBSERVED)
 def test_limit_on_what_was_not_observed_is_refused_with_the_declaration(metric):
     limit = {"at_most": {metric: 1}}
-    run = recorded(models.renege)[0].with_objectives(**limit)
-    assert run.objective_table()["verdict"].to_list() == ["no verdict"]
-    assert "telemetry.emit(" in str(run.objective_table())
+    with pytest.raises(ValueError, match=THE_LINE):
+        recorded(models.renege)[0].with_objectives(**limit)
     for refuse in (lab.gate, lab.sweep):
         with pytest.raises(ValueError, match=THE_LINE):
             refuse(reneging, seeds=2, **limit, **HERE)

@@ -1,6 +1,7 @@
 """Exceptions, withdrawals, preemptions and timer wins are plain counts."""
 
 from contextlib import suppress
+from itertools import count
 
 import pytest
 import simpy
@@ -33,16 +34,16 @@ def observed(run, metric, **period):
     return limited.objective_table()["observed"][0]
 
 
-@pytest.mark.parametrize(("metric", "count"), COUNTS.items())
-def test_count_is_the_same_in_a_run_a_gate_and_a_stored_sweep(metric, count, tmp_path):
+@pytest.mark.parametrize(("metric", "number"), COUNTS.items())
+def test_count_is_the_same_in_a_run_a_gate_and_a_stored_sweep(metric, number, tmp_path):
     run = lab.run(hotel, until=20)
     run.save(tmp_path / "run")
-    assert observed(run, metric) == observed(lab.load(tmp_path / "run"), metric) == count
+    assert observed(run, metric) == observed(lab.load(tmp_path / "run"), metric) == number
     options = {"until": 20, "seeds": 1, "workers": 0}
-    for limit, verdict in ((count, "met"), (count - 1, "missed")):
+    for limit, verdict in ((number, "met"), (number - 1, "missed")):
         assert lab.gate(hotel, at_most={metric: limit}, **options).objectives[0].verdict == verdict
     lab.sweep(hotel, out=tmp_path / "sweep", **options)
-    assert lab.load(tmp_path / "sweep").summary(metric)["estimate"].to_list() == [count]
+    assert lab.load(tmp_path / "sweep").summary(metric)["estimate"].to_list() == [number]
 
 
 def test_overview_shows_the_counts():
@@ -77,6 +78,7 @@ def test_counts_cover_only_their_period(unit):
         (lambda _, timer: timer(1) & timer(2), 0),
         (lambda _, timer: timer(1) | timer(2), None),
     ],
+    ids=count(),
 )
 def test_timer_wins_only_if_the_condition_needed_it(condition, wins):
     def sleep(time):
