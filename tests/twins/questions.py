@@ -299,6 +299,8 @@ def _percentiles(twin: Twin, *columns: str) -> Iterator[Answer]:
 
 
 def _without_breakdown(twin: Twin, stream: str) -> Answer | None:
+    if twin.claims_nothing and doubts_waits(twin.breakdown.cautions, stream):
+        return Answer("declined", f"{stream} waits for plain events")
     if not twin.rows(twin.breakdown.frame, stream):
         return Answer("declined", f"{stream} has no breakdown")
     return None

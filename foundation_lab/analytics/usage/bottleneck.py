@@ -105,7 +105,7 @@ def unless_in_doubt(
     rival = queues[[each.name == found.resource for each in resources]].sum()
     if unclear.max(initial=0) <= rival:
         return found
-    name = resources[unclear.argmax()].name
+    name = resources[int(unclear.argmax())].name
     reason = f'the store {name} does not declare its role as "queue", "pool" or "stock"'
     return Bottleneck(None, {}, (reason,))
 

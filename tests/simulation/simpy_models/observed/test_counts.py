@@ -31,7 +31,7 @@ def hotel():
 
 def observed(run, metric, **period):
     limited = run.with_objectives(at_most={metric: 0}, **period)
-    return limited.objective_table()["observed"][0]
+    return limited.objective_table()["value"][0]
 
 
 @pytest.mark.parametrize(("metric", "number"), COUNTS.items())
@@ -89,4 +89,8 @@ def test_timer_wins_only_if_the_condition_needed_it(condition, wins):
 
     with model() as env:
         env.process(racer())
-    assert observed(env.result, "racer.timer_wins") == wins
+    if wins is None:
+        with pytest.raises(ValueError, match="against each other"):
+            observed(env.result, "racer.timer_wins")
+    else:
+        assert observed(env.result, "racer.timer_wins") == wins
