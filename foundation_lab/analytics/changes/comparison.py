@@ -28,7 +28,7 @@ from foundation_lab.analytics.changes.violations import Sides, changed_rule
 from foundation_lab.analytics.changes.wording import on_leaders
 from foundation_lab.analytics.runs import Sweep
 from foundation_lab.analytics.subjects import other_work
-from foundation_lab.formatting import share_text
+from foundation_lab.formatting import plural, share_text
 from foundation_lab.presentation.advisory import Advisory
 from foundation_lab.presentation.prose import Note, prefixed
 from foundation_lab.recording.advisories import advisories_on
@@ -218,7 +218,7 @@ class _Comparison:
         search = Search(self._cells, measure, self._error_rate, self._lengths)
         whole = search.estimate((), self._everything)
         if whole is None:
-            needed = f"{FEWEST} {self._sides.noun}s"
+            needed = f"{FEWEST} {plural(self._sides.noun)}"
             self._notes.append(f"Not compared: {measure}; it needs {needed} on each side.")
             return
         self._measures.append(measure)
@@ -260,7 +260,7 @@ class _Comparison:
 
     def _name_of(self, left: np.ndarray) -> str:
         """Return the name of the cells that no slice has taken."""
-        return f"{'all' if left.all() else 'the other'} {self._sides.noun}s"
+        return f"{'all' if left.all() else 'the other'} {plural(self._sides.noun)}"
 
     def _add_bursts(self, measure: Measure, estimate: Estimate) -> None:
         """Leave a share undecided if it rose grossly, or far above even the worst earlier block."""

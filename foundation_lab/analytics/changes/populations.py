@@ -34,7 +34,7 @@ from foundation_lab.recording.texts.redaction import is_shown
 from foundation_lab.recording.traces import routes
 from foundation_lab.recording.traces.attribute_names import copies_in
 from foundation_lab.recording.traces.attributes import with_attribute_columns
-from foundation_lab.recording.work.kinds import REQUESTS, kind_of_rows
+from foundation_lab.recording.work.kinds import OBSERVED, REQUESTS, kind_of_rows, without_outcomes
 from foundation_lab.recording.work.rows import TIME_UNIT
 from foundation_lab.telemetry.call_parts import OUTCOMES
 
@@ -143,6 +143,10 @@ def populations_of(
         raise ValueError(
             f"Cannot compare {one} with {other}. Pass the same kind of work for both sides, such "
             f"as recording.work({kinds[BEFORE].name!r})."
+        )
+    if kinds[BEFORE] in OBSERVED:
+        first, second = (
+            without_outcomes(each).drop("outcome", strict=False) for each in (first, second)
         )
     side = np.repeat([BEFORE, AFTER], [len(first), len(second)])
     rows = _with_routes(pl.concat([first, second], how="diagonal_relaxed"), side)

@@ -10,7 +10,9 @@ from foundation_lab.formatting import (
     number_text,
     per_text,
     period_of_rate,
+    plural,
 )
+from foundation_lab.recording.work.kinds import quantity_of
 
 if TYPE_CHECKING:
     from foundation_lab.analytics.changes.result import Change, Changes
@@ -45,7 +47,7 @@ def verdict(result: Changes) -> str:
         return "Nothing changed clearly."
     return (
         f"Nothing changed clearly: {figures}. "
-        f"The {result.noun}s vary as much over time, so this may be chance."
+        f"The {plural(result.noun)} vary as much over time, so this may be chance."
     )
 
 
@@ -69,7 +71,7 @@ def _size(change: Change) -> str:
 def _figures(change: Change) -> str:
     before, after = _values(change)
     if change.measure == "latency":
-        return f"the median latency is {after} instead of {before}"
+        return f"the median {quantity_of(change.noun)} is {after} instead of {before}"
     return f"{after}{' failed' * (change.measure == 'errors')} instead of {before}"
 
 

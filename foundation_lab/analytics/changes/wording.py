@@ -14,7 +14,7 @@ from foundation_lab.analytics.explore.subjects import Label
 from foundation_lab.analytics.explore.wording import phrases
 from foundation_lab.analytics.explore.wording.unfinished import Leftover, on_cut_off_work
 from foundation_lab.analytics.metrics.definitions import UNITS
-from foundation_lab.formatting import count_text, first_few, number_text
+from foundation_lab.formatting import count_text, first_few, number_text, plural
 from foundation_lab.presentation.prose import Note, code, plain, sentence
 from foundation_lab.presentation.table import Strong, TextTable
 from foundation_lab.presentation.values import COUNT, NUMBER, PER_SECOND, SECONDS, SHARE
@@ -94,7 +94,7 @@ def clause(move: Move, write: Formatter, *, is_named: bool = True) -> str:
     row, (before, after), unit = move.row, move.values, unit_of(move.metric)
     name = phrases.metric_name(move.metric, "" if row.noun == "value" else row.quantity)
     if move.metric in _OTHERS:
-        name = f"stuck {row.noun}s" if move.metric == "stuck" else _OTHERS[move.metric][0]
+        name = f"stuck {plural(row.noun)}" if move.metric == "stuck" else _OTHERS[move.metric][0]
     if row.presence and move.metric in {"throughput", "rate"}:
         value = write.value(max(before, after), unit)
         return f"{code(row.name)} is {row.presence} ({name} {'was ' * (before > after)}{value})"

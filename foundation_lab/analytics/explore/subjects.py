@@ -13,7 +13,7 @@ from foundation_lab.analytics.metrics.definitions import LATENCY, started_in
 from foundation_lab.analytics.metrics.ledger import ROUNDING, Pieces
 from foundation_lab.formatting import first_few
 from foundation_lab.presentation.values import SECONDS
-from foundation_lab.recording.work.kinds import work_named
+from foundation_lab.recording.work.kinds import OBSERVED, work_named
 from foundation_lab.telemetry.call_parts import OUTCOMES
 
 if TYPE_CHECKING:
@@ -108,7 +108,10 @@ def of_stream(stream: Stream) -> Subject:
     """Return a whole stream of a recording, including its unfinished work."""
     has_outcomes = work_named(stream.recording, stream.kind.name).has_outcomes
     label = Label((stream.name,), stream.noun, stream.kind.quantity, has_outcomes=has_outcomes)
-    return Subject(label, stream.pieces, lambda: stream.ended, stream=stream)
+    work = stream.pieces
+    if stream.kind in OBSERVED:  # nothing fails there, so stuck work is merely in flight
+        work = replace(work, is_overdue=np.zeros_like(work.is_overdue))
+    return Subject(label, work, lambda: stream.ended, stream=stream)
 
 
 def of_rows(rows: pl.DataFrame, column: str, by: Sequence[str], label: Label) -> list[Subject]:

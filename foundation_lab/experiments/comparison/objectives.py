@@ -103,6 +103,8 @@ def _check(limit: Limit, metric: Metric, judgement: Judgement, *, in_model_time:
     if is_built_in and names.unit_of(names.split(limit.metric)[1]):
         objective = Objective.named(limit.metric)
         verdict = Verdict(objective.client, objective.metric, *bounds, **judgement._asdict())
+        if not metric.has_outcomes:
+            verdict = msgspec.structs.replace(verdict, quantity=metric.quantity)
         return check_of(msgspec.structs.replace(verdict, in_model_time=in_model_time))
     name, unit = limit.text(metric), _UNITS[metric.unit]
     target = Target(name, limit.metric, *bounds, None, None, code(limit.metric), "", unit)

@@ -59,7 +59,7 @@ class Limit(NamedTuple):
             observed, at_most, at_least = (None if each is None else 1 - each for each in values)
             return cls(verdict, metric, observed, at_least, at_most)
         limit = cls(verdict, metric, *values)
-        is_latency = limit.is_of_latency and not limit.has_own_period
+        is_latency = limit.is_of_latency and not (limit.has_own_period or verdict.quantity)
         if work is None or not work.judged or not is_latency or limit.at_most is None:
             return limit
         is_in_time = work.is_ok & work.has_latency & (work.wait <= limit.at_most + ROUNDING)

@@ -17,7 +17,7 @@ from foundation_lab.analytics.changes.redaction import for_pages
 from foundation_lab.analytics.changes.stream_table import Statement
 from foundation_lab.analytics.changes.wording import clause
 from foundation_lab.analytics.metrics.table import KEY_TAILS
-from foundation_lab.formatting import unit_of
+from foundation_lab.formatting import plural, unit_of
 from foundation_lab.presentation.prose import plain
 from foundation_lab.reporting.drawing.canvas import Canvas, empty_chart
 from foundation_lab.reporting.drawing.chart import Axis
@@ -234,15 +234,15 @@ def _over_each_other(change: Change, *, is_regression: bool) -> list[Line]:
     ]
     if after["others"].count():
         points = after["time"].to_numpy(), after["others"].to_numpy()
-        lines.append(Line(f"other {change.noun}s, after", *points, GREY))
+        lines.append(Line(f"other {plural(change.noun)}, after", *points, GREY))
     return lines
 
 
 def _one_after_the_other(change: Change, *, is_regression: bool) -> list[Line]:
     """Return a line through both sides for the group, and one for the others."""
     middles = change.blocks["block"].to_numpy() + 0.5
-    own = ("regression", RED) if is_regression else (f"these {change.noun}s", BLUE)
-    styles = {"others": (f"other {change.noun}s", GREY), "slice": own}
+    own = ("regression", RED) if is_regression else (f"these {plural(change.noun)}", BLUE)
+    styles = {"others": (f"other {plural(change.noun)}", GREY), "slice": own}
     return [
         Line(label, middles, change.blocks[column].to_numpy(), colour)
         for column, (label, colour) in styles.items()
@@ -255,6 +255,6 @@ def _scale(change: Change) -> tuple[str, str, float]:
     if change.measure in _SHARES:
         return _SHARES[change.measure], "%", 100
     if change.measure not in _DURATIONS:
-        return f"{change.noun}s", "per model unit" if change.in_model_time else "1/s", 1
+        return f"{plural(change.noun)}", "per model unit" if change.in_model_time else "1/s", 1
     longest = max(change.before, change.after)
     return _duration_scale(_DURATIONS[change.measure], longest, in_model_time=change.in_model_time)

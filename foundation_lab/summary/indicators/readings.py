@@ -236,7 +236,7 @@ def reading_of_totals(key: str, totals: Client) -> Reading:
     rates = totals._rates
     has_outcomes = totals.success is not None
     derived = {
-        "count": rates.total,
+        "count": rates.total if has_outcomes else totals.finished,
         "failed": rates.failed if has_outcomes else None,
         "stuck": totals.overdue,
         "error_rate": rates.error_rate if has_outcomes else None,

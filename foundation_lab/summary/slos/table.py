@@ -200,7 +200,8 @@ def _charges(split: Split, budget: Budget, clock: Clock) -> Iterator[str]:
 
 
 def _footer(verdicts: Sequence[Verdict], splits: Mapping[Verdict, Split | None]) -> Iterator[str]:
-    if any(names.quantile_of(names.split(each.name)[1]) is not None for each in verdicts):
+    keys = (names.split(each.name)[1] for each in verdicts if not each.quantity)
+    if any(names.quantile_of(key) is not None for key in keys):
         yield "latency excludes failures"
     if any(names.split(each.name)[1] == "throughput" for each in verdicts):
         yield "use `goodput` to limit only the successes per second"

@@ -341,7 +341,7 @@ class _Reader:
                 rows, column, self.latency.columns[0] if self.latency else column
             )
         kind = kind_of_rows(rows) or REQUESTS
-        if kind in OBSERVED and "error" in rows.columns:
+        if kind in OBSERVED:
             rows = without_outcomes(rows)
         label = Label(
             key=(),

@@ -18,7 +18,6 @@ STUCK: Final = "stuck work counts as failed"
 LATE_INCLUDED: Final = "includes slow work that finished after the run"
 LATE_EXCLUDED: Final = "excludes slow work that finished after the run"
 
-_STUCK_IS_COUNTED: Final = "counts include stuck work, but durations do not"
 
 _MOST_NAMED: Final = 3
 
@@ -50,12 +49,8 @@ def on_stragglers(streams: Sequence[Leftover]) -> list[str]:
 def on_stuck_work(streams: Sequence[Leftover]) -> list[str]:
     """Return the caveat, if any, for streams whose error rate includes stuck work."""
     stuck = [(one, one.work.stuck) for one in streams]
-    return [
-        *_counted(STUCK, [pair for pair in stuck if quantity_of(pair[0].noun) == LATENCY]),
-        *_counted(
-            _STUCK_IS_COUNTED, [pair for pair in stuck if quantity_of(pair[0].noun) != LATENCY]
-        ),
-    ]
+    # Undeclared SimPy work has no error rate.
+    return _counted(STUCK, [pair for pair in stuck if quantity_of(pair[0].noun) == LATENCY])
 
 
 def on_late_work(streams: Sequence[Leftover], *, is_included: bool) -> list[str]:

@@ -4,6 +4,7 @@ from functools import cache
 
 import numpy as np
 import pytest
+import simpy
 
 from foundation_lab import analytics, lab
 from tests.reporting.pages import sheets
@@ -70,6 +71,38 @@ def test_no_output_speaks_of_latency_or_has_an_error_rate(model, tmp_path):
     assert results[0].frame["error_rate"].count() == 0
     assert results[-1].frame.filter(metric="error_rate")["after"].count() == 0
     assert lab.percentiles(run.work()).frame["error_rate"].count() == 0
+
+
+def test_processes_that_hang_bring_no_error_rate_and_meet_no_limit():
+    def hanging(after=50):
+        def guest():
+            with door.request() as turn:
+                yield turn
+            yield env.timeout(1) if env.now < after else env.event()
+
+        env = simpy.Environment()
+        door = simpy.Resource(env)
+        env.process(models.source(env, 0.5, guest))
+        return env
+
+    run, healthy = (lab.run(hanging, until=100, overrides={"after": time}) for time in (50, 200))
+    for analyse in (lab.trends, lab.anomalies, lab.correlations):
+        assert "error_rate" not in analyse(run).frame["metric"]
+    assert lab.percentiles(run).frame["count"][0] == len(run.work("guest"))
+    assert lab.percentiles(run).cautions
+    assert lab.compare(healthy, run).frame.filter(metric="error_rate")["after"].count() == 0
+    assert not lab.gate(hanging, at_most={"guest.p99": 2}, seeds=2, **HERE)
+
+
+def test_limit_on_a_lifetime_is_not_called_a_latency():
+    limit = {"at_most": {"customer.p99": 100}}
+    run = recorded(models.renege)[0].with_objectives(**limit)
+    for result in (
+        lab.overview(run),
+        run.objective_table(),
+        lab.sweep(reneging, seeds=2, **limit, **HERE),
+    ):
+        assert "latency" not in str(result).lower()
 
 
 def test_waits_leave_out_the_requests_that_were_withdrawn():

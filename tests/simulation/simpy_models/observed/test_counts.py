@@ -31,7 +31,7 @@ def hotel():
 
 def observed(run, metric, **period):
     limited = run.with_objectives(at_most={metric: 0}, **period)
-    return limited.objective_table()["value"][0]
+    return limited.objective_table()["worst"][0]
 
 
 @pytest.mark.parametrize(("metric", "number"), COUNTS.items())
