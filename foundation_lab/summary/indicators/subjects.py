@@ -10,12 +10,17 @@ from foundation_lab.analytics.metrics.end_to_end import explored_streams
 from foundation_lab.analytics.usage.reading import Usage
 from foundation_lab.errors import UnknownName
 from foundation_lab.formatting import first_few
+from foundation_lab.recording.excerpt import whole_run
 from foundation_lab.recording.objectives.declaring import OF_JOURNEYS, Objective
-from foundation_lab.recording.objectives.names import is_of_outcomes
+from foundation_lab.recording.objectives.names import is_of_outcomes, split
 from foundation_lab.recording.work import kinds
 from foundation_lab.recording.work.custom_events import is_nested, own_work_of
 from foundation_lab.recording.work.custom_services import undeclared_services
-from foundation_lab.recording.work.declared.entities import HOW_TO_DECLARE, leading_work
+from foundation_lab.recording.work.declared.entities import (
+    HOW_TO_DECLARE,
+    declared_work,
+    leading_work,
+)
 from foundation_lab.recording.work.kinds import JOURNEYS, MESSAGES, REQUESTS, Work
 from foundation_lab.telemetry.events import queue
 from foundation_lab.telemetry.events.simpy import is_simpy_model
@@ -48,7 +53,7 @@ def stream_of(run: Recording, objective: Objective) -> Subject:
     """
     subject = _subject_of(run, objective)
     if subject.work.kind in kinds.OBSERVED and is_of_outcomes(objective.key):
-        raise Unmeasurable(no_outcomes_in_simpy(leading_work(run)))
+        raise Unmeasurable(no_outcomes_in_simpy(declared_work(whole_run(run))))
     return subject
 
 
@@ -61,6 +66,8 @@ def no_outcomes_in_simpy(declared: Iterable[str]) -> str:
 
 def _subject_of(run: Recording, objective: Objective) -> Subject:
     name = objective.client
+    if entity := _entity_meant_by_journeys(run, objective):
+        return Subject(kinds.work_named(run, entity), None)
     if objective.metric.startswith(OF_JOURNEYS):
         journeys = _journeys(run)
         if not (is_workload(run.facts, name) or name in journeys.groups):
@@ -112,6 +119,15 @@ def resource_of(run: Recording, objective: Objective) -> tuple[Usage, int]:
         last = math.inf if objective.until is None else objective.until
         usage = replace(usage, first=first, last=min(last, usage.last))
     return usage, known.index(objective.client)
+
+
+def _entity_meant_by_journeys(run: Recording, objective: Objective) -> str | None:
+    """Return the declared entity of a SimPy model that ``journeys`` or ``journeys.NAME`` means."""
+    declared = declared_work(whole_run(run)) if kinds.has_entities(run) else []
+    whose = split(objective.name)[0]
+    if whose == JOURNEYS.name and len(declared) == 1:
+        return declared[0]
+    return next((name for name in declared if whose == OF_JOURNEYS + name), None)
 
 
 def _journeys(run: Recording) -> Work:

@@ -51,7 +51,7 @@ def journey_waterfall(recording: Recording, request: str | int | None) -> Chart:
         layout.RowText(shortened(leg.name, _LONGEST_NAME), depth, times.result(leg), leg.has_failed)
         for leg, depth in rows
     ]
-    title = _title(journey.whole, times, is_slowest=request is None)
+    title = _title(journey, times, is_slowest=request is None)
     canvas = layout.canvas_for(title, texts, times.length / times.unit, times.symbol)
     canvas.notes.append(f"began at {times.beginning}")
     has_waits = any(leg.state in {WAITING, RETRY_DELAY} for leg, _ in rows)
@@ -113,11 +113,12 @@ class _Times:
         return f"{shortened(leg.name, 200)}: {self.result(leg)}{error}, from {start} on"
 
 
-def _title(whole: Leg, times: _Times, *, is_slowest: bool) -> str:
+def _title(journey: Journey, times: _Times, *, is_slowest: bool) -> str:
+    whole = journey.whole
     name, duration = shortened(whole.name), times.text(times.duration(whole))
     if whole.state == IN_FLIGHT:
-        return f"A journey of {name} was still in flight after {duration}"
-    subject = f"{'The slowest' if is_slowest else 'A'} journey of {name}"
+        return f"A {journey.noun} of {name} was still in flight after {duration}"
+    subject = f"{'The slowest' if is_slowest else 'A'} {journey.noun} of {name}"
     if whole.has_failed:
         return f"{subject} failed after {duration} ({shortened(whole.error or whole.state)})"
     return f"{subject} took {duration}"

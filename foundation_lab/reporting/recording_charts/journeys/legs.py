@@ -41,10 +41,11 @@ class Leg(NamedTuple):
 
 
 class Journey(NamedTuple):
-    """The `legs` of a journey, and one leg for the `whole` of it."""
+    """The `legs` of a journey, and one leg for the `whole` of it, which `noun` describes."""
 
     whole: Leg
     legs: Sequence[Leg]
+    noun: str = "journey"
 
 
 def leg_of(key: Hashable, parent: Hashable, name: str, work: dict[str, Any]) -> Leg:

@@ -51,7 +51,7 @@ def journey_of(recording: Recording, request: str | int | None) -> Journey | Non
     whole = leg_of("whole", None, row["client"], row)
     if has_entities(run):
         so_far = rows.with_columns(pl.col("time").fill_null(run.horizon[1]))
-        return _of_steps(whole, entity_steps.steps(run, so_far))
+        return _of_steps(whole, entity_steps.steps(run, so_far))._replace(noun=PROCESSES.noun)
     return Journey(whole, _through_services(run, row["origin"]))
 
 

@@ -139,6 +139,18 @@ def test_search_and_gate_for_each_client_are_refused_too():
         lab.gate(reneging, each=True, at_most={"p99": 1000}, **HERE)
 
 
+@pytest.mark.parametrize("metric", ["success", "journeys.success", "journeys.entity.success"])
+def test_refused_limit_gets_its_verdict_once_the_entity_is_declared(metric):
+    def declared():
+        return models.renege(Log(is_declared=True))
+
+    for limit, verdict in ((0.3, "met"), (0.99, "missed")):
+        gate = lab.gate(declared, at_least={metric: limit}, seeds=2, **HERE)
+        assert [each.verdict for each in gate.objectives] == [verdict]
+    run, _ = recorded(models.renege, is_declared=True)
+    assert lab.percentiles(run, stream="journeys").frame["stream"].to_list() == ["entity"]
+
+
 def test_measured_lifetime_brings_no_success_rate():
     results = lab.sweep(reneging, seeds=2, metrics=["customer.p99"], **HERE)
     assert "lifetime" in results.metrics("customer.p99")[0].title
