@@ -78,7 +78,6 @@ if TYPE_CHECKING:
     from foundation_lab.experiments.metrics import Limit, Limits
     from foundation_lab.experiments.outcome import Model, Outcome
     from foundation_lab.experiments.settings import Setting
-    from foundation_lab.presentation.advisory import Advisory
     from foundation_lab.presentation.card import Card
     from foundation_lab.reporting.drawing.chart import Chart
     from foundation_lab.reporting.views import View
@@ -783,8 +782,9 @@ class Results(Result):
         return [*map(printable_note, cautions_of(self._by_label)), *on_terms]
 
     @property
-    def _advisories(self) -> list[Advisory]:
-        return [text for outcome in self._outcomes for text in outcome.advisories]
+    def _advisories(self) -> list[str]:
+        every = (each for outcome in self._outcomes for each in outcome.advisories)
+        return [each for each in every if isinstance(each, str)]
 
     @property
     def _scope(self) -> str:

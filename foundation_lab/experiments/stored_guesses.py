@@ -14,7 +14,7 @@ from foundation_lab.experiments.metrics import MET
 from foundation_lab.experiments.requested import REQUESTED
 from foundation_lab.recording.objectives import names
 from foundation_lab.summary.judge import Reading
-from foundation_lab.telemetry.events.simpy import is_simpy_model
+from foundation_lab.telemetry.events.simpy import has_simpy_events
 
 if TYPE_CHECKING:
     from foundation_lab.experiments.outcome import Outcome
@@ -26,9 +26,11 @@ _OF_ROLES: Final = ("utilisation", "mean_hold", "pool_size")
 
 def without_guesses(outcome: Outcome) -> Outcome:
     """Return an outcome whose guessed figures have no value, so that they meet no limit."""
-    if outcome.is_observed or not is_simpy_model(outcome.events):
+    if outcome.is_observed or not has_simpy_events(outcome.events):
         return outcome
-    declared = {"", *outcome.measured, *(work.name for _, work in outcome.kinds)}
+    journeys = () if outcome.clients else outcome.journeys  # those of clients were never guessed
+    declared = {"", *outcome.measured, *outcome.streams, *outcome.protocols}
+    declared -= {work.name for work in journeys}
 
     def is_guess(metric: str) -> bool:
         whose, key = names.split(metric)
@@ -48,7 +50,7 @@ def without_guesses(outcome: Outcome) -> Outcome:
         figures[MET] = False
     guessed = {name for name in outcome.readings if is_guess(name)}
     samples = {REQUESTED + name for name in guessed}
-    samples |= {f"{work.name}.latency" for work in outcome.journeys}
+    samples |= {f"{work.name}.latency" for work in journeys}
     return replace(
         outcome,
         figures=figures,
@@ -56,7 +58,6 @@ def without_guesses(outcome: Outcome) -> Outcome:
         readings=outcome.readings | dict.fromkeys(guessed, Reading(None, obstacle=_REASON)),
         samples={name: each for name, each in outcome.samples.items() if name not in samples},
         verdicts=verdicts,
-        journeys=(),
-        doubts={},
-        advisories=(),
+        journeys=() if journeys else outcome.journeys,
+        doubts={name: each for name, each in outcome.doubts.items() if name in declared},
     )

@@ -8,7 +8,6 @@ from dataclasses import dataclass, field, replace
 from functools import partial
 
 from foundation_lab.presentation import markup
-from foundation_lab.presentation.advisory import Advisory, merged
 from foundation_lab.presentation.prose import sentence, sentences, statements_of, wrapped
 from foundation_lab.presentation.table import TextTable
 
@@ -34,7 +33,7 @@ class Card:
     cautions: Sequence[str] = ()
     details: Sequence[str] = ()
     findings: Sequence[str] = ()
-    advisories: Sequence[Advisory] = ()
+    advisories: Sequence[str] = ()
 
     @property
     def footer_line(self) -> str:
@@ -89,9 +88,9 @@ def html_of(cards: Sequence[Card]) -> str:
     return '<div style="height:1em"></div>'.join(card.html() for card in cards)
 
 
-def advisory_lines(advisories: Iterable[Advisory]) -> list[str]:
+def advisory_lines(advisories: Iterable[str]) -> list[str]:
     """Return advisories as labelled sentences, each once."""
-    return [f"Note: {sentence(text)}" for text in merged(advisories)]
+    return [f"Note: {sentence(text)}" for text in dict.fromkeys(advisories)]
 
 
 def _labelled(caution: str) -> str:

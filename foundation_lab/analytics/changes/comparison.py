@@ -29,7 +29,6 @@ from foundation_lab.analytics.changes.wording import on_leaders
 from foundation_lab.analytics.runs import Sweep
 from foundation_lab.analytics.subjects import other_work
 from foundation_lab.formatting import plural, share_text
-from foundation_lab.presentation.advisory import Advisory
 from foundation_lab.presentation.prose import Note, prefixed
 from foundation_lab.recording.advisories import advisories_on
 from foundation_lab.recording.failures.cautions import cautions_on_failures
@@ -90,7 +89,7 @@ def changes_between(
     )
 
 
-def _advisories_on(run: Recording) -> tuple[Advisory, ...]:
+def _advisories_on(run: Recording) -> tuple[str, ...]:
     """Add to a run's advisories that this comparison, unlike the analyses, covers its warm-up."""
     end = run.facts.warm_up
     if end is None or end <= run.facts.since:

@@ -18,7 +18,6 @@ from foundation_lab.analytics.metrics.table import QUANTILES
 from foundation_lab.analytics.metrics.unfinished import Unfinished
 from foundation_lab.analytics.runs import Sweep
 from foundation_lab.clock import Moment
-from foundation_lab.presentation.advisory import Advisory
 from foundation_lab.presentation.values import Formatter
 from foundation_lab.recording import dataframes
 from foundation_lab.recording.inputs import DataPath
@@ -111,7 +110,7 @@ class Scope:
     peers: tuple[str, ...] = ()
     unfinished: tuple[tuple[Label, Unfinished], ...] = ()
     omits_late_work: bool = False
-    advisories: tuple[Advisory, ...] = ()
+    advisories: tuple[str, ...] = ()
     buffers: BufferTimes = ()
 
     def leads(self, label: Label) -> bool:

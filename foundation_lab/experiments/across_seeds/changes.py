@@ -38,7 +38,6 @@ from foundation_lab.experiments.across_seeds import result_frames
 from foundation_lab.experiments.across_seeds.reruns import Repeats, Run, repeat
 from foundation_lab.experiments.across_seeds.work import STREAM, Part, Subject, work_in
 from foundation_lab.experiments.models.scenario import ScenarioModel
-from foundation_lab.presentation.advisory import Advisory
 from foundation_lab.presentation.prose import code, plain, prefixed
 from foundation_lab.presentation.values import Formatter
 from foundation_lab.recording.advisories import advisories_on
@@ -83,7 +82,7 @@ class _OfRun(NamedTuple):
     end_to_end: dict[tuple[Any, ...], _Stream]
     no_work: Profile
     reach: Mapping[str, Reach]
-    advisories: tuple[Advisory, ...]
+    advisories: tuple[str, ...]
 
 
 _Pairs: TypeAlias = Sequence[tuple[_OfRun, _OfRun]]

@@ -67,7 +67,7 @@ def on_estimates(settings: Settings) -> Iterator[str]:
 
 
 def on_doubtful_metrics(runs: Iterable[Outcome]) -> dict[str, Note]:
-    """Return the caveats on SimPy entities and custom services, by the prefix of their metrics."""
+    """Return the caveats on outcomes and custom services, by the prefix of their metrics."""
     found: dict[str, Note] = {}
     for run in runs:
         for prefix, (statement, advice) in run.doubts.items():

@@ -61,7 +61,6 @@ from foundation_lab.experiments.settings import SEEDS, VARIANT, Overrides, liste
 from foundation_lab.experiments.sweep import sweep
 from foundation_lab.faults.outside import Faults
 from foundation_lab.formatting import count_text, first_few
-from foundation_lab.presentation.advisory import Advisory
 from foundation_lab.presentation.card import Card, advisory_lines
 from foundation_lab.presentation.prose import plain, sentence
 from foundation_lab.presentation.result import Result
@@ -500,7 +499,7 @@ class Verdicts(Result, Redirecting):
         return [*self.notes, *advisory_lines(self._advisories)]
 
     @property
-    def _advisories(self) -> list[Advisory]:
+    def _advisories(self) -> list[str]:
         return list(self.results._advisories)
 
     def _setting(self) -> list[str]:

@@ -101,6 +101,11 @@ class ProcessWaited(Event, frozen=True):
     duration: ModelTime
 
 
+def has_simpy_events(event_names: Iterable[str]) -> bool:
+    """Return whether a run has SimPy's processes or resources, perhaps beside services."""
+    return any(name.startswith(PREFIX) for name in event_names)
+
+
 def is_simpy_model(event_names: Iterable[str]) -> bool:
     """Return whether a run with these events is a SimPy model.
 
