@@ -97,7 +97,7 @@ class TableNotWritten(RuntimeWarning):
 
 
 _SEEDS_TO_COMPARE: Final = 10
-"""A long experiment is checked for a fixed seed after this many runs, and not only at its end."""
+"""A long experiment is checked for a fixed seed after this many seeds, and not only at its end."""
 
 
 class SameRuns(DoubtfulResult, RuntimeWarning):
@@ -272,7 +272,8 @@ class Experiment:
             if finished.outcome.is_refusal:
                 raise UnusableModel(finished.outcome.error)
             self._keep(runs_of[task], task, finished)
-            self._require_independent_runs(runs_of[task])
+            if self._done == _SEEDS_TO_COMPARE * len(plan):
+                self._require_independent_runs()
             self._pass_on(finished.warnings)
             self._changed_variables.update(finished.changed)
             self._warn_of_first_failure(runs_of[task], task.seed)
@@ -280,8 +281,7 @@ class Experiment:
             self._apply_unit(finished.outcome)
             if self._show is not None:
                 self._show(self._done, self._planned + self.unplanned)
-        for runs in plan:  # all of them may have been resumed
-            self._require_independent_runs(runs)
+        self._require_independent_runs()
 
     def so_far(self) -> Results:
         """Return the results of the finished runs."""
@@ -393,10 +393,12 @@ class Experiment:
         if found := dict.fromkeys(text for each in outcomes for text in collisions(each)):
             warn(printable(f"{' '.join(found)} Use a different name to avoid the conflict."))
 
-    def _require_independent_runs(self, runs: Runs) -> None:
+    def _require_independent_runs(self) -> None:
         """Refuse a model that sets its own seed, whose one sample would pass for many."""
-        is_due = len(runs.outcomes) in {_SEEDS_TO_COMPARE, len(runs.seeds)}
-        if is_due and runs.repeats_one_sample:
+        settings = [runs.finished for runs in self._entries if len(runs.finished) > 1]
+        # If any setting varies, the fixed seed serves another purpose, such as a random layout.
+        are_equal = all(run == first for first, *others in settings for run in others)
+        if are_equal and any(first.chance is not None for first, *_ in settings):
             raise UnusableModel(
                 f"{self.name} sets its own random seed, so all seeds gave the same run, and no "
                 "verdict or interval can rest on them. Remove the seed, such as random.seed(42), "

@@ -165,12 +165,6 @@ class Runs:
         has_fraction = any(isinstance(each, float) and each % 1 > 0 for each in figures)
         return has_fraction or first.digest is not None or not self.model.takes_seed
 
-    @property
-    def repeats_one_sample(self) -> bool:
-        """Whether the model is random, but has given every seed the same random numbers."""
-        runs = self.finished
-        return len(runs) > 1 and runs[0].chance is not None and all(run == runs[0] for run in runs)
-
     def paired_with(self, other: Runs) -> list[tuple[Outcome, Outcome]]:
         """Return pairs of a run of this setting and the corresponding run of another."""
         return [

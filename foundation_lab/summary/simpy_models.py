@@ -5,11 +5,14 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Any, ClassVar, Final, NamedTuple
 
 import msgspec
+import numpy as np
 import polars as pl
 from msgspec.structs import astuple
 
 from foundation_lab.analytics.usage.history import OF_SIMPY
 from foundation_lab.recording.entities.counts import process_counts
+from foundation_lab.recording.entities.processes import is_recursive_call
+from foundation_lab.recording.entities.tables import processes_of
 from foundation_lab.recording.excerpt import whole_run
 from foundation_lab.recording.recording import Recording
 from foundation_lab.summary.description import Description, Share, Table, table_of_entries
@@ -178,20 +181,22 @@ def model_stores(resources: tuple[ModelResource, ...]) -> tuple[ModelStore, ...]
 
 
 def model_processes(recording: Recording) -> tuple[ModelProcess, ...]:
-    """Return the processes by name, in order of their first start."""
+    """Return the processes by name, in order of their first start, without recursive calls."""
     if ProcessChanged.event_name not in recording.counts:
         return ()
     change, number, warm_up = pl.col("change"), pl.col("number"), recording.facts.warm_up
     is_start = change == "started"
     first = 0 if warm_up is None else number.filter(is_start & (pl.col("time") >= warm_up)).min()
     rows = recording.frame(ProcessChanged, ["time", "name", "change", "number", "duration"])
+    inner = np.flatnonzero(is_recursive_call(processes_of(whole_run(recording))))
+    rows = rows.filter(~number.is_in(inner.tolist()))
     counted = pl.col("is_counted")
     lifetime = pl.col("duration").filter(counted & ~is_start)
     by_name = (
         rows.with_columns(is_counted=(number >= first).fill_null(value=False))
         .group_by(process="name", maintain_order=True)
         .agg(
-            **{name: (counted & (change == name)).sum() for name in ("started", "ended", "failed")},
+            **{name: (counted & (change == name)).sum() for name in ("started", "ended")},
             running=(is_start & number.is_unique()).sum(),
             mean_lifetime=lifetime.mean(),
             p95_lifetime=lifetime.quantile(0.95, "linear"),
@@ -201,7 +206,10 @@ def model_processes(recording: Recording) -> tuple[ModelProcess, ...]:
     counts = process_counts(recording)
     return tuple(
         ModelProcess(
-            **row, **waits.get(row["process"], {}), timer_wins=counts[row["process"]]["timer_wins"]
+            **row,
+            **waits.get(row["process"], {}),
+            failed=counts[row["process"]]["exceptions"] or 0,
+            timer_wins=counts[row["process"]]["timer_wins"],
         )
         for row in by_name.to_dicts()
     )

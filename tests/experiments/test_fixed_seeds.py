@@ -76,6 +76,26 @@ def test_draws_that_change_nothing_are_no_fixed_seed():
         )
 
 
+def test_fixed_layout_is_allowed_if_the_seed_matters_in_any_setting():
+    def model(seed, jitter):
+        layout = random.Random(7).random()
+        return layout + (random.Random(seed).random() if jitter else 0)
+
+    assert len(lab.sweep(model, {"jitter": [0, 1]}, seeds=3, workers=0)) == 6
+
+
+def test_long_sweep_is_refused_early():
+    calls = []
+
+    def model():
+        calls.append(None)
+        return GENERATORS["random"](42)()
+
+    with pytest.raises(ValueError, match="seeds=1"):
+        lab.sweep(model, seeds=100, workers=0)
+    assert len(calls) < 20
+
+
 def test_resumed_sweep_is_refused_again(tmp_path):
     def model():
         return clinic(GENERATORS["random"](42))

@@ -157,8 +157,9 @@ def test_only_the_items_of_a_queue_can_be_stuck(role, stuck):
         every(env, 1, lambda: store.put(Thing()))
         env.process(taker())
 
-    row = lab.percentiles(recorded(shelf, role=role)).frame.row(0, named=True)
-    assert (row["count"] - 10, row["error_rate"]) == (pytest.approx(stuck, abs=stuck / 10), None)
+    run = recorded(shelf, role=role).with_objectives(at_least={"it.stuck": 1000})
+    assert run.objective_table()["worst"][0] == pytest.approx(stuck, abs=stuck / 10)
+    assert lab.percentiles(run).frame["count", "error_rate"].rows() == [(10, None)]
 
 
 @pytest.mark.parametrize(

@@ -7,6 +7,7 @@ import pytest
 import simpy
 
 from foundation_lab import analytics, lab
+from foundation_lab.reporting import summarise
 from tests.reporting.pages import sheets
 from tests.simulation.simpy_models.observed import models
 from tests.simulation.simpy_models.observed.models import MODELS, Log
@@ -46,6 +47,8 @@ def test_undeclared_model_has_no_error_rate_utilised_store_or_journey(model):
     if process := FOLLOWED_BY.get(model.__name__):
         lifetimes = [duration for duration, _ in entities]
         expected = len(entities), pytest.approx(np.median(lifetimes))
+        (row,) = (each for each in summarise(run).model_processes if each.process == process)
+        assert (row.ended, row.mean_lifetime) == (len(entities), pytest.approx(np.mean(lifetimes)))
         assert frame.filter(stream=process)["count", "p50"].row(0) == expected
 
 
