@@ -37,7 +37,10 @@ def without_surplus(history: History, who: Array, is_of_job: Array) -> History:
         who: The requester of each span; negative if it is unknown.
         is_of_job: Whether the requester of each span is a job.
     """
-    is_surplus = history.holds_goods() & (_excess(history) > _LEAST_SURPLUS)
+    spans = history.spans
+    starved = history.sums(spans.resource, spans.lengths(*_settled(history)) * ~spans.is_put)
+    # Even a small gain is a surplus if nobody has had to wait for the goods lately.
+    is_surplus = history.holds_goods() & (_excess(history) > np.where(starved, _LEAST_SURPLUS, 0))
     # Each pass moves one stage upstream, because whatever only feeds a surplus is a surplus too.
     while (suppliers := _only_supply(history, who, is_of_job, is_surplus) & ~is_surplus).any():
         is_surplus |= suppliers
