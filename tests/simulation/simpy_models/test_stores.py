@@ -78,6 +78,20 @@ def test_pool_grows_with_an_item_that_nobody_has_borrowed(token):
     assert (row["pool_size"], row["mean_hold"]) == (3, 3)
 
 
+def test_any_process_may_return_an_item_while_its_borrower_lives_on():
+    def ward(env, store):
+        def patient():
+            dirty.put((yield store.get()))
+            yield env.timeout(1000)
+
+        filled(store, [Thing(), Thing()])
+        workers(env, dirty := simpy.Store(env), 2, 3, store.put)
+        every(env, 2, patient)
+
+    row = usage(ward, role="pool")
+    assert (row["pool_size"], row["mean_hold"]) == (2, 3)
+
+
 def test_cleaner_may_return_a_new_token_for_a_borrower_that_has_left():
     def ward(env, store):
         def patient():

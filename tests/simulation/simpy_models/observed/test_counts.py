@@ -76,6 +76,7 @@ def test_counts_cover_only_their_period(unit):
         (lambda work, timer: (work(3) | timer(1)) & work(2), 1),
         (lambda work, timer: work(1) | work(2), 0),
         (lambda _, timer: timer(1) & timer(2), 0),
+        (lambda _, timer: (only := timer(1)).env.any_of([only]), 0),
         (lambda _, timer: timer(1) | timer(2), None),
     ],
     ids=count(),
