@@ -96,10 +96,11 @@ static inline PyObject *call_python(PyObject *function, PyObject *const *args, s
     X(deliver) X(delivered) X(deliveries) X(delivers) X(delivery) X(discipline) X(dispatch) \
     X(draw_latency) X(dropped) X(due) X(duplication) X(emitter) X(end) X(endpoint) X(env) \
     X(expires_at) X(expiry) X(fget) X(field_filter) X(fifo) X(first_origin) X(flush) X(gather) \
-    X(get) X(handled) X(happens) X(holder) X(impaired) X(in_flight) X(incarnation) X(key) \
-    X(latency) X(later) X(latest) X(loss) X(main) X(message) X(message_events) X(message_id) \
-    X(messages) X(moment) X(name) X(node) X(number) X(on_published) X(on_removal) X(origin) \
-    X(outbox) X(over) X(owner) X(pack) X(paused) X(popleft) X(priority) X(published) \
+    X(get) X(handled) X(happens) X(holder) X(impaired) X(importance) X(in_flight) \
+    X(incarnation) X(key) X(latency) X(later) X(latest) X(loss) X(main) X(message) \
+    X(message_events) X(message_id) X(messages) X(moment) X(name) X(node) X(number) \
+    X(on_published) X(on_removal) X(origin) X(outbox) X(over) X(owner) X(pack) X(paused) \
+    X(popleft) X(published) \
     X(published_at) X(put) X(queue) X(rank) X(ready) X(receive) X(received) X(receivers) \
     X(refusal) X(register) X(release) X(remove) X(reply_to) X(report_dropped) X(report_handled) \
     X(request_id) X(requests) X(room) X(schedule_at) X(send) X(sender) X(sent) X(sent_at) \

@@ -134,12 +134,13 @@ static void put_new(Scope *s, PyObject *ready, PyObject *message, PyObject *cons
         METHOD(s, N_put, ready, message);
         return;
     }
-    PyObject *ranks = attribute(s, ready, N__ranks), *priority = attribute(s, message, N_priority);
+    PyObject *ranks = attribute(s, ready, N__ranks);
+    PyObject *importance = attribute(s, message, N_importance);
     PyObject *rank = OBJECT(s, next_rank(ranks));
     assign(s, message, N_rank, rank);
     assign(s, message, N_state, constants[WAITING]);
     increase(s, ready, N__waiting, 1);
-    PyObject *urgency = OBJECT(s, PyNumber_Negative(priority));
+    PyObject *urgency = OBJECT(s, PyNumber_Negative(importance));
     PyObject *entry = OBJECT(s, PyTuple_Pack(3, urgency, rank, message));
     CALL(s, constants[HEAPPUSH], attribute(s, ready, N_candidates), entry);
 }

@@ -111,7 +111,7 @@ class DeadLetterPolicy:
         name, age = message.message_id, self._age(message)
         dead = events.queue.DeadLettered
         history = (*message.history, (self.name, reason))
-        letter = QueueMessage("", 0, message.body, message.key, message.priority, history=history)
+        letter = QueueMessage("", 0, message.body, message.key, message.importance, history=history)
         letter.correlation_id = message.correlation_id
         self.message_events.of_queue(
             message,
@@ -151,7 +151,7 @@ class Redrive:
     redriven.
 
     Without `to`, a message returns to the last queue in its `history`. It joins the back of that
-    queue with a new id, time to live and delivery count, and keeps its body, key, priority, history
+    queue with a new id, time to live and delivery count, and keeps its body, key, importance, history
     and correlation id. A full queue still accepts the moved message if its overflow policy is to
     drop the oldest.
 
@@ -310,7 +310,7 @@ class Redrive:
         self.moved += 1
         age = self._sim.now - letter.published_at
         again = QueueMessage(
-            "", 0, letter.body, letter.key, letter.priority, history=letter.history
+            "", 0, letter.body, letter.key, letter.importance, history=letter.history
         )
         again.correlation_id = letter.correlation_id
         moved = redriven(queue.name, letter.message_id, target.name, age)

@@ -44,8 +44,7 @@ class QueueMessage(msgspec.Struct, eq=False):
         body: The content of the message.
         key: Ordering key. Messages with the same key are delivered in order, one at a time.
             ``None`` means unordered.
-        priority: Older name for `importance`. Unlike other priorities, a larger number is more
-            urgent.
+        importance: Messages with a larger number are delivered first.
         published_at: Time of publication.
         expires_at: Time at which the message expires, or infinity if it never does.
         correlation_id: Correlation id of the publisher.
@@ -60,7 +59,7 @@ class QueueMessage(msgspec.Struct, eq=False):
     number: int
     body: Any
     key: str | None = None
-    priority: int = 0
+    importance: int = 0
     published_at: float = 0.0
     expires_at: float = math.inf
     correlation_id: str | None = None
@@ -75,11 +74,6 @@ class QueueMessage(msgspec.Struct, eq=False):
     timer: Timer | None = None
     expiry: Timer | None = None
     delivery: Delivery | None = None
-
-    @property
-    def importance(self) -> int:
-        """Messages with a larger number are delivered first."""
-        return self.priority
 
 
 class Delivery(msgspec.Struct, eq=False):

@@ -204,7 +204,7 @@ class ReadyMessages:
         message.state = "waiting"
         self._waiting += 1
         if message.key is None:
-            heappush(self.candidates, (-message.priority, message.rank, message))
+            heappush(self.candidates, (-message.importance, message.rank, message))
             return
         key_queue = self._key_queues.get(message.key)
         if key_queue is None:
@@ -257,7 +257,7 @@ class ReadyMessages:
         if messages:
             rank, message = messages[0]
             key_queue.candidate = message
-            heappush(self.candidates, (-message.priority, rank, message))
+            heappush(self.candidates, (-message.importance, rank, message))
 
 
 class KeyQueue:

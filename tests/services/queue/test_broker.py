@@ -86,7 +86,7 @@ def test_publish_returns_at_once_if_the_queue_has_room() -> None:
     def publisher() -> Generator[Any, Any, Any]:
         yield 1
         message = yield from queue.publish("a", importance=3)
-        return sim.now, message.message_id, message.priority
+        return sim.now, message.message_id, message.importance
 
     process = sim.process(publisher())
     sim.run()
@@ -305,7 +305,7 @@ def test_dead_letter_keeps_its_history_key_and_priority() -> None:
     letters: list[Any] = []
     take(sim, bin_, answer=lambda d: letters.append(d.message))
     sim.run(until=1)
-    assert [(m.history, m.key, m.priority, m.deliveries) for m in letters] == [
+    assert [(m.history, m.key, m.importance, m.deliveries) for m in letters] == [
         ((("jobs", "rejected"),), "k", 2, 1)
     ]
 

@@ -86,7 +86,7 @@ def test_redriven_letter_is_a_new_message_with_the_same_content(sim: Simulation)
     (message,) = jobs._store.messages()
     assert (message.message_id, message.deliveries, message.published_at) == ("jobs-2", 0, 50)
     assert message.expires_at == 150
-    assert (message.body, message.key, message.priority) == ("a", "key-a", 3)
+    assert (message.body, message.key, message.importance) == ("a", "key-a", 3)
     assert message.history == (("jobs", "delivery_limit"),)
 
 

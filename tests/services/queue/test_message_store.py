@@ -75,7 +75,7 @@ def test_message_store_agrees_with_a_linear_search(data: st.DataObject) -> None:
                 if each.key is None or (each.key not in busy and each.key not in heads):
                     deliverable.append(each)
                     heads[each.key] = each
-            best = min(deliverable, key=lambda m: (-m.priority, m.rank), default=None)
+            best = min(deliverable, key=lambda m: (-m.importance, m.rank), default=None)
             assert ready.has_deliverable() == (best is not None)
             assert ready.take() is best
             if best is not None:
