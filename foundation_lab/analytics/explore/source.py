@@ -130,6 +130,11 @@ class Source:
             isinstance(self.data, Recording) and whole_run(self.data).horizon != self.data.horizon
         )
 
+    @property
+    def is_time_series(self) -> bool:
+        """Whether the data is samples, whose period merely stops at the last one, unlike a run."""
+        return not self.query.series and not any(one.label.noun for one in self.subjects)
+
     def require_times(self) -> None:
         """Raise `ValueError` if the data has no timestamps."""
         if not self.scope.has_times:
@@ -160,13 +165,16 @@ def _selected(source: Source) -> Source:
     source.require_times()
     (first, last), clock = scope.period, scope.write.clock
     start = first if query.start is None else max(clock.seconds(query.start, "start"), first)
-    end = last if query.end is None else min(clock.seconds(query.end, "end"), last)
-    if end <= start:
+    cutoff = math.inf if query.end is None else clock.seconds(query.end, "end")
+    end = min(cutoff, last)
+    # The end of a run belongs to its last interval, but the last sample of a series is not special.
+    horizon, limit = ((first, math.inf), cutoff) if source.is_time_series else (scope.period, end)
+    if limit <= start or end < start:
         raise ValueError(
             f"start={query.start!r}, end={query.end!r} selects nothing. Pass an interval within "
             f"{scope.write.span(first, last)}."
         )
-    found = [subject.between(scope.period, start, end) for subject in found]
+    found = [subject.between(horizon, start, limit) for subject in found]
     return replace(source, scope=replace(scope, period=(start, end)), subjects=found)
 
 

@@ -45,14 +45,12 @@ def examine(source: Source, windows: Windows, runs: int) -> Summary:
     first, last = scope.period
     windows.require_few(last - first, [len(subject.work) for subject in subjects] * runs)
     origin = first if query.start is None else scope.write.clock.seconds(query.start, "start")
-    # A run has a real end. A time series merely has a last sample, which is like any other.
-    is_series = not query.series and not any(subject.label.noun for subject in subjects)
     cutoff = last
-    if is_series:
+    if source.is_time_series:
         cutoff = math.inf if query.end is None else scope.write.clock.seconds(query.end, "end")
     periods = windows.over(scope.period, origin, cutoff)
     starts, ends = np.array(list(periods.values()), dtype=float).reshape(-1, 2).T
-    horizon = (first, math.inf) if is_series else scope.period
+    horizon = (first, math.inf) if source.is_time_series else scope.period
     ends[ends == horizon[1]] = math.inf  # this also covers data that has only one timestamp
 
     def distributions(subject: Subject) -> Iterator[Distribution]:

@@ -24,7 +24,7 @@ INPUTS = {
     "simpy": (lambda: lab.run(car_wash), {}),
     "seeds of unequal length": (lambda: lab.sweep(car_wash, seeds=4, **QUIET), {}),
     "log": (request_log, {"failed": pl.col("status") >= 500}),
-    "series": (lambda: pl.DataFrame({"time": range(50), "depth": np.arange(50) % 7}), {}),
+    "series": (lambda: pl.DataFrame({"time": range(51), "depth": np.arange(51) % 7}), {}),
 }
 
 
@@ -109,6 +109,14 @@ def test_every_window_of_a_series_is_half_open(options, expected, step):
     frame = lab.percentiles(days, **{name: step * one for name, one in options.items()}).frame
     rows = frame.select(pl.col("start", "end") / step, "mean").rows()
     assert rows == [pytest.approx(row) for row in expected]
+
+
+def test_an_interval_of_a_series_is_half_open_at_its_last_sample():
+    days = pl.DataFrame({"time": range(5), "x": [1, 2, 3, 4, 100]})
+    assert lab.percentiles(days, end=4, q=1).frame.row(0)[1:] == (4, 4)
+    assert lab.percentiles(days, start=4, q=1).frame.row(0)[1:] == (1, 100)
+    with pytest.raises(ValueError, match="selects nothing"):
+        lab.percentiles(days, start=5)
 
 
 def test_a_window_without_successes_is_a_gap_in_the_table_and_the_plot():
