@@ -308,8 +308,9 @@ def correlations(
         failed: Which rows are failed requests: a boolean column's name, Series or array, a polars
             expression, or a function of the dataframe. Implies ``kind="requests"``.
         max_lag: Longest lag to try in either direction, such as ``"30s"``. A lag is reported only
-            if it fits clearly better than none. By default, streams are compared without lags,
-            and time series at up to 60 windows or a quarter of their length.
+            if it fits clearly better than none. Windows shrink to as little as a thirtieth of it,
+            if there is enough data. By default, streams are compared without lags, and time
+            series at up to 60 windows or a quarter of their length.
 
     Returns:
         An `Analysis` whose frame has the columns `stream`, `metric`, `related`, `related_metric`,
@@ -338,7 +339,7 @@ def correlations(
         return _correlations.conclude(study_of("correlations", data, query, _correlations.examine))
     longest = require_not_negative("max_lag", seconds(max_lag, "max_lag"))
     examine = partial(_correlations.examine, max_lag=longest)
-    return _correlations.conclude(study_of("correlations", data, query, examine), has_lags=True)
+    return _correlations.conclude(study_of("correlations", data, query, examine), max_lag=longest)
 
 
 @explains_keywords

@@ -24,6 +24,7 @@ from foundation_lab.analytics.analyses.correlations.inner_spans import (
     span_names,
     with_directions,
 )
+from foundation_lab.analytics.analyses.correlations.lag_windows import window_for_lags
 from foundation_lab.analytics.analyses.correlations.origins import count_origins
 from foundation_lab.analytics.analyses.correlations.pooling import pooled
 from foundation_lab.analytics.analyses.correlations.ranking import Finding, findings_of, leading
@@ -121,7 +122,7 @@ def examine(source: Source, *, with_metrics: bool = True, max_lag: float | None 
     )
 
 
-def conclude(study: Study[Examined], *, has_lags: bool = False) -> Analysis:
+def conclude(study: Study[Examined], *, max_lag: float | None = None) -> Analysis:
     """Return a row for each explanation, starting with the most degraded stream."""
     settings = [[run.evidence for run in variant.replicates] for variant in study.variants]
     findings = [
@@ -132,7 +133,7 @@ def conclude(study: Study[Examined], *, has_lags: bool = False) -> Analysis:
         or any(finding.target.subject in run.labels for run in variant.replicates)
     ]
     findings.sort(key=lambda found: found[1].rank)
-    rows = [row for variant, finding in findings for row in _rows(variant, finding)]
+    rows = [row for variant, finding in findings for row in _rows(variant, finding, max_lag)]
     variant, first = findings[leading([finding for _, finding in findings])]
     quantity = rows[0].label.quantity if rows else ""
     in_model_time = variant.scope.write.in_model_time
@@ -146,7 +147,7 @@ def conclude(study: Study[Examined], *, has_lags: bool = False) -> Analysis:
     if study.is_sweep and any(finding.origins for _, finding in findings):
         footer.append("failures are summed over the seeds")
     columns = _OF_SERIES if variant.scope.keys == (SERIES,) else _OF_STREAMS
-    if columns is _OF_STREAMS and not has_lags:
+    if columns is _OF_STREAMS and max_lag is None:
         columns = {name: unit for name, unit in columns.items() if name != "lag"}
     return study.result(
         "correlations",
@@ -155,7 +156,7 @@ def conclude(study: Study[Examined], *, has_lags: bool = False) -> Analysis:
         rows,
         outcome=first.outcome or Outcome.UNDECIDED,
         footer=footer,
-        cautions=list(_cautions(runs, first, is_sweep=study.is_sweep)),
+        cautions=list(_cautions(runs, first, max_lag, is_sweep=study.is_sweep)),
         curves=list(_curves(study, [finding for _, finding in findings], quantity)),
     )
 
@@ -178,7 +179,7 @@ def _of_streams(
     selected = {subject.label.name for subject in source.subjects}
     kept = heapq.nlargest(most, subjects, lambda name: (name in selected, len(subjects[name].work)))
     kept = [name for name in subjects if name in kept]
-    grid = _grid(source, subjects.values())
+    grid = _grid(source, subjects.values(), max_lag)
     series = [one for name in kept for one in _metrics(subjects[name], grid)]
     columns = [_offered(one, grid) for one in source.offered]
     if isinstance(data, Recording):
@@ -243,12 +244,21 @@ def _compared(
     return with_directions(compare(rows, grid.length, columns=[*columns, *inner]), tree, spans)
 
 
-def _grid(source: Source, subjects: Iterable[Subject]) -> Grid:
+def _grid(source: Source, subjects: Iterable[Subject], max_lag: float) -> Grid:
     first, last = source.scope.period
     if not source.scope.has_times:
         return Grid.over(first, last + 1, math.ceil((last + 1) / _MOST_SINGLE_ROWS))
     work = [subject.work for subject in subjects]
-    return Grid.over(first, last, table.window_for(work, first, last, is_fine=True))
+    length = table.window_for(work, first, last, is_fine=True)
+    if max_lag:
+        # An offered series that is sampled more rarely would fit several lags equally well.
+        usual = int(np.median([len(one.work) for one in source.subjects]))
+        values = min([usual, *(len(one.work) + 1 for one in source.offered)])
+        services = (
+            source.data.calls["service"].n_unique() if isinstance(source.data, Recording) else 0
+        )
+        length = min(length, window_for_lags(max_lag, last - first, values, len(work) + services))
+    return Grid.over(first, last, length)
 
 
 def _metrics(subject: Subject, grid: Grid) -> Iterator[Measured]:
@@ -286,7 +296,13 @@ def _of_series(source: Source, subjects: dict[str, Subject], max_lag: float | No
         for name, one in subjects.items()
     )
     labels = {name: subject.label for name, subject in subjects.items()}
-    compared = compared_series.of_table(table.series_of(samples, column="value", by="name"))
+    series = table.series_of(samples, column="value", by="name")
+    if max_lag:  # irregular samples were averaged in long windows
+        first, last = source.scope.period
+        usual = int(np.median([len(np.unique(one.times)) for one in subjects.values()]))
+        if (finer := window_for_lags(max_lag, last - first, usual, len(subjects))) < series.window:
+            series = table.series_of(samples, finer, column="value", by="name")
+    compared = compared_series.of_table(series)
     in_order = [compared.series[name] for name in subjects if name in compared.series]
     units = {name: label.unit for name, label in labels.items()}
     compared = replace(compared, series=pl.DataFrame(in_order), units=units)
@@ -302,9 +318,14 @@ def _of_series(source: Source, subjects: dict[str, Subject], max_lag: float | No
 # -- The result ------------------------------------------------------------------------------------
 
 
-def _rows(variant: Variant[Examined], finding: Finding) -> list[Row]:
+def _tried_lags(runs: Sequence[Examined], max_lag: float | None) -> bool:
+    return max_lag is None or all(lag_steps(max_lag, run.window, len(run.times)) for run in runs)
+
+
+def _rows(variant: Variant[Examined], finding: Finding, max_lag: float | None) -> list[Row]:
     if (target := finding.target) is None:
         return []
+    has_lags = _tried_lags(variant.replicates, max_lag)
     explanations: list[dict[str, Any]] = [
         {"related": origin.service, "related_metric": "failures", "failures": origin.failures}
         for origin in finding.origins
@@ -314,7 +335,7 @@ def _rows(variant: Variant[Examined], finding: Finding) -> list[Row]:
             "related": link.related.subject,
             "related_metric": link.related.metric,
             "r": link.r,
-            "lag": link.lag,
+            "lag": link.lag + 0.0 if has_lags else None,  # the sum turns -0.0 into 0.0
             "outcome": link.outcome.value,
         }
         for link in (*finding.links, *finding.rejected)
@@ -325,7 +346,11 @@ def _rows(variant: Variant[Examined], finding: Finding) -> list[Row]:
     return [Row(variant, label, shared | own, target.unit) for own in explanations or [{}]]
 
 
-def _cautions(runs: Sequence[Examined], first: Finding, *, is_sweep: bool) -> Iterator[str]:
+def _cautions(
+    runs: Sequence[Examined], first: Finding, max_lag: float | None, *, is_sweep: bool
+) -> Iterator[str]:
+    if max_lag and not _tried_lags(runs, max_lag):
+        yield wording.NO_LAG_TRIED
     if omitted := max(run.evidence.omitted for run in runs):
         yield wording.on_omitted(omitted)
     offered = {name for run in runs for name, one in run.evidence.series.items() if one.is_offered}

@@ -297,6 +297,43 @@ def test_max_lag_finds_what_leads_the_latency_of_a_run():
     assert first(result, "related", "r", "lag", "outcome") == ("batch.size", r, 3, "found")
 
 
+def lagging(times, lag=8):
+    """Each second has a random load, which slows the requests of `lag` seconds later."""
+    load, seconds = np.random.default_rng(0).normal(size=int(times[-1]) + 100), times.astype(int)
+    duration = np.exp(load[seconds - lag] / 3)
+    return pl.DataFrame({"time": times, "duration": duration, "load": load[seconds]})
+
+
+@pytest.mark.parametrize(("span", "max_lag"), [(600, 20), (3600, 20), (3600, 60), (40_000, 10)])
+def test_the_windows_of_requests_resolve_the_lag(span, max_lag):
+    log = lagging(np.arange(0, span, 0.2)).with_columns(outcome=pl.lit("ok"))
+    result = lab.correlations(log, max_lag=max_lag)
+    assert first(result, "related", "lag", "outcome") == ("load", 8, "found")
+
+
+def test_the_windows_of_irregular_samples_resolve_the_lag():
+    times = np.append(0, np.sort(np.random.default_rng(1).uniform(0, 3600, 20_000)))
+    result = lab.correlations(
+        lagging(times).rename({"duration": "depth"}), stream="depth", max_lag=20
+    )
+    assert first(result, "related", "lag") == ("load", 8)
+
+
+@pytest.mark.parametrize("columns", [{"outcome": pl.lit("ok")}, {}])
+def test_a_lag_is_unknown_if_the_data_is_too_sparse_to_try_one(columns):
+    frame = lagging(np.arange(0, 6000, 60), lag=0).with_columns(**columns)
+    result = lab.correlations(frame.rename({} if columns else {"duration": "depth"}), max_lag=20)
+    assert first(result, "lag", "outcome") == (None, "found")
+    assert any("max_lag" in caution for caution in result.cautions)
+
+
+def test_a_lag_of_zero_has_no_sign():
+    log = lagging(np.arange(200)).drop("load").with_columns(outcome=pl.lit("ok"))
+    routes = pl.concat(log.with_columns(route=pl.lit(route)) for route in "ab")
+    lags = lab.correlations(routes, by="route", max_lag=5).frame["lag"]
+    assert list(map(str, lags)) == ["0.0", "0.0"]
+
+
 def test_max_lag_applies_to_a_sweep():
     results = lab.sweep(delayed, seeds=3, until=100, workers=0)
     result = lab.correlations(results, series="batch.size", max_lag=10)
