@@ -151,9 +151,9 @@ class Redrive:
     redriven.
 
     Without `to`, a message returns to the last queue in its `history`. It joins the back of that
-    queue with a new id, time to live and delivery count, and keeps its body, key, importance, history
-    and correlation id. A full queue still accepts the moved message if its overflow policy is to
-    drop the oldest.
+    queue with a new id, time to live and delivery count, and keeps its body, key, importance,
+    history and correlation id. A full queue still accepts the moved message if its overflow policy
+    is to drop the oldest.
 
     The redrive fails at the first message that cannot be moved, leaving that message and all later
     ones in place. It is cancelled by `cancel`, or by an event handler that raises an exception.
