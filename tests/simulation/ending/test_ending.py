@@ -429,9 +429,10 @@ def test_fixture_has_the_same_ending(pytester) -> None:
         """
     )
     result = run_pytest(pytester, "-W", "default::UserWarning")
-    result.assert_outcomes(passed=1, warnings=3)
+    result.assert_outcomes(passed=1, errors=1, warnings=3)  # an unstarted call fails the teardown
+    summary = result.stdout.str().partition("warnings summary")[2].partition("short test")[0]
     for defect in ("died of a bug", "The call query() in page", "The call db.request() in page"):
-        assert result.stdout.str().count(defect) == 1
+        assert summary.count(defect) == 1
 
 
 # -- Alerts ----------------------------------------------------------------------------------------

@@ -69,9 +69,8 @@ def test_an_overload_in_every_short_cycle_is_undecided():
 
 
 def test_slow_service_that_drains_like_a_backlog_is_undecided():
-    ((start, outcome),) = (
-        lab.anomalies(Twin(WAYS["stores"], 2095).run).frame["start", "outcome"].rows()
-    )
+    found = lab.anomalies(Twin(WAYS["resources"], 2095).run).frame
+    ((start, outcome),) = found.filter(stream="saw")["start", "outcome"].rows()
     assert (5.4 < start < 11, outcome) == (True, "undecided")
 
 
