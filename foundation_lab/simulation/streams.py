@@ -114,16 +114,19 @@ class Streams:
                     self._shared_state = random.getstate()
 
     @contextmanager
-    def for_model(self, on_seed: Callable[[object], None] = lambda _: None) -> Iterator[None]:
+    def for_model(
+        self, on_seed: Callable[[random.Random], None] = lambda _: None
+    ) -> Iterator[None]:
         """Seed the functions of `random`, and generators that are created without a seed.
 
         Unlike `shared`, it also replaces a seed that the program has set before the block. A
-        simulation in the block still gives libraries its own stream. `on_seed` gets the argument
-        with which each generator is seeded.
+        simulation in the block still gives libraries its own stream. `on_seed` gets each
+        generator that is given a seed.
         """
 
         def seed(generator: random.Random, a: Any = None, version: int = 2) -> None:
-            on_seed(a)
+            if a is not None:
+                on_seed(generator)
             plain_seed(generator, self.entropy(SEED_BITS) if a is None else a, version)
 
         with turn(is_a_run=False) as own, _random_from(self.new("model.random").getstate()):

@@ -482,7 +482,7 @@ class FunctionSource:
         with (
             turn_of_a_model(),
             dates.at_a_fixed_time_of_day(self.function, *self.arguments.values()),
-            seeded(self.effective_seed),
+            seeded(self.effective_seed, self.function),
         ):
             yield
 
@@ -535,7 +535,7 @@ class FunctionSource:
         seed = self.effective_seed
         with (
             turn_of_a_model(),
-            seeded(seed),
+            seeded(seed, self.function),
             recorded(self.name, seed, None, is_for_one_model=True) as recordings,
         ):
             env = self.build()

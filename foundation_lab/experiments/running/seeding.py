@@ -10,7 +10,7 @@ from typing import Final
 import numpy as np
 
 from foundation_lab.errors import warn_without_failing
-from foundation_lab.experiments.chance import note_seed, noting_sources
+from foundation_lab.experiments.chance import note_seeding, noting_sources
 from foundation_lab.simulation.concurrency.turns import private, replaced
 from foundation_lab.simulation.streams import Streams, stream_seed
 
@@ -23,16 +23,17 @@ _LONGEST_DRAW: Final = 10.0
 
 
 @contextmanager
-def seeded(seed: int) -> Iterator[None]:
+def seeded(seed: int, function: object = None) -> Iterator[None]:
     """Seed `random` and `numpy.random` in the block; afterwards they continue as before.
 
     Generators that are created in the block without a seed, as by ``numpy.random.default_rng()``
     or ``random.Random()``, depend on the seed, too. A seed that the model gives has precedence.
+    `function` is the model, whose global variables may hold further generators.
     """
     streams = Streams(seed)
     with private(_state_of_numpy, np.random.set_state):
         np.random.seed(stream_seed(seed, "model.numpy") % _LEGACY_SEEDS)
-        with streams.for_model(note_seed), _entropy_of_numpy(streams), noting_sources():
+        with streams.for_model(note_seeding), _entropy_of_numpy(streams), noting_sources(function):
             yield
 
 
