@@ -407,6 +407,9 @@ def usual_metrics(outcomes: Sequence[Outcome]) -> list[str]:
     names = _numeric_names(outcomes)
     if not _are_simulations(outcomes):
         return names
+    if any(is_simpy_model(each.events) and not each.is_observed for each in outcomes):
+        # `stored_guesses` has left the guessed figures without values.
+        names = [n for n in names if any(each.figures.get(n) is not None for each in outcomes)]
     of_kinds = names_of_kinds(outcomes)
     names = [name for name in names if name.rpartition(".")[0] not in of_kinds]
     # The figures of requests come first and end with `in_flight`; those of `measure` follow.

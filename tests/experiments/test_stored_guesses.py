@@ -32,3 +32,11 @@ def test_recording_has_no_role_outcome_or_count_of_timer_wins(stored):
     assert lab.percentiles(run).frame["error_rate"].to_list() == [None] * 3
     with pytest.raises(ValueError, match="earlier version"):
         run.with_objectives(at_most={"patient.timer_wins": 0})
+
+
+def test_sweep_leads_with_its_resources(stored):
+    results = lab.load(stored / "sweep")
+    results.chosen, results.limits = (), ()  # as if it had been run with `journeys=True` alone
+    shown = results.summary()
+    assert shown["metric"].to_list()[:1] == ["beds.mean_wait"]
+    assert shown["estimate"].null_count() == 0
