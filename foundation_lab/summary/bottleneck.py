@@ -9,7 +9,6 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 from foundation_lab.analytics.metrics.backlog import is_backlog_in_queue
-from foundation_lab.analytics.usage.bottleneck import Bottleneck
 from foundation_lab.formatting import (
     count_text,
     duration_text,
@@ -100,10 +99,10 @@ def among_services(summary: Summary) -> str | None:
     if found.resource is None:
         return f"unknown, because {found.clauses[0]}" if found.clauses else None
     if resource is None:  # only rate limiters have no row
-        return f"{found.resource} (a rate limiter): {'; '.join(_reasons(found))}"
+        return f"{found.resource} (a rate limiter): {'; '.join(_reasons(summary))}"
     if isinstance(resource, ModelResource) and resource.role == QUEUE:
         waits = f"items waited {duration_text(resource.mean_item_wait)} on average"
-        return "; ".join([f"{_use(resource)}: {waits}", *_reasons(found)])
+        return "; ".join([f"{_use(resource)}: {waits}", *_reasons(summary)])
     is_queue = any(queue.name == resource.resource for queue in summary.queues)
     noun = "message" if is_queue else "request"
     parts = []
@@ -118,7 +117,7 @@ def among_services(summary: Summary) -> str | None:
         outage = f" and was down for {duration_text(down)}" if down else ""
         requests = count_text(resource.requests, noun)
         parts.append(f"it rejected {rejected:,} of {requests}{outage}")
-    return "; ".join([f"{_use(resource)}: {', '.join(parts)}", *_reasons(found)])
+    return "; ".join([f"{_use(resource)}: {', '.join(parts)}", *_reasons(summary)])
 
 
 def basis(summary: Summary) -> str:
@@ -141,9 +140,13 @@ def _served(summary: Summary) -> list[ModelResource]:
     ]
 
 
-def _reasons(found: Bottleneck) -> list[str]:
+def _reasons(summary: Summary) -> list[str]:
     """Return the clauses that follow the figures of the bottleneck."""
-    share = f"waits attributed to it make up {share_text(found.share)} of the time in the system"
+    found = summary.bottleneck
+    whole = "time in the system"
+    if summary.run.is_simpy_model:
+        whole = "time observed in processes and at resources"
+    share = f"waits attributed to it make up {share_text(found.share)} of the {whole}"
     return [share, *found.clauses] if found.share else list(found.clauses)
 
 
@@ -158,7 +161,7 @@ def _of_slots(summary: Summary) -> str:
     for each in served:
         if each.resource == summary.bottleneck.resource:
             opening = f"the bottleneck is {_use(each)}: {_waits(each, summary)}"
-            return "; ".join([opening, *_reasons(summary.bottleneck), *_unseen_blocking(summary)])
+            return "; ".join([opening, *_reasons(summary), *_unseen_blocking(summary)])
     longest = served[0]
     where = f"{_use(longest)}: {_waits(longest, summary)}"
     parts = [f"the longest queue is at {where}"]
@@ -261,7 +264,9 @@ def _waits(resource: ModelResource, summary: Summary) -> str:
         parts = [f"{served}{noun}s waited {mean} on average (p95 {p95})"]
     if resource.mean_put_wait:
         parts.append(f"puts waited {_time(resource.mean_put_wait, summary)}")
-    if waiters.withdrawn:
+    if waiters.withdrawn and noun == "get":
+        parts.append(f"gets or puts gave up {count_text(waiters.withdrawn, 'time')}")
+    elif waiters.withdrawn:
         parts.append(f"{waiters.withdrawn:,} of {count_text(waiters.total, noun)} gave up")
     if waiters.still_waiting:
         parts.append(f"{waiters.still_waiting:,} still waiting at the end")

@@ -53,7 +53,8 @@ def test_bottleneck_is_the_longest_queue_and_not_the_busiest_resource():
     assert (found.sentence, found.is_trouble) == (
         (
             "The bottleneck is nurse (capacity 1, 50 % busy): requests waited 15 time units on "
-            "average (p95 28.5); waits attributed to it make up 14.3 % of the time in the system."
+            "average (p95 28.5); waits attributed to it make up 14.3 % of the time "
+            "observed in processes and at resources."
         ),
         False,
     )
@@ -199,7 +200,8 @@ def test_waits_for_plain_events_count_from_the_warm_up():
             (
                 "The bottleneck is it (a queue): taken items "
                 "waited 24.5 time units on average (p95 46.5), 50 still waiting at the end; "
-                "waits attributed to it make up 96.2 % of the time in the system."
+                "waits attributed to it make up 96.2 % of the time "
+                "observed in processes and at resources."
             ),
             "queue",
             "100 items, 50 still waiting",

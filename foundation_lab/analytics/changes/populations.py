@@ -34,7 +34,16 @@ from foundation_lab.recording.texts.redaction import is_shown
 from foundation_lab.recording.traces import routes
 from foundation_lab.recording.traces.attribute_names import copies_in
 from foundation_lab.recording.traces.attributes import with_attribute_columns
-from foundation_lab.recording.work.kinds import OBSERVED, REQUESTS, kind_of_rows, without_outcomes
+from foundation_lab.recording.work.kinds import (
+    OBSERVED,
+    PROCESSES,
+    REQUESTS,
+    Work,
+    has_entities,
+    kind_of_rows,
+    obstacle_to_derived_work,
+    without_outcomes,
+)
 from foundation_lab.recording.work.rows import TIME_UNIT
 from foundation_lab.telemetry.call_parts import OUTCOMES
 
@@ -195,7 +204,7 @@ def _rows(source: Any, name: str, by: str | Sequence[str] | None) -> pl.DataFram
     """Return one side in order of time, with `time` and `duration` in seconds."""
     refuse_several(source)
     if isinstance(source, Recording):
-        rows = rows_of(source) if source._requests.is_empty() else source._requests
+        rows = _main_rows(source)
         labels = [by] if isinstance(by, str) else by or ()
         if isinstance(messages := messages_instead(source, {*labels} - {"service"}), pl.DataFrame):
             rows = messages
@@ -230,6 +239,14 @@ def _rows(source: Any, name: str, by: str | Sequence[str] | None) -> pl.DataFram
         )
     rows = rows.with_columns(time=times)
     return rows if times.is_sorted() else rows.sort("time", maintain_order=True)
+
+
+def _main_rows(run: Recording) -> pl.DataFrame:
+    """Return the requests, or else the main work, or else the processes of a SimPy model."""
+    rows = rows_of(run) if run._requests.is_empty() else run._requests
+    if rows.is_empty() and has_entities(run) and not obstacle_to_derived_work(run, PROCESSES):
+        return Work(PROCESSES, run).ended
+    return rows
 
 
 def _require_outcomes(outcomes: pl.Series, name: str) -> None:

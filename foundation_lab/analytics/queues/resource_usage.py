@@ -135,7 +135,7 @@ def resource_usage(
         - `resource`, `kind`: its name and kind. The ``consumers`` of a queue have the queue's name.
           If a name is taken, the kind is appended: ``api.cores``, ``db.pool``.
         - `capacity`: at the end; infinite without a limit
-        - `requests`: for a store or container, the gets; so for the waits and `withdrawn`
+        - `requests`: for a store or container, the gets; so for the waits
         - `utilisation`: the share of the slots' time in use; only resources and pools have it. A
           slot that is still in use after the model lowered the capacity counts as a slot. So do
           those of a service that is down, unless it never returns. Consumers that are scaled to
@@ -146,9 +146,10 @@ def resource_usage(
           cores and consumers that prefetch have only the mean.
         - `mean_put_wait`: the wait for room in a store or container
         - `mean_hold`: from a grant to its release or preemption
-        - `withdrawn`, `preempted`: requests that gave up waiting, or lost their slot
+        - `withdrawn`, `preempted`: requests, gets or puts that gave up waiting, or lost their slot
         - `still_waiting`: the queue at the end, also with requests from before `start`
-        - `granted_share`: the share of the requests that were granted, on which the waits rest
+        - `granted_share`: the share of the requests that were granted, on which the waits rest.
+          For a store or container, it is that of the gets or of the puts, whichever is lower.
         - `rejected`: requests that a service rejected on arrival
         - `waits_for`: the resource that its holders wait for, if that is why it is full; or
           ``busy agents`` or ``other processes``, which have no rows

@@ -177,12 +177,14 @@ def _request_figures(history: History, first: float, last: float) -> Figures:
         return ratio(history.sums(spans.resource[rows], spans.length[rows]), count(rows))
 
     is_granted = has_ended & (spans.phase == GRANTED) & ~spans.is_put
-    is_lost = has_ended & (spans.phase == WITHDRAWN) & ~spans.is_put
+    is_lost = has_ended & (spans.phase == WITHDRAWN)
     is_rejected = is_lost & (spans.length == 0) & ~history.having(*OF_SIMPY)[spans.resource]
     is_waiting = (
         (spans.phase < HOLDING) & (spans.start <= last + error) & (spans.end > last + error)
     )
     requests = count(is_counted & (spans.phase < HOLDING) & ~spans.is_put)
+    is_stored = has_ended & (spans.phase == GRANTED) & spans.is_put
+    puts = count(is_counted & (spans.phase < HOLDING) & spans.is_put)
     granted, waits = count(is_granted), spans.length[is_granted]
     waits = waits[np.lexsort((waits, spans.resource[is_granted]))]
     return {
@@ -190,14 +192,15 @@ def _request_figures(history: History, first: float, last: float) -> Figures:
         "mean_wait": mean(is_granted),
         "p95_wait": _quantiles(waits, granted, 0.95),
         "max_wait": _quantiles(waits, granted, 1),
-        "mean_put_wait": mean(has_ended & (spans.phase == GRANTED) & spans.is_put),
+        "mean_put_wait": mean(is_stored),
         "mean_hold": mean(has_ended & (spans.phase == HOLDING)),
         "withdrawn": count(is_lost & ~is_rejected),
         "rejected": count(is_rejected),
         "preempted": count(has_ended & spans.is_preempted),
         "waiting_without_puts": count(is_waiting & ~spans.is_put),
         "granted": granted,
-        "granted_share": ratio(granted, requests),
+        # In one share of both, granted puts would hide the gets that failed, and the reverse.
+        "granted_share": np.fmin(ratio(granted, requests), ratio(count(is_stored), puts)),
     }
 
 

@@ -15,11 +15,10 @@ from foundation_lab.experiments.cautions.listing import Settings, in_runs, liste
 from foundation_lab.experiments.outcome import Outcome
 from foundation_lab.formatting import share_text
 from foundation_lab.presentation.prose import Note
+from foundation_lab.telemetry.events.simpy import is_simpy_model
 
 _NEAR_SATURATION: Final = 0.9
 """From this utilisation on, a single server needs thousands of requests to settle."""
-
-_RUN_LONGER: Final = "use longer runs to see whether latency settles."
 
 
 def cautions(settings: Settings, *, only_overload: bool = False) -> Iterator[str]:
@@ -38,16 +37,18 @@ def cautions(settings: Settings, *, only_overload: bool = False) -> Iterator[str
         elif count := _count_if_common(runs, lambda run: run.is_too_short):
             short[label] = count
 
+    # A SimPy model has no latency unless it declares an entity, but it always has waits.
+    is_of_simpy = any(is_simpy_model(run.events) for every in settings.values() for run in every)
+    settles = "the waits settle" if is_of_simpy else "latency settles"
+    run_longer = f"use longer runs to see whether {settles}."
     for (resource, work), shares in saturated.items():
         meaning = f"and the backlog of {work} kept growing" if work else "which is near saturation"
         yield Note(
-            f"The utilisation of {resource} was {listed(shares, settings)}, {meaning}", _RUN_LONGER
+            f"The utilisation of {resource} was {listed(shares, settings)}, {meaning}", run_longer
         )
     if growing:
         where = in_runs(growing, settings)
-        yield Note(
-            f"A backlog was still growing or had not cleared at the end {where}", _RUN_LONGER
-        )
+        yield Note(f"A backlog was still growing or had not cleared at the end {where}", run_longer)
     if short and not only_overload:
         # A leak, a rush hour and a slowly settling queue all look like this within one run.
         yield Note(

@@ -11,6 +11,7 @@ from msgspec.structs import replace
 
 from foundation_lab.analytics.metrics.definitions import Rules, percentiles_of
 from foundation_lab.analytics.metrics.ledger import pieces_of
+from foundation_lab.analytics.usage.statistics import OF_POOLS
 from foundation_lab.errors import UnknownName
 from foundation_lab.recording.entities.counts import process_counts
 from foundation_lab.recording.excerpt import whole_run
@@ -173,11 +174,15 @@ class Meter:
         if names.deadline_of(objective.key):
             return Reading(items_of(run, objective).good_share, work, run.facts.defects)
         usage, index = resource_of(run, objective)
-        known = ((key, value) for key, value in usage.rows[index].items() if value is not None)
+        row = usage.rows[index]
+        if objective.key in OF_POOLS and row["kind"] == "store" and row["role"] is None:
+            remedy = f'if its items are borrowed and returned, set {row["resource"]}.role = "pool"'
+            return Reading(None, obstacle=f"a store has this only as a pool; {remedy}")
+        known = ((key, value) for key, value in row.items() if value is not None)
         figures = {names.join(objective.client, key): value for key, value in known}
         obstacle = NOT_GRANTED if too_few_granted(objective.name, figures) else None
         value = figures.get(objective.name)
-        is_of_idle_workers = usage.rows[index]["role"] == QUEUE and "item" not in objective.key
+        is_of_idle_workers = row["role"] == QUEUE and "item" not in objective.key
         if not (obstacle or is_of_idle_workers) and self._hides_long_waits(objective, value):
             obstacle = "work that is still waiting has exceeded the limit"
         return Reading(value, work, run.facts.defects, obstacle=obstacle)

@@ -56,5 +56,5 @@ def granted_share(resource: str, waiters: Waiters, runs: Sequence[Mapping[str, A
     pairs = [(run.get(f"{resource}.{total}"), run.get(f"{resource}.{served}")) for run in runs]
     known = [(count, share) for count, share in pairs if count and share is not None]
     requests = sum(count for count, _ in known)
-    others = sum(round(count * (1 - share)) for count, share in known)
+    others = sum(round(count * (1 - share), 6) for count, share in known)
     return 1 - others / requests if known and others >= _FEW * len(known) else 1.0

@@ -159,3 +159,92 @@ def test_measured_lifetime_brings_no_success_rate():
     assert "lifetime" in results.metrics("customer.p99")[0].title
     with pytest.raises(ValueError, match=THE_LINE):
         results.summary("customer.success")
+
+
+def full_buffer(kind="store", role=None, patience=0.5):
+    """A part arrives at 1, 2, ..., and the worker takes one at 1, 5, ..."""
+    env = simpy.Environment()
+    buffer = simpy.Store(env, 1) if kind == "store" else simpy.Container(env, 1)
+    buffer.role = role
+
+    def part():
+        with buffer.put(1) as put:
+            yield put | env.timeout(patience)
+
+    def source():
+        while True:
+            yield env.timeout(1)
+            env.process(part())
+
+    def worker():
+        while True:
+            yield buffer.get() if kind == "store" else buffer.get(1)
+            yield env.timeout(4)
+
+    env.process(source())
+    env.process(worker())
+    return env
+
+
+@pytest.mark.parametrize("setting", [{}, {"kind": "container"}, {"role": "queue"}])
+def test_puts_that_give_up_count_against_limits(setting):
+    usage = analytics.resource_usage(lab.run(full_buffer, until=100, overrides=setting))
+    assert usage["withdrawn", "granted_share"].row(0) == (73, pytest.approx(26 / 99))
+    limits = {"at_most": {"buffer.withdrawn": 0}, "at_least": {"buffer.granted_share": 0.95}}
+    gate = lab.gate(full_buffer, overrides=setting, seeds=1, **limits, **HERE)
+    assert [each.verdict for each in gate.objectives] == ["missed", "missed"]
+
+
+def test_puts_that_still_wait_were_not_granted():
+    usage = analytics.resource_usage(lab.run(full_buffer, until=100, overrides={"patience": 1000}))
+    assert usage["withdrawn", "granted_share"].row(0) == (0, pytest.approx(26 / 99))
+
+
+@pytest.mark.parametrize("metric", ["buffer.utilisation", "buffer.mean_hold"])
+def test_limit_that_needs_a_pool_shows_the_declaration(metric):
+    limit = {"at_most": {metric: 0.9}}
+    gate = lab.gate(full_buffer, seeds=1, **limit, **HERE)
+    assert not gate
+    run = lab.run(full_buffer, until=100).with_objectives(**limit)
+    for result in (gate, lab.overview(run)):
+        assert 'buffer.role = "pool"' in str(result)
+
+
+@pytest.mark.parametrize("has_container", [False, True])
+def test_lifetimes_are_compared_if_there_is_no_other_work(has_container):
+    def park(walk):
+        def visitor():
+            if has_container:
+                yield tickets.get(1)
+            yield env.timeout(walk)
+
+        env = simpy.Environment()
+        tickets = simpy.Container(env, init=10_000) if has_container else None
+        env.process(models.source(env, 1, visitor))
+        return env
+
+    short, long = (lab.run(park, until=300, overrides={"walk": walk}) for walk in (1, 20))
+    medians = lab.compare(short, long).frame.filter(stream="visitor", metric="p50")
+    assert medians["before", "after"].row(0) == pytest.approx((1, 20))
+    assert lab.compare(short, long).findings
+    assert lab.compare(short.between(50), long.between(50)).findings
+    assert not lab.compare(short, short).findings
+
+
+def test_report_and_sweep_name_only_what_was_observed(tmp_path):
+    def crowded():
+        def guest():
+            with door.request() as turn:
+                yield turn
+                yield env.timeout(1)
+
+        env = simpy.Environment()
+        door = simpy.Resource(env)
+        env.process(models.source(env, 0.8, guest))
+        return env
+
+    report = lab.report(lab.run(crowded, until=100), tmp_path / "report.md")
+    assert "time in the system" not in report.read_text(encoding="utf-8")
+    results = str(lab.sweep(crowded, seeds=2, metrics="guest.p99", **HERE))
+    assert "longer runs" in results
+    assert "latency" not in results.lower()
