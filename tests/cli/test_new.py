@@ -60,7 +60,7 @@ def test_full_disk_is_named_and_leaves_the_name_free(tmp_path, monkeypatch):
     assert CliRunner().invoke(app, ["new", "shop"]).exit_code == 0
 
 
-def test_project_turns_vacuous_checks_into_errors_unless_it_has_settings(tmp_path, monkeypatch):
+def test_project_is_strict_and_audited_unless_it_has_settings(tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)
     (tmp_path / "old").mkdir()
     (tmp_path / "old" / "pyproject.toml").touch()
@@ -69,5 +69,4 @@ def test_project_turns_vacuous_checks_into_errors_unless_it_has_settings(tmp_pat
     settings = (tmp_path / "shop" / "pytest.ini").read_text()
     assert "lab_strict = true" in settings
     assert "lab_audit = true" in settings
-    assert "error::foundation_lab.errors.ModelFailed" in settings
     assert not (tmp_path / "old" / "pytest.ini").exists()

@@ -20,6 +20,7 @@ import pytest
 
 from foundation_lab.errors import DeadlockError, LivelockError, SchedulingError, TaskFailed
 from foundation_lab.simulation.engine import Simulation
+from foundation_lab.testing import wait_for
 from foundation_lab.virtual_runtime.loop_factory import LoopFactory
 
 if TYPE_CHECKING:
@@ -645,14 +646,17 @@ def test_failure_during_final_cancellation_is_raised(sim: Simulation) -> None:
         sim.run_async(main())
 
 
-def test_failed_callback_is_reported_by_run_and_check_invariants(
+def test_failed_callback_is_reported_by_run_step_and_check_invariants(
     sim: Simulation,
 ) -> None:
     sim.event_loop().call_later(1, int, "x")
     with pytest.raises(TaskFailed, match="invalid literal"):
         sim.run()
     sim.event_loop().call_later(1, int, "x")
-    sim.step()
+    with pytest.raises(TaskFailed, match="invalid literal"):
+        sim.step()
+    sim.event_loop().call_later(1, int, "x")
+    wait_for(sim, lambda: sim.now == 3)
     with pytest.raises(AssertionError, match="invalid literal"):
         sim.check_invariants()
 

@@ -9,6 +9,7 @@ import polars as pl
 
 from foundation_lab.analytics.analyses.trends.fitting import likelihood_of
 from foundation_lab.analytics.analyses.trends.templates import LINE_PENALTY, Shape
+from foundation_lab.analytics.stats.floats import rescaled
 
 if TYPE_CHECKING:
     from foundation_lab.analytics.analyses.trends.change import Change
@@ -20,6 +21,7 @@ _HEAVY: Final = 1.5
 
 def has_heavy_tail(values: Numbers) -> bool:
     """Return whether values vary far more than their middle half suggests."""
+    values = rescaled(values)  # their squares may overflow
     low, high = np.quantile(values, [0.25, 0.75])
     return bool(high > low and values.std() > _HEAVY * (high - low))
 
