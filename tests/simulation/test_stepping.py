@@ -1,5 +1,7 @@
 """Stepping through a simulation records what running it does."""
 
+# lab: allow-sleep-in-file the tasks and their threads are on the simulation's clock
+
 import asyncio
 import threading
 import time
@@ -49,7 +51,7 @@ def test_steps_give_the_events_of_a_run(build):
 
 def test_steps_advance_while_a_real_thread_sleeps():
     def pack():
-        time.sleep(2)  # lab: allow-sleep the thread is on the simulation's clock
+        time.sleep(2)
         telemetry.emit("shop.packed")
 
     async def order():

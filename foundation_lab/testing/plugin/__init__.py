@@ -14,8 +14,8 @@ or ``--lab-seeds 200`` reruns the test with 200 seeds. When a test passes, the p
 invariants and looks for leaks. When it fails, the report shows the seed, the virtual time, the
 blocked processes and the most recent events.
 
-Tests that use none of the fixtures are unaffected, and other modules are imported on first use.
-Start with `fixtures`, then read `running`.
+Tests that use none of the fixtures or checks are unaffected, and other modules are imported on
+first use. Start with `fixtures`, then read `running`.
 """
 
 from __future__ import annotations
