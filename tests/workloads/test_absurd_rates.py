@@ -87,6 +87,13 @@ def test_a_high_rate_is_judged_again_for_each_run():
     sim.run(until=10)
 
 
+def test_a_rate_that_is_no_longer_high_may_run_until_the_model_stops():
+    sim, web = website(constant_rate(1e9))
+    web.change_load(1e-9)
+    sim.run(until=1e12)
+    assert web.sent == 100
+
+
 def test_a_high_rate_that_ends_by_itself_runs():
     sim, web = website(counts_per_interval([50], 1e-9))
     sim.run(until=1e12)
