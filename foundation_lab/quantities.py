@@ -35,7 +35,7 @@ P = ParamSpec("P")
 MOST_OBJECTS: Final = 10**6
 """The limit of `Many`: a million connections take seconds to create, and a third of a gigabyte."""
 MOST_REQUESTS: Final = 1e9
-"""The default limit on the requests of one workload in a run, which would take about a day."""
+"""The default limit on how many requests one workload may send in a run."""
 MOST_REPLICAS: Final = 10**5
 """The limit of `ReplicaCount`: each start of a replica takes time in proportion to their number."""
 

@@ -400,9 +400,9 @@ class Experiment:
         are_equal = all(run == first for first, *others in settings for run in others)
         if are_equal and any(first.chance is not None for first, *_ in settings):
             raise UnusableModel(
-                f"{self.name} sets its own random seed, so all seeds gave the same run, and no "
-                "verdict or interval can rest on them. Remove the seed, such as random.seed(42), "
-                "or use the function's `seed` parameter. For a single run, pass seeds=1."
+                f"{self.name} sets its own random seed, so all seeds gave the same run. Remove "
+                "the hard-coded seed, such as random.seed(42), or use the function's `seed` "
+                "parameter. For a single run, pass seeds=1."
             )
 
     def _warn_of_same_runs(self) -> None:
