@@ -9,9 +9,9 @@ import sys
 from collections import Counter
 
 import foundation_lab as fl
+from foundation_lab.analytics.run_tables.aggregate_summary import requests_of
+from foundation_lab.analytics.run_tables.requests import requests_in
 from foundation_lab.recording.aggregates.aggregates import Aggregates
-from foundation_lab.summary.aggregate_summary import requests_of
-from foundation_lab.summary.requests import requests_in
 
 RATE = 10
 SERVICE_TIMES = {

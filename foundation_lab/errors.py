@@ -290,7 +290,7 @@ class MissingExtra(FoundationLabError, ImportError):
     @classmethod
     def of(cls, module: str, extra: str | None = None) -> MissingExtra:
         """Return the error for a missing `module`, and for the optional `extra` that has it."""
-        from foundation_lab._commands.installation import missing  # noqa: PLC0415  (rarely needed)
+        from foundation_lab._shell_hints.installation import missing  # noqa: PLC0415  (rarely needed)
 
         return cls(f"This feature requires {missing(module, extra)}")
 

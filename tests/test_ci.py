@@ -8,8 +8,8 @@ from pathlib import Path
 
 import pytest
 
+from tests.platforms import not_on_windows
 from tests.suites import SUITES
-from tests.systems import not_on_windows
 
 pytestmark = not_on_windows("`.ci/run` does not run: it is a script for bash")
 

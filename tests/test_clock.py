@@ -6,9 +6,9 @@ import polars as pl
 import pytest
 
 from foundation_lab import Backend, Once, Outage, Periodic, Simulation, analytics, inject
-from foundation_lab.clock import Clock
 from foundation_lab.errors import UnknownName
 from foundation_lab.reporting import charts
+from foundation_lab.units.clock import Clock
 
 NIGHT = Clock.of("2026-03-02T23:00:00+01:00", 7200)
 

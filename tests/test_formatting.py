@@ -2,7 +2,7 @@
 
 import pytest
 
-from foundation_lab.formatting import share_text, window_text
+from foundation_lab.units.formatting import share_text, window_text
 
 
 @pytest.mark.parametrize(

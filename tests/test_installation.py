@@ -16,10 +16,10 @@ from types import SimpleNamespace
 
 import pytest
 
-from foundation_lab._commands import installation, shell
-from foundation_lab._commands.installation import how_to_install, missing, program
+from foundation_lab._shell_hints import installation, shell
+from foundation_lab._shell_hints.installation import how_to_install, missing, program
 from foundation_lab.errors import MissingExtra
-from tests.systems import WINDOWS
+from tests.platforms import WINDOWS
 
 ROOT = Path(__file__).parents[1]
 EXTRAS = tomllib.loads((ROOT / "pyproject.toml").read_text("utf-8"))["project"][

@@ -6,11 +6,11 @@ import msgspec
 import pytest
 
 from foundation_lab import alerting, analytics, formats, lab
-from foundation_lab.clock import Clock, latest
 from foundation_lab.errors import InvalidFile
 from foundation_lab.formats.servers import period as server_period
 from foundation_lab.formats.servers.period import Period
 from foundation_lab.reporting.sequence_diagram import mermaid
+from foundation_lab.units.clock import Clock, latest
 
 NOON = datetime(2026, 3, 2, 12, tzinfo=UTC)
 DATES = [

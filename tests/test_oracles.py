@@ -16,8 +16,8 @@ import foundation_lab
 from foundation_lab import CustomService, Service, Timeout
 from foundation_lab.agents import protocols
 from foundation_lab.faults import Fault
-from foundation_lab.quantities import PositiveSeconds
 from foundation_lab.scenario import services
+from foundation_lab.units.quantities import PositiveSeconds
 from foundation_lab.workloads.request import Sender
 from tests.plain_arguments import WRAPPERS
 from tests.suites import ROOT
@@ -87,7 +87,7 @@ def test_oracles_use_only_public_names():
     [
         "from foundation_lab.simulation.engine import Simulation",
         "from foundation_lab.reporting import key_findings",
-        "import foundation_lab.formatting",
+        "import foundation_lab.units.formatting",
         "lab.impact(run)._card",
     ],
 )

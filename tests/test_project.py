@@ -16,7 +16,7 @@ from ruamel.yaml import YAML
 
 import foundation_lab
 from foundation_lab import errors
-from tests.systems import not_on_windows
+from tests.platforms import not_on_windows
 
 ROOT = Path(__file__).parents[1]
 PROJECT: dict[str, Any] = tomllib.loads((ROOT / "pyproject.toml").read_text(encoding="utf-8"))[

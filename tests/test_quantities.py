@@ -12,8 +12,8 @@ from zoneinfo import ZoneInfo
 import numpy as np
 import pytest
 
-from foundation_lab import quantities
-from foundation_lab.quantities import as_number, as_whole_number, seconds
+from foundation_lab.units import quantities
+from foundation_lab.units.quantities import as_number, as_whole_number, seconds
 
 
 @pytest.mark.parametrize(

@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 
-from tests.systems import not_on_windows
+from tests.platforms import not_on_windows
 
 pytestmark = [
     not_on_windows("`.ci/release` does not run: it is a script for bash"),

@@ -9,8 +9,8 @@ from pathlib import PureWindowsPath
 
 import pytest
 
-from foundation_lab._commands import shell
-from foundation_lab._commands.shell import (
+from foundation_lab._shell_hints import shell
+from foundation_lab._shell_hints.shell import (
     command_line,
     expand_path,
     quoted,

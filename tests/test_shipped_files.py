@@ -7,7 +7,7 @@ from pathlib import Path
 import pytest
 
 from foundation_lab import lab
-from foundation_lab._commands.installation import missing
+from foundation_lab._shell_hints.installation import missing
 from foundation_lab.errors import InvalidFile
 from foundation_lab.scenario.shipped import scenario_file, shipped
 from tests.cli.running import command_line, refused

@@ -9,9 +9,9 @@ from pathlib import Path
 import polars as pl
 
 from foundation_lab import lab
+from foundation_lab.charts.plotly.figure import Figure
 from foundation_lab.recording.recording import Recording
 from foundation_lab.reporting import charts
-from foundation_lab.reporting.plotly.figure import Figure
 from foundation_lab.scenario.load import load_scenario
 
 HERE = Path(__file__).parent

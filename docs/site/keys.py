@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING, Any, get_args, get_origin
 from pydantic_core import PydanticUndefined
 
 from foundation_lab.scenario.model import Scenario
-from foundation_lab.scenario.replay.section import DATE
+from foundation_lab.scenario.recorded_traffic.section import DATE
 from foundation_lab.scenario.schema.distributions import Duration
 from foundation_lab.scenario.schema.section import LENGTH_OF_TIME, NAME
 from foundation_lab.scenario.sections.agents import PROTOCOLS

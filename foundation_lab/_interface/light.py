@@ -50,7 +50,7 @@ def _how_to_complete() -> str:
     from urllib.parse import urlsplit  # noqa: PLC0415
     from urllib.request import url2pathname  # noqa: PLC0415
 
-    from foundation_lab._commands.installation import how_to_install  # noqa: PLC0415
+    from foundation_lab._shell_hints.installation import how_to_install  # noqa: PLC0415
 
     with suppress(metadata.PackageNotFoundError, ValueError, KeyError):
         # Installers write this file (PEP 610), without any password of the URL.

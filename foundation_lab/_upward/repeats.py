@@ -11,9 +11,9 @@ from typing import TYPE_CHECKING
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator
 
+    from foundation_lab.analytics.fault_effects.counterfactual import Counterfactual
+    from foundation_lab.experiments.impact.result import Impact
     from foundation_lab.recording.recording import Recording
-    from foundation_lab.reporting.impact.result import Impact
-    from foundation_lab.summary.faults import Counterfactual
 
 counterfactual_for_report: Callable[[Recording], Counterfactual | str]
 """Returns the repeat of a run without any fault, or else a clause that says why it has none."""

@@ -12,9 +12,9 @@ if TYPE_CHECKING:
     from pathlib import Path
 
     from foundation_lab.analytics.explore.result import Analysis
+    from foundation_lab.charts.plotly.figure import Figure
     from foundation_lab.investigation import Investigation
     from foundation_lab.recording.recording import Recording
-    from foundation_lab.reporting.plotly.figure import Figure
 
 investigate: Callable[..., Investigation]
 load: Callable[..., object]

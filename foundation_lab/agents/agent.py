@@ -27,7 +27,6 @@ from foundation_lab.agents.network.requests import Request
 from foundation_lab.agents.peer_session import ProtocolSession
 from foundation_lab.agents.session_queue import wake_turns
 from foundation_lab.distributions.distribution import Constant, as_distribution
-from foundation_lab.quantities import PositiveSeconds, Seconds, converts_arguments
 from foundation_lab.services.service import Health
 from foundation_lab.simulation.arguments import a_function
 from foundation_lab.simulation.ending.foreign import warn_if_foreign
@@ -36,6 +35,7 @@ from foundation_lab.simulation.kernel.waiting import trigger
 from foundation_lab.simulation.termination import end_work, terminate
 from foundation_lab.telemetry import events
 from foundation_lab.telemetry.context import Context
+from foundation_lab.units.quantities import PositiveSeconds, Seconds, converts_arguments
 
 if TYPE_CHECKING:
     from collections import OrderedDict

@@ -6,9 +6,9 @@ from functools import partial
 from typing import TYPE_CHECKING, Any
 
 from foundation_lab.errors import AgentLost, SessionFailed, SessionTimedOut, TimedOut
-from foundation_lab.quantities import PositiveSeconds, converts_arguments
 from foundation_lab.simulation.kernel.timer import Timer
 from foundation_lab.simulation.kernel.waiting import Ongoing, trigger
+from foundation_lab.units.quantities import PositiveSeconds, converts_arguments
 
 if TYPE_CHECKING:
     from collections.abc import Generator

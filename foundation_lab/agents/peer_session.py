@@ -11,11 +11,11 @@ from typing import TYPE_CHECKING, Any, ClassVar, Self
 
 from foundation_lab.agents.awaited import Awaited, session_failure
 from foundation_lab.errors import AgentLost, SessionTimedOut
-from foundation_lab.quantities import PositiveSeconds, converts_arguments, whole
 from foundation_lab.simulation.invocation import error_name
 from foundation_lab.simulation.kernel.timer import Timer
 from foundation_lab.telemetry import events
 from foundation_lab.telemetry.masking import message_of
+from foundation_lab.units.quantities import PositiveSeconds, converts_arguments, whole
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Sequence

@@ -12,10 +12,10 @@ from foundation_lab.agents.network.message import unknown
 from foundation_lab.agents.network.network import Network
 from foundation_lab.agents.network.participant import give
 from foundation_lab.errors import warn_without_failing
-from foundation_lab.quantities import PositiveSeconds, Seconds, converts_arguments
 from foundation_lab.simulation.arguments import with_method
 from foundation_lab.simulation.ending.foreign import warn_if_foreign
 from foundation_lab.telemetry import events
+from foundation_lab.units.quantities import PositiveSeconds, Seconds, converts_arguments
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterable, Iterator

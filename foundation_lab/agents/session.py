@@ -26,10 +26,10 @@ from foundation_lab.errors import (
     SessionFailed,
     SessionTimedOut,
 )
-from foundation_lab.quantities import positive
 from foundation_lab.simulation.invocation import error_name, ignore_failure
 from foundation_lab.simulation.kernel.waiting import trigger
 from foundation_lab.telemetry import events
+from foundation_lab.units.quantities import positive
 
 if TYPE_CHECKING:
     from collections.abc import Generator, Iterable, Iterator

@@ -5,7 +5,7 @@ from __future__ import annotations
 import math
 from typing import Any
 
-from foundation_lab.quantities import as_seconds, as_whole_number
+from foundation_lab.units.quantities import as_seconds, as_whole_number
 
 
 def is_whole(value: object, least: int) -> bool:

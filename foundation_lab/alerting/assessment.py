@@ -10,13 +10,13 @@ from typing import TYPE_CHECKING, Any, Final, NamedTuple, cast
 from foundation_lab.alerting.history import AlertHistory
 from foundation_lab.alerting.notifying.notifiers import Receiver
 from foundation_lab.alerting.notifying.routing import AlertDelivery
-from foundation_lab.clock import Clock
-from foundation_lab.instants import passed, reached
-from foundation_lab.presentation.card import Card
-from foundation_lab.presentation.cells import with_frame
-from foundation_lab.quantities import seconds
+from foundation_lab.documents.card import Card
+from foundation_lab.documents.frame_cards import with_frame
 from foundation_lab.recording.inputs import opened
 from foundation_lab.telemetry.events.fault import Cleared, Injected
+from foundation_lab.units.clock import Clock
+from foundation_lab.units.instants import passed, reached
+from foundation_lab.units.quantities import seconds
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Mapping, Sequence
@@ -24,8 +24,8 @@ if TYPE_CHECKING:
 
     import polars as pl
 
-    from foundation_lab.clock import Moment
     from foundation_lab.recording.recording import Recording
+    from foundation_lab.units.clock import Moment
 
 GRACE: Final = 300.0
 """The default time for which the effects of an incident may last, in seconds."""

@@ -26,11 +26,8 @@ from foundation_lab.alerting.on_series.rules import (
 )
 from foundation_lab.alerting.promql import PROMETHEUS, checked_version
 from foundation_lab.alerting.sources import Queryable, SeriesOfImport, series_and_end
-from foundation_lab.clock import Clock
 from foundation_lab.errors import UnknownName, warn
-from foundation_lab.instants import passed
 from foundation_lab.output.reservation import expanded
-from foundation_lab.quantities import seconds
 from foundation_lab.recording.inputs import opened
 from foundation_lab.recording.missing_data import gaps_in
 from foundation_lab.recording.overview import sample_text
@@ -42,6 +39,9 @@ from foundation_lab.telemetry.metrics.selector import LOOKBACK, Selector, reach
 from foundation_lab.telemetry.metrics.series import source_of
 from foundation_lab.telemetry.pattern import StoredName
 from foundation_lab.telemetry.spelling import is_misspelt
+from foundation_lab.units.clock import Clock
+from foundation_lab.units.instants import passed
+from foundation_lab.units.quantities import seconds
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterable
@@ -54,9 +54,9 @@ if TYPE_CHECKING:
     from foundation_lab.alerting.on_events.rules import PatternRule, ThresholdRule
     from foundation_lab.alerting.on_series.evaluator import SeriesEvaluator
     from foundation_lab.alerting.on_series.rules import RuleGroup
-    from foundation_lab.clock import Moment
     from foundation_lab.telemetry.metrics.expression import Expression
     from foundation_lab.telemetry.metrics.series import Series, SeriesSource
+    from foundation_lab.units.clock import Moment
 
 _MILLISECOND: Final = 0.001
 """The resolution of times in Prometheus, in seconds."""

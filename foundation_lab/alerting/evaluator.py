@@ -35,8 +35,8 @@ from foundation_lab.alerting.on_events.observation import (
 )
 from foundation_lab.alerting.on_events.rules import PatternRule, ThresholdRule, unique
 from foundation_lab.alerting.on_series.rules import AlertRule
-from foundation_lab.instants import nanoseconds, reached
 from foundation_lab.telemetry.record import Record
+from foundation_lab.units.instants import nanoseconds, reached
 
 
 class Evaluator:

@@ -10,14 +10,14 @@ from typing import TYPE_CHECKING, Any
 from foundation_lab.alerting.notifying.routing import AlertDelivery
 from foundation_lab.alerting.on_events.alert import Transition
 from foundation_lab.alerting.promql import PROMETHEUS
-from foundation_lab.clock import Clock
-from foundation_lab.formatting import count_text
-from foundation_lab.instants import reached
-from foundation_lab.presentation.card import Card
-from foundation_lab.presentation.result import Result
+from foundation_lab.documents.card import Card
+from foundation_lab.documents.former_result import Result
 from foundation_lab.recording.inputs import opened
 from foundation_lab.telemetry.events.alert import Firing, Pending
 from foundation_lab.telemetry.events.fault import Cleared, Injected, Struck
+from foundation_lab.units.clock import Clock
+from foundation_lab.units.formatting import count_text
+from foundation_lab.units.instants import reached
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
@@ -187,7 +187,7 @@ class AlertHistory(Result):
     def _card(self) -> Card:
         import polars as pl  # noqa: PLC0415  (only displays need it)
 
-        from foundation_lab.presentation.cells import with_frame  # noqa: PLC0415
+        from foundation_lab.documents.frame_cards import with_frame  # noqa: PLC0415
 
         card = Card(self.headline, cautions=self.cautions)
         fired = self.episodes.drop_nulls("firing_at")

@@ -19,10 +19,10 @@ from foundation_lab.alerting.on_events.alert import Transition
 from foundation_lab.alerting.on_events.rules import readers_of, selections_of
 from foundation_lab.alerting.on_series.rules import alert_rules, series_rules
 from foundation_lab.alerting.promql import PROMETHEUS, checked_version
-from foundation_lab.clock import Clock
 from foundation_lab.telemetry.context import NO_CAUSE
 from foundation_lab.telemetry.events import alert as events
 from foundation_lab.telemetry.muting import may_notify, notifying
+from foundation_lab.units.clock import Clock
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Sequence

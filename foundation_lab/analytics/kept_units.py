@@ -13,9 +13,9 @@ from typing import TYPE_CHECKING, Final, NamedTuple
 
 import polars as pl
 
-from foundation_lab.presentation.card import Card
-from foundation_lab.presentation.cells import FORMATS, MOST_ROWS, with_frame
-from foundation_lab.presentation.prose import Note, statements_of
+from foundation_lab.documents.card import Card
+from foundation_lab.documents.frame_cards import FORMATS, MOST_ROWS, with_frame
+from foundation_lab.prose import Note, statements_of
 
 if TYPE_CHECKING:
     from collections.abc import Mapping, Sequence

@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING, Generic, TypeVar
 import polars as pl
 
 from foundation_lab.analytics.display import described
-from foundation_lab.formatting import count_text
+from foundation_lab.units.formatting import count_text
 
 if TYPE_CHECKING:
     from collections.abc import Sequence

@@ -13,7 +13,7 @@ from foundation_lab.recording.dataframes import with_all_facts_of
 if TYPE_CHECKING:
     from collections.abc import Callable, Mapping, Sequence
 
-    from foundation_lab.presentation.card import Card
+    from foundation_lab.documents.card import Card
 
 
 class Caption(Protocol):

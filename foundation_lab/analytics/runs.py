@@ -21,12 +21,12 @@ from foundation_lab.analytics.display import About, about_of, described
 from foundation_lab.analytics.frames import Frame, Rows
 from foundation_lab.analytics.repeats import Found, Repeats
 from foundation_lab.errors import warn
-from foundation_lab.formatting import count_text, first_few
-from foundation_lab.presentation.prose import Note, prefixed
+from foundation_lab.prose import Note, prefixed
 from foundation_lab.recording import dataframes
 from foundation_lab.recording.overview import text_of_sample_rate
 from foundation_lab.recording.recording import Recording
 from foundation_lab.telemetry.real_threads import process_lock
+from foundation_lab.units.formatting import count_text, first_few
 
 Runs: TypeAlias = Mapping[Any, Rows[Frame]]
 """Recordings or frames by their names, or by the values of a parameter."""

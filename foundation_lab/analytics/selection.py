@@ -31,11 +31,11 @@ from foundation_lab.analytics.subjects import (
 )
 from foundation_lab.analytics.unparsed_columns import cautions_on_columns
 from foundation_lab.errors import UnknownName
-from foundation_lab.instants import latest
 from foundation_lab.recording import dataframes
 from foundation_lab.recording.inputs import opens_paths
 from foundation_lab.recording.recording import Recording
 from foundation_lab.telemetry.call_parts import OUTCOMES
+from foundation_lab.units.instants import latest
 
 KEYWORDS: Final = ("client", "outcome", "start", "end")
 

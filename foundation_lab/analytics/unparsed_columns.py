@@ -8,11 +8,11 @@ from typing import Any, Final
 import polars as pl
 
 from foundation_lab.analytics.frames import time_name
-from foundation_lab.formatting import first_few
-from foundation_lab.presentation.prose import Note, code
+from foundation_lab.prose import Note, code
 from foundation_lab.recording import dataframes
 from foundation_lab.tables.frame_table import parse_dates
 from foundation_lab.tables.timestamps import ticks_per_second
+from foundation_lab.units.formatting import first_few
 
 _SAMPLE: Final = 100
 _MEASUREMENT: Final = r"^\s*-?\d[\d.,]*\s*(?:%|[mµun]?s|[kKMG]i?B)\s*$"

@@ -28,8 +28,8 @@ if TYPE_CHECKING:
     from collections.abc import Callable, Mapping
 
     from foundation_lab.alerting import AlertHistory, Assessment, Incident, Recipients, Route
-    from foundation_lab.clock import Clock
     from foundation_lab.recording.recording import Recording
+    from foundation_lab.units.clock import Clock
 
     _Sets = Mapping[str, list[Any]]
 
@@ -266,7 +266,7 @@ def _varied(sets: Mapping[str, list[Any]], options: list[str]) -> dict[str, list
 
 def _clock(recording: Recording, start: str | None) -> Clock:
     """Return the clock of a recording, or one that begins at the date of ``--start``."""
-    from foundation_lab.clock import Clock, latest
+    from foundation_lab.units.clock import Clock, latest
 
     first = recording.clock.start if start is None else latest(start)
     if not isinstance(first, datetime):

@@ -21,7 +21,7 @@ import typer
 from typer.core import TyperGroup
 
 from foundation_lab import __version__
-from foundation_lab._commands.shell import expand_path
+from foundation_lab._shell_hints.shell import expand_path
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator
@@ -289,7 +289,7 @@ def _options(
 
 def parse_time(text: str) -> float | str:
     """Check a duration. One with a unit stays text, since a plain number is in the model's unit."""
-    from foundation_lab.quantities import seconds
+    from foundation_lab.units.quantities import seconds
 
     with suppress(ValueError):
         if math.isfinite(number := float(text)):
@@ -302,7 +302,7 @@ def parse_time(text: str) -> float | str:
 
 
 def _time_unit(text: str) -> str | None:
-    from foundation_lab.time_units import checked_unit
+    from foundation_lab.units.model_time import checked_unit
 
     try:
         return checked_unit(text)

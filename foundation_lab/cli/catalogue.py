@@ -236,7 +236,7 @@ def notebooks(
 
     Their data and saved outputs are copied too. Existing files are never overwritten.
     """
-    from foundation_lab._commands.installation import missing
+    from foundation_lab._shell_hints.installation import missing
     from foundation_lab.scenario.shipped import shipped
 
     bundled = shipped("notebooks")

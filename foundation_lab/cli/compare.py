@@ -158,8 +158,8 @@ def _variants(
     """Return the settings to compare, and the labels of those that keep aggregates only."""
     from foundation_lab.errors import UnknownName
     from foundation_lab.experiments.settings import VARIANT, labels
-    from foundation_lab.quantities import as_seconds
     from foundation_lab.scenario.load import load_scenario
+    from foundation_lab.units.quantities import as_seconds
 
     until = as_seconds(options["until"])
     whole = load_scenario(scenario, overrides=options["overrides"], until=until)

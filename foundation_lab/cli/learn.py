@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING, Annotated
 
 import typer
 
-from foundation_lab._commands.shell import quoted
+from foundation_lab._shell_hints.shell import quoted
 from foundation_lab.cli.app import (
     MISSED,
     AsJson,

@@ -9,8 +9,8 @@ from typing import Annotated
 
 import typer
 
-from foundation_lab._commands.installation import program
-from foundation_lab._commands.shell import quoted
+from foundation_lab._shell_hints.installation import program
+from foundation_lab._shell_hints.shell import quoted
 from foundation_lab.cli.app import app, examples, refuse, show
 from foundation_lab.cli.output_files import created
 

@@ -42,17 +42,17 @@ if TYPE_CHECKING:
     from collections.abc import Callable, Iterator, Mapping, Sequence
 
     from foundation_lab.cli.output_files import Saved
+    from foundation_lab.documents.card import Card
     from foundation_lab.errors import SimulationFailed
     from foundation_lab.experiments.models.function import FunctionSource
     from foundation_lab.experiments.models.source import Runnable
     from foundation_lab.output.reservation import Output
-    from foundation_lab.presentation.card import Card
     from foundation_lab.recording.recording import Recording
     from foundation_lab.recording.schema import Facts
     from foundation_lab.reporting import Summary
     from foundation_lab.reporting.views.evidence import Evidence
     from foundation_lab.scenario.model import Scenario
-    from foundation_lab.time_units import TimeUnit
+    from foundation_lab.units.model_time import TimeUnit
 
 
 @app.command(
@@ -252,8 +252,8 @@ def _scenario(
     """Return the scenario of a file or of a recording, with the changes of the options."""
     from foundation_lab.experiments.models.source import source_of
     from foundation_lab.experiments.settings import VARIANT
-    from foundation_lab.quantities import seconds
     from foundation_lab.scenario.load import load_scenario
+    from foundation_lab.units.quantities import seconds
 
     if isinstance(given, Path):
         note = None if quiet else (lambda text: say(f"note: {text}"))
@@ -398,11 +398,11 @@ def _conclude(
     recording: Recording, saved: Saved, saving: _Saving, failure: SimulationFailed | None
 ) -> None:
     """Write the report of a saved recording, print its summary, and end the command."""
+    from foundation_lab.analytics.objectives.verdicts import objectives
     from foundation_lab.output.progress import Progress
     from foundation_lab.reporting import summarise
     from foundation_lab.reporting.key_findings import answer, answer_below_verdicts
     from foundation_lab.reporting.views.evidence import Evidence
-    from foundation_lab.summary.objectives import objectives
 
     as_json, quiet = saving.as_json, saving.quiet
     if quiet and not as_json:  # otherwise the summary has them

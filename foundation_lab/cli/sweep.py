@@ -515,8 +515,8 @@ def write_comparison(
     results: Results, output: Output, client: str | None = None, tabulated: Sequence[str] = ()
 ) -> str:
     """Write the page of `Results.view`, marked as the table of `tabulated`; return its path."""
+    from foundation_lab.documents.view import write_view
     from foundation_lab.experiments.comparison.page import comparison
-    from foundation_lab.reporting.views.view import write_view
 
     with warnings_said():
         write_view(comparison(results, (), client, tabulated), output)

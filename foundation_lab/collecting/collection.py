@@ -16,24 +16,24 @@ from typing import Any, Final, NamedTuple
 import msgspec
 
 from foundation_lab import formats
-from foundation_lab._commands.shell import split_command
 from foundation_lab._interface.suggestions import explains_keywords
+from foundation_lab._shell_hints.shell import split_command
 from foundation_lab.collecting.alarms import Change
 from foundation_lab.collecting.command import Command
 from foundation_lab.collecting.environment import notes_on_environment
 from foundation_lab.collecting.growing import lasting_until
 from foundation_lab.collecting.monitor import Monitor
 from foundation_lab.collecting.receiver import Receiver
+from foundation_lab.documents.frame_cards import sentence_cell
 from foundation_lab.errors import InvalidFile
-from foundation_lab.formatting import printable
 from foundation_lab.output.ownership import RECORDING
 from foundation_lab.output.progress import Progress
 from foundation_lab.output.reservation import Output, placed, reserved
 from foundation_lab.output.scratch import unused
-from foundation_lab.presentation.cells import sentence_cell
-from foundation_lab.quantities import seconds
 from foundation_lab.recording.recording import Recording
 from foundation_lab.recording.storage.parquet_folder import write_folder
+from foundation_lab.units.formatting import printable
+from foundation_lab.units.quantities import seconds
 
 RECEIVED: Final = ".received"
 """The ending of the folder with the requests, which lies beside the recording's."""

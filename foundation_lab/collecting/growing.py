@@ -9,7 +9,6 @@ from typing import Final
 import msgspec
 import polars as pl
 
-from foundation_lab.clock import nanoseconds
 from foundation_lab.collecting.spool import JSON, PROTOBUF, whole_bodies
 from foundation_lab.formats.assembly.ordering import joined
 from foundation_lab.formats.assembly.recordings import recording_of
@@ -17,6 +16,7 @@ from foundation_lab.formats.contents import Contents
 from foundation_lab.formats.traces.otlp import read_otlp
 from foundation_lab.formats.traces.otlp_protobuf import read_otlp_protobuf
 from foundation_lab.recording.recording import Recording
+from foundation_lab.units.clock import nanoseconds
 
 _WAIT_FOR_PARENT: Final = 60
 """The seconds for which spans wait for the span that encloses them, which is sent after them."""

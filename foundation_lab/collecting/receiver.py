@@ -13,8 +13,8 @@ from foundation_lab.collecting.growing import Growing
 from foundation_lab.collecting.server import HOST, Server
 from foundation_lab.collecting.spool import Spool
 from foundation_lab.output.reservation import expanded
-from foundation_lab.quantities import seconds, whole
 from foundation_lab.recording.recording import Recording
+from foundation_lab.units.quantities import seconds, whole
 
 _HIGHEST_PORT: Final = 65_535
 

@@ -16,7 +16,7 @@ if sys.platform == "win32":  # pragma: no cover
     from ctypes.wintypes import DWORD, HANDLE, LARGE_INTEGER
     from typing import TYPE_CHECKING, Final
 
-    from foundation_lab._commands.shell import command_line
+    from foundation_lab._shell_hints.shell import command_line
 
     if TYPE_CHECKING:
         from collections.abc import Mapping, Sequence

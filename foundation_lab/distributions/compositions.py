@@ -14,7 +14,7 @@ from foundation_lab.distributions.distribution import (
     as_distribution,
     exponential,
 )
-from foundation_lab.quantities import (
+from foundation_lab.units.quantities import (
     Duration,
     NonEmpty,
     NotNegative,

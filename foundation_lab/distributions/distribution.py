@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING, Any, Protocol, TypeAlias, cast
 import msgspec
 
 from foundation_lab.distributions.from_scipy import from_scipy, is_scipy
-from foundation_lab.quantities import (
+from foundation_lab.units.quantities import (
     Many,
     NotNegative,
     PositiveSeconds,

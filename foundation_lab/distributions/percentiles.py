@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING, Final
 
 import msgspec
 
-from foundation_lab.quantities import Seconds, checks_itself, converts_arguments
+from foundation_lab.units.quantities import Seconds, checks_itself, converts_arguments
 
 if TYPE_CHECKING:
     import random

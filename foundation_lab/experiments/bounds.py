@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Any
 
-from foundation_lab.measures.open_figures import OpenFigure
+from foundation_lab.units.values import OpenFigure
 
 if TYPE_CHECKING:
     import polars as pl

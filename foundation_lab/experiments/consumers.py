@@ -12,6 +12,8 @@ from typing import TYPE_CHECKING, Final
 import numpy as np
 from msgspec.structs import replace
 
+from foundation_lab.analytics.run_tables.aggregate_summary import counted_stream
+from foundation_lab.analytics.run_tables.requests import Account, Client, client_of
 from foundation_lab.measures.items import Items
 from foundation_lab.measures.measure import measure
 from foundation_lab.measures.periods import started_in
@@ -23,8 +25,6 @@ from foundation_lab.recording.work import from_aggregates
 from foundation_lab.recording.work.from_aggregates import CountedWork
 from foundation_lab.recording.work.kinds import MESSAGES, Work
 from foundation_lab.recording.work.overdue import OpenWork
-from foundation_lab.summary.aggregate_summary import counted_stream
-from foundation_lab.summary.requests import Account, Client, client_of
 from foundation_lab.telemetry.events import queue, server
 
 if TYPE_CHECKING:

@@ -12,6 +12,8 @@ from typing import TYPE_CHECKING, Any, Final
 import msgspec
 from msgspec.structs import replace
 
+from foundation_lab.analytics.objectives.indicators.readings import reading_of_totals
+from foundation_lab.analytics.objectives.judge import Reading, judge
 from foundation_lab.analytics.streams.backlog import Backlog
 from foundation_lab.experiments.metrics import MET
 from foundation_lab.experiments.outcome import BUILT_IN, Outcome
@@ -19,13 +21,11 @@ from foundation_lab.experiments.stored_guesses import without_guesses
 from foundation_lab.measures.metrics import LATENCIES, METRICS
 from foundation_lab.recording.objectives import names
 from foundation_lab.recording.schema import Caution
-from foundation_lab.summary.indicators.readings import reading_of_totals
-from foundation_lab.summary.judge import Reading, judge
 from foundation_lab.telemetry.events.queue import Refused
 
 if TYPE_CHECKING:
+    from foundation_lab.analytics.objectives.verdicts import Verdict
     from foundation_lab.experiments.outcome import Figure
-    from foundation_lab.summary.objectives import Verdict
 
 _RERUN: Final = "run the sweep again."
 

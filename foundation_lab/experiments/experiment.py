@@ -73,7 +73,6 @@ from foundation_lab.experiments.settings import (
 )
 from foundation_lab.experiments.warm_up import checked_warm_up
 from foundation_lab.faults.outside import Faults
-from foundation_lab.formatting import count_text, first_few
 from foundation_lab.output.ownership import RUNS
 from foundation_lab.output.progress import Progress
 from foundation_lab.output.reservation import expanded, uninterrupted
@@ -82,7 +81,8 @@ from foundation_lab.recording.retention import Keep
 from foundation_lab.recording.storage.parquet_folder import versions
 from foundation_lab.simulation.arguments import whole_or_none
 from foundation_lab.simulation.ending.plausibility import warn_of_lost_waits
-from foundation_lab.time_units import (
+from foundation_lab.units.formatting import count_text, first_few
+from foundation_lab.units.model_time import (
     TimeUnit,
     from_seconds,
     has_unit,

@@ -12,9 +12,9 @@ from foundation_lab._user_code.own_code import is_installed_file
 from foundation_lab._user_code.tracebacks import ENGINES, down_to_original
 from foundation_lab.errors import ModelFailed
 from foundation_lab.experiments.settings import labels, printable
-from foundation_lab.formatting import count_text
 from foundation_lab.recording.schema import Caution, Defect
 from foundation_lab.telemetry.masking import message_of
+from foundation_lab.units.formatting import count_text
 
 if TYPE_CHECKING:
     from collections.abc import Sequence

@@ -5,17 +5,17 @@ from __future__ import annotations
 import math
 from typing import TYPE_CHECKING, Final
 
-from foundation_lab.analytics.replays.spans import fault_spans
-from foundation_lab.formatting import number_text
+from foundation_lab.recording.fault_names import name_faults
+from foundation_lab.recording.fault_spans import fault_spans
 from foundation_lab.recording.schema import Caution
-from foundation_lab.summary.fault_names import name_faults
 from foundation_lab.telemetry.events import fault
+from foundation_lab.units.formatting import number_text
 
 if TYPE_CHECKING:
     from collections.abc import Iterator, Sequence
 
+    from foundation_lab.analytics.objectives.verdicts import Verdict
     from foundation_lab.recording.recording import Recording
-    from foundation_lab.summary.objectives import Verdict
 
 _REMNANT: Final = 0.1
 """A fault is still hidden if it outlasts the warm-up by less than this share of its duration."""

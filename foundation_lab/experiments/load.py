@@ -14,21 +14,21 @@ from foundation_lab.analytics.stats.intervals import FEWEST_INDEPENDENT, is_too_
 from foundation_lab.analytics.streams.backlog import is_served_in_batches
 from foundation_lab.analytics.streams.ledger import items_of
 from foundation_lab.experiments.resources import Rows
-from foundation_lab.instants import passed
 from foundation_lab.recording.aggregates.aggregates import Aggregates
+from foundation_lab.recording.spans import with_service
 from foundation_lab.recording.work.from_aggregates import MESSAGES, REQUESTS, trails_with_open_work
-from foundation_lab.summary.spans import with_service
 from foundation_lab.telemetry import events
 from foundation_lab.telemetry.pattern import StoredName
+from foundation_lab.units.instants import passed
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
 
+    from foundation_lab.analytics.run_tables.requests import Account
     from foundation_lab.experiments.layout import Layout
     from foundation_lab.measures.items import Items
     from foundation_lab.recording.aggregates.sketch import Floats
     from foundation_lab.recording.recording import Recording
-    from foundation_lab.summary.requests import Account
 
 _QUIET: Final = 0.6
 """Below this utilisation, a single server forgets its empty start within 15 requests."""

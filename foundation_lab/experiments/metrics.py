@@ -10,6 +10,18 @@ from typing import Any, Final, Literal, NamedTuple
 
 import numpy as np
 
+from foundation_lab.analytics.objectives.indicators.readings import UNKNOWN_UNIT, reading_of_totals
+from foundation_lab.analytics.objectives.indicators.subjects import no_outcomes_in_simpy
+from foundation_lab.analytics.objectives.indicators.waiters import NOT_GRANTED, too_few_granted
+from foundation_lab.analytics.objectives.judge import (
+    Judgement,
+    Reading,
+    is_within,
+    judge,
+    objection,
+)
+from foundation_lab.analytics.run_tables.measures import known_figures
+from foundation_lab.analytics.run_tables.requests import Client
 from foundation_lab.analytics.streams.significance import (
     SMALLEST_CHANGE,
     change_size,
@@ -20,13 +32,10 @@ from foundation_lab.experiments import journeys
 from foundation_lab.experiments.outcome import BUILT_IN, LATENCY, RESULT, Figure, Outcome
 from foundation_lab.experiments.requested import REQUESTED
 from foundation_lab.experiments.resources import OF_SERVICES, is_further
-from foundation_lab.formatting import duration_text, number_text, rate_text, share_text
-from foundation_lab.instants import equal
 from foundation_lab.measures import metrics as definitions
 from foundation_lab.measures.measure import measure, measure_tally
-from foundation_lab.measures.open_figures import OpenFigure, bounds_of, gap_between, with_numbers
+from foundation_lab.measures.open_figures import bounds_of, gap_between, with_numbers
 from foundation_lab.measures.study import Study
-from foundation_lab.presentation.values import COUNT
 from foundation_lab.recording.aggregates import intervals
 from foundation_lab.recording.aggregates.intervals import Interval
 from foundation_lab.recording.aggregates.tail_interval import reported_percentile
@@ -48,17 +57,19 @@ from foundation_lab.recording.work.kinds import (
     no_journeys_in_simpy,
     only_publish,
 )
-from foundation_lab.summary.indicators.readings import UNKNOWN_UNIT, reading_of_totals
-from foundation_lab.summary.indicators.subjects import no_outcomes_in_simpy
-from foundation_lab.summary.indicators.waiters import NOT_GRANTED, too_few_granted
-from foundation_lab.summary.judge import Judgement, Reading, is_within, judge, objection
-from foundation_lab.summary.measures import known_figures
-from foundation_lab.summary.requests import Client
 from foundation_lab.telemetry import catalogue
 from foundation_lab.telemetry.events.queue import Published
 from foundation_lab.telemetry.events.simpy import is_simpy_model
 from foundation_lab.telemetry.pattern import stored_names
-from foundation_lab.time_units import from_seconds, has_unit, to_seconds, warn_if_unit_is_unknown
+from foundation_lab.units.formatting import duration_text, number_text, rate_text, share_text
+from foundation_lab.units.instants import equal
+from foundation_lab.units.model_time import (
+    from_seconds,
+    has_unit,
+    to_seconds,
+    warn_if_unit_is_unknown,
+)
+from foundation_lab.units.values import COUNT, OpenFigure
 
 MET: Final = "met"
 """The name of the metric that says whether a run met its objectives and limits."""

@@ -9,6 +9,10 @@ from __future__ import annotations
 from contextlib import suppress
 from typing import TYPE_CHECKING, Final
 
+from foundation_lab.analytics.objectives.indicators.doubts import doubt_on
+from foundation_lab.analytics.objectives.indicators.readings import Meter
+from foundation_lab.analytics.objectives.indicators.subjects import Unmeasurable
+from foundation_lab.analytics.objectives.judge import Reading
 from foundation_lab.errors import UnknownName
 from foundation_lab.experiments.resources import OF_SERVICES
 from foundation_lab.measures.metrics import METRICS
@@ -20,10 +24,6 @@ from foundation_lab.recording.objectives.declaring import Objective
 from foundation_lab.recording.objectives.stored import objectives_in
 from foundation_lab.recording.recording import Recording
 from foundation_lab.recording.work.kinds import JOURNEYS, LEADERLESS
-from foundation_lab.summary.indicators.doubts import doubt_on
-from foundation_lab.summary.indicators.readings import Meter
-from foundation_lab.summary.indicators.subjects import Unmeasurable
-from foundation_lab.summary.judge import Reading
 from foundation_lab.telemetry import catalogue
 
 if TYPE_CHECKING:

@@ -35,14 +35,14 @@ from foundation_lab.experiments.running.pool import Job, Pool, Task
 from foundation_lab.experiments.saved import SavedModel
 from foundation_lab.experiments.settings import printable
 from foundation_lab.experiments.warm_up import with_warm_up
-from foundation_lab.formatting import count_text
 from foundation_lab.output.progress import Progress
 from foundation_lab.output.reservation import whole_or_interrupted
-from foundation_lab.presentation.prose import Note, printable_note
+from foundation_lab.prose import Note, printable_note
 from foundation_lab.recording.aggregates.aggregates import Aggregates
 from foundation_lab.recording.aggregates.intervals import LEAST_RUNS
 from foundation_lab.recording.origin import made_by
 from foundation_lab.recording.recording import Recording
+from foundation_lab.units.formatting import count_text
 
 if TYPE_CHECKING:
     from foundation_lab.experiments.results import Results, Runs

@@ -19,6 +19,7 @@ from foundation_lab.analytics.arguments import require_confidence
 from foundation_lab.analytics.objectives import frame as objective_frame
 from foundation_lab.analytics.objectives.display import for_stdout
 from foundation_lab.analytics.result_frame import with_units
+from foundation_lab.documents.former_result import Result
 from foundation_lab.errors import EventsNotKept, InvalidRecording, UnknownName
 from foundation_lab.experiments import saved
 from foundation_lab.experiments.cautions import cautions_of, sample_size
@@ -57,16 +58,15 @@ from foundation_lab.experiments.selection.best import Best
 from foundation_lab.experiments.selection.direction import direction_of
 from foundation_lab.experiments.selection.ranking import Ranking
 from foundation_lab.experiments.settings import as_text, column, labels
-from foundation_lab.formatting import count_text
 from foundation_lab.measures.open_figures import bounds_of
 from foundation_lab.output.reservation import expanded
-from foundation_lab.presentation.prose import code, printable_note
-from foundation_lab.presentation.result import Result
+from foundation_lab.prose import code, printable_note
 from foundation_lab.recording.aggregates.intervals import Interval, holm, wilson
 from foundation_lab.recording.recording import Recording
 from foundation_lab.recording.schema import FunctionCall, StoredFaults
 from foundation_lab.recording.work.kinds import JOURNEYS
 from foundation_lab.simulation.ending.finished_runs import free_finished_runs
+from foundation_lab.units.formatting import count_text
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterable, Iterator, Sequence
@@ -74,12 +74,12 @@ if TYPE_CHECKING:
     import plotly.graph_objects as go
 
     from foundation_lab.analytics.objectives.table import ObjectiveTable
+    from foundation_lab.charts.drawing.chart import Chart
+    from foundation_lab.documents.card import Card
     from foundation_lab.experiments.forecasts.basis import Basis
     from foundation_lab.experiments.metrics import Limit, Limits
     from foundation_lab.experiments.outcome import Figure, Model, Outcome
     from foundation_lab.experiments.settings import Setting
-    from foundation_lab.presentation.card import Card
-    from foundation_lab.reporting.drawing.chart import Chart
     from foundation_lab.reporting.views import View
 
 _SUMMARY: Final = {
@@ -605,7 +605,7 @@ class Results(Result):
         Raises:
             UnknownName: If a metric or parameter does not exist.
         """
-        from foundation_lab.reporting.plotly.figure import figure_of  # noqa: PLC0415  (plotly is heavy)
+        from foundation_lab.charts.plotly.figure import figure_of  # noqa: PLC0415  (plotly is heavy)
 
         options = {"x": x, "title": title, "labels": labels, "log_x": log_x, "log_y": log_y}
         return figure_of(self._chart(*metrics, confidence=confidence, limits=limits, **options))

@@ -21,6 +21,8 @@ import polars as pl
 
 from foundation_lab._interface.suggestions import explains_options
 from foundation_lab.analytics.arguments import require_confidence
+from foundation_lab.analytics.objectives.indicators.waiters import too_few_granted
+from foundation_lab.documents.former_result import Result
 from foundation_lab.experiments.bounds import figure_in
 from foundation_lab.experiments.cautions import cautions_of
 from foundation_lab.experiments.cautions.coverage import lost_work, uncovered_losses
@@ -47,16 +49,14 @@ from foundation_lab.experiments.settings import (
     listed,
     printable,
 )
-from foundation_lab.formatting import count_text
-from foundation_lab.presentation.prose import Note, code, printable_note, sentence
-from foundation_lab.presentation.result import Result
-from foundation_lab.quantities import whole
+from foundation_lab.prose import Note, code, printable_note, sentence
 from foundation_lab.recording.aggregates.intervals import Interval
-from foundation_lab.summary.indicators.waiters import too_few_granted
+from foundation_lab.units.formatting import count_text
+from foundation_lab.units.quantities import whole
 
 if TYPE_CHECKING:
-    from foundation_lab.presentation.card import Card
-    from foundation_lab.reporting.drawing.chart import Chart
+    from foundation_lab.charts.drawing.chart import Chart
+    from foundation_lab.documents.card import Card
 
 FIRST_RUNS: Final = 5
 """The runs of a value during bisection. The answer needs at least `SEEDS`."""

@@ -14,8 +14,8 @@ from foundation_lab.experiments.arguments import scalar
 from foundation_lab.experiments.experiment import Experiment, next_seeds
 from foundation_lab.experiments.metrics import names_in
 from foundation_lab.experiments.settings import printable, require_few_enough
-from foundation_lab.quantities import as_seconds, whole
 from foundation_lab.recording.aggregates import intervals
+from foundation_lab.units.quantities import as_seconds, whole
 
 if TYPE_CHECKING:
     from collections.abc import Mapping, Sequence

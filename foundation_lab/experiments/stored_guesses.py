@@ -10,15 +10,15 @@ from typing import TYPE_CHECKING, Final
 
 from msgspec.structs import replace
 
+from foundation_lab.analytics.objectives.judge import Reading
 from foundation_lab.experiments.metrics import MET
 from foundation_lab.experiments.requested import REQUESTED
 from foundation_lab.recording.objectives import names
-from foundation_lab.summary.judge import Reading
 from foundation_lab.telemetry.events.simpy import has_simpy_events
 
 if TYPE_CHECKING:
+    from foundation_lab.analytics.objectives.verdicts import Verdict
     from foundation_lab.experiments.outcome import Outcome
-    from foundation_lab.summary.objectives import Verdict
 
 _REASON: Final = "an earlier version guessed this; run the model again"
 _OF_ROLES: Final = ("utilisation", "mean_hold", "pool_size")

@@ -14,9 +14,9 @@ from foundation_lab.analytics.explore.survey import Survey, Variant
 from foundation_lab.analytics.explore.windows import TooManyWindows
 from foundation_lab.experiments.cautions.sample_size import on_clustered_tails
 from foundation_lab.experiments.reruns import Run, repeat
-from foundation_lab.formatting import count_text
 from foundation_lab.measures.study import Replicate
-from foundation_lab.presentation.prose import code, printable_note
+from foundation_lab.prose import code, printable_note
+from foundation_lab.units.formatting import count_text
 
 if TYPE_CHECKING:
     from foundation_lab.analytics.explore.survey import Summary

@@ -37,11 +37,11 @@ from foundation_lab.experiments.settings import (
     require_few_enough,
 )
 from foundation_lab.faults.outside import Faults
-from foundation_lab.quantities import whole
 from foundation_lab.recording.aggregates.intervals import Interval
 from foundation_lab.recording.retention import Keep
 from foundation_lab.simulation.overrides import warn_of_ignored_overrides
-from foundation_lab.time_units import TimeUnit
+from foundation_lab.units.model_time import TimeUnit
+from foundation_lab.units.quantities import whole
 
 GROWTH: Final = 1.5
 """The factor by which `precision` adds seeds. Each look at the intervals may end the sweep too

@@ -9,11 +9,11 @@ from typing import TYPE_CHECKING, Any
 import msgspec
 
 from foundation_lab.experiments.failures import UnusableModel
-from foundation_lab.quantities import seconds
 from foundation_lab.recording.aggregates.aggregates import Aggregates
 from foundation_lab.recording.missing_data import ends_early
 from foundation_lab.recording.recording import Recording
-from foundation_lab.time_units import from_seconds, in_seconds, warn_if_warm_up_is_idle
+from foundation_lab.units.model_time import from_seconds, in_seconds, warn_if_warm_up_is_idle
+from foundation_lab.units.quantities import seconds
 
 if TYPE_CHECKING:
     from datetime import timedelta

@@ -12,7 +12,7 @@ from typing import Any, ClassVar, Literal
 import simpy
 
 from foundation_lab.faults.fault import Fault, Injection, Wrong, number_is_wrong, seconds_are_wrong
-from foundation_lab.quantities import (
+from foundation_lab.units.quantities import (
     NotNegative,
     PositivePerSecond,
     PositiveSeconds,

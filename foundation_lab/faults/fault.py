@@ -10,10 +10,10 @@ import msgspec
 from foundation_lab._interface.suggestions import ExplainsKeywords
 from foundation_lab.distributions.distribution import as_distribution
 from foundation_lab.distributions.from_scipy import FromScipy, from_scipy, is_scipy, scipy_text
-from foundation_lab.quantities import HOW_TO_WRITE_SECONDS, Seconds, convert_fields
 from foundation_lab.simulation.arguments import with_method
 from foundation_lab.simulation.kernel.timer import Timer
 from foundation_lab.telemetry import events
+from foundation_lab.units.quantities import HOW_TO_WRITE_SECONDS, Seconds, convert_fields
 
 if TYPE_CHECKING:
     import random

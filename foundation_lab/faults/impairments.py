@@ -24,9 +24,9 @@ from foundation_lab.faults.service_faults import (
     Pause,
     Slowing,
 )
-from foundation_lab.instants import reached
 from foundation_lab.simulation.kernel.process import Process, ProcessTimeout
 from foundation_lab.simulation.kernel.waiting import Wait
+from foundation_lab.units.instants import reached
 
 if TYPE_CHECKING:
     from collections.abc import Generator, Iterable

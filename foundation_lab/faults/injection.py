@@ -15,9 +15,9 @@ from foundation_lab.faults.environment_faults import Crash, RollingDeploy
 from foundation_lab.faults.fault import Fault, Injection
 from foundation_lab.faults.schedules import Once, When, first_chance
 from foundation_lab.faults.service_faults import CapacityLoss
-from foundation_lab.instants import reached
-from foundation_lab.quantities import Seconds, checks_itself, converts_arguments
 from foundation_lab.simulation.ending.foreign import warn_if_foreign
+from foundation_lab.units.instants import reached
+from foundation_lab.units.quantities import Seconds, checks_itself, converts_arguments
 
 if TYPE_CHECKING:
     from collections.abc import Iterator

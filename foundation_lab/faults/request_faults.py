@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING, Any, ClassVar
 
 from foundation_lab.distributions.distribution import Distribution
 from foundation_lab.faults.fault import Impairment, drawn, seconds_are_wrong, share_is_wrong
-from foundation_lab.quantities import Seconds, Share
+from foundation_lab.units.quantities import Seconds, Share
 
 if TYPE_CHECKING:
     import random

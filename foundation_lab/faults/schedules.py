@@ -19,19 +19,19 @@ import msgspec
 from msgspec.structs import force_setattr, replace
 
 from foundation_lab._interface.suggestions import ExplainsKeywords
-from foundation_lab.clock import Clock, clock_time
 from foundation_lab.distributions.distribution import Distribution
 from foundation_lab.faults.fault import drawn, number_is_wrong, seconds_are_wrong
-from foundation_lab.instants import reached
-from foundation_lab.quantities import (
+from foundation_lab.simulation.kernel.timer import Timer
+from foundation_lab.telemetry.pattern import dotted
+from foundation_lab.units.clock import Clock, clock_time
+from foundation_lab.units.instants import reached
+from foundation_lab.units.quantities import (
     PositivePerSecond,
     PositiveSeconds,
     Seconds,
     Whole,
     convert_fields,
 )
-from foundation_lab.simulation.kernel.timer import Timer
-from foundation_lab.telemetry.pattern import dotted
 
 if TYPE_CHECKING:
     import random

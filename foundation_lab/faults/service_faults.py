@@ -13,7 +13,7 @@ from foundation_lab.faults.fault import (
     number_is_wrong,
     share_is_wrong,
 )
-from foundation_lab.quantities import Positive, PositiveShare, ShareBelowOne, Whole
+from foundation_lab.units.quantities import Positive, PositiveShare, ShareBelowOne, Whole
 
 
 class Outage(Impairment, frozen=True, kw_only=True):

@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING, Any
 
 from foundation_lab.errors import nearest
 from foundation_lab.faults.injection import misfit
-from foundation_lab.formatting import first_few
+from foundation_lab.units.formatting import first_few
 
 if TYPE_CHECKING:
     from foundation_lab.faults.fault import Fault

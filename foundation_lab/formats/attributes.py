@@ -19,7 +19,6 @@ from typing import Any, Final
 import msgspec
 import polars as pl
 
-from foundation_lab.formatting import first_few
 from foundation_lab.recording.texts.field_names import OF_SERVER, is_private, words_of
 from foundation_lab.recording.texts.redaction import is_named
 from foundation_lab.recording.texts.secrets import (
@@ -29,6 +28,7 @@ from foundation_lab.recording.texts.secrets import (
 )
 from foundation_lab.recording.traces.attribute_names import key_in
 from foundation_lab.tables.agreement import agreed
+from foundation_lab.units.formatting import first_few
 
 MAX_FIELDS: Final = 40
 """Of a log or a table, only so many columns are kept, besides those that the user names."""

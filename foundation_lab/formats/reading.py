@@ -38,13 +38,13 @@ from foundation_lab.formats.servers.period import Period
 from foundation_lab.formats.sources import File, distinct, files_of, named_by
 from foundation_lab.output.ownership import is_saved
 from foundation_lab.output.reservation import expanded
-from foundation_lab.quantities import whole
 from foundation_lab.recording import dataframes
 from foundation_lab.recording.inputs import opened_result
 from foundation_lab.recording.texts.secrets import without_secrets
 from foundation_lab.tables.parse_options import DateOrder, Decimal, ParseOptions, TimeUnit
 from foundation_lab.tables.roles.log_columns import unnested
 from foundation_lab.tables.table import Table
+from foundation_lab.units.quantities import whole
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Sequence
@@ -52,8 +52,8 @@ if TYPE_CHECKING:
 
     import pandas as pd
 
-    from foundation_lab.clock import Moment
     from foundation_lab.recording.recording import Recording
+    from foundation_lab.units.clock import Moment
 
     Source: TypeAlias = str | Path | pl.DataFrame | pl.LazyFrame | pd.DataFrame
 

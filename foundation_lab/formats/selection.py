@@ -11,7 +11,9 @@ from zoneinfo import ZoneInfo
 
 import polars as pl
 
-from foundation_lab.clock import (
+from foundation_lab.errors import InvalidFile
+from foundation_lab.recording.excerpt import LONGEST_TRACE
+from foundation_lab.units.clock import (
     LATEST,
     Clock,
     Moment,
@@ -21,8 +23,6 @@ from foundation_lab.clock import (
     iso,
     nanoseconds,
 )
-from foundation_lab.errors import InvalidFile
-from foundation_lab.recording.excerpt import LONGEST_TRACE
 
 _MARGIN: Final = LONGEST_TRACE * 10**9
 """The nanoseconds around a period within which rows are read, so that its traces are whole."""

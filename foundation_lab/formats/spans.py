@@ -17,7 +17,6 @@ import msgspec
 import polars as pl
 from msgspec.structs import astuple
 
-from foundation_lab.clock import LATEST
 from foundation_lab.formats.attributes import (
     json_texts,
     json_without_secrets,
@@ -29,6 +28,7 @@ from foundation_lab.formats.outcomes import SIGNS_OF_FAILURE, of_span
 from foundation_lab.formats.sampling import OF_SAMPLERS, rate_of_span
 from foundation_lab.formats.schema import CALL, ROWS
 from foundation_lab.recording.exports.otlp import OWN
+from foundation_lab.units.clock import LATEST
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Container, Iterable, Mapping

@@ -17,7 +17,6 @@ from typing import Any, Final, NamedTuple
 import polars as pl
 
 from foundation_lab.analytics.stats.autocorrelation import QUEUEING, rank_autocorrelation
-from foundation_lab.formatting import duration_text, share_text
 from foundation_lab.investigation.load import IS_DURING, NOTICEABLE, Load
 from foundation_lab.investigation.period import FAILURE
 from foundation_lab.investigation.result import NO_SLOWER_ON_AVERAGE, SERVICES
@@ -32,6 +31,7 @@ from foundation_lab.investigation.z_scores import (
 )
 from foundation_lab.recording.traces.agents import MODEL
 from foundation_lab.recording.traces.call_table import IS_SPAN, place_frame
+from foundation_lab.units.formatting import duration_text, share_text
 
 FEWEST_REQUESTS: Final = 3
 """The number of requests that must reach a service in each period for it to be judged."""

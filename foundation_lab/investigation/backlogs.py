@@ -14,7 +14,6 @@ import polars as pl
 
 from foundation_lab.analytics.analyses.trends.latency_drift import drift_of
 from foundation_lab.analytics.calls.recordings import as_recording
-from foundation_lab.formatting import duration_text
 from foundation_lab.investigation.period import Period
 from foundation_lab.investigation.result import (
     Investigation,
@@ -26,6 +25,7 @@ from foundation_lab.investigation.verdict import with_sole_cause
 from foundation_lab.recording.calls import imported_calls
 from foundation_lab.recording.recording import Recording
 from foundation_lab.recording.work.kinds import MESSAGES, work_named
+from foundation_lab.units.formatting import duration_text
 
 _LATE: Final = 2
 """A message is late if it takes so many times the usual p95. A consumer that wakes on a timer

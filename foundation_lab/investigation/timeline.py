@@ -9,13 +9,13 @@ from typing import TYPE_CHECKING, Any, Final
 import polars as pl
 
 from foundation_lab.analytics.analyses.trends.latency_drift import Drift
-from foundation_lab.formatting import duration_text, share_text
 from foundation_lab.investigation.search import signals
 from foundation_lab.investigation.search.episodes import Episode
 from foundation_lab.investigation.search.incidents import Change
 from foundation_lab.investigation.search.spikes import OUTLASTING
 from foundation_lab.investigation.search.windows import Table
 from foundation_lab.recording.texts.secrets import without_secrets
+from foundation_lab.units.formatting import duration_text, share_text
 
 if TYPE_CHECKING:
     from foundation_lab.investigation.verdict import Verdict

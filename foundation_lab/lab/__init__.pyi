@@ -10,12 +10,14 @@ from foundation_lab.analytics.analyses.api import (
 )
 from foundation_lab.analytics.analyses.breakdown.api import breakdown as breakdown
 from foundation_lab.analytics.explore.result import Analysis as Analysis
+from foundation_lab.analytics.overview.api import overview as overview
 from foundation_lab.collecting import Collected as Collected, collect as collect
 from foundation_lab.experiments.fault_sweep.api import fault_sweep as fault_sweep
 from foundation_lab.experiments.fault_sweep.result import FaultSweep as FaultSweep
 from foundation_lab.experiments.forecasts.validation import Checked as Checked
 from foundation_lab.experiments.gating.gate import Verdicts as Verdicts, gate as gate
-from foundation_lab.experiments.replays.measuring import impact as impact
+from foundation_lab.experiments.impact.api import impact as impact
+from foundation_lab.experiments.impact.result import Impact as Impact
 from foundation_lab.experiments.results import Results as Results
 from foundation_lab.experiments.search import Found as Found, find as find
 from foundation_lab.experiments.selection.best import Best as Best
@@ -45,5 +47,3 @@ from foundation_lab.lab.running import aggregate as aggregate, finish as finish,
 from foundation_lab.learning import Model as Model
 from foundation_lab.recording.aggregates.aggregates import Aggregates as Aggregates
 from foundation_lab.recording.recording import Recording as Recording
-from foundation_lab.reporting.impact.result import Impact as Impact
-from foundation_lab.reporting.overview.api import overview as overview

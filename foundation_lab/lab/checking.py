@@ -18,10 +18,10 @@ from foundation_lab.experiments.settings import Overrides
 from foundation_lab.experiments.sweep import sweep
 from foundation_lab.learning.model import Model
 from foundation_lab.learning.system import USERS
-from foundation_lab.quantities import many
 from foundation_lab.recording.recording import Recording
 from foundation_lab.scenario.model import Scenario
 from foundation_lab.scenario.sections.arrivals import TimestampArrivals
+from foundation_lab.units.quantities import many
 
 
 @explains_keywords

@@ -11,11 +11,10 @@ from foundation_lab.errors import warn_without_failing
 from foundation_lab.experiments.running.seeding import seeded
 from foundation_lab.lab.application.runs import Runs
 from foundation_lab.output.reservation import expanded
-from foundation_lab.quantities import as_seconds
 from foundation_lab.simulation.ending.finished_runs import free_finished_runs
 from foundation_lab.simulation.simpy_models.script import run_script
 from foundation_lab.simulation.streams import model_seed
-from foundation_lab.time_units import (
+from foundation_lab.units.model_time import (
     HOW_TO_DECLARE_A_UNIT,
     TimeUnit,
     checked_unit,
@@ -23,6 +22,7 @@ from foundation_lab.time_units import (
     is_scaled,
     on_model_clock,
 )
+from foundation_lab.units.quantities import as_seconds
 
 if TYPE_CHECKING:
     from collections.abc import Iterator, Sequence

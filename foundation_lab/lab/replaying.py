@@ -17,6 +17,7 @@ from foundation_lab.alerting import (
 )
 from foundation_lab.alerting.on_series.rules import alert_rules
 from foundation_lab.alerting.promql import PROMETHEUS
+from foundation_lab.documents.frame_cards import sentence_cell
 from foundation_lab.errors import warn
 from foundation_lab.experiments.models.source import (
     ModelFunction,
@@ -26,9 +27,7 @@ from foundation_lab.experiments.models.source import (
     warn_of_edits,
 )
 from foundation_lab.experiments.models.stored import source_of_run
-from foundation_lab.formatting import count_text
 from foundation_lab.lab.running import run
-from foundation_lab.presentation.cells import sentence_cell
 from foundation_lab.recording.difference import Difference, first_difference, note_on
 from foundation_lab.recording.inputs import opened, opened_result
 from foundation_lab.recording.recording import Recording
@@ -37,6 +36,7 @@ from foundation_lab.recording.time_arguments import seconds_for
 from foundation_lab.scenario.alerts import notifications
 from foundation_lab.scenario.alerts.alert_rules import recorded_rules, sample_interval
 from foundation_lab.simulation.ending.finished_runs import free_finished_runs
+from foundation_lab.units.formatting import count_text
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Mapping, Sequence

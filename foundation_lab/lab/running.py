@@ -12,7 +12,6 @@ from typing import TYPE_CHECKING, cast
 from foundation_lab._interface.suggestions import explains_keywords
 from foundation_lab.errors import RunInterrupted, warn_without_failing
 from foundation_lab.output.reservation import interrupts
-from foundation_lab.quantities import seconds
 from foundation_lab.recording.retention import require_events
 from foundation_lab.scenario.inline import is_inline
 from foundation_lab.simulation.ending.ending import warn_of_defects, warn_of_estimates
@@ -21,7 +20,8 @@ from foundation_lab.simulation.ending.model_call import current_call
 from foundation_lab.simulation.ending.plausibility import warn_of_lost_waits, watching_waits
 from foundation_lab.simulation.engine import Simulation
 from foundation_lab.telemetry.muting import notifying
-from foundation_lab.time_units import TimeUnit, checked_unit, is_scaled
+from foundation_lab.units.model_time import TimeUnit, checked_unit, is_scaled
+from foundation_lab.units.quantities import seconds
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Sequence

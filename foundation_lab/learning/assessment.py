@@ -8,10 +8,10 @@ from typing import TYPE_CHECKING, Final, NamedTuple
 import numpy as np
 import polars as pl
 
-from foundation_lab.formatting import duration_text, share_text
 from foundation_lab.recording.traces.requests import NANO
 from foundation_lab.scenario.build import build
 from foundation_lab.telemetry.pattern import StoredName
+from foundation_lab.units.formatting import duration_text, share_text
 
 if TYPE_CHECKING:
     from collections.abc import Iterator

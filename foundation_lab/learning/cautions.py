@@ -16,7 +16,6 @@ from typing import Any, Final
 import numpy as np
 import polars as pl
 
-from foundation_lab.formatting import count_text, duration_text, first_few, share_text
 from foundation_lab.learning.groups import column, number_labels
 from foundation_lab.learning.limits.ceilings import Numbers, count_peak, is_closed_loop, quickest
 from foundation_lab.learning.limits.slots import Slots
@@ -24,6 +23,7 @@ from foundation_lab.learning.limits.workers import come_from_users, network_time
 from foundation_lab.learning.load.users import estimate_users, find_changing_rate
 from foundation_lab.learning.system import USERS, System
 from foundation_lab.recording.traces.requests import NANO, Request
+from foundation_lab.units.formatting import count_text, duration_text, first_few, share_text
 
 _BUSY: Final = 2
 """A busy moment has this many standard deviations more recent arrivals than the mean."""

@@ -17,7 +17,6 @@ import polars as pl
 
 from foundation_lab.errors import InvalidFile, InvalidRecording
 from foundation_lab.formats import read
-from foundation_lab.formatting import count_text, duration_text, share_text
 from foundation_lab.investigation.survey import Survey
 from foundation_lab.learning.assessment import (
     DRAWING,
@@ -50,7 +49,6 @@ from foundation_lab.learning.scenario_text import HEADER, INDENT, scenario_text
 from foundation_lab.learning.system import USERS, System
 from foundation_lab.output.ownership import Kind, is_saved
 from foundation_lab.output.reservation import expanded, reserved
-from foundation_lab.quantities import many
 from foundation_lab.recording.calls import imported_calls
 from foundation_lab.recording.inputs import opened
 from foundation_lab.recording.recording import Recording
@@ -61,6 +59,8 @@ from foundation_lab.scenario.load import load_scenario
 from foundation_lab.scenario.model import Scenario
 from foundation_lab.scenario.recorded import COLUMNS
 from foundation_lab.scenario.schema.coarse_times import resolution_text
+from foundation_lab.units.formatting import count_text, duration_text, share_text
+from foundation_lab.units.quantities import many
 
 Form = Literal["exact", "readable"]
 

@@ -31,9 +31,9 @@ from foundation_lab.learning.readable.call_sites import split_by_call_site
 from foundation_lab.learning.readable.durations import describe_durations
 from foundation_lab.learning.readable.steps import describe_plans
 from foundation_lab.learning.traffic import SampledTraffic, Traffic, horizon_after
-from foundation_lab.quantities import MOST_OBJECTS
 from foundation_lab.recording.traces.requests import valid_name
 from foundation_lab.scenario.recorded import COLUMNS
+from foundation_lab.units.quantities import MOST_OBJECTS
 
 if TYPE_CHECKING:
     from collections.abc import Sequence

@@ -6,14 +6,14 @@ import math
 from dataclasses import dataclass, field, replace
 from functools import cached_property
 from itertools import pairwise
-from typing import TYPE_CHECKING, Any, Final, Literal, NamedTuple
+from typing import TYPE_CHECKING, Any, Final, Literal
 
 import numpy as np
 
 from foundation_lab.measures.metrics import METRICS, UNITS
 from foundation_lab.measures.study import Study
 from foundation_lab.measures.tally import Tally, tally_of
-from foundation_lab.presentation.values import COUNT
+from foundation_lab.units.values import COUNT, Bounds
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Iterator, Mapping, Sequence
@@ -85,13 +85,6 @@ def measure_tally(
         high = {name: np.fmax.reduce(each, keepdims=True) for name, each in figures.high.items()}
         figures = Figures([()], low, high, cases[-1])
     return figures.rows[0]
-
-
-class Bounds(NamedTuple):
-    """The least and the most that a figure can be, given the work whose outcome is unknown."""
-
-    low: float
-    high: float
 
 
 @dataclass(frozen=True)

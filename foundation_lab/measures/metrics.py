@@ -9,7 +9,7 @@ from __future__ import annotations
 import math
 from typing import TYPE_CHECKING, Final, NamedTuple
 
-from foundation_lab.presentation.values import COUNT, PER_SECOND, SECONDS, SHARE
+from foundation_lab.units.values import COUNT, PER_SECOND, SECONDS, SHARE
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -23,7 +23,7 @@ class Metric(NamedTuple):
 
     Attributes:
         name: Its name in frames, objectives and sweeps.
-        unit: Its unit, from `presentation.values`.
+        unit: Its unit, from `units.values`.
         label: Its heading in a displayed table.
         value: Computes it for each row of a tally. It is undefined where it divides 0 by 0.
         quantile: The quantile of a percentile, from 0 to 1.

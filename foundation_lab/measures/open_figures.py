@@ -15,9 +15,10 @@ import numpy as np
 import polars as pl
 
 from foundation_lab.measures.items import Items, State
-from foundation_lab.measures.measure import Bounds, Figures, Metrics, measure
+from foundation_lab.measures.measure import Figures, Metrics, measure
 from foundation_lab.measures.metrics import METRICS
 from foundation_lab.measures.study import Replicate, Study
+from foundation_lab.units.values import Bounds, OpenFigure
 
 if TYPE_CHECKING:
     from collections.abc import Collection, Mapping, Sequence
@@ -26,7 +27,7 @@ if TYPE_CHECKING:
 
     from foundation_lab.measures.items import Numbers
     from foundation_lab.measures.periods import Period
-    from foundation_lab.presentation.values import Formatter
+    from foundation_lab.units.values import Formatter
 
 AT_LEAST: Final = "_at_least"
 AT_MOST: Final = "_at_most"
@@ -34,19 +35,6 @@ AT_MOST: Final = "_at_most"
 
 GAPS: Final = "a line has a gap where outcomes are unknown"
 """Lower bounds fall to 0 towards the end of a run, which would look like a recovery."""
-
-
-class OpenFigure(float):
-    """A number that stands in for a figure of which only the `bounds` are known."""
-
-    bounds: Bounds
-
-    @classmethod
-    def between(cls, low: float, high: float, number: float | None = None) -> OpenFigure:
-        """Return the figure with these bounds. It sorts as `number`, or else as the lower one."""
-        figure = cls(low if number is None else number)
-        figure.bounds = Bounds(low, high)
-        return figure
 
 
 def with_numbers(metrics: Metrics, assumed: Metrics | None = None) -> Metrics:

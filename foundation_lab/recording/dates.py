@@ -15,8 +15,8 @@ if TYPE_CHECKING:
 
     import pandas as pd
 
-    from foundation_lab.clock import Clock
     from foundation_lab.recording.recording import Recording
+    from foundation_lab.units.clock import Clock
 
 Frame = TypeVar("Frame")
 Unit = Literal["us", "ns"]

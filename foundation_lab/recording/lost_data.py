@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Final
 
-from foundation_lab.presentation.prose import code
+from foundation_lab.prose import code
 from foundation_lab.recording.schema import Caution
 from foundation_lab.recording.texts.secrets import without_secrets
 from foundation_lab.telemetry.losses import MOST_EXAMPLES

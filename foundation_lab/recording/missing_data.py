@@ -12,13 +12,13 @@ from __future__ import annotations
 import math
 from typing import TYPE_CHECKING, Final
 
-from foundation_lab.formatting import count_text, share_text
 from foundation_lab.recording.schema import CHECKPOINT, Caution
+from foundation_lab.units.formatting import count_text, share_text
 
 if TYPE_CHECKING:
     from collections.abc import Iterable
 
-    from foundation_lab.presentation.prose import Note
+    from foundation_lab.prose import Note
     from foundation_lab.recording.schema import Facts
 
 INTERRUPTED: Final = Caution(

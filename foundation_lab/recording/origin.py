@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING, Any, Final, Protocol, runtime_checkable
 from weakref import WeakKeyDictionary
 
 from foundation_lab.recording.excerpt import whole_run
-from foundation_lab.time_units import from_seconds
+from foundation_lab.units.model_time import from_seconds
 
 if TYPE_CHECKING:
     from collections.abc import Callable

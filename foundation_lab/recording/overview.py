@@ -6,13 +6,13 @@ import html
 import warnings
 from typing import TYPE_CHECKING
 
-from foundation_lab.clock import Clock
 from foundation_lab.errors import DoubtfulUserWarning
-from foundation_lab.formatting import printable
-from foundation_lab.presentation.prose import plain
+from foundation_lab.prose import plain
 from foundation_lab.recording.texts.secrets import without_secrets
 from foundation_lab.telemetry.events.simpy import known_unit
-from foundation_lab.time_units import from_seconds
+from foundation_lab.units.clock import Clock
+from foundation_lab.units.formatting import printable
+from foundation_lab.units.model_time import from_seconds
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Mapping, Sequence

@@ -32,10 +32,10 @@ from typing import TYPE_CHECKING, Any, Final
 import numpy as np
 import polars as pl
 
-from foundation_lab.instants import passed
 from foundation_lab.recording.storage.columnwise import empty
 from foundation_lab.recording.storage.row_numbers import BLOCK, ends_of_chains, or_null
 from foundation_lab.telemetry.pattern import StoredName
+from foundation_lab.units.instants import passed
 
 if TYPE_CHECKING:
     from collections.abc import Iterator

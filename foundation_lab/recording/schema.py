@@ -10,14 +10,14 @@ from typing import Any, Final
 
 import msgspec
 
-from foundation_lab.presentation.prose import Note
+from foundation_lab.prose import Note
 from foundation_lab.recording.followed_work import Estimate, FollowedWork, LaterWork
 from foundation_lab.recording.objectives.declaring import Objective
 from foundation_lab.telemetry.call_parts import CallPart
 from foundation_lab.telemetry.entity_facts import EntityFacts
 from foundation_lab.telemetry.resource_facts import ResourceFacts
 from foundation_lab.telemetry.store_facts import StoreFacts
-from foundation_lab.time_units import TimeUnit
+from foundation_lab.units.model_time import TimeUnit
 
 FORMAT_VERSION = 1
 """Incremented when an older version of the package could misread a new recording."""

@@ -12,16 +12,16 @@ from inspect import signature
 from operator import is_
 from typing import TYPE_CHECKING, Any, Final, cast
 
-from foundation_lab.quantities import as_seconds
 from foundation_lab.recording.time_units import unit_of_clock
 from foundation_lab.recording.work.rows import TIME_UNIT
-from foundation_lab.time_units import (
+from foundation_lab.units.model_time import (
     TimeUnit,
     has_unit,
     is_scaled,
     warn_if_unit_is_unknown,
     with_unit,
 )
+from foundation_lab.units.quantities import as_seconds
 
 if TYPE_CHECKING:
     from foundation_lab._interface.suggestions import Function

@@ -1,7 +1,7 @@
 """Converts the recording of a SimPy model to seconds, once its time unit is declared.
 
 Nothing that reads a recording converts times again. It only asks whether the unit is known, with
-`has_unknown_unit`. `foundation_lab.time_units` states the rules for users.
+`has_unknown_unit`. `foundation_lab.units.model_time` states the rules for users.
 """
 
 from __future__ import annotations
@@ -21,7 +21,7 @@ from foundation_lab.telemetry.events.simpy import (
     known_unit,
 )
 from foundation_lab.telemetry.store_facts import STAY_FIELDS
-from foundation_lab.time_units import SECONDS_IN, TimeUnit, is_scaled, to_seconds
+from foundation_lab.units.model_time import SECONDS_IN, TimeUnit, is_scaled, to_seconds
 
 if TYPE_CHECKING:
     from collections.abc import Sequence

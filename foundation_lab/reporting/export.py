@@ -26,6 +26,8 @@ import msgspec
 import polars as pl
 
 from foundation_lab._interface.suggestions import explains_keywords
+from foundation_lab.analytics.run_tables.summary import summarise
+from foundation_lab.experiments.impact.table import formatter_of
 from foundation_lab.output.file_names import table_stems
 from foundation_lab.output.ownership import export_of, mark_unchanged
 from foundation_lab.output.reservation import reserved
@@ -34,10 +36,8 @@ from foundation_lab.recording.inputs import opened
 from foundation_lab.recording.recording import Recording
 from foundation_lab.recording.storage.batches import written
 from foundation_lab.reporting.documents.result_sheets import summary_sheet
-from foundation_lab.reporting.impact.table import formatter_of
 from foundation_lab.reporting.tables import tables
 from foundation_lab.reporting.workbook import workbook
-from foundation_lab.summary.summary import summarise
 from foundation_lab.telemetry.pattern import StoredName
 
 Format = Literal["parquet", "csv", "xlsx", "json", "otlp", "chrome"]

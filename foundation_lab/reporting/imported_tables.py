@@ -7,16 +7,16 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Final
 
-from foundation_lab.formatting import event_text
+from foundation_lab.analytics.run_tables.description import Column
 from foundation_lab.recording.schema import NO_STATUSES, SAMPLE
-from foundation_lab.summary.description import Column
+from foundation_lab.telemetry.event import event_text
 from foundation_lab.telemetry.events import model
 
 if TYPE_CHECKING:
     from collections.abc import Iterable
 
+    from foundation_lab.analytics.run_tables.summary import Summary
     from foundation_lab.reporting.tables import Table
-    from foundation_lab.summary.summary import Summary
 
 _REQUEST: Final = "foundation.request.finished"
 _WORDS: Final = {_REQUEST: "requests", "call.finished": "calls in requests"}

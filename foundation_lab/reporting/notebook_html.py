@@ -11,16 +11,20 @@ from typing import TYPE_CHECKING, Any, Final
 from weakref import WeakKeyDictionary
 
 from foundation_lab.analytics.analyses.api import percentiles
-from foundation_lab.formatting import (
-    event_text,
-    length_text,
-    number_text,
-    printable,
+from foundation_lab.analytics.objectives.slos.table import MeasuredFaults, verdict_table
+from foundation_lab.analytics.run_tables.description import Bounded, Column, Kind, cell_text
+from foundation_lab.analytics.run_tables.frames import (
+    expression_of,
+    table_named,
 )
+from foundation_lab.analytics.run_tables.requests import ONLY_SUCCESSFUL
+from foundation_lab.analytics.run_tables.streams import periods_table
+from foundation_lab.analytics.run_tables.summary import lazy_summary, service_kinds
+from foundation_lab.charts.palette import GREEN, GREY, RED
+from foundation_lab.documents import markup
+from foundation_lab.documents.card import Card
+from foundation_lab.documents.layout import TextTable
 from foundation_lab.measures.metrics import KEY_PERCENTILES, METRICS
-from foundation_lab.presentation import markup
-from foundation_lab.presentation.card import Card
-from foundation_lab.presentation.table import TextTable
 from foundation_lab.recording import overview
 from foundation_lab.recording.failures.cautions import cautions_on_failures
 from foundation_lab.recording.missing_data import gaps_in
@@ -28,27 +32,19 @@ from foundation_lab.recording.time_units import has_unknown_unit
 from foundation_lab.reporting.agent_sections.findings import key_figures
 from foundation_lab.reporting.imported_tables import has_outcomes, with_known_outcomes
 from foundation_lab.reporting.key_findings import answer_below_verdicts
-from foundation_lab.reporting.palette import GREEN, GREY, RED
 from foundation_lab.reporting.tables import Table, chosen_tables, tables
 from foundation_lab.reporting.views.evidence import Evidence
 from foundation_lab.reporting.views.resources import resources_of
-from foundation_lab.summary.description import Bounded, Column, Kind, cell_text
-from foundation_lab.summary.requests import ONLY_SUCCESSFUL
-from foundation_lab.summary.slos.table import MeasuredFaults, verdict_table
-from foundation_lab.summary.summary import lazy_summary, service_kinds
-from foundation_lab.summary.tables.frames import (
-    expression_of,
-    table_named,
-)
-from foundation_lab.summary.tables.streams import periods_table
+from foundation_lab.telemetry.event import event_text
 from foundation_lab.telemetry.events.simpy import is_simpy_model
+from foundation_lab.units.formatting import length_text, number_text, printable
 
 if TYPE_CHECKING:
     from collections.abc import Collection, Iterable, Sequence
 
-    from foundation_lab.clock import Clock
+    from foundation_lab.analytics.run_tables.summary import Summary
     from foundation_lab.recording.recording import Recording
-    from foundation_lab.summary.summary import Summary
+    from foundation_lab.units.clock import Clock
 
 MOST_EVENTS: Final = 5_000_000
 """Summarising a simulation with more events than this takes several seconds."""

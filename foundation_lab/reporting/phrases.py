@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING
 if TYPE_CHECKING:
     import polars as pl
 
-    from foundation_lab.clock import Clock
+    from foundation_lab.units.clock import Clock
 
 
 def when(times: pl.Series, clock: Clock) -> str:

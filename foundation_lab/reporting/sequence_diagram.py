@@ -9,14 +9,8 @@ from typing import TYPE_CHECKING, Any, Final, TypeAlias
 import polars as pl
 
 from foundation_lab.analytics.calls.session_example import example_session, role_of
-from foundation_lab.formatting import count_text, duration_text
-from foundation_lab.recording.inputs import opens_paths
-from foundation_lab.recording.recording import Recording
-from foundation_lab.recording.sessions.labels import ending_text, noun_for
-from foundation_lab.recording.sessions.table import sessions_of
-from foundation_lab.recording.texts.secrets import without_secrets
-from foundation_lab.reporting.drawing.canvas import empty_chart
-from foundation_lab.reporting.palette import (
+from foundation_lab.charts.drawing.canvas import empty_chart
+from foundation_lab.charts.palette import (
     BLACK,
     BLUE,
     CREAM,
@@ -27,8 +21,13 @@ from foundation_lab.reporting.palette import (
     WHITE,
     translucent,
 )
-from foundation_lab.reporting.plotly.reading import from_plotly
-from foundation_lab.reporting.plotly.writing import base_layout, label
+from foundation_lab.charts.plotly.reading import from_plotly
+from foundation_lab.charts.plotly.writing import base_layout, label
+from foundation_lab.recording.inputs import opens_paths
+from foundation_lab.recording.recording import Recording
+from foundation_lab.recording.sessions.labels import ending_text, noun_for
+from foundation_lab.recording.sessions.table import sessions_of
+from foundation_lab.recording.texts.secrets import without_secrets
 from foundation_lab.reporting.sequence_rows import (
     MOST_ROWS,
     Row,
@@ -37,13 +36,14 @@ from foundation_lab.reporting.sequence_rows import (
     rows_of,
     with_ending,
 )
+from foundation_lab.units.formatting import count_text, duration_text
 
 if TYPE_CHECKING:
     from collections.abc import Iterable
 
-    from foundation_lab.clock import Moment
-    from foundation_lab.reporting.drawing.chart import Chart
-    from foundation_lab.reporting.plotly.figure import Figure
+    from foundation_lab.charts.drawing.chart import Chart
+    from foundation_lab.charts.plotly.figure import Figure
+    from foundation_lab.units.clock import Moment
 
 ROW_PIXELS: Final = 26
 ROWS_BETWEEN_NAMES: Final = 18
@@ -103,7 +103,7 @@ def sequence_diagram(
         >>> charts.sequence_diagram(recording, request=first).layout.title.text[:22]
         'A vote completed after'
     """
-    from foundation_lab.reporting.plotly import figure  # noqa: PLC0415  (reports need no plotly)
+    from foundation_lab.charts.plotly import figure  # noqa: PLC0415  (reports need no plotly)
 
     parts = _diagram(messages, fold=fold, agent=agent, request=request, start=start, end=end)
     return figure.figure_of(_NO_MESSAGES) if parts is None else figure.figure_of_parts(*parts)

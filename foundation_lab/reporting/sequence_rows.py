@@ -14,14 +14,14 @@ import polars as pl
 from foundation_lab.analytics.arguments import require_columns
 from foundation_lab.analytics.calls.messages import messages, select_messages
 from foundation_lab.analytics.frames import require_recording, seconds_in
-from foundation_lab.formatting import count_text, moment_text
-from foundation_lab.instants import passed, reached
 from foundation_lab.recording.recording import Recording
 from foundation_lab.recording.sessions.legacy import NO_RESULT
 from foundation_lab.recording.sessions.table import sessions_of
 from foundation_lab.recording.texts.secrets import without_secrets
 from foundation_lab.telemetry.events import coordination
 from foundation_lab.telemetry.pattern import StoredName
+from foundation_lab.units.formatting import count_text, moment_text
+from foundation_lab.units.instants import passed, reached
 
 MOST_ROWS: Final = 300
 MOST_FOLDED: Final = 20_000

@@ -7,7 +7,8 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from typing import TYPE_CHECKING, Any, Final, TypeAlias
 
-from foundation_lab.presentation.values import (
+from foundation_lab.analytics.run_tables.description import Column, Table
+from foundation_lab.units.values import (
     COUNT,
     NUMBER,
     PER_SECOND,
@@ -17,13 +18,12 @@ from foundation_lab.presentation.values import (
     TIME,
     Formatter,
 )
-from foundation_lab.summary.description import Column, Table
 
 if TYPE_CHECKING:
-    from foundation_lab.summary.description import Kind
+    from foundation_lab.analytics.run_tables.description import Kind
 
 Units: TypeAlias = Mapping[str, str | Sequence[str]]
-"""For each column of measurements, a unit from `presentation.values`, or else one for each row."""
+"""For each column of measurements, a unit from `units.values`, or else one for each row."""
 
 MODEL_TIME: Final = "model time"
 PER_MODEL_TIME: Final = "1/model time"

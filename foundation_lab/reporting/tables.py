@@ -6,13 +6,13 @@ from collections.abc import Callable
 from operator import attrgetter
 from typing import Any
 
+from foundation_lab.analytics.run_tables.description import Column, Table, cell_text, figures
+from foundation_lab.analytics.run_tables.incidents import fault_plans
+from foundation_lab.analytics.run_tables.requests import Client
+from foundation_lab.analytics.run_tables.simpy_models import model_stores, table_on_clock
+from foundation_lab.analytics.run_tables.streams import periods_table
+from foundation_lab.analytics.run_tables.summary import Summary, service_kinds
 from foundation_lab.recording.dataframes import is_pandas
-from foundation_lab.summary.description import Column, Table, cell_text, figures
-from foundation_lab.summary.incidents import fault_plans
-from foundation_lab.summary.requests import Client
-from foundation_lab.summary.simpy_models import model_stores, table_on_clock
-from foundation_lab.summary.summary import Summary, service_kinds
-from foundation_lab.summary.tables.streams import periods_table
 
 __all__ = ["Column", "Table", "cell_text", "descriptions", "table_of", "tables"]
 

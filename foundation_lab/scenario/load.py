@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING, Any
 
 from pydantic import ValidationError
 
-from foundation_lab._commands.shell import quoted
+from foundation_lab._shell_hints.shell import quoted
 from foundation_lab.errors import InvalidFile, nearest
 from foundation_lab.output.reservation import expanded
 from foundation_lab.recording.storage.forks import require_threads

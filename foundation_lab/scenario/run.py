@@ -16,7 +16,6 @@ from pydantic import ValidationError
 
 from foundation_lab.errors import InvalidRecording, SimulationFailed
 from foundation_lab.faults.outside import UNCHANGED, FaultChanges
-from foundation_lab.instants import after
 from foundation_lab.output.reservation import whole_or_interrupted
 from foundation_lab.recording.objectives.stored import objectives_in, scenario_for_today
 from foundation_lab.recording.origin import made_by
@@ -25,7 +24,8 @@ from foundation_lab.scenario.model import Scenario
 from foundation_lab.scenario.what_if.changes import before_what_ifs, remembering, with_what_ifs
 from foundation_lab.simulation.completion import complete
 from foundation_lab.simulation.ending.drain import drained
-from foundation_lab.time_units import from_seconds
+from foundation_lab.units.instants import after
+from foundation_lab.units.model_time import from_seconds
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Sequence

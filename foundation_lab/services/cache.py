@@ -10,18 +10,18 @@ import msgspec
 import simpy
 
 from foundation_lab.errors import DeadlinePassed, ServiceDown
-from foundation_lab.instants import reached
-from foundation_lab.quantities import (
-    PositiveSeconds,
-    ShareBelowOne,
-    Whole,
-    converts_arguments,
-)
 from foundation_lab.services.service import Service
 from foundation_lab.simulation.invocation import error_name, invoke
 from foundation_lab.simulation.kernel.process import Process
 from foundation_lab.simulation.kernel.waiting import Wait
 from foundation_lab.telemetry import events
+from foundation_lab.units.instants import reached
+from foundation_lab.units.quantities import (
+    PositiveSeconds,
+    ShareBelowOne,
+    Whole,
+    converts_arguments,
+)
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Generator, Hashable

@@ -12,15 +12,6 @@ from typing import Any, ClassVar
 from foundation_lab.distributions.distribution import Distribution, as_distribution
 from foundation_lab.faults import Fault
 from foundation_lab.faults.impairments import OF_WHOLE_CALLS, SLOWING
-from foundation_lab.instants import reached
-from foundation_lab.quantities import (
-    PositiveSeconds,
-    Seconds,
-    Whole,
-    converts_arguments,
-    positive,
-    whole,
-)
 from foundation_lab.services.custom.job_log import JobLog
 from foundation_lab.services.custom.jobs import Job, Jobs
 from foundation_lab.services.custom.methods import (
@@ -41,6 +32,15 @@ from foundation_lab.simulation.invocation import invoke
 from foundation_lab.simulation.kernel.process import Process
 from foundation_lab.telemetry import events
 from foundation_lab.telemetry.resource_facts import ResourceFacts
+from foundation_lab.units.instants import reached
+from foundation_lab.units.quantities import (
+    PositiveSeconds,
+    Seconds,
+    Whole,
+    converts_arguments,
+    positive,
+    whole,
+)
 
 
 def _any_signature(method: Method) -> Method:

@@ -7,7 +7,8 @@ from typing import Any, Final
 
 import msgspec
 
-from foundation_lab.quantities import (
+from foundation_lab.services.service import Health
+from foundation_lab.units.quantities import (
     PositiveSeconds,
     Seconds,
     Whole,
@@ -15,7 +16,6 @@ from foundation_lab.quantities import (
     positive,
     whole,
 )
-from foundation_lab.services.service import Health
 
 GOOD: Final = (Health.HEALTHY, Health.DEGRADED)
 """Results that count as a success: a degraded target still serves requests."""

@@ -6,7 +6,6 @@ from collections import deque
 from typing import TYPE_CHECKING, Any, ClassVar, NamedTuple
 
 from foundation_lab.errors import Throttled
-from foundation_lab.quantities import Seconds, Whole, converts_arguments
 from foundation_lab.services.policy import Classifier, classifier
 from foundation_lab.services.retry.budget import RetryBudget, as_budget, label_of, pay
 from foundation_lab.services.service import CountingService
@@ -15,6 +14,7 @@ from foundation_lab.simulation.kernel.process import ABANDONED
 from foundation_lab.simulation.kernel.timer import Timer
 from foundation_lab.simulation.kernel.waiting import trigger
 from foundation_lab.telemetry import events
+from foundation_lab.units.quantities import Seconds, Whole, converts_arguments
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Generator

@@ -16,10 +16,10 @@ from foundation_lab.faults import (
     Reset,
     broken,
 )
-from foundation_lab.quantities import Duration, PositiveSeconds, Share, converts_arguments
 from foundation_lab.services.service import CountingService
 from foundation_lab.simulation.invocation import invoke
 from foundation_lab.telemetry import events
+from foundation_lab.units.quantities import Duration, PositiveSeconds, Share, converts_arguments
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Generator

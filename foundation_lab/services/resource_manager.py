@@ -6,7 +6,6 @@ from functools import partial
 from typing import TYPE_CHECKING, Any, ClassVar
 
 from foundation_lab.errors import ResourceExhausted, ServiceDown, TimedOut, UnknownName
-from foundation_lab.quantities import Seconds, converts_arguments, whole
 from foundation_lab.services.lease import Lease
 from foundation_lab.services.service import Health, Service
 from foundation_lab.simulation.arguments import length, with_method
@@ -16,6 +15,7 @@ from foundation_lab.simulation.queues.slots import Slots
 from foundation_lab.simulation.queues.usage_log import UsageLog
 from foundation_lab.telemetry import events
 from foundation_lab.telemetry.resource_facts import HOLDING, ResourceFacts
+from foundation_lab.units.quantities import Seconds, converts_arguments, whole
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Generator, Mapping

@@ -11,8 +11,6 @@ from typing import TYPE_CHECKING, Any, ClassVar
 
 from foundation_lab.errors import ServiceDown, warn_without_failing
 from foundation_lab.faults.impairments import OF_WHOLE_CALLS, SLOWING
-from foundation_lab.instants import passed
-from foundation_lab.quantities import PositiveSeconds, converts_arguments
 from foundation_lab.services.custom.methods import (
     USUAL_CALLS,
     Method,
@@ -26,6 +24,8 @@ from foundation_lab.simulation.invocation import error_name
 from foundation_lab.telemetry import events
 from foundation_lab.telemetry.callbacks import start_work
 from foundation_lab.telemetry.event import Event
+from foundation_lab.units.instants import passed
+from foundation_lab.units.quantities import PositiveSeconds, converts_arguments
 
 if TYPE_CHECKING:
     from collections.abc import Generator

@@ -12,7 +12,7 @@ from contextlib import contextmanager
 from numbers import Real
 from typing import TYPE_CHECKING, Final
 
-from foundation_lab.quantities import MOST_REQUESTS
+from foundation_lab.units.quantities import MOST_REQUESTS
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator

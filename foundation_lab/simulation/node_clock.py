@@ -9,7 +9,7 @@ from __future__ import annotations
 import math
 from typing import TYPE_CHECKING, ClassVar, Protocol, Self
 
-from foundation_lab.quantities import SignedSeconds, converts_arguments
+from foundation_lab.units.quantities import SignedSeconds, converts_arguments
 
 if TYPE_CHECKING:
     from foundation_lab.simulation.engine import Simulation

@@ -6,9 +6,9 @@ import sys
 from contextlib import contextmanager
 from typing import TYPE_CHECKING
 
-from foundation_lab.instants import passed, tick_number, window_number
 from foundation_lab.simulation.kernel.instant_hooks import InstantEndHook, only_hooks_left
 from foundation_lab.telemetry.application.listeners import Listener
+from foundation_lab.units.instants import passed, tick_number, window_number
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterable, Iterator

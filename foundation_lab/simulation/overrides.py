@@ -6,7 +6,7 @@ from collections.abc import Collection, Iterable, Mapping
 from typing import Final
 
 from foundation_lab.errors import warn_without_failing
-from foundation_lab.quantities import as_seconds, plain
+from foundation_lab.units.quantities import as_seconds, plain
 
 _OPTIONS: Final = {"horizon": "until"}
 """The scenario keys whose option has a different name."""

@@ -7,10 +7,10 @@ from typing import TYPE_CHECKING, Any
 
 import simpy
 
-from foundation_lab.quantities import as_whole_number
 from foundation_lab.simulation.invocation import ignore_failure, invoke
 from foundation_lab.simulation.kernel.process import ABANDONED
 from foundation_lab.simulation.kernel.waiting import Ongoing, is_awaitable
+from foundation_lab.units.quantities import as_whole_number
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Generator, Iterable

@@ -7,9 +7,9 @@ from typing import TYPE_CHECKING
 
 from msgspec import structs
 
-from foundation_lab.formatting import count_text
-from foundation_lab.presentation.markdown import table_cell
+from foundation_lab.documents.markdown import table_cell
 from foundation_lab.sleep_audit.finding import MEANINGS
+from foundation_lab.units.formatting import count_text
 
 if TYPE_CHECKING:
     from rich.console import RenderableType

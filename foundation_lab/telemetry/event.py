@@ -287,6 +287,15 @@ def check_field_name(event_name: str, field: str) -> None:
         )
 
 
+def event_text(name: str) -> str:
+    """Return the name of an event as summaries, reports and documentation write it.
+
+    >>> event_text("foundation.retry.backoff"), event_text("shop.order.paid")
+    ('retry.backoff', 'shop.order.paid')
+    """
+    return name.removeprefix(f"{NAMESPACE}.")
+
+
 def is_dotted(name: str) -> bool:
     """Return whether `name` consists of two or more words joined by dots."""
     words = name.split(".")

@@ -9,7 +9,6 @@ from typing import Any, Final
 import msgspec
 
 from foundation_lab.errors import UnknownName
-from foundation_lab.quantities import plain
 from foundation_lab.telemetry.event import (
     NAMESPACE,
     RESERVED_FIELDS,
@@ -22,6 +21,7 @@ from foundation_lab.telemetry.event import (
     fields_of,
 )
 from foundation_lab.telemetry.pattern import EventName, OwnName, resolve
+from foundation_lab.units.quantities import plain
 
 _COMMON_ATTRIBUTES: Final = {name: name for name in RESERVED_FIELDS} | {"event": "name"}
 """The attribute of `Record` for each column that the event bus fills."""

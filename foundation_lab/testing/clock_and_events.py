@@ -6,7 +6,6 @@ import math
 from typing import TYPE_CHECKING, Any
 
 from foundation_lab.errors import SchedulingError
-from foundation_lab.quantities import Seconds, as_seconds
 from foundation_lab.testing.expecting.failure_message import (
     compose,
     describe_ending,
@@ -18,6 +17,7 @@ from foundation_lab.testing.following.run_until import (
     run_until_settled,
 )
 from foundation_lab.testing.past_events import plain_rows
+from foundation_lab.units.quantities import Seconds, as_seconds
 
 if TYPE_CHECKING:
     import pandas as pd

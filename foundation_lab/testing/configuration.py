@@ -47,7 +47,7 @@ class Settings:
             message = f"same_instant must be at least 1 step, got {self.same_instant!r}"
             raise ValueError(message)
         if self.wall is not None:
-            from foundation_lab.quantities import seconds  # noqa: PLC0415  (for a fast start)
+            from foundation_lab.units.quantities import seconds  # noqa: PLC0415  (for a fast start)
 
             object.__setattr__(self, "wall", seconds(self.wall, "wall"))
         if self.wall is not None and not self.wall > 0:
@@ -55,7 +55,7 @@ class Settings:
                 f"wall must be a positive number of seconds or None, got {self.wall!r}"
             )
         if not isinstance(self.real_wait, float):
-            from foundation_lab.quantities import seconds  # noqa: PLC0415  (for a fast start)
+            from foundation_lab.units.quantities import seconds  # noqa: PLC0415  (for a fast start)
 
             object.__setattr__(self, "real_wait", seconds(self.real_wait, "real_wait"))
         if not self.real_wait >= 0:

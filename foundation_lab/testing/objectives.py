@@ -30,12 +30,12 @@ def warn_of_objectives(sim: Simulation) -> None:
 
 
 def _problems(sim: Simulation) -> Iterator[str]:
-    from foundation_lab.presentation.prose import plain
+    from foundation_lab.analytics.objectives.indicators.doubts import doubt_on
+    from foundation_lab.analytics.objectives.slos.table import label_of, on_directions
+    from foundation_lab.analytics.objectives.verdicts import objectives
+    from foundation_lab.prose import plain
     from foundation_lab.recording.objectives.judged import was_judged
     from foundation_lab.recording.objectives.stored import objectives_in
-    from foundation_lab.summary.indicators.doubts import doubt_on
-    from foundation_lab.summary.objectives import objectives
-    from foundation_lab.summary.slos.table import label_of, on_directions
     from foundation_lab.testing.vacuity.subject import Subject
 
     # A fixture may declare objectives for tests that only inspect the model.

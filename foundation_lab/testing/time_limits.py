@@ -10,7 +10,7 @@ from datetime import timedelta
 from numbers import Real
 from typing import Any, Final
 
-from foundation_lab.quantities import seconds
+from foundation_lab.units.quantities import seconds
 
 _UNIT: Final = r"(_(s|secs?|seconds|ms))?"
 _SURE: Final = re.compile(rf"(timeout|time_limit|within){_UNIT}")

@@ -6,7 +6,7 @@ import re
 from typing import TYPE_CHECKING, Any, NamedTuple
 from weakref import WeakKeyDictionary
 
-from foundation_lab._commands.shell import command_line, relative_path
+from foundation_lab._shell_hints.shell import command_line, relative_path
 from foundation_lab.testing.configuration import current
 
 if TYPE_CHECKING:

@@ -17,7 +17,7 @@ from traceback import walk_stack
 from types import FrameType
 from typing import Any, Final
 
-from foundation_lab._commands.shell import quoted
+from foundation_lab._shell_hints.shell import quoted
 from foundation_lab.simulation.asyncio_loop.poller import poller_of
 from foundation_lab.simulation.engine import Simulation
 from foundation_lab.simulation.kernel.process import MainProgramError, Process

@@ -24,12 +24,12 @@ from contextlib import contextmanager
 from math import inf
 from typing import Any, Final
 
-from foundation_lab.instants import passed
 from foundation_lab.simulation.asyncio_loop.clocks.clock import Clock
 from foundation_lab.simulation.asyncio_loop.limits import MET, Limit
 from foundation_lab.simulation.asyncio_loop.loop import END_OF_SLEEP
 from foundation_lab.simulation.asyncio_loop.standalone import StandaloneLoop
 from foundation_lab.simulation.patching.patches import Patch, replaced, undone_by
+from foundation_lab.units.instants import passed
 from foundation_lab.virtual_runtime.line_count import LineCount
 from foundation_lab.virtual_runtime.threads.locks import VirtualLock, ident_of_running
 from foundation_lab.virtual_runtime.threads.scheduler import ThreadScheduler

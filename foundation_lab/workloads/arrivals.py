@@ -14,8 +14,8 @@ from typing import TYPE_CHECKING, Literal, NamedTuple, Protocol
 
 import msgspec
 
-from foundation_lab.instants import reached
-from foundation_lab.quantities import (
+from foundation_lab.units.instants import reached
+from foundation_lab.units.quantities import (
     NonEmpty,
     NotNegative,
     PerSecond,

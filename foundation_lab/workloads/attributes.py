@@ -7,7 +7,7 @@ from collections.abc import Mapping
 from itertools import accumulate
 from typing import TYPE_CHECKING, TypeAlias
 
-from foundation_lab.quantities import positive
+from foundation_lab.units.quantities import positive
 
 if TYPE_CHECKING:
     from collections.abc import Callable

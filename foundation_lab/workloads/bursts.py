@@ -9,8 +9,8 @@ from typing import TYPE_CHECKING
 import msgspec
 
 from foundation_lab.distributions.distribution import Distribution, as_distribution, exponential
-from foundation_lab.instants import reached
-from foundation_lab.quantities import (
+from foundation_lab.units.instants import reached
+from foundation_lab.units.quantities import (
     NonEmpty,
     PerSecond,
     PositiveDuration,

@@ -5,7 +5,7 @@ from __future__ import annotations
 import math
 from collections.abc import Sequence
 
-from foundation_lab.quantities import (
+from foundation_lab.units.quantities import (
     NonEmpty,
     PerSecond,
     PositivePerSecond,

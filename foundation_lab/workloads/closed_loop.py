@@ -15,8 +15,11 @@ from typing import TYPE_CHECKING, Any
 import simpy
 
 from foundation_lab.distributions.distribution import as_distribution
-from foundation_lab.instants import reached
-from foundation_lab.quantities import (
+from foundation_lab.simulation.arguments import a_function
+from foundation_lab.simulation.ending.foreign import warn_if_foreign
+from foundation_lab.telemetry import events
+from foundation_lab.units.instants import reached
+from foundation_lab.units.quantities import (
     MOST_OBJECTS,
     Duration,
     ManyOrZero,
@@ -25,9 +28,6 @@ from foundation_lab.quantities import (
     many,
     positive,
 )
-from foundation_lab.simulation.arguments import a_function
-from foundation_lab.simulation.ending.foreign import warn_if_foreign
-from foundation_lab.telemetry import events
 from foundation_lab.workloads.request import Sender, load_factor
 
 if TYPE_CHECKING:

@@ -12,7 +12,6 @@ from functools import partial
 from inspect import getgeneratorlocals
 from typing import TYPE_CHECKING, Any, ClassVar
 
-from foundation_lab.instants import reached
 from foundation_lab.simulation.invocation import error_name, invoke
 from foundation_lab.simulation.mistakes import (
     hint_for,
@@ -22,6 +21,7 @@ from foundation_lab.simulation.mistakes import (
 )
 from foundation_lab.telemetry import events
 from foundation_lab.telemetry.context import NO_CAUSE, Context
+from foundation_lab.units.instants import reached
 from foundation_lab.workloads.attributes import Attributes, drawing
 
 if TYPE_CHECKING:

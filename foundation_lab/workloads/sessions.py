@@ -13,10 +13,16 @@ from typing import TYPE_CHECKING, Any, Protocol
 import msgspec
 
 from foundation_lab.distributions.distribution import Distribution, as_distribution
-from foundation_lab.quantities import Duration, Seconds, Whole, convert_fields, converts_arguments
 from foundation_lab.simulation.arguments import a_function
 from foundation_lab.telemetry import events
 from foundation_lab.telemetry.context import NO_CAUSE, Context
+from foundation_lab.units.quantities import (
+    Duration,
+    Seconds,
+    Whole,
+    convert_fields,
+    converts_arguments,
+)
 from foundation_lab.workloads.workload import Workload
 
 if TYPE_CHECKING:

@@ -10,7 +10,8 @@ from typing import TYPE_CHECKING, Any
 
 import msgspec
 
-from foundation_lab.quantities import (
+from foundation_lab.simulation.arguments import a_function
+from foundation_lab.units.quantities import (
     Many,
     Positive,
     PositiveSeconds,
@@ -20,7 +21,6 @@ from foundation_lab.quantities import (
     checks_itself,
     converts_arguments,
 )
-from foundation_lab.simulation.arguments import a_function
 from foundation_lab.workloads.arrivals import Timestamps, Volume, timestamps
 from foundation_lab.workloads.resampling import Resampled
 from foundation_lab.workloads.workload import Workload

@@ -10,13 +10,13 @@ import math
 from functools import partial
 from typing import TYPE_CHECKING, Any
 
-from foundation_lab.instants import reached
-from foundation_lab.quantities import Many, checks_itself, converts_arguments
 from foundation_lab.simulation.arguments import a_function, whole_or_none, with_method
 from foundation_lab.simulation.ending.foreign import warn_if_foreign
 from foundation_lab.simulation.queues.slots import Slots
 from foundation_lab.telemetry import events
 from foundation_lab.telemetry.context import NO_CAUSE, Context
+from foundation_lab.units.instants import reached
+from foundation_lab.units.quantities import Many, checks_itself, converts_arguments
 from foundation_lab.workloads.arrivals import Volume
 from foundation_lab.workloads.request import Sender, entered, load_factor, over, request
 

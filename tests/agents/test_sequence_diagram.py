@@ -11,9 +11,9 @@ import pytest
 from foundation_lab import Crash, Simulation, inject, lab
 from foundation_lab.agents import Network
 from foundation_lab.analytics import known_messages, messages
-from foundation_lab.formatting import duration_text
 from foundation_lab.reporting import charts
 from foundation_lab.reporting.sequence_diagram import mermaid, sequence_diagram
+from foundation_lab.units.formatting import duration_text
 from tests.food_delivery import food_delivery
 
 

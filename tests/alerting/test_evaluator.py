@@ -6,7 +6,7 @@ import pytest
 from hypothesis import given, strategies as st
 
 from foundation_lab.alerting import Evaluator, PatternRule, ThresholdRule
-from foundation_lab.instants import after
+from foundation_lab.units.instants import after
 from tests.alerting.driving import BREAKER, REQUEST, Drive
 
 

@@ -12,7 +12,7 @@ from foundation_lab.analytics import outcomes
 from foundation_lab.analytics.display import About, about_of, described
 from foundation_lab.analytics.outcomes import Outcome
 from foundation_lab.analytics.runs import stacked
-from foundation_lab.presentation.prose import Note
+from foundation_lab.prose import Note
 
 SAID = "rose from 22 ms to 4 s (not statistically significant)"
 CAUTION = Note(f"the median {SAID}", outcomes.next_step(None))

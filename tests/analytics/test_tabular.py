@@ -8,7 +8,7 @@ from typing import Any
 import pytest
 
 from foundation_lab import lab
-from foundation_lab.reporting.impact.result import Impact
+from foundation_lab.experiments.impact.result import Impact
 
 
 @pytest.fixture(scope="module", params=["Analysis", "Changes", "Impact"])

@@ -24,8 +24,8 @@ from foundation_lab.recording.recording import Recording
 from foundation_lab.services import Backend
 from foundation_lab.telemetry import catalogue
 from tests.cli.running import ROOT, command_line, names, process, refused
+from tests.platforms import WINDOWS, not_on_windows
 from tests.scenario.shop import SHOP, quiet_shop, shop
-from tests.systems import WINDOWS, not_on_windows
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator

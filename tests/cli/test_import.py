@@ -12,7 +12,7 @@ from foundation_lab.recording.recording import Recording
 from tests.cli.running import command_line, names, process, refused
 from tests.formats import random_traces
 from tests.formats.samples import write_lines
-from tests.systems import needs
+from tests.platforms import needs
 
 
 def test_options_apply_to_all_files(tmp_path):

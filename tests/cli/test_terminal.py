@@ -4,7 +4,7 @@ from typing import Any
 import pytest
 
 from foundation_lab.cli.printing.run_tables import tables_of_recording
-from foundation_lab.presentation.card import Card
+from foundation_lab.documents.card import Card
 from foundation_lab.reporting import summarise
 from foundation_lab.scenario.build import build
 from foundation_lab.scenario.model import Scenario

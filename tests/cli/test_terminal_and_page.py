@@ -6,7 +6,7 @@ from typer.testing import CliRunner
 
 from foundation_lab.cli import app
 from foundation_lab.cli.printing import terminal
-from foundation_lab.presentation.card import Card
+from foundation_lab.documents.card import Card
 from foundation_lab.reporting import summarise
 from foundation_lab.reporting.report import render
 from foundation_lab.telemetry import events as e

@@ -6,7 +6,8 @@ import pytest
 
 from foundation_lab import lab
 from foundation_lab.experiments.metrics import Limit
-from foundation_lab.measures.open_figures import OpenFigure, gap_between
+from foundation_lab.measures.open_figures import gap_between
+from foundation_lab.units.values import OpenFigure
 
 SHOP = """
 name: shop

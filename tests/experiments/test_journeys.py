@@ -8,8 +8,8 @@ import pytest
 import simpy
 
 from foundation_lab import Backend, Consumer, Queue, Simulation, Workload, lab, poisson
+from foundation_lab.analytics.objectives.verdicts import objectives
 from foundation_lab.errors import UnknownName
-from foundation_lab.summary.objectives import objectives
 from tests.cli.running import command_line
 
 SHOP = """

@@ -5,6 +5,8 @@ import math
 import numpy as np
 import pytest
 
+from foundation_lab.analytics.run_tables.measures import Latency
+from foundation_lab.analytics.run_tables.requests import Client
 from foundation_lab.errors import UnknownName
 from foundation_lab.experiments.metrics import (
     Limit,
@@ -18,8 +20,6 @@ from foundation_lab.experiments.metrics import (
 from foundation_lab.experiments.outcome import Outcome
 from foundation_lab.recording.aggregates.sketch import Sample
 from foundation_lab.recording.work.kinds import SESSIONS
-from foundation_lab.summary.measures import Latency
-from foundation_lab.summary.requests import Client
 from tests.experiments import made_up
 
 SAMPLE = Sample.of(np.arange(1.0, 1001))

@@ -12,7 +12,7 @@ import pytest
 
 from foundation_lab import formats
 from foundation_lab.errors import InvalidFile
-from tests.systems import needs
+from tests.platforms import needs
 
 LINE = b'::1 - - [02/Mar/2026:12:00:01 +0000] "GET /cart HTTP/1.1" 200 612 0.250\n'
 

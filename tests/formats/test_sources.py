@@ -5,7 +5,7 @@ import pytest
 from foundation_lab import formats
 from tests.formats import random_traces
 from tests.formats.samples import write_lines
-from tests.systems import link
+from tests.platforms import link
 
 SPANS = random_traces.random_spans(2, 12)
 LINES = random_traces.otlp_lines(SPANS)

@@ -17,7 +17,7 @@ from foundation_lab.reporting.key_findings.imported_requests import reasons
 from foundation_lab.reporting.views.evidence import Evidence
 from tests.formats.span_writers import Spans
 from tests.investigation import stoppable_server
-from tests.systems import needs
+from tests.platforms import needs
 
 DATABASE = {"db.system": "postgresql"}
 

@@ -18,8 +18,8 @@ def get_code(loader, name, original=SourceFileLoader.get_code):
 def outputs(folder):
     import foundation_lab as fl
     from foundation_lab import lab
+    from foundation_lab.analytics.run_tables.streams import streams_table
     from foundation_lab.reporting import summarise
-    from foundation_lab.summary.tables.streams import streams_table
 
     def model(seed=1, seconds=0.25):
         sim = fl.Simulation(seed)

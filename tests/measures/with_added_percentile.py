@@ -34,8 +34,8 @@ def outputs(folder):
     import polars as pl
 
     from foundation_lab import formats, lab
-    from foundation_lab.formatting import duration_text
-    from foundation_lab.summary.tables.streams import streams_table
+    from foundation_lab.analytics.run_tables.streams import streams_table
+    from foundation_lab.units.formatting import duration_text
 
     loads = {}
 

@@ -12,7 +12,7 @@ from bs4 import BeautifulSoup
 from nbclient.exceptions import CellTimeoutError, DeadKernelError
 
 from docs.notebook_pages import client_for
-from foundation_lab.reporting.plotly.theme import notebook_style
+from foundation_lab.charts.plotly.theme import notebook_style
 
 FOLDER = Path(__file__).parents[2] / "notebooks"
 NOTEBOOKS = sorted(FOLDER.glob("*.ipynb"))

@@ -7,7 +7,7 @@ import pytest
 from foundation_lab import lab
 from foundation_lab.output.scratch import DiskFull, disk_named
 from foundation_lab.reporting.export import _WRITERS
-from tests.systems import only_on_linux
+from tests.platforms import only_on_linux
 
 FILES = {
     "parquet": "events.parquet",

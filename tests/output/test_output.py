@@ -19,8 +19,8 @@ from foundation_lab.output.reservation import reserved
 from foundation_lab.output.scratch import DiskFull, Scratch, disk_named
 from foundation_lab.recording.recording import Recording
 from foundation_lab.reporting import export, write_report
+from tests.platforms import WINDOWS, link, needs
 from tests.recording.models import SEED, busy
-from tests.systems import WINDOWS, link, needs
 
 ROOT = Path(__file__).parents[2]
 

@@ -11,7 +11,7 @@ from typer.testing import CliRunner
 
 from foundation_lab import Backend, Outage, Simulation, Window, Workload, inject, lab, poisson
 from foundation_lab.cli.app import app
-from foundation_lab.experiments.replays.counterfactuals import counterfactual_for_report
+from foundation_lab.experiments.impact.counterfactuals import counterfactual_for_report
 from foundation_lab.output import progress
 from foundation_lab.output.progress import Progress
 from foundation_lab.reporting.views.live import LiveFigure

@@ -2,11 +2,12 @@ import pickle
 
 import pytest
 
-from foundation_lab.clock import Clock
-from foundation_lab.presentation.card import Card
-from foundation_lab.presentation.prose import Note, code, plain
-from foundation_lab.presentation.table import Strong, TextTable
-from foundation_lab.presentation.values import PER_SECOND, SECONDS, SHARE, TIME, Formatter
+from foundation_lab.documents.card import Card
+from foundation_lab.documents.cells import Strong
+from foundation_lab.documents.layout import TextTable
+from foundation_lab.prose import Note, code, plain
+from foundation_lab.units.clock import Clock
+from foundation_lab.units.values import PER_SECOND, SECONDS, SHARE, TIME, Formatter
 
 CARD = Card(
     "`web` is slow.",

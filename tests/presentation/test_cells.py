@@ -2,8 +2,8 @@
 
 import polars as pl
 
-from foundation_lab.presentation.card import Card
-from foundation_lab.presentation.cells import with_frame
+from foundation_lab.documents.card import Card
+from foundation_lab.documents.frame_cards import with_frame
 
 
 def test_columns_are_written_by_their_kind():

@@ -2,9 +2,10 @@
 
 import pytest
 
-from foundation_lab.presentation import markdown
-from foundation_lab.presentation.card import Card
-from foundation_lab.presentation.table import Strong, TextTable
+from foundation_lab.documents import markdown
+from foundation_lab.documents.card import Card
+from foundation_lab.documents.cells import Strong
+from foundation_lab.documents.layout import TextTable
 from tests.reporting.pages import rendered
 
 FORMATTING = ["a|b", r"a\|b", "*a*", "__a__", "~~a~~", "[a](b)", "![a](b)", "<b>a</b>", "&amp;"]

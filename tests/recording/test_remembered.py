@@ -27,7 +27,7 @@ from foundation_lab import (
 from foundation_lab.analytics.analyses.anomalies import analysis as anomalies
 from foundation_lab.analytics.analyses.correlations import analysis as correlations
 from foundation_lab.analytics.analyses.trends import analysis as trends
-from foundation_lab.analytics.replays.comparison import WHOLE_RUN, compare
+from foundation_lab.analytics.fault_effects.comparison import WHOLE_RUN, compare
 from foundation_lab.analytics.streams.ledger import ledger_of
 from foundation_lab.recording.remembered import MOST_VALUES, remembered
 from foundation_lab.reporting.report import render

@@ -9,6 +9,7 @@ import foundation_lab as fl
 from foundation_lab import lab
 from foundation_lab.analytics.named_series.grid import Grid
 from foundation_lab.analytics.named_series.service_series import series_of_services
+from foundation_lab.analytics.run_tables.usage import may_end_with_backlog
 from foundation_lab.recording import parents
 from foundation_lab.recording.aggregates.aggregates import Aggregates, partial_aggregates
 from foundation_lab.recording.calls import calls_of, compact_calls
@@ -16,7 +17,6 @@ from foundation_lab.recording.sessions.table import sessions_of, timeline_of
 from foundation_lab.recording.storage import frames, row_numbers
 from foundation_lab.recording.storage.columnwise import conformed, empty, filtered
 from foundation_lab.recording.storage.lookups import columns_at, events_with_ids
-from foundation_lab.summary.usage import may_end_with_backlog
 from foundation_lab.telemetry.events import queue
 from tests.recording.mixed_model import mixed_run
 

@@ -10,10 +10,10 @@ from xml.etree import ElementTree as ET
 
 import numpy as np
 
-from foundation_lab.clock import Clock
+from foundation_lab.charts.page.inline import inline
+from foundation_lab.charts.svg.page import picture
 from foundation_lab.reporting.recording_charts import in_report
-from foundation_lab.reporting.svg.page import picture
-from foundation_lab.reporting.views.inline import inline
+from foundation_lab.units.clock import Clock
 
 CHARTS = ["latency", "throughput", "event_rates", *in_report.CHARTS]
 """The names of the charts that need only a recording."""

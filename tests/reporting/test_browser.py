@@ -7,12 +7,12 @@ import polars as pl
 import pytest
 
 from foundation_lab import formats, lab
+from foundation_lab.charts.drawing.canvas import Canvas
+from foundation_lab.charts.drawing.chart import Axis
+from foundation_lab.charts.drawing.marks import Bars, Points
+from foundation_lab.charts.plotly.figure import figure_of
+from foundation_lab.charts.plotly.theme import notebook_style
 from foundation_lab.reporting import charts, views, write_report
-from foundation_lab.reporting.drawing.canvas import Canvas
-from foundation_lab.reporting.drawing.chart import Axis
-from foundation_lab.reporting.drawing.marks import Bars, Points
-from foundation_lab.reporting.plotly.figure import figure_of
-from foundation_lab.reporting.plotly.theme import notebook_style
 from tests.reporting.chromium import CHROMIUM, FLAGS, FLAWS, NEEDS_CHROMIUM
 from tests.reporting.drawn import assert_near, scale_of
 from tests.reporting.overview.models import depot_run, tenants

@@ -15,8 +15,8 @@ from foundation_lab import (
     exponential,
     lab,
 )
+from foundation_lab.charts.svg.time_axis import Windows
 from foundation_lab.reporting import charts, views
-from foundation_lab.reporting.svg.time_axis import Windows
 from foundation_lab.reporting.views.activity import activity
 
 END, WINDOW = 60, 10

@@ -9,7 +9,7 @@ import pytest
 
 import foundation_lab as fl
 from foundation_lab import lab
-from foundation_lab.reporting.drawing.canvas import MAX_POINTS
+from foundation_lab.charts.drawing.canvas import MAX_POINTS
 from tests.analytics import kinds
 from tests.reporting.overview.models import depot_run
 

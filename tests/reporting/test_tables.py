@@ -2,11 +2,11 @@
 
 import pytest
 
-from foundation_lab.formatting import nice_width, number_text, share_text, unit_of
 from foundation_lab.reporting import cell_text, summarise, tables
 from foundation_lab.reporting.tables import Table
 from foundation_lab.simulation.engine import Simulation
 from foundation_lab.telemetry import events as e
+from foundation_lab.units.formatting import nice_width, number_text, share_text, unit_of
 from tests.reporting.worlds import Script, checkout_under_outage, play
 
 

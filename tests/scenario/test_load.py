@@ -10,9 +10,9 @@ from foundation_lab.errors import InvalidFile
 from foundation_lab.scenario.load import load_scenario
 from foundation_lab.scenario.sections.arrivals import CountArrivals
 from foundation_lab.scenario.sections.workloads import OpenSpec
+from tests.platforms import link
 from tests.scenario.documents.plans import refused
 from tests.scenario.shop import line_of, shop
-from tests.systems import link
 
 if TYPE_CHECKING:
     from pathlib import Path

@@ -14,7 +14,7 @@ import uuid
 import pytest
 
 from foundation_lab.simulation.engine import Simulation
-from tests.systems import needs
+from tests.platforms import needs
 
 
 async def jitter() -> list[float]:

@@ -9,8 +9,8 @@ import msgspec
 import pytest
 
 from foundation_lab.sleep_audit import audit
+from tests.platforms import link
 from tests.sleep_audit.suites import suite
-from tests.systems import link
 
 if TYPE_CHECKING:
     from pathlib import Path

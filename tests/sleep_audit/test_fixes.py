@@ -8,8 +8,8 @@ import pytest
 
 from foundation_lab.errors import MissingExtra
 from foundation_lab.sleep_audit import changes
+from tests.platforms import WINDOWS
 from tests.sleep_audit.suites import suite
-from tests.systems import WINDOWS
 
 if TYPE_CHECKING:
     from pathlib import Path

@@ -7,10 +7,10 @@ from typing import TYPE_CHECKING
 import msgspec
 import pytest
 
+from foundation_lab.analytics.run_tables.aggregate_summary import CountedError
 from foundation_lab.recording.aggregates.aggregates import Aggregates
 from foundation_lab.reporting import AggregateSummary, Summary, summarise, summarise_aggregates
 from foundation_lab.simulation.engine import Simulation
-from foundation_lab.summary.aggregate_summary import CountedError
 from foundation_lab.telemetry import events as e
 from tests.reporting.worlds import Script, checkout_under_outage, play
 

@@ -4,8 +4,8 @@ import simpy
 
 import foundation_lab as fl
 from foundation_lab import lab
+from foundation_lab.analytics.run_tables.bottleneck import among_services, evidence, finding
 from foundation_lab.reporting import summarise
-from foundation_lab.summary.bottleneck import among_services, evidence, finding
 
 
 def test_the_bottleneck_among_services_has_its_waits_and_rejections():

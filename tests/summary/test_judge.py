@@ -5,12 +5,12 @@ import math
 import pytest
 from msgspec.structs import replace
 
-from foundation_lab.measures.measure import Bounds
+from foundation_lab.analytics.objectives.judge import Reading, judge
+from foundation_lab.analytics.objectives.verdicts import objectives_of_totals
+from foundation_lab.analytics.run_tables.measures import Latency
+from foundation_lab.analytics.run_tables.requests import Client
 from foundation_lab.recording.schema import Defect, Facts
-from foundation_lab.summary.judge import Reading, judge
-from foundation_lab.summary.measures import Latency
-from foundation_lab.summary.objectives import objectives_of_totals
-from foundation_lab.summary.requests import Client
+from foundation_lab.units.values import Bounds
 
 NEVER_ENDED = "too many requests never ended"
 

@@ -9,12 +9,12 @@ from pathlib import Path
 import pytest
 
 from foundation_lab import lab
+from foundation_lab.analytics.objectives.verdicts import Verdict
 from foundation_lab.errors import InvalidFile, InvalidRecording
 from foundation_lab.recording.aggregates.aggregates import Aggregates
 from foundation_lab.reporting import Summary, summarise, summarise_aggregates
 from foundation_lab.reporting.report import render
 from foundation_lab.scenario.load import load_scenario
-from foundation_lab.summary.objectives import Verdict
 from tests.cli.running import command_line, refused
 from tests.reporting.pages import read_table
 

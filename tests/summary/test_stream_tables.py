@@ -12,9 +12,9 @@ from foundation_lab import (
     lab,
     timestamps,
 )
+from foundation_lab.analytics.run_tables.streams import periods_table, streams_table
 from foundation_lab.reporting import summarise
 from foundation_lab.reporting.tables import chosen_tables
-from foundation_lab.summary.tables.streams import periods_table, streams_table
 
 
 def periods_of(run):

@@ -9,11 +9,11 @@ import polars as pl
 import pytest
 
 from foundation_lab import formats
+from foundation_lab.analytics.run_tables.failures import failures
+from foundation_lab.analytics.run_tables.incidents import fault_plans
 from foundation_lab.recording.recording import Recording
 from foundation_lab.reporting import Summary, summarise
 from foundation_lab.simulation.engine import Simulation
-from foundation_lab.summary.failures import failures
-from foundation_lab.summary.incidents import fault_plans
 from foundation_lab.telemetry import events as e
 from tests.reporting.worlds import Script, checkout_under_outage, play
 

@@ -4,10 +4,10 @@ import pytest
 from msgspec.structs import replace
 
 from foundation_lab import Backend, Server, Simulation, Timeout, Workload, constant, poisson
+from foundation_lab.analytics.run_tables.requests import Account
+from foundation_lab.analytics.run_tables.services.abandoned import wasted_seconds
 from foundation_lab.recording.work.kinds import work_named
 from foundation_lab.reporting import summarise
-from foundation_lab.summary.requests import Account
-from foundation_lab.summary.services.abandoned import wasted_seconds
 from foundation_lab.telemetry import events as e
 from tests.reporting.worlds import play
 

@@ -1,7 +1,7 @@
 import subprocess
 import sys
 
-from tests.systems import only_on_linux
+from tests.platforms import only_on_linux
 
 PROGRAM = """
 import os, threading

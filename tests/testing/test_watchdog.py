@@ -15,7 +15,7 @@ from foundation_lab.simulation.engine import Simulation
 from foundation_lab.simulation.patching.originals import new_lock, start_thread
 from foundation_lab.testing import virtual_time
 from foundation_lab.testing.watchdog import Watchdog
-from tests.systems import needs
+from tests.platforms import needs
 from tests.testing.inner import run_pytest
 
 if TYPE_CHECKING:

@@ -17,7 +17,7 @@ from foundation_lab import lab
 from foundation_lab.errors import RunInterrupted, SimulationFailed, ignoring_warnings
 from foundation_lab.experiments.reuse.inputs import Watch
 from foundation_lab.simulation.concurrency import pausing, turns
-from tests.systems import needs
+from tests.platforms import needs
 from tests.threads.programs import (
     PATIENCE,
     coroutine,

@@ -1,4 +1,4 @@
-"""Components compare times with `foundation_lab.instants`, not with operators such as ``<``."""
+"""Components compare times with `units.instants`, not with operators such as ``<``."""
 
 from __future__ import annotations
 

@@ -7,7 +7,7 @@ import pytest
 from foundation_lab import Simulation, testing
 from foundation_lab.simulation.asyncio_loop import poller
 from foundation_lab.virtual_runtime.threads import system_waits
-from tests.systems import CAT
+from tests.platforms import CAT
 
 
 @pytest.fixture

@@ -15,7 +15,7 @@ import pytest
 from foundation_lab import Simulation
 from foundation_lab.simulation.patching import originals
 from foundation_lab.testing import virtual_time
-from tests.systems import WINDOWS
+from tests.platforms import WINDOWS
 
 NAMES = [
     *((threading, name) for name in ("Lock", "RLock", "get_ident", "local")),

@@ -10,7 +10,7 @@ from foundation_lab.simulation.patching.patches import (
     replaced_below_mocks,
     undone_by,
 )
-from tests.systems import needs
+from tests.platforms import needs
 
 KINDS = pytest.mark.parametrize("replace", [replaced, replaced_below_mocks])
 

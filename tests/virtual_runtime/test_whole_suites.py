@@ -5,7 +5,7 @@ from unittest import mock
 
 import pytest
 
-from tests.systems import needs
+from tests.platforms import needs
 from tests.testing.inner import run_pytest
 
 pytest_plugins = ["pytester"]

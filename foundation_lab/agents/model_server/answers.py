@@ -9,7 +9,7 @@ from typing import Any, Final, TypeAlias
 import msgspec
 from msgspec.structs import force_setattr, replace
 
-from foundation_lab.quantities import Seconds, as_number, convert_fields, positive
+from foundation_lab.units.quantities import Seconds, as_number, convert_fields, positive
 
 CHARACTERS_PER_TOKEN: Final = 4
 """About the length of a token in English text."""

@@ -8,8 +8,8 @@ from http import HTTPStatus
 from typing import TYPE_CHECKING, Final, TypeAlias
 
 from foundation_lab.agents.model_server.answers import ModelError
-from foundation_lab.quantities import plain, share
 from foundation_lab.simulation.arguments import positive_or_none
+from foundation_lab.units.quantities import plain, share
 
 if TYPE_CHECKING:
     from foundation_lab.simulation.engine import Simulation

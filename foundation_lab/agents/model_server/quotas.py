@@ -8,8 +8,8 @@ from http import HTTPStatus
 from typing import Final
 
 from foundation_lab.agents.model_server.answers import ModelError
-from foundation_lab.quantities import Whole, date_of, whole
 from foundation_lab.services.rate_limiter.limits import LeakyBucket
+from foundation_lab.units.quantities import Whole, date_of, whole
 
 MINUTE: Final = 60.0
 DECIMALS: Final = 6

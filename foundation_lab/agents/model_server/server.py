@@ -11,7 +11,7 @@ from itertools import count
 from typing import TYPE_CHECKING, Any, Final
 from urllib.parse import quote
 
-from foundation_lab._commands.installation import missing
+from foundation_lab._shell_hints.installation import missing
 from foundation_lab.agents.model_server.answers import Answer, ModelAnswer, ModelError
 from foundation_lab.agents.model_server.call import ModelCall
 from foundation_lab.agents.model_server.callers import CALLER, HEADER, Attempts
@@ -19,7 +19,9 @@ from foundation_lab.agents.model_server.failures import Failures
 from foundation_lab.agents.model_server.quotas import Quotas
 from foundation_lab.agents.model_server.storage import Storage
 from foundation_lab.distributions.distribution import as_distribution
-from foundation_lab.quantities import (
+from foundation_lab.simulation.arguments import one_of
+from foundation_lab.telemetry import events
+from foundation_lab.units.quantities import (
     Duration,
     NotNegative,
     Seconds,
@@ -27,8 +29,6 @@ from foundation_lab.quantities import (
     Whole,
     converts_arguments,
 )
-from foundation_lab.simulation.arguments import one_of
-from foundation_lab.telemetry import events
 
 if TYPE_CHECKING:
     from foundation_lab.agents.model_server.http_connection import HttpConnection, HttpRequest

@@ -6,11 +6,11 @@ from typing import TYPE_CHECKING, Any, Self
 
 from foundation_lab.agents.network.message import copied
 from foundation_lab.errors import TimedOut
-from foundation_lab.quantities import whole
 from foundation_lab.simulation.arguments import length
 from foundation_lab.simulation.kernel.events import Event
 from foundation_lab.simulation.kernel.timer import Timer
 from foundation_lab.simulation.kernel.waiting import Wait, trigger
+from foundation_lab.units.quantities import whole
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Generator

@@ -6,7 +6,7 @@ from typing import TYPE_CHECKING, Any
 
 from foundation_lab.agents.protocols.protocol import Poll, as_resend_interval
 from foundation_lab.errors import AgentLost
-from foundation_lab.quantities import PositiveSeconds, converts_arguments
+from foundation_lab.units.quantities import PositiveSeconds, converts_arguments
 
 if TYPE_CHECKING:
     from collections.abc import Generator

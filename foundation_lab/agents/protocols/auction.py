@@ -9,9 +9,9 @@ from functools import partial
 from typing import TYPE_CHECKING, Annotated, ClassVar, Final, Literal
 
 from foundation_lab.agents.peer_session import AnsweredSession, PeerSession, led_by
-from foundation_lab.quantities import NotNegative, PositiveSeconds, converts_arguments
 from foundation_lab.simulation.arguments import one_of
 from foundation_lab.telemetry import Event, Invariant, Label, Measurement
+from foundation_lab.units.quantities import NotNegative, PositiveSeconds, converts_arguments
 
 if TYPE_CHECKING:
     from collections.abc import Callable

@@ -11,8 +11,8 @@ from typing import TYPE_CHECKING, Annotated, Any, ClassVar, Final
 
 from foundation_lab.agents.peer_session import AnsweredSession, PeerSession, led_by
 from foundation_lab.agents.protocols.protocol import as_members
-from foundation_lab.quantities import PositiveSeconds, converts_arguments
 from foundation_lab.telemetry import Event, Invariant, Label, Measurement
+from foundation_lab.units.quantities import PositiveSeconds, converts_arguments
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Generator, Iterable

@@ -18,14 +18,14 @@ from foundation_lab.agents.protocols.protocol import as_members
 from foundation_lab.distributions.distribution import as_distribution
 from foundation_lab.distributions.from_scipy import is_scipy
 from foundation_lab.errors import AgentLost
-from foundation_lab.quantities import (
+from foundation_lab.telemetry import Count, Event, Invariant, Label
+from foundation_lab.units.quantities import (
     Duration,
     PositiveSeconds,
     as_seconds,
     converts_arguments,
     positive,
 )
-from foundation_lab.telemetry import Count, Event, Invariant, Label
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterable

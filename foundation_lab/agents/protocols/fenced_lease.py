@@ -13,9 +13,9 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Any, ClassVar, Final
 
 from foundation_lab.agents.peer_session import PeerSession
-from foundation_lab.instants import reached
-from foundation_lab.quantities import PositiveSeconds, converts_arguments
 from foundation_lab.telemetry import Count, Event, Invariant, Label
+from foundation_lab.units.instants import reached
+from foundation_lab.units.quantities import PositiveSeconds, converts_arguments
 
 if TYPE_CHECKING:
     from collections.abc import Generator

@@ -10,8 +10,8 @@ from typing import TYPE_CHECKING, ClassVar, Final
 
 from foundation_lab.agents.peer_session import PeerSession, ProtocolSession, sessions_about
 from foundation_lab.agents.protocols.protocol import as_members
-from foundation_lab.quantities import PositiveSeconds, Whole, converts_arguments
 from foundation_lab.telemetry import Count, Event, Invariant, Label
+from foundation_lab.units.quantities import PositiveSeconds, Whole, converts_arguments
 
 if TYPE_CHECKING:
     from collections.abc import Iterable

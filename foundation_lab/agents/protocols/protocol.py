@@ -6,7 +6,7 @@ from itertools import islice
 from typing import TYPE_CHECKING, Any, Protocol
 
 from foundation_lab.agents.network.message import Message
-from foundation_lab.quantities import positive
+from foundation_lab.units.quantities import positive
 
 if TYPE_CHECKING:
     from collections.abc import Generator, Iterable

@@ -15,8 +15,8 @@ from typing import TYPE_CHECKING, Annotated, ClassVar, Final
 
 from foundation_lab.agents.peer_session import AnsweredSession, PeerSession
 from foundation_lab.agents.protocols.protocol import as_members
-from foundation_lab.quantities import PositiveSeconds, converts_arguments
 from foundation_lab.telemetry import Event, Invariant, Label, Metadata
+from foundation_lab.units.quantities import PositiveSeconds, converts_arguments
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterable

@@ -11,7 +11,7 @@ import math
 from typing import TYPE_CHECKING, NamedTuple
 
 from foundation_lab.alerting.on_events.alert import match_all, matchers
-from foundation_lab.instants import after, passed, reached, window_number
+from foundation_lab.units.instants import after, passed, reached, window_number
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Mapping

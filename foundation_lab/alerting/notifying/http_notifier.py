@@ -13,9 +13,9 @@ from foundation_lab.alerting.notifying.secret import Secret, revealed
 from foundation_lab.errors import with_tls_remedy
 from foundation_lab.output.http_logs import unlogged
 from foundation_lab.output.retry_after import retry_after
-from foundation_lab.quantities import seconds
 from foundation_lab.telemetry.masking import MASK, without_known, without_passwords
 from foundation_lab.telemetry.muting import may_notify
+from foundation_lab.units.quantities import seconds
 
 if TYPE_CHECKING:
     from collections.abc import Mapping

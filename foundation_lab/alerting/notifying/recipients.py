@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING, Any
 
 from foundation_lab.alerting.arguments import set_fields
 from foundation_lab.alerting.notifying.notifiers import InMemoryNotifier
-from foundation_lab.clock import date_time
+from foundation_lab.units.clock import date_time
 
 if TYPE_CHECKING:
     from collections.abc import Sequence

@@ -9,15 +9,15 @@ from typing import TYPE_CHECKING, Any
 
 from foundation_lab.alerting.arguments import as_length, is_whole, set_fields
 from foundation_lab.alerting.on_events.alert import match_all, matchers
-from foundation_lab.instants import reached
+from foundation_lab.units.instants import reached
 
 if TYPE_CHECKING:
     from collections.abc import Iterator, Mapping, Sequence
 
     from foundation_lab.alerting.notifying.time_intervals import TimeInterval
     from foundation_lab.alerting.on_events.rules import Rule
-    from foundation_lab.quantities import PositiveSeconds, Seconds, WholeOrZero
     from foundation_lab.telemetry.metrics.selector import Matcher
+    from foundation_lab.units.quantities import PositiveSeconds, Seconds, WholeOrZero
 
 GROUP_WAIT = 30.0
 """Default of `Route.group_wait`, as in Alertmanager."""

@@ -24,7 +24,7 @@ from foundation_lab.alerting.notifying.routes import (
 from foundation_lab.alerting.on_events.alert import known_notifiers, labels_of, shown
 from foundation_lab.alerting.on_events.rules import unique
 from foundation_lab.errors import UnknownName
-from foundation_lab.instants import reached
+from foundation_lab.units.instants import reached
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Mapping, Sequence

@@ -10,7 +10,7 @@ from typing import Final
 from zoneinfo import ZoneInfo
 
 from foundation_lab.alerting.arguments import set_fields
-from foundation_lab.quantities import date_of
+from foundation_lab.units.quantities import date_of
 
 _DAYS: Final = "sunday monday tuesday wednesday thursday friday saturday"
 _MONTHS: Final = (

@@ -18,8 +18,8 @@ from typing import TYPE_CHECKING, Literal
 
 from foundation_lab.alerting.on_events.conditions import NEVER
 from foundation_lab.errors import UnknownName
-from foundation_lab.instants import reached
 from foundation_lab.telemetry.metrics.selector import Matcher
+from foundation_lab.units.instants import reached
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Mapping, Sequence

@@ -24,7 +24,7 @@ from foundation_lab.alerting.on_events.observation import (
 )
 from foundation_lab.alerting.on_events.rules import PatternRule, ThresholdRule
 from foundation_lab.errors import warn_without_failing
-from foundation_lab.instants import after, passed, reached
+from foundation_lab.units.instants import after, passed, reached
 
 NEVER = math.inf
 """The time of an event that will not occur."""

@@ -28,14 +28,14 @@ from typing import TYPE_CHECKING, Any, NamedTuple
 from uuid import UUID
 
 from foundation_lab.errors import UnknownName
-from foundation_lab.instants import equal
-from foundation_lab.quantities import as_number
 from foundation_lab.recording.storage.columns import canonical_json
 from foundation_lab.recording.storage.numbers import number_in, plain_duration
 from foundation_lab.telemetry.event import NAMESPACE, catalogue, field_values, fields_of, subject_of
 from foundation_lab.telemetry.metrics.metric import decoded, label_value, recorded_forms
 from foundation_lab.telemetry.pattern import dotted, matcher, name_matcher
 from foundation_lab.telemetry.record import AdHoc
+from foundation_lab.units.instants import equal
+from foundation_lab.units.quantities import as_number
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Sequence

@@ -20,15 +20,15 @@ from foundation_lab.alerting.on_events.observation import (
     plain,
     tests_of,
 )
-from foundation_lab.quantities import (
+from foundation_lab.telemetry.pattern import StoredName, declared_class, dotted, name_matcher
+from foundation_lab.telemetry.shared_names import Reader, filtered_fields
+from foundation_lab.telemetry.unmatched import Selection
+from foundation_lab.units.quantities import (
     PositiveSeconds,
     Seconds,
     Whole,
     WholeOrZero,
 )
-from foundation_lab.telemetry.pattern import StoredName, declared_class, dotted, name_matcher
-from foundation_lab.telemetry.shared_names import Reader, filtered_fields
-from foundation_lab.telemetry.unmatched import Selection
 
 if TYPE_CHECKING:
     from collections.abc import Mapping, Sequence

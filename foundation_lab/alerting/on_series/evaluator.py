@@ -35,7 +35,6 @@ from foundation_lab.alerting.promql.parsing import parse
 from foundation_lab.alerting.promql.store import Store
 from foundation_lab.alerting.promql.vectors import Vector, merged
 from foundation_lab.alerting.templates.printing import Sample
-from foundation_lab.clock import Clock
 from foundation_lab.telemetry.metrics.expression import walk
 from foundation_lab.telemetry.metrics.selector import (
     WHOLE_PAST,
@@ -44,6 +43,7 @@ from foundation_lab.telemetry.metrics.selector import (
     Window,
     reach,
 )
+from foundation_lab.units.clock import Clock
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Mapping, Sequence

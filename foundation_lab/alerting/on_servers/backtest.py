@@ -29,12 +29,10 @@ from foundation_lab.alerting.on_servers.pushdown import Cutter, interval_of, wit
 from foundation_lab.alerting.on_servers.results import Results
 from foundation_lab.alerting.on_servers.schedules import lead_of, phase_of, with_interval
 from foundation_lab.alerting.promql import checked_version
-from foundation_lab.clock import Clock
 from foundation_lab.errors import InvalidFile
 from foundation_lab.formats.servers.connection import Connection, Denied, Refused, RequestFailed
 from foundation_lab.formats.servers.period import Period
 from foundation_lab.formats.servers.prometheus import Prometheus
-from foundation_lab.instants import reached
 from foundation_lab.output.progress import Progress
 from foundation_lab.telemetry.metrics.expression import Expression, as_expression, walk
 from foundation_lab.telemetry.metrics.selector import (
@@ -46,6 +44,8 @@ from foundation_lab.telemetry.metrics.selector import (
     reach,
 )
 from foundation_lab.telemetry.metrics.series import source_of
+from foundation_lab.units.clock import Clock
+from foundation_lab.units.instants import reached
 
 _1970: Final = datetime(1970, 1, 1, tzinfo=UTC)
 

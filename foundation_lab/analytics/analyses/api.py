@@ -19,9 +19,9 @@ from foundation_lab.analytics.explore.query import Data, Failed, Names, Query, a
 from foundation_lab.analytics.explore.result import Analysis
 from foundation_lab.analytics.explore.windows import Length, Windows
 from foundation_lab.analytics.stats.quantiles import NumberList, as_quantiles
-from foundation_lab.clock import Moment
-from foundation_lab.quantities import many, seconds
 from foundation_lab.recording.inputs import opens_paths
+from foundation_lab.units.clock import Moment
+from foundation_lab.units.quantities import many, seconds
 
 
 @explains_keywords

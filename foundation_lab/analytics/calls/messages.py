@@ -16,12 +16,12 @@ from foundation_lab.analytics.arguments import require_columns
 from foundation_lab.analytics.calls.traced_messages import traced_messages
 from foundation_lab.analytics.display import About, described
 from foundation_lab.analytics.frames import Frame, Rows, as_polars, require_recording
-from foundation_lab.clock import Moment
-from foundation_lab.formatting import count_text
 from foundation_lab.recording.inputs import opens_paths
 from foundation_lab.recording.recording import Recording
 from foundation_lab.recording.sessions.table import TOO_LATE, sessions_of
 from foundation_lab.telemetry.pattern import StoredName
+from foundation_lab.units.clock import Moment
+from foundation_lab.units.formatting import count_text
 
 SCHEMA: Final = {
     "from": pl.String,

@@ -12,11 +12,11 @@ from foundation_lab._interface.suggestions import explains_keywords
 from foundation_lab.analytics.arguments import require_columns
 from foundation_lab.analytics.display import About, described
 from foundation_lab.analytics.frames import require_recording
-from foundation_lab.formatting import count_text
 from foundation_lab.recording.inputs import opens_paths
 from foundation_lab.recording.overview import warn_of_sample
 from foundation_lab.recording.recording import Recording
 from foundation_lab.telemetry.pattern import StoredName
+from foundation_lab.units.formatting import count_text
 
 _PRICES: Final = (
     'Pass prices in dollars per million input and output tokens, such as {"small": (0.15, 0.6)}.'

@@ -13,7 +13,6 @@ from foundation_lab.analytics.calls.call_trees import requests
 from foundation_lab.analytics.calls.periods import require_one_row_per_call
 from foundation_lab.analytics.frames import Timed, durations_fit, series_as_durations
 from foundation_lab.analytics.subjects import refuse_several
-from foundation_lab.quantities import date_of
 from foundation_lab.recording import dataframes
 from foundation_lab.recording.calls import ROOT_COLUMNS, SCHEMA
 from foundation_lab.recording.recording import Recording
@@ -22,6 +21,7 @@ from foundation_lab.recording.storage.dtypes import SPINE
 from foundation_lab.recording.storage.parts import FramePart
 from foundation_lab.recording.traces.routes import OPERATIONS
 from foundation_lab.telemetry.call_parts import OUTCOMES
+from foundation_lab.units.quantities import date_of
 
 Calls: TypeAlias = Any
 """A recording, or a frame or series of calls; see `as_recording`."""

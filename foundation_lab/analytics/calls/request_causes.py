@@ -18,8 +18,6 @@ from foundation_lab.analytics.calls.call_trees import (
 )
 from foundation_lab.analytics.calls.session_causes import explain, listed
 from foundation_lab.errors import DeadlinePassed, TimedOut
-from foundation_lab.formatting import count_text, duration_text, event_text
-from foundation_lab.instants import passed
 from foundation_lab.recording.recording import Recording
 from foundation_lab.recording.relays.wrappers import RELAYS
 from foundation_lab.recording.sessions.table import failed_sessions
@@ -29,7 +27,10 @@ from foundation_lab.recording.traces.call_table import served_calls
 from foundation_lab.recording.traces.failures import FAILED, inner_failures
 from foundation_lab.recording.traces.timeouts import interrupted_calls
 from foundation_lab.telemetry import events
+from foundation_lab.telemetry.event import event_text
 from foundation_lab.telemetry.pattern import StoredName
+from foundation_lab.units.formatting import count_text, duration_text
+from foundation_lab.units.instants import passed
 
 Row = dict[str, Any]
 Children = dict[int | None, list[Row]]

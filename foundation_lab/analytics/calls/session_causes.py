@@ -7,14 +7,14 @@ from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
 import polars as pl
 
-from foundation_lab.formatting import count_text, duration_text, first_few
-from foundation_lab.instants import passed
 from foundation_lab.recording.sessions.absences import absences
 from foundation_lab.recording.sessions.labels import ending_text, noun_for
 from foundation_lab.recording.sessions.legacy import NO_RESULT
 from foundation_lab.recording.sessions.table import TOO_LATE, later_ends, sessions_of
 from foundation_lab.recording.texts.secrets import without_secrets
 from foundation_lab.telemetry import events
+from foundation_lab.units.formatting import count_text, duration_text, first_few
+from foundation_lab.units.instants import passed
 
 if TYPE_CHECKING:
     from foundation_lab.recording.recording import Recording

@@ -14,7 +14,7 @@ Comparisons of simulations use:
 Single runs also have:
 
 - `common_period`: the part of both runs that is compared.
-- `single_runs`, `stream_table`: add the incidents that `analytics.replays` detects.
+- `single_runs`, `stream_table`: add the incidents that `analytics.fault_effects` detects.
 
 The search by request attributes starts in `slices`, and uses:
 

@@ -17,8 +17,8 @@ from foundation_lab.analytics.changes.ranking import (
     most_important,
 )
 from foundation_lab.analytics.changes.replicates import ratio
+from foundation_lab.analytics.fault_effects.comparison import MUCH_SLOWER
 from foundation_lab.analytics.outcomes import Outcome
-from foundation_lab.analytics.replays.comparison import MUCH_SLOWER
 from foundation_lab.analytics.streams.significance import change_size
 from foundation_lab.measures.metrics import ADDED, KEY_LATENCIES, KEY_TAILS
 from foundation_lab.measures.open_figures import nearest, went
@@ -32,8 +32,8 @@ if TYPE_CHECKING:
     from foundation_lab.analytics.changes.replicates import Contrast
     from foundation_lab.analytics.changes.result import Change
     from foundation_lab.analytics.changes.skipped_steps import Skip
-    from foundation_lab.presentation.values import Formatter
     from foundation_lab.recording.dataframes import Backdrop
+    from foundation_lab.units.values import Formatter
 
 METRIC_OF_MEASURE: Final = {"latency": "p50", "errors": "error_rate"}
 """The metric that a slice's `Change` reports, if its measure has another name."""

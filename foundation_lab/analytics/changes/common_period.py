@@ -23,7 +23,7 @@ from foundation_lab.recording.missing_data import ends_early
 from foundation_lab.recording.work.kinds import OBSERVED
 
 if TYPE_CHECKING:
-    from foundation_lab.analytics.replays.comparison import Pair
+    from foundation_lab.analytics.fault_effects.comparison import Pair
     from foundation_lab.analytics.streams.end_to_end import DerivedWork
     from foundation_lab.analytics.streams.ledger import Ledger
     from foundation_lab.measures.items import Items
@@ -44,7 +44,7 @@ class Covered:
     """The work of one run within a `common_period`.
 
     Attributes:
-        ledger, derived: The work that started in the period, for the tests of `analytics.replays`.
+        ledger, derived: The work that started in the period, for the tests of `fault_effects`.
     """
 
     def __init__(self, run: Recording, period: Period) -> None:

@@ -19,7 +19,7 @@ from foundation_lab.analytics.changes.steps import Side, Step
 from foundation_lab.analytics.changes.violations import changed_rule
 from foundation_lab.analytics.changes.wording import on_leaders
 from foundation_lab.analytics.subjects import other_work
-from foundation_lab.presentation.prose import Note, code, prefixed
+from foundation_lab.prose import Note, code, prefixed
 from foundation_lab.recording.advisories import advisories_on
 from foundation_lab.recording.failures.cautions import cautions_on_failures
 from foundation_lab.recording.missing_data import gaps_in

@@ -9,8 +9,8 @@ import numpy as np
 
 from foundation_lab.analytics.changes.cells import BLOCKS
 from foundation_lab.analytics.changes.replicates import ratio
+from foundation_lab.analytics.fault_effects.degradation import TOLERANCE
 from foundation_lab.analytics.outcomes import Outcome, is_large_change, is_large_change_of_share
-from foundation_lab.analytics.replays.degradation import TOLERANCE
 from foundation_lab.analytics.streams.significance import (
     SMALLEST_CHANGE,
     change_size,
@@ -20,8 +20,9 @@ from foundation_lab.analytics.streams.significance import (
 )
 from foundation_lab.measures.durations import Batch, percentiles_of
 from foundation_lab.measures.metrics import KEY_PERCENTILES, KEY_TAILS, QUANTILES
-from foundation_lab.measures.open_figures import OpenFigure, nearest, went
+from foundation_lab.measures.open_figures import nearest, went
 from foundation_lab.recording.aggregates.intervals import Interval, holm
+from foundation_lab.units.values import OpenFigure
 
 if TYPE_CHECKING:
     from collections.abc import Collection, Sequence
@@ -44,7 +45,7 @@ _TESTED: Final = ("errors", "unfinished", *LATENCIES, "in_flight", "rate")
 """The error rate is tested in two parts: failed work and stuck work."""
 
 _NEED_SEEDS: Final = {"unfinished", "in_flight", "rate"}
-"""Metrics of a run as a whole. For two single runs, `analytics.replays` tests them instead."""
+"""Metrics of a run as a whole. For two single runs, `fault_effects` tests them instead."""
 
 _FOLLOW_UP_RISK: Final = 0.01
 

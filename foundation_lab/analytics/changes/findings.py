@@ -12,7 +12,7 @@ from foundation_lab.analytics.changes.cells import SLOW
 from foundation_lab.analytics.changes.effects import LATENCIES, differences, interval_of
 from foundation_lab.analytics.changes.replicates import share_above
 from foundation_lab.analytics.changes.result import Change
-from foundation_lab.analytics.replays.comparison import DELAYS
+from foundation_lab.analytics.fault_effects.comparison import DELAYS
 from foundation_lab.analytics.streams.significance import change_size
 from foundation_lab.measures.metrics import KEY_TAILS
 from foundation_lab.measures.open_figures import nearest

@@ -13,15 +13,15 @@ from foundation_lab.analytics.explore.wording.phrases import with_variant
 from foundation_lab.analytics.objectives import display
 from foundation_lab.analytics.objectives.frame import frame_of
 from foundation_lab.analytics.objectives.table import Cell, ObjectiveTable, Setting
-from foundation_lab.formatting import count_text, first_few
-from foundation_lab.presentation.prose import sentence
+from foundation_lab.prose import sentence
 from foundation_lab.recording.objectives.stored import objectives_in
+from foundation_lab.units.formatting import count_text, first_few
 
 if TYPE_CHECKING:
     from collections.abc import Iterator, Mapping, Sequence
 
     from foundation_lab.analytics.changes.steps import Step
-    from foundation_lab.presentation.card import Card
+    from foundation_lab.documents.card import Card
     from foundation_lab.recording.recording import Recording
 
 SIDE: Final = "run"

@@ -12,8 +12,8 @@ from foundation_lab.analytics.changes.changed_metrics import Move
 from foundation_lab.analytics.changes.populations import NAMES
 from foundation_lab.analytics.changes.wording import panel_title, unit_of
 from foundation_lab.measures.metrics import KEY_PERCENTILES
-from foundation_lab.presentation.values import SHARE
 from foundation_lab.recording.aggregates import intervals
+from foundation_lab.units.values import SHARE
 
 if TYPE_CHECKING:
     from collections.abc import Callable

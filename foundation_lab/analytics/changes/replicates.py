@@ -23,7 +23,7 @@ from foundation_lab.measures.metrics import METRICS, Metric
 from foundation_lab.measures.open_figures import as_searched, with_numbers
 from foundation_lab.measures.periods import windows_between
 from foundation_lab.measures.study import Replicate, Study
-from foundation_lab.presentation.values import COUNT, PER_SECOND, SECONDS, SHARE
+from foundation_lab.units.values import COUNT, PER_SECOND, SECONDS, SHARE
 
 if TYPE_CHECKING:
     from collections.abc import Mapping, Sequence

@@ -28,17 +28,17 @@ from foundation_lab.analytics.changes.skipped_steps import reach_in, skips_betwe
 from foundation_lab.analytics.explore.dispatch import survey_of
 from foundation_lab.analytics.explore.query import STREAM, Query, as_names
 from foundation_lab.analytics.explore.replicates import MOST_ITEMS
+from foundation_lab.analytics.fault_effects.end_to_end import Account, Topic, additions, topic_of
 from foundation_lab.analytics.outcomes import Outcome
-from foundation_lab.analytics.replays.end_to_end import Account, Topic, additions, topic_of
 from foundation_lab.analytics.streams.end_to_end import derived_name, derived_work, is_derived
 from foundation_lab.analytics.streams.streams import streams_of
-from foundation_lab.formatting import plural
 from foundation_lab.measures.items import Items
-from foundation_lab.presentation.prose import prefixed
-from foundation_lab.presentation.values import SECONDS
+from foundation_lab.prose import prefixed
 from foundation_lab.recording.aggregates.intervals import LEAST_RUNS
 from foundation_lab.recording.recording import Recording
 from foundation_lab.recording.work.kinds import OBSERVED, words_for
+from foundation_lab.units.formatting import plural
+from foundation_lab.units.values import SECONDS
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
@@ -50,9 +50,9 @@ if TYPE_CHECKING:
     from foundation_lab.analytics.explore.subjects import Subject
     from foundation_lab.analytics.explore.survey import Survey
     from foundation_lab.analytics.runs import Sweep
-    from foundation_lab.presentation.values import Formatter
     from foundation_lab.recording.work.journeys.members import Reach
     from foundation_lab.recording.work.kinds import Kind
+    from foundation_lab.units.values import Formatter
 
 
 class _Stream(NamedTuple):

@@ -6,12 +6,12 @@ from collections import Counter
 from collections.abc import Iterator, Mapping, Sequence
 from typing import Any, Final, NamedTuple
 
-from foundation_lab.formatting import first_few
-from foundation_lab.presentation.prose import code, plain
+from foundation_lab.prose import code, plain
 from foundation_lab.recording.origin import model_of
 from foundation_lab.recording.recording import Recording
 from foundation_lab.recording.schema import Facts, StoredFaults
 from foundation_lab.recording.texts.secrets import without_secrets
+from foundation_lab.units.formatting import first_few
 
 _MOST_NAMED: Final = 3
 """A verdict names this many changed settings and only counts the others, so that it stays short."""

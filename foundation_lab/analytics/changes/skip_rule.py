@@ -8,8 +8,8 @@ from __future__ import annotations
 from statistics import NormalDist
 from typing import Final
 
-from foundation_lab.formatting import share_text
-from foundation_lab.presentation.prose import code
+from foundation_lab.prose import code
+from foundation_lab.units.formatting import share_text
 
 LEAST_SHARE: Final = 0.05
 """The smallest fraction of a step's work that is worth a headline."""

@@ -14,8 +14,8 @@ from foundation_lab.analytics.changes.cells import BLOCKS, FEWEST, Cells, Measur
 from foundation_lab.analytics.changes.populations import AFTER, BEFORE, NAMES, Populations
 from foundation_lab.analytics.changes.result import GROSS_MOVE, Change, Changes
 from foundation_lab.analytics.changes.search import LEAST_RATIO, MAX_CONDITIONS, Estimate, Search
-from foundation_lab.formatting import plural, share_text
 from foundation_lab.measures.durations import percentiles_of
+from foundation_lab.units.formatting import plural, share_text
 
 _SAME: Final = 0.9
 """Two slices are the same if they share this part of the requests that either of them has."""

@@ -4,7 +4,8 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Final
 
-from foundation_lab.formatting import (
+from foundation_lab.recording.work.kinds import quantity_of
+from foundation_lab.units.formatting import (
     SECOND,
     count_text,
     number_text,
@@ -12,7 +13,6 @@ from foundation_lab.formatting import (
     period_of_rate,
     plural,
 )
-from foundation_lab.recording.work.kinds import quantity_of
 
 if TYPE_CHECKING:
     from foundation_lab.analytics.changes.result import Change, Changes

@@ -6,8 +6,8 @@ from collections import Counter
 from typing import TYPE_CHECKING, NamedTuple
 
 from foundation_lab.analytics.explore.wording.phrases import with_variant
-from foundation_lab.formatting import count_text
-from foundation_lab.presentation.prose import sentence
+from foundation_lab.prose import sentence
+from foundation_lab.units.formatting import count_text
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Iterator, Sequence

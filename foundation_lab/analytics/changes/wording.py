@@ -14,13 +14,14 @@ from foundation_lab.analytics.changes.skip_rule import skip_clause
 from foundation_lab.analytics.explore.subjects import Label
 from foundation_lab.analytics.explore.wording import phrases
 from foundation_lab.analytics.explore.wording.unfinished import Leftover, on_cut_off_work
-from foundation_lab.formatting import count_text, first_few, number_text, plural
+from foundation_lab.documents.cells import Strong
+from foundation_lab.documents.layout import TextTable
 from foundation_lab.measures.metrics import UNITS
 from foundation_lab.measures.open_figures import change_text, text_of
-from foundation_lab.presentation.prose import Note, code, plain, sentence
-from foundation_lab.presentation.table import Strong, TextTable
-from foundation_lab.presentation.values import COUNT, NUMBER, SHARE
+from foundation_lab.prose import Note, code, plain, sentence
 from foundation_lab.recording.work.leaderless import ELECTED
+from foundation_lab.units.formatting import count_text, first_few, number_text, plural
+from foundation_lab.units.values import COUNT, NUMBER, SHARE
 
 if TYPE_CHECKING:
     from collections.abc import Mapping, Sequence
@@ -28,7 +29,7 @@ if TYPE_CHECKING:
     from foundation_lab.analytics.changes.changed_metrics import Cell, Overview, Row
     from foundation_lab.analytics.changes.skipped_steps import Skip
     from foundation_lab.analytics.changes.steps import Step
-    from foundation_lab.presentation.values import Formatter
+    from foundation_lab.units.values import Formatter
 
 _MOST_ROWS: Final = 30
 

@@ -20,7 +20,7 @@ from foundation_lab.analytics.explore.survey import Survey, Variant
 from foundation_lab.analytics.explore.user_call import UserCall
 from foundation_lab.analytics.runs import RUN, Sweep, key_column, require_runs
 from foundation_lab.measures.study import Replicate, Study
-from foundation_lab.presentation.prose import code
+from foundation_lab.prose import code
 from foundation_lab.recording.recording import Recording
 from foundation_lab.recording.remembered import remembered
 

@@ -16,11 +16,11 @@ from foundation_lab.analytics.explore.windows import Windows
 from foundation_lab.analytics.frames import Rows
 from foundation_lab.analytics.runs import Sweep
 from foundation_lab.analytics.streams.unfinished import Unfinished
-from foundation_lab.clock import Moment
 from foundation_lab.measures.metrics import QUANTILES
-from foundation_lab.presentation.values import Formatter
 from foundation_lab.recording import dataframes
 from foundation_lab.recording.inputs import DataPath
+from foundation_lab.units.clock import Moment
+from foundation_lab.units.values import Formatter
 
 _Run: TypeAlias = Rows[Any] | DataPath
 Data: TypeAlias = _Run | Mapping[Any, _Run] | Sweep

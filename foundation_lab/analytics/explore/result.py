@@ -7,14 +7,14 @@ from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, NamedTuple
 
 from foundation_lab.analytics.tabular import Tabular
-from foundation_lab.presentation.prose import sentence
+from foundation_lab.prose import sentence
 
 if TYPE_CHECKING:
     import polars as pl
 
     from foundation_lab.analytics.explore.query import Scope
     from foundation_lab.analytics.stats.floats import Numbers
-    from foundation_lab.presentation.card import Card
+    from foundation_lab.documents.card import Card
 
 
 class Curve(NamedTuple):

@@ -38,8 +38,7 @@ from foundation_lab.analytics.usage.reading import period_of
 from foundation_lab.errors import UnknownName
 from foundation_lab.measures.items import Items, State
 from foundation_lab.measures.study import Replicate
-from foundation_lab.presentation.prose import Note, code
-from foundation_lab.presentation.values import NUMBER, SECONDS, Formatter
+from foundation_lab.prose import Note, code
 from foundation_lab.recording import dataframes
 from foundation_lab.recording.advisories import advisories_on
 from foundation_lab.recording.call_roles import has_role
@@ -59,6 +58,7 @@ from foundation_lab.recording.work.kinds import (
     work_of,
 )
 from foundation_lab.recording.work.service_calls import service_calls
+from foundation_lab.units.values import NUMBER, SECONDS, Formatter
 
 _CALL_COLUMNS: Final = {"service", "kind"}
 """Grouping by one of these columns selects service calls instead of streams."""

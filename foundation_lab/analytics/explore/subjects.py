@@ -9,12 +9,12 @@ from typing import TYPE_CHECKING, Any, NamedTuple
 import numpy as np
 import polars as pl
 
-from foundation_lab.formatting import first_few
 from foundation_lab.measures.items import DECIMALS, ROUNDING, Items, State
 from foundation_lab.measures.periods import started_in
-from foundation_lab.presentation.values import SECONDS
 from foundation_lab.recording.work.kinds import LATENCY, OBSERVED, work_named
 from foundation_lab.telemetry.call_parts import OUTCOMES
+from foundation_lab.units.formatting import first_few
+from foundation_lab.units.values import SECONDS
 
 if TYPE_CHECKING:
     from foundation_lab.analytics.stats.floats import Numbers

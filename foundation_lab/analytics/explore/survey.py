@@ -17,12 +17,12 @@ from foundation_lab.analytics.explore.wording.phrases import column_label, with_
 from foundation_lab.analytics.explore.wording.scope import scope_notes
 from foundation_lab.analytics.outcomes import Outcome
 from foundation_lab.analytics.streams.unfinished import Unfinished
+from foundation_lab.documents.card import Card
+from foundation_lab.documents.layout import TextTable
 from foundation_lab.measures.open_figures import bound_columns, text_of, without_open
-from foundation_lab.presentation.card import Card
-from foundation_lab.presentation.prose import Note, sentence
-from foundation_lab.presentation.table import TextTable
-from foundation_lab.presentation.values import COUNT, MISSING, TEXT, TIME
+from foundation_lab.prose import Note, sentence
 from foundation_lab.recording.work.kinds import DURATIONS
+from foundation_lab.units.values import COUNT, MISSING, TEXT, TIME
 
 if TYPE_CHECKING:
     from foundation_lab.analytics.explore.query import Query, Scope

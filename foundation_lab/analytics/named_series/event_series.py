@@ -9,15 +9,15 @@ import polars as pl
 from foundation_lab.analytics.arguments import group_columns
 from foundation_lab.analytics.usage.reading import period_of
 from foundation_lab.errors import UnknownName, nearest
-from foundation_lab.formatting import count_text, first_few
-from foundation_lab.presentation.prose import code
-from foundation_lab.presentation.values import NUMBER, SECONDS
+from foundation_lab.prose import code
 from foundation_lab.recording.storage.numbers import are_durations, numbers_of
 from foundation_lab.recording.work.custom_events import own_work_of
 from foundation_lab.recording.work.deliveries import handler_starts
 from foundation_lab.telemetry.event import NAMESPACE
 from foundation_lab.telemetry.events.queue import Delivered
 from foundation_lab.telemetry.pattern import StoredName, stored_names
+from foundation_lab.units.formatting import count_text, first_few
+from foundation_lab.units.values import NUMBER, SECONDS
 
 if TYPE_CHECKING:
     from collections.abc import Sequence

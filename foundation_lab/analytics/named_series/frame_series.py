@@ -24,8 +24,8 @@ from foundation_lab.analytics.named_series.service_series import (
 from foundation_lab.analytics.named_series.stream_series import FAILURES, LATENCY
 from foundation_lab.analytics.named_series.windows import every_window, numbered, round_window
 from foundation_lab.analytics.stats.floats import tolerance, usual_step
-from foundation_lab.presentation.values import NUMBER, PER_SECOND
 from foundation_lab.tables.roles.columns import identifies_requests
+from foundation_lab.units.values import NUMBER, PER_SECOND
 
 if TYPE_CHECKING:
     from collections.abc import Mapping, Sequence

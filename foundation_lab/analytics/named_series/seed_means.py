@@ -9,8 +9,8 @@ import polars as pl
 
 from foundation_lab.analytics.named_series import grid
 from foundation_lab.analytics.named_series.frame_series import LABELS, PER_EVENT
-from foundation_lab.presentation.values import NUMBER, SHARE
 from foundation_lab.recording.aggregates import intervals
+from foundation_lab.units.values import NUMBER, SHARE
 
 if TYPE_CHECKING:
     from foundation_lab.analytics.stats.floats import Numbers

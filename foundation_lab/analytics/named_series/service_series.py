@@ -13,7 +13,6 @@ import polars as pl
 
 from foundation_lab.analytics.named_series.grid import SERVICE, Grid, Measured
 from foundation_lab.analytics.usage.reading import Usage, release_large_history
-from foundation_lab.presentation.values import NUMBER, PER_SECOND, SECONDS, SHARE
 from foundation_lab.recording.backoffs import backoffs_within
 from foundation_lab.recording.call_roles import call_parts, kinds_with_role
 from foundation_lab.recording.calls import SCHEMA, calls_without_clients, incoming_among
@@ -32,6 +31,7 @@ from foundation_lab.recording.work.kinds import AGENT_MESSAGES, SESSIONS, work_o
 from foundation_lab.telemetry.events import backend, cache, custom_service, event_loop, rate_limiter
 from foundation_lab.telemetry.pattern import StoredName
 from foundation_lab.telemetry.resource_facts import CUSTOM_SERVICE, HOLDING
+from foundation_lab.units.values import NUMBER, PER_SECOND, SECONDS, SHARE
 
 if TYPE_CHECKING:
     from collections.abc import Iterator, Sequence

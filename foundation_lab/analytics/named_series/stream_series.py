@@ -5,7 +5,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Final
 
 from foundation_lab.analytics.named_series.grid import STREAM, Grid, Measured
-from foundation_lab.presentation.values import NUMBER, PER_SECOND, SECONDS, SHARE
+from foundation_lab.units.values import NUMBER, PER_SECOND, SECONDS, SHARE
 
 if TYPE_CHECKING:
     from collections.abc import Iterator, Mapping

@@ -8,11 +8,12 @@ from collections import defaultdict
 from typing import TYPE_CHECKING, Final
 
 from foundation_lab.analytics.objectives.layout import MOST_TURNED, Matrix
-from foundation_lab.formatting import count_text, first_few, joined, number_text
-from foundation_lab.presentation.card import Card
-from foundation_lab.presentation.cells import MOST_ROWS
-from foundation_lab.presentation.prose import Legend, Note, code, plain
-from foundation_lab.presentation.table import Phrase, Strong, TextTable
+from foundation_lab.documents.card import Card
+from foundation_lab.documents.cells import Phrase, Strong
+from foundation_lab.documents.frame_cards import MOST_ROWS
+from foundation_lab.documents.layout import TextTable
+from foundation_lab.prose import Legend, Note, code, plain
+from foundation_lab.units.formatting import count_text, first_few, joined, number_text
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Iterator, Sequence

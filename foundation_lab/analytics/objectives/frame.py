@@ -11,13 +11,13 @@ from foundation_lab.analytics.kept_units import Units
 from foundation_lab.analytics.objectives.display import headline_of
 from foundation_lab.analytics.objectives.table import ObjectiveTable
 from foundation_lab.analytics.result_frame import result_frame, units_of
-from foundation_lab.presentation.prose import code
+from foundation_lab.prose import code
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
 
     from foundation_lab.analytics.objectives.table import Cell
-    from foundation_lab.presentation.card import Card
+    from foundation_lab.documents.card import Card
 
 SCHEMA: Final = {
     **dict.fromkeys(("objective", "metric"), pl.String),

@@ -6,7 +6,7 @@ import math
 from dataclasses import dataclass, field
 from typing import Final
 
-from foundation_lab.presentation.table import TextTable
+from foundation_lab.documents.layout import TextTable
 
 MOST_TURNED: Final = 2
 """Up to this many settings are columns, as in a before-and-after table."""

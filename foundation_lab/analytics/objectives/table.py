@@ -13,7 +13,7 @@ from dataclasses import dataclass
 from functools import cached_property
 from typing import Literal, NamedTuple, TypeAlias
 
-from foundation_lab.formatting import duration_text, number_text, rate_text, share_text
+from foundation_lab.units.formatting import duration_text, number_text, rate_text, share_text
 
 Unit: TypeAlias = Literal["seconds", "share", "rate", "number"]
 

@@ -14,7 +14,7 @@ from foundation_lab.analytics.arguments import (
     require_positive,
 )
 from foundation_lab.analytics.display import as_table
-from foundation_lab.quantities import seconds
+from foundation_lab.units.quantities import seconds
 
 _LARGE = 1e200  # weights are scaled down from here on, long before a float overflows at 1e308
 

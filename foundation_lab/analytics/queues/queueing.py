@@ -15,7 +15,7 @@ from foundation_lab.analytics.arguments import (
     require_positive,
 )
 from foundation_lab.analytics.display import as_table
-from foundation_lab.quantities import seconds
+from foundation_lab.units.quantities import seconds
 
 
 class QueueFigures(NamedTuple):

@@ -32,9 +32,7 @@ from foundation_lab.analytics.usage.statistics import (
     Figures,
     figures_of,
 )
-from foundation_lab.clock import ModelClock, Moment
-from foundation_lab.formatting import count_text, unit_of
-from foundation_lab.presentation.prose import Note
+from foundation_lab.prose import Note
 from foundation_lab.recording.dataframes import backdrop_of, in_seconds
 from foundation_lab.recording.excerpt import whole_run
 from foundation_lab.recording.inputs import opens_paths
@@ -43,7 +41,9 @@ from foundation_lab.recording.recording import Recording
 from foundation_lab.recording.time_units import CLOCK_UNIT, has_unknown_unit
 from foundation_lab.telemetry.pattern import StoredName
 from foundation_lab.telemetry.store_facts import POOL
-from foundation_lab.time_units import HOW_TO_DECLARE_A_UNIT
+from foundation_lab.units.clock import ModelClock, Moment
+from foundation_lab.units.formatting import count_text, unit_of
+from foundation_lab.units.model_time import HOW_TO_DECLARE_A_UNIT
 
 EVENT: Final = "foundation.simpy.resource"
 _PRIORITIES: Final = "foundation.simpy.priority"

@@ -13,11 +13,11 @@ from foundation_lab._interface.suggestions import explains_keywords
 from foundation_lab.analytics.arguments import require_columns, require_numbers
 from foundation_lab.analytics.frames import Timed, as_polars
 from foundation_lab.analytics.subjects import messages_instead, require_calls, warn_of_rows
-from foundation_lab.formatting import duration_text, rate_text, value_text
-from foundation_lab.presentation.cells import sentence_cell
+from foundation_lab.documents.frame_cards import sentence_cell
 from foundation_lab.recording.dataframes import column_name, sample_rate_of
 from foundation_lab.recording.inputs import opens_paths
 from foundation_lab.recording.overview import warn_of_sample
+from foundation_lab.units.formatting import duration_text, rate_text, value_text
 
 if TYPE_CHECKING:
     from numpy.typing import NDArray

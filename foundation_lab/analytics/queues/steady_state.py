@@ -37,11 +37,11 @@ from foundation_lab.analytics.stats.quantiles import NumberList
 from foundation_lab.analytics.stats.ranks import ranked
 from foundation_lab.analytics.streams.latency_rows import rows_with, values_over_time
 from foundation_lab.analytics.subjects import unmixed
-from foundation_lab.clock import Moment
-from foundation_lab.presentation.cells import sentence_cell
-from foundation_lab.presentation.prose import Note, statement_of
+from foundation_lab.documents.frame_cards import sentence_cell
+from foundation_lab.prose import Note, statement_of
 from foundation_lab.recording.inputs import opens_paths
 from foundation_lab.recording.recording import Recording
+from foundation_lab.units.clock import Moment
 
 if TYPE_CHECKING:
     from collections.abc import Sequence

@@ -48,9 +48,9 @@ from foundation_lab.analytics.usage.history import (
 )
 from foundation_lab.analytics.usage.statistics import Figures
 from foundation_lab.analytics.usage.time_in_system import TimeInSystem
-from foundation_lab.formatting import share_text
 from foundation_lab.telemetry.resource_facts import GRANTED, UNDECLARED, WAITING, WITHDRAWN
 from foundation_lab.telemetry.store_facts import QUEUE
+from foundation_lab.units.formatting import share_text
 
 _SERVICES_PER_REJECTION: Final = 10
 """A rejection counts as a wait of this many mean service times. A rejection rate of 0.5 % then just

@@ -17,7 +17,6 @@ from foundation_lab.analytics.usage.history import (
     Spans,
     Steps,
 )
-from foundation_lab.formatting import first_few, joined
 from foundation_lab.telemetry.events import custom_service
 from foundation_lab.telemetry.resource_facts import (
     BUFFERED,
@@ -26,6 +25,7 @@ from foundation_lab.telemetry.resource_facts import (
     UNDECLARED,
     WAITING,
 )
+from foundation_lab.units.formatting import first_few, joined
 
 if TYPE_CHECKING:
     from foundation_lab.recording.recording import Recording

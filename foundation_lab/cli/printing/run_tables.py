@@ -4,26 +4,27 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
-from foundation_lab.clock import Clock
-from foundation_lab.formatting import count_text, duration_text, event_text, number_text
+from foundation_lab.analytics.run_tables.description import Description, table_of_entries, times
+from foundation_lab.analytics.run_tables.measures import metric_columns, percentile_columns
+from foundation_lab.analytics.run_tables.requests import SUCCESSES_ONLY, Client
+from foundation_lab.analytics.run_tables.streams import periods_table, streams_table
+from foundation_lab.documents.layout import TextTable
 from foundation_lab.measures.metrics import LATENCY_COLUMNS, METRICS
-from foundation_lab.presentation.table import TextTable
 from foundation_lab.reporting.tables import cell_text, chosen_tables, descriptions
-from foundation_lab.summary.description import Description, table_of_entries, times
-from foundation_lab.summary.measures import metric_columns, percentile_columns
-from foundation_lab.summary.requests import SUCCESSES_ONLY, Client
-from foundation_lab.summary.tables.streams import periods_table, streams_table
+from foundation_lab.telemetry.event import event_text
+from foundation_lab.units.clock import Clock
+from foundation_lab.units.formatting import count_text, duration_text, number_text
 
 if TYPE_CHECKING:
     from collections.abc import Iterator, Sequence
 
-    from foundation_lab.presentation.card import Card
+    from foundation_lab.analytics.run_tables.aggregate_summary import AggregateSummary, CountedError
+    from foundation_lab.analytics.run_tables.description import Kind, Table
+    from foundation_lab.analytics.run_tables.failures import Failure
+    from foundation_lab.analytics.run_tables.measures import Latency
+    from foundation_lab.analytics.run_tables.summary import Summary
+    from foundation_lab.documents.card import Card
     from foundation_lab.recording.recording import Recording
-    from foundation_lab.summary.aggregate_summary import AggregateSummary, CountedError
-    from foundation_lab.summary.description import Kind, Table
-    from foundation_lab.summary.failures import Failure
-    from foundation_lab.summary.measures import Latency
-    from foundation_lab.summary.summary import Summary
 
 _MOST_ROWS: Final = 30
 _MOST_ERRORS: Final = 10

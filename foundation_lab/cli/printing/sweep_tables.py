@@ -10,16 +10,16 @@ from rich.text import Text
 
 from foundation_lab.analytics.objectives.layout import Matrix
 from foundation_lab.cli.printing.terminal import plain_table
-from foundation_lab.presentation.table import TextTable
-from foundation_lab.presentation.titled_tables import Detailed
+from foundation_lab.documents.layout import TextTable
+from foundation_lab.documents.titled_tables import Detailed
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
 
     from rich.console import Console, ConsoleOptions, RenderableType
 
-    from foundation_lab.presentation.card import Card
-    from foundation_lab.presentation.titled_tables import Tables
+    from foundation_lab.documents.card import Card
+    from foundation_lab.documents.titled_tables import Tables
 
 
 def render_card(card: Card) -> RenderableType:

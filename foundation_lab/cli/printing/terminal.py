@@ -9,20 +9,25 @@ from rich import box
 from rich.table import Table
 from rich.text import Text
 
+from foundation_lab.analytics.objectives.judge import TOO_LONG, stood_still
+from foundation_lab.analytics.objectives.slos.table import (
+    MeasuredFaults,
+    VerdictTable,
+    table_of,
+    verdict_table,
+)
 from foundation_lab.cli.printing.run_tables import tables_of_aggregates, tables_of_recording
-from foundation_lab.formatting import count_text
-from foundation_lab.presentation.card import Card
-from foundation_lab.presentation.prose import code, sentence, wrapped
-from foundation_lab.summary.judge import TOO_LONG, stood_still
-from foundation_lab.summary.slos.table import MeasuredFaults, VerdictTable, table_of, verdict_table
+from foundation_lab.documents.card import Card
+from foundation_lab.prose import code, sentence, wrapped
+from foundation_lab.units.formatting import count_text
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Sequence
 
+    from foundation_lab.analytics.run_tables.aggregate_summary import AggregateSummary
+    from foundation_lab.analytics.run_tables.summary import Run, Summary
     from foundation_lab.cli.printing.run_tables import Section
     from foundation_lab.recording.recording import Recording
-    from foundation_lab.summary.aggregate_summary import AggregateSummary
-    from foundation_lab.summary.summary import Run, Summary
 
 _WIDTH: Final = 100
 

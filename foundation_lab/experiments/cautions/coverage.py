@@ -17,6 +17,9 @@ from collections import defaultdict
 from collections.abc import Callable, Collection, Iterable, Iterator, Sequence
 from typing import Final, NamedTuple, TypeGuard
 
+from foundation_lab.analytics.objectives.judge import NOTABLE_SHARE, is_more_than, is_within
+from foundation_lab.analytics.objectives.verdicts import Verdict
+from foundation_lab.analytics.run_tables.requests import Client
 from foundation_lab.analytics.streams.backlog import Backlog, is_backlog_in_queue
 from foundation_lab.experiments.cautions.failed_runs import on_unserved_requests
 from foundation_lab.experiments.consumers import consumer_name
@@ -24,16 +27,13 @@ from foundation_lab.experiments.downstream import OF_AGENTS, Traced
 from foundation_lab.experiments.journeys import uses_name
 from foundation_lab.experiments.metrics import Limit
 from foundation_lab.experiments.outcome import Outcome
-from foundation_lab.formatting import count_text, duration_text, number_text, share_text
-from foundation_lab.presentation.prose import Note, code
+from foundation_lab.prose import Note, code
 from foundation_lab.recording.objectives import names
 from foundation_lab.recording.work.kinds import JOURNEYS, MESSAGES, REQUESTS, SESSIONS
 from foundation_lab.recording.work.leaderless import ELECTED
-from foundation_lab.summary.judge import NOTABLE_SHARE, is_more_than, is_within
-from foundation_lab.summary.objectives import Verdict
-from foundation_lab.summary.requests import Client
 from foundation_lab.telemetry.events import queue
-from foundation_lab.time_units import TimeUnit
+from foundation_lab.units.formatting import count_text, duration_text, number_text, share_text
+from foundation_lab.units.model_time import TimeUnit
 
 _WITHOUT_A_LIMIT: Final = 0.05
 """The share that may fail if no limit suggests another. The value is a convention."""

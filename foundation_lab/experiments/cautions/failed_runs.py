@@ -7,6 +7,9 @@ from collections.abc import Callable, Collection, Iterable, Iterator, Mapping
 from operator import attrgetter
 from typing import Final
 
+from foundation_lab.analytics.objectives.indicators.waiters import ITEMS, REQUESTS, granted_share
+from foundation_lab.analytics.objectives.judge import NOTABLE_SHARE, TOO_LONG, is_more_than
+from foundation_lab.analytics.run_tables.requests import Client
 from foundation_lab.experiments.cautions.listing import (
     Settings,
     by_work,
@@ -15,14 +18,11 @@ from foundation_lab.experiments.cautions.listing import (
     listed,
 )
 from foundation_lab.experiments.outcome import Outcome
-from foundation_lab.formatting import count_text, number_text, share_text
-from foundation_lab.presentation.prose import Note
+from foundation_lab.prose import Note
 from foundation_lab.recording.schema import Caution
 from foundation_lab.recording.work.estimates import caution_on
-from foundation_lab.summary.indicators.waiters import ITEMS, REQUESTS, granted_share
-from foundation_lab.summary.judge import NOTABLE_SHARE, TOO_LONG, is_more_than
-from foundation_lab.summary.requests import Client
 from foundation_lab.telemetry.events.coordination import PeerEndedAgain
+from foundation_lab.units.formatting import count_text, number_text, share_text
 
 _MOST_GRANTED: Final = 0.9
 """The granted share below which waits get a caution, as latencies do below this success rate."""

@@ -6,10 +6,10 @@ from collections import defaultdict
 from collections.abc import Mapping, Sequence
 from typing import Final, TypeAlias
 
+from foundation_lab.analytics.run_tables.requests import Client
 from foundation_lab.experiments.outcome import Outcome
-from foundation_lab.presentation.prose import code
+from foundation_lab.prose import code
 from foundation_lab.recording.work.kinds import JOURNEYS, MESSAGES, words_for
-from foundation_lab.summary.requests import Client
 
 Settings: TypeAlias = Mapping[str, Sequence[Outcome]]
 """The runs of each setting, by its label."""

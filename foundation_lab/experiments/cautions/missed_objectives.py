@@ -5,8 +5,8 @@ from __future__ import annotations
 from collections import Counter
 from typing import TYPE_CHECKING, Final
 
-from foundation_lab.formatting import count_text
-from foundation_lab.summary.slos.table import label_of
+from foundation_lab.analytics.objectives.slos.table import label_of
+from foundation_lab.units.formatting import count_text
 
 if TYPE_CHECKING:
     from collections.abc import Sequence

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from foundation_lab.presentation.prose import sentence
-from foundation_lab.summary.slos.table import on_directions
+from foundation_lab.analytics.objectives.slos.table import on_directions
+from foundation_lab.prose import sentence
 
 if TYPE_CHECKING:
     from collections.abc import Sequence

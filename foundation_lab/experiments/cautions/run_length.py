@@ -13,9 +13,9 @@ from typing import Final
 from foundation_lab.analytics.streams.backlog import Backlog
 from foundation_lab.experiments.cautions.listing import Settings, in_runs, listed, work_in
 from foundation_lab.experiments.outcome import Outcome
-from foundation_lab.formatting import share_text
-from foundation_lab.presentation.prose import Note
+from foundation_lab.prose import Note
 from foundation_lab.telemetry.events.simpy import is_simpy_model
+from foundation_lab.units.formatting import share_text
 
 _NEAR_SATURATION: Final = 0.9
 """From this utilisation on, a single server needs thousands of requests to settle."""

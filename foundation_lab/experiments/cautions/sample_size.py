@@ -13,10 +13,10 @@ from foundation_lab.experiments.cautions.listing import Settings, listed
 from foundation_lab.experiments.metrics import Metric
 from foundation_lab.experiments.outcome import Outcome
 from foundation_lab.experiments.settings import SEEDS
-from foundation_lab.formatting import count_text
-from foundation_lab.presentation.prose import Note, code
+from foundation_lab.prose import Note, code
 from foundation_lab.recording.aggregates.intervals import LEAST_BEYOND, LEAST_RUNS
 from foundation_lab.recording.aggregates.sketch import Sample
+from foundation_lab.units.formatting import count_text
 
 _FEW_SEEDS: Final = 5
 """With fewer seeds, one of two equal settings wins every seed more than 10 % of the time."""

@@ -24,7 +24,7 @@ from foundation_lab.analytics.objectives.table import ObjectiveTable
 from foundation_lab.experiments.models.scenario import ScenarioModel
 from foundation_lab.experiments.reruns import kept_run
 from foundation_lab.experiments.settings import printable
-from foundation_lab.presentation.prose import code, plain
+from foundation_lab.prose import code, plain
 
 if TYPE_CHECKING:
     from collections.abc import Iterator, Mapping, Sequence

@@ -6,6 +6,9 @@ from dataclasses import replace
 from typing import TYPE_CHECKING, Final
 
 from foundation_lab.analytics.arguments import require_confidence
+from foundation_lab.charts.drawing.canvas import empty_chart
+from foundation_lab.charts.drawing.row_panels import COLUMNS, MOST_ROWS
+from foundation_lab.charts.drawing.texts import as_title
 from foundation_lab.errors import UnknownName
 from foundation_lab.experiments.comparison.conclusion import (
     LEAST_FOR_A_CURVE,
@@ -21,17 +24,14 @@ from foundation_lab.experiments.comparison.plot import (
     subject_of,
 )
 from foundation_lab.experiments.comparison.verdicts import findings, is_large, with_final_success
-from foundation_lab.reporting.drawing.canvas import empty_chart
-from foundation_lab.reporting.drawing.row_panels import COLUMNS, MOST_ROWS
-from foundation_lab.reporting.drawing.texts import as_title
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
 
+    from foundation_lab.charts.drawing.chart import Chart
     from foundation_lab.experiments.comparison.plot import Options
     from foundation_lab.experiments.comparison.verdicts import Judged
     from foundation_lab.experiments.results import Results
-    from foundation_lab.reporting.drawing.chart import Chart
 
 _MOST_CURVE_PANELS: Final = 4
 """The metrics whose curves are drawn by default, which then fill about one screen."""

@@ -6,6 +6,10 @@ from dataclasses import replace
 from typing import TYPE_CHECKING, Any, Final
 
 from foundation_lab.analytics.objectives import display
+from foundation_lab.documents.card import Card
+from foundation_lab.documents.cells import Strong
+from foundation_lab.documents.frame_cards import MOST_ROWS
+from foundation_lab.documents.layout import TextTable
 from foundation_lab.experiments.cautions.failed_runs import worst_problem
 from foundation_lab.experiments.cautions.run_length import is_saturated, overloaded_work
 from foundation_lab.experiments.comparison.objectives import on_close_calls, targets_on
@@ -21,12 +25,9 @@ from foundation_lab.experiments.comparison.verdicts import (
     title_of,
 )
 from foundation_lab.experiments.metrics import names_of_journeys
-from foundation_lab.formatting import count_text, first_few, joined
-from foundation_lab.presentation.card import Card
-from foundation_lab.presentation.cells import MOST_ROWS
-from foundation_lab.presentation.prose import Legend, Note, code, plain, sentence
-from foundation_lab.presentation.table import Strong, TextTable
+from foundation_lab.prose import Legend, Note, code, plain, sentence
 from foundation_lab.recording.objectives.names import quantile_of, split
+from foundation_lab.units.formatting import count_text, first_few, joined
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator, Sequence

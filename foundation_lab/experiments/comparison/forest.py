@@ -5,23 +5,23 @@ from __future__ import annotations
 from dataclasses import replace
 from typing import TYPE_CHECKING, Final, NamedTuple, TypeAlias
 
+from foundation_lab.charts.drawing.canvas import Canvas
+from foundation_lab.charts.drawing.marks import Intervals, Marker, Points, vertical_rule
+from foundation_lab.charts.drawing.row_panels import side_by_side
+from foundation_lab.charts.palette import BLACK, BLUE, GREEN, GREY, ORANGE, RED, translucent
 from foundation_lab.experiments.comparison.parameters import parameters_of
 from foundation_lab.experiments.comparison.plot import Estimates, notes_on_runs, scaled_title
 from foundation_lab.experiments.comparison.verdicts import NEEDS_SEEDS, needs_seeds, title_of
-from foundation_lab.reporting.drawing.canvas import Canvas
-from foundation_lab.reporting.drawing.marks import Intervals, Marker, Points, vertical_rule
-from foundation_lab.reporting.drawing.row_panels import side_by_side
-from foundation_lab.reporting.palette import BLACK, BLUE, GREEN, GREY, ORANGE, RED, translucent
 
 if TYPE_CHECKING:
     from collections.abc import Mapping, Sequence
 
+    from foundation_lab.charts.drawing.chart import Chart
+    from foundation_lab.charts.drawing.marks import Symbol
     from foundation_lab.experiments.comparison.plot import Options
     from foundation_lab.experiments.comparison.verdicts import Judged
     from foundation_lab.experiments.metrics import Metric
     from foundation_lab.experiments.results import Results
-    from foundation_lab.reporting.drawing.chart import Chart
-    from foundation_lab.reporting.drawing.marks import Symbol
 
 Style: TypeAlias = "tuple[str, str, Symbol]"
 """The name in the legend, the colour and the marker of a verdict."""

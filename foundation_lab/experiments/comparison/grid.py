@@ -8,7 +8,7 @@ from itertools import product
 from typing import Any, NamedTuple
 
 from foundation_lab.experiments.settings import VARIANT, Setting, as_text, labels
-from foundation_lab.quantities import as_seconds
+from foundation_lab.units.quantities import as_seconds
 
 
 class Dimension(NamedTuple):

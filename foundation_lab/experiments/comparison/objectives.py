@@ -6,17 +6,17 @@ from typing import TYPE_CHECKING, Final
 
 import msgspec
 
+from foundation_lab.analytics.objectives.judge import Judgement
+from foundation_lab.analytics.objectives.slos.checks import check_of
 from foundation_lab.analytics.objectives.table import Check, ObjectiveTable, Setting, Target, Unit
-from foundation_lab.clock import Clock, clock_in
+from foundation_lab.analytics.objectives.verdicts import Verdict
 from foundation_lab.experiments.comparison.parameters import varied
-from foundation_lab.formatting import joined, unit_of
-from foundation_lab.measures.open_figures import OpenFigure
-from foundation_lab.presentation.prose import Note, code
+from foundation_lab.prose import Note, code
 from foundation_lab.recording.objectives import names
 from foundation_lab.recording.objectives.declaring import Objective
-from foundation_lab.summary.judge import Judgement
-from foundation_lab.summary.objectives import Verdict
-from foundation_lab.summary.slos.checks import check_of
+from foundation_lab.units.clock import Clock, clock_in
+from foundation_lab.units.formatting import joined, unit_of
+from foundation_lab.units.values import OpenFigure
 
 if TYPE_CHECKING:
     from foundation_lab.experiments.metrics import Limit, Metric

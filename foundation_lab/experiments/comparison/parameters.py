@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING, Any, NamedTuple, get_args
 
 from foundation_lab.experiments.metrics import SECONDS
 from foundation_lab.experiments.settings import VARIANT, as_text, labels
-from foundation_lab.quantities import as_seconds, per_second
+from foundation_lab.units.quantities import as_seconds, per_second
 
 if TYPE_CHECKING:
     from collections.abc import Iterator, Sequence

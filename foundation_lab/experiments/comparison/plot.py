@@ -7,6 +7,20 @@ from dataclasses import dataclass
 from itertools import pairwise
 from typing import TYPE_CHECKING, Final, NamedTuple
 
+from foundation_lab.charts.drawing.canvas import Canvas
+from foundation_lab.charts.drawing.chart import Axis, Margins
+from foundation_lab.charts.drawing.marks import (
+    Intervals,
+    Label,
+    Line,
+    Marker,
+    Points,
+    Position,
+    Share,
+    horizontal_rule,
+)
+from foundation_lab.charts.drawing.texts import LONGEST_TITLE, shortened, text_width
+from foundation_lab.charts.palette import BLACK, SERIES_COLOURS, translucent
 from foundation_lab.errors import UnknownName
 from foundation_lab.experiments.bounds import figure_in
 from foundation_lab.experiments.comparison.conclusion import listed
@@ -18,32 +32,18 @@ from foundation_lab.experiments.comparison.parameters import (
 )
 from foundation_lab.experiments.comparison.verdicts import title_of
 from foundation_lab.experiments.metrics import PER_SECOND, SECONDS
-from foundation_lab.formatting import count_text, per_text, period_of_rate, unit_of
-from foundation_lab.measures.open_figures import OpenFigure
 from foundation_lab.recording.aggregates.intervals import Interval
-from foundation_lab.reporting.drawing.canvas import Canvas
-from foundation_lab.reporting.drawing.chart import Axis, Margins
-from foundation_lab.reporting.drawing.marks import (
-    Intervals,
-    Label,
-    Line,
-    Marker,
-    Points,
-    Position,
-    Share,
-    horizontal_rule,
-)
-from foundation_lab.reporting.drawing.texts import LONGEST_TITLE, shortened, text_width
-from foundation_lab.reporting.palette import BLACK, SERIES_COLOURS, translucent
+from foundation_lab.units.formatting import count_text, per_text, period_of_rate, unit_of
+from foundation_lab.units.values import OpenFigure
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Iterator, Mapping, Sequence
 
     from foundation_lab.analytics.objectives.table import Target
+    from foundation_lab.charts.drawing.chart import Chart
+    from foundation_lab.charts.drawing.marks import Guide, Symbol
     from foundation_lab.experiments.metrics import Metric
     from foundation_lab.experiments.results import Results
-    from foundation_lab.reporting.drawing.chart import Chart
-    from foundation_lab.reporting.drawing.marks import Guide, Symbol
 
 _WIDE_RANGE: Final = 15
 """The ratio of the largest to the smallest value from which an axis may be logarithmic. On a linear

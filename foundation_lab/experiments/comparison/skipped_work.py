@@ -15,8 +15,8 @@ from typing import TYPE_CHECKING, Final, NamedTuple
 import numpy as np
 
 from foundation_lab.analytics.changes.skip_rule import LEAST_SHARE, is_skipped, skip_clause
-from foundation_lab.formatting import first_few, joined
-from foundation_lab.presentation.prose import code
+from foundation_lab.prose import code
+from foundation_lab.units.formatting import first_few, joined
 
 if TYPE_CHECKING:
     from collections.abc import Collection, Sequence

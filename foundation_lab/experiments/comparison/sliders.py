@@ -10,17 +10,17 @@ import html
 import math
 from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
+from foundation_lab.charts.drawing.scales import Tick
+from foundation_lab.charts.drawing.texts import shortened
+from foundation_lab.charts.page.graphic import asset
+from foundation_lab.charts.svg.elements import safe, stretched
+from foundation_lab.charts.svg.panels import legend, x_axis
+from foundation_lab.charts.svg.paths import Paths
 from foundation_lab.experiments.comparison.tables import difference_text, estimate_text
 from foundation_lab.experiments.comparison.time_series import WIDTH, charts_of
 from foundation_lab.experiments.comparison.verdicts import NEEDS_SEEDS, excludes_zero
 from foundation_lab.experiments.metrics import SECONDS
-from foundation_lab.formatting import count_text
-from foundation_lab.reporting.drawing.scales import Tick
-from foundation_lab.reporting.drawing.texts import shortened
-from foundation_lab.reporting.svg.elements import safe, stretched
-from foundation_lab.reporting.svg.panels import legend, x_axis
-from foundation_lab.reporting.svg.paths import Paths
-from foundation_lab.reporting.views.view import asset
+from foundation_lab.units.formatting import count_text
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Sequence

@@ -5,6 +5,10 @@ from __future__ import annotations
 from dataclasses import replace
 from typing import TYPE_CHECKING, Any, Final
 
+from foundation_lab.documents import markup
+from foundation_lab.documents.card import Card, html_of
+from foundation_lab.documents.cells import Strong
+from foundation_lab.documents.titled_tables import Detailed, Table, Tables
 from foundation_lab.experiments.bounds import rows_in
 from foundation_lab.experiments.comparison.conclusion import MOST_COLUMNS, cards_of
 from foundation_lab.experiments.comparison.verdicts import (
@@ -18,14 +22,10 @@ from foundation_lab.experiments.forecasts.ranges import meaning, range_of
 from foundation_lab.experiments.forecasts.reliability import COLLAPSE_MEANS
 from foundation_lab.experiments.metrics import note_on_limits
 from foundation_lab.experiments.settings import as_text
-from foundation_lab.formatting import count_text, number_text
-from foundation_lab.measures.open_figures import OpenFigure
-from foundation_lab.presentation import markup
-from foundation_lab.presentation.card import Card, html_of
-from foundation_lab.presentation.prose import Note
-from foundation_lab.presentation.table import Strong
-from foundation_lab.presentation.titled_tables import Detailed, Table, Tables
+from foundation_lab.prose import Note
 from foundation_lab.recording.objectives.names import split
+from foundation_lab.units.formatting import count_text, number_text
+from foundation_lab.units.values import OpenFigure
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterable, Iterator, Sequence

@@ -6,22 +6,22 @@ from typing import TYPE_CHECKING, Final, NamedTuple
 
 import numpy as np
 
-from foundation_lab.clock import Clock
+from foundation_lab.charts.drawing.scales import Tick
+from foundation_lab.charts.svg.panels import x_axis
+from foundation_lab.charts.svg.paths import Paths
+from foundation_lab.charts.svg.time_axis import Windows
 from foundation_lab.experiments.comparison.verdicts import TimeSeries
 from foundation_lab.experiments.metrics import percentile_of_sample
 from foundation_lab.experiments.outcome import LATENCY, WINDOWS
-from foundation_lab.formatting import number_text, share_text
-from foundation_lab.reporting.drawing.scales import Tick
-from foundation_lab.reporting.svg.panels import x_axis
-from foundation_lab.reporting.svg.paths import Paths
-from foundation_lab.reporting.svg.time_axis import Windows
+from foundation_lab.units.clock import Clock
+from foundation_lab.units.formatting import number_text, share_text
 
 if TYPE_CHECKING:
     from collections.abc import Callable
 
+    from foundation_lab.charts.svg.paths import Kind, Point
     from foundation_lab.experiments.results import Results, Runs
     from foundation_lab.recording.aggregates.sketch import Floats
-    from foundation_lab.reporting.svg.paths import Kind, Point
 
 WIDTH: Final = 2 * WINDOWS
 """The width of a chart in its own units, in which the middle of a window is a whole number."""

@@ -30,10 +30,10 @@ from foundation_lab.experiments.sweep import checked_seeds
 from foundation_lab.faults import Crash
 from foundation_lab.faults.as_code import as_code
 from foundation_lab.faults.outside import listed_faults
-from foundation_lab.formatting import count_text, first_few, printable
-from foundation_lab.presentation.prose import code
-from foundation_lab.quantities import seconds
+from foundation_lab.prose import code
 from foundation_lab.telemetry.events import fault as fault_events
+from foundation_lab.units.formatting import count_text, first_few, printable
+from foundation_lab.units.quantities import seconds
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Sequence

@@ -7,9 +7,9 @@ from typing import TYPE_CHECKING, Final
 
 from foundation_lab.experiments.cautions.failed_runs import on_implausible_runs
 from foundation_lab.experiments.metrics import metric_named
-from foundation_lab.formatting import first_few, printable, share_text
-from foundation_lab.presentation.prose import Note, code
+from foundation_lab.prose import Note, code
 from foundation_lab.recording.objectives import names
+from foundation_lab.units.formatting import first_few, printable, share_text
 
 if TYPE_CHECKING:
     from collections.abc import Mapping, Sequence

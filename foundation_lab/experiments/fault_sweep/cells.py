@@ -10,8 +10,8 @@ from msgspec.structs import replace
 
 from foundation_lab.faults import CacheFlush, Crash, LoadStep, Partition, Pause, SlowDown
 from foundation_lab.faults.targets import targets_for, targets_named
-from foundation_lab.instants import reached
-from foundation_lab.quantities import seconds
+from foundation_lab.units.instants import reached
+from foundation_lab.units.quantities import seconds
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Sequence

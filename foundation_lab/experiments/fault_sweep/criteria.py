@@ -24,7 +24,7 @@ from foundation_lab.experiments.cautions.failed_runs import on_estimates
 from foundation_lab.experiments.fault_sweep.trial import Trial
 from foundation_lab.experiments.gating.each_client import limits_for_each, same_limit_on
 from foundation_lab.experiments.metrics import Limit, metric_named
-from foundation_lab.presentation.prose import Note, code
+from foundation_lab.prose import Note, code
 from foundation_lab.recording.objectives import names
 from foundation_lab.recording.objectives.declaring import Objective
 from foundation_lab.recording.work.kinds import AGENT_MESSAGES, MESSAGES, SESSIONS
@@ -33,8 +33,8 @@ from foundation_lab.telemetry.events import agent, fault, service, supervisor, w
 if TYPE_CHECKING:
     from collections.abc import Iterable, Iterator, Sequence
 
+    from foundation_lab.analytics.objectives.verdicts import Verdict
     from foundation_lab.experiments.outcome import Outcome
-    from foundation_lab.summary.objectives import Verdict
 
 _ByPeriod: TypeAlias = dict[str, list[float | None]]
 

@@ -6,20 +6,20 @@ from typing import TYPE_CHECKING, Final
 
 import numpy as np
 
+from foundation_lab.charts.drawing.canvas import Canvas, empty_chart
+from foundation_lab.charts.drawing.chart import USUAL_MARGINS, Axis
+from foundation_lab.charts.drawing.marks import Heat, Label, Position, Share
+from foundation_lab.charts.drawing.texts import LONGEST_TOOLTIP, shortened
+from foundation_lab.charts.palette import GREEN, ORANGE, PURPLE, RED, translucent
 from foundation_lab.experiments.fault_sweep import wording
 from foundation_lab.experiments.fault_sweep.search import DEFECT, DOWN, TOLERATED, VERDICTS
-from foundation_lab.formatting import count_text
-from foundation_lab.presentation.prose import plain
-from foundation_lab.reporting.drawing.canvas import Canvas, empty_chart
-from foundation_lab.reporting.drawing.chart import USUAL_MARGINS, Axis
-from foundation_lab.reporting.drawing.marks import Heat, Label, Position, Share
-from foundation_lab.reporting.drawing.texts import LONGEST_TOOLTIP, shortened
-from foundation_lab.reporting.palette import GREEN, ORANGE, PURPLE, RED, translucent
+from foundation_lab.prose import plain
+from foundation_lab.units.formatting import count_text
 
 if TYPE_CHECKING:
+    from foundation_lab.charts.drawing.chart import Chart
     from foundation_lab.experiments.fault_sweep.result import FaultSweep
     from foundation_lab.experiments.fault_sweep.search import Finding
-    from foundation_lab.reporting.drawing.chart import Chart
 
 _TITLE: Final = "Shortest fault that breaks the model"
 

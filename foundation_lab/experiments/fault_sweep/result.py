@@ -10,23 +10,23 @@ from typing import TYPE_CHECKING, Any, Final
 import polars as pl
 
 from foundation_lab.analytics.result_frame import with_units
+from foundation_lab.documents.former_result import Result
 from foundation_lab.errors import InvalidRecording, SimulationFailed
 from foundation_lab.experiments.fault_sweep import wording
 from foundation_lab.experiments.fault_sweep.search import TOLERATED
-from foundation_lab.presentation.prose import sentence
-from foundation_lab.presentation.result import Result
+from foundation_lab.prose import sentence
 from foundation_lab.recording.objectives import names
 from foundation_lab.recording.objectives.declaring import Objective
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
 
+    from foundation_lab.charts.drawing.chart import Chart
+    from foundation_lab.documents.card import Card
     from foundation_lab.experiments.fault_sweep.regression import GateCall
     from foundation_lab.experiments.fault_sweep.runner import Models
     from foundation_lab.experiments.fault_sweep.search import Finding
-    from foundation_lab.presentation.card import Card
     from foundation_lab.recording.recording import Recording
-    from foundation_lab.reporting.drawing.chart import Chart
 
 _SCHEMA: Final = {
     **dict.fromkeys(("target", "fault", "verdict"), pl.String),

@@ -33,7 +33,7 @@ from __future__ import annotations
 from collections.abc import Callable, Generator, Iterator, Sequence
 from typing import TYPE_CHECKING, Final, NamedTuple, TypeAlias, TypeVar
 
-from foundation_lab.presentation.prose import Note
+from foundation_lab.prose import Note
 
 if TYPE_CHECKING:
     from foundation_lab.experiments.fault_sweep.cells import Cell

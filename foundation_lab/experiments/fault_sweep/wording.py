@@ -6,16 +6,17 @@ from collections import Counter
 from textwrap import shorten
 from typing import TYPE_CHECKING, Final
 
+from foundation_lab.documents.card import Card
+from foundation_lab.documents.cells import Phrase, Strong
+from foundation_lab.documents.layout import TextTable
 from foundation_lab.experiments.fault_sweep.search import DEFECT, DOWN, MISSED, TOLERATED, VERDICTS
 from foundation_lab.faults.as_code import arguments_of
 from foundation_lab.faults.fault import SCHEDULE
-from foundation_lab.formatting import count_text, duration_text, first_few
-from foundation_lab.presentation.card import Card
-from foundation_lab.presentation.prose import Note, code, plain, sentence, statement_of
-from foundation_lab.presentation.table import Phrase, Strong, TextTable
+from foundation_lab.prose import Note, code, plain, sentence, statement_of
+from foundation_lab.recording.fault_names import name_faults, noun_of_fault
 from foundation_lab.recording.objectives import names
 from foundation_lab.recording.texts.secrets import without_secrets
-from foundation_lab.summary.fault_names import name_faults, noun_of_fault
+from foundation_lab.units.formatting import count_text, duration_text, first_few
 
 if TYPE_CHECKING:
     from collections.abc import Iterator, Sequence

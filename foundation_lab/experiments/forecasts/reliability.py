@@ -6,15 +6,15 @@ from collections import defaultdict
 from typing import TYPE_CHECKING, Final, NamedTuple
 
 from foundation_lab.experiments.settings import printable
-from foundation_lab.formatting import first_few, share_text
 from foundation_lab.telemetry import events
+from foundation_lab.units.formatting import first_few, share_text
 
 if TYPE_CHECKING:
     from collections.abc import Mapping, Sequence
 
+    from foundation_lab.analytics.run_tables.requests import Client
     from foundation_lab.experiments.forecasts.basis import Basis, Caution
     from foundation_lab.experiments.outcome import Outcome
-    from foundation_lab.summary.requests import Client
 
 _BUSIER: Final = 1.2
 """The factor on the requests in progress from which a service is busier than in the traces. Seeds

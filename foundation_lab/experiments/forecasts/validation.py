@@ -13,11 +13,11 @@ from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
 import polars as pl
 
+from foundation_lab.analytics.run_tables.requests import ONLY_SUCCESSFUL
+from foundation_lab.documents.titled_tables import Table, Tables
 from foundation_lab.experiments.forecasts.ranges import meaning, range_of
 from foundation_lab.experiments.settings import printable
-from foundation_lab.formatting import count_text, share_text
-from foundation_lab.presentation.titled_tables import Table, Tables
-from foundation_lab.summary.requests import ONLY_SUCCESSFUL
+from foundation_lab.units.formatting import count_text, share_text
 
 if TYPE_CHECKING:
     from foundation_lab.experiments.results import Results

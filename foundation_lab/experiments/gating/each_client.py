@@ -10,12 +10,12 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence
 from typing import Final
 
+from foundation_lab.analytics.objectives.judge import Judgement, Reading, objection
 from foundation_lab.experiments.cautions.coverage import declared_limits
 from foundation_lab.experiments.metrics import Limit, Metric, names_of_journeys
 from foundation_lab.experiments.outcome import Outcome
 from foundation_lab.recording.objectives import names
 from foundation_lab.recording.work.kinds import JOURNEYS, MODEL_CALLS
-from foundation_lab.summary.judge import Judgement, Reading, objection
 
 _COMPLEMENTS: Final = {"success": "error_rate", "error_rate": "success"}
 

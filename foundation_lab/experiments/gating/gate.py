@@ -16,6 +16,13 @@ import polars as pl
 
 from foundation_lab._interface.suggestions import explains_options
 from foundation_lab.analytics.display import Redirecting
+from foundation_lab.analytics.objectives.judge import TOO_LONG, Reading, objection
+from foundation_lab.analytics.objectives.slos.table import label_of
+from foundation_lab.analytics.run_tables.requests import ONLY_SUCCESSFUL
+from foundation_lab.documents.card import Card, advisory_lines
+from foundation_lab.documents.former_result import Result
+from foundation_lab.documents.layout import TextTable
+from foundation_lab.documents.titled_tables import Table, Tables
 from foundation_lab.errors import (
     TEST_WATCHERS,
     DoubtfulResult,
@@ -59,24 +66,17 @@ from foundation_lab.experiments.running.kept_runs import keeping_no_runs
 from foundation_lab.experiments.settings import SEEDS, VARIANT, Overrides, listed, printable
 from foundation_lab.experiments.sweep import sweep
 from foundation_lab.faults.outside import Faults
-from foundation_lab.formatting import count_text, first_few
-from foundation_lab.presentation.card import Card, advisory_lines
-from foundation_lab.presentation.prose import Note, plain, sentence
-from foundation_lab.presentation.result import Result
-from foundation_lab.presentation.table import TextTable
-from foundation_lab.presentation.titled_tables import Table, Tables
+from foundation_lab.prose import Note, plain, sentence
 from foundation_lab.recording.aggregates.intervals import wilson
 from foundation_lab.recording.missing_data import IN_BRIEF, why_end_is_missing
 from foundation_lab.recording.objectives import names
 from foundation_lab.recording.work.checks import with_limits_on_checks
 from foundation_lab.recording.work.kinds import JOURNEYS
-from foundation_lab.summary.judge import TOO_LONG, Reading, objection
-from foundation_lab.summary.requests import ONLY_SUCCESSFUL
-from foundation_lab.summary.slos.table import label_of
 from foundation_lab.telemetry.real_threads import module_of
+from foundation_lab.units.formatting import count_text, first_few
 
 if TYPE_CHECKING:
-    from foundation_lab.reporting.drawing.chart import Chart
+    from foundation_lab.charts.drawing.chart import Chart
 
 _MOST_SEEDS: Final = 5
 """The seeds that are named in a cell or a sentence; one is enough to repeat a run."""

@@ -7,9 +7,9 @@ from typing import TYPE_CHECKING
 
 from foundation_lab.experiments.models.parameters import arguments_in
 from foundation_lab.experiments.settings import VARIANT, Masks, as_text
-from foundation_lab.formatting import length_text, printable
 from foundation_lab.recording.texts.secrets import without_secrets
-from foundation_lab.time_units import to_seconds
+from foundation_lab.units.formatting import length_text, printable
+from foundation_lab.units.model_time import to_seconds
 
 if TYPE_CHECKING:
     from collections.abc import Sequence

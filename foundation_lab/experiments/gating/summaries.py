@@ -6,10 +6,11 @@ from collections import Counter
 from typing import TYPE_CHECKING, Final
 from xml.etree import ElementTree as ET
 
+from foundation_lab.documents.cells import Code, Strong
+from foundation_lab.documents.layout import TextTable
+from foundation_lab.documents.markdown import blocks, code, code_block, inline, table
 from foundation_lab.experiments.settings import printable
 from foundation_lab.output.ownership import GATE_MARK
-from foundation_lab.presentation.markdown import Code, blocks, code, code_block, inline, table
-from foundation_lab.presentation.table import Strong, TextTable
 
 if TYPE_CHECKING:
     from foundation_lab.experiments.gating.gate import Verdicts

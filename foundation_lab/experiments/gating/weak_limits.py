@@ -4,11 +4,11 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from foundation_lab.presentation.prose import code
+from foundation_lab.analytics.objectives.indicators.doubts import on_limit_in_seconds
+from foundation_lab.prose import code
 from foundation_lab.recording.objectives import names
 from foundation_lab.recording.objectives.declaring import limit_value
 from foundation_lab.recording.objectives.directions import on_reversed_limits
-from foundation_lab.summary.indicators.doubts import on_limit_in_seconds
 from foundation_lab.telemetry.events.simpy import is_simpy_model
 
 if TYPE_CHECKING:

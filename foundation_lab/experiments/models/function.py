@@ -30,7 +30,6 @@ from foundation_lab.experiments.running.seeding import seeded
 from foundation_lab.experiments.settings import printable
 from foundation_lab.experiments.warm_up import warmed_up
 from foundation_lab.faults.outside import UNCHANGED, FaultChanges
-from foundation_lab.instants import after, passed, reached
 from foundation_lab.output.reservation import whole_or_interrupted
 from foundation_lab.recording.aggregates.aggregates import Aggregates
 from foundation_lab.recording.failures.declaring import redeclared
@@ -55,7 +54,8 @@ from foundation_lab.simulation.engine import Simulation
 from foundation_lab.simulation.overrides import warn_of_ignored_overrides
 from foundation_lab.simulation.simpy_models.block import Recordings, recorded
 from foundation_lab.telemetry.muting import notifying
-from foundation_lab.time_units import (
+from foundation_lab.units.instants import after, passed, reached
+from foundation_lab.units.model_time import (
     TimeUnit,
     from_seconds,
     has_unit,

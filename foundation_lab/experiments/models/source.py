@@ -25,7 +25,6 @@ from foundation_lab.experiments.models.parameters import arguments_in
 from foundation_lab.experiments.warm_up import checked_warm_up
 from foundation_lab.output.ownership import is_saved
 from foundation_lab.output.reservation import expanded
-from foundation_lab.quantities import seconds
 from foundation_lab.recording.inputs import opened
 from foundation_lab.recording.objectives.declaring import Objective
 from foundation_lab.recording.objectives.stored import applied_to
@@ -34,7 +33,8 @@ from foundation_lab.recording.recording import Recording
 from foundation_lab.scenario.inline import is_inline
 from foundation_lab.simulation.engine import Simulation
 from foundation_lab.simulation.overrides import warn_of_ignored_overrides
-from foundation_lab.time_units import TimeUnit, checked_unit, is_scaled
+from foundation_lab.units.model_time import TimeUnit, checked_unit, is_scaled
+from foundation_lab.units.quantities import seconds
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Mapping, Sequence

@@ -24,7 +24,7 @@ from foundation_lab.recording.origin import made_by, model_of
 from foundation_lab.recording.recording import Recording
 from foundation_lab.recording.schema import Facts, FunctionCall
 from foundation_lab.simulation.ending.finished_runs import free_finished_runs
-from foundation_lab.time_units import from_seconds
+from foundation_lab.units.model_time import from_seconds
 
 
 def joined(recording: Recording, function: Callable[..., Any], supplied: Setting) -> Recording:

@@ -20,7 +20,7 @@ from pathlib import Path
 from types import BuiltinFunctionType, FrameType
 from typing import Any, Final, Literal, NamedTuple, TypeAlias
 
-from foundation_lab._commands.shell import relative_path
+from foundation_lab._shell_hints.shell import relative_path
 from foundation_lab._user_code.own_code import is_installed_file
 from foundation_lab.simulation.concurrency.turns import private, turn
 

@@ -31,8 +31,8 @@ from foundation_lab.experiments.reuse.inputs import Watch
 from foundation_lab.experiments.reuse.installation import product_digest
 from foundation_lab.experiments.running import worker_warnings
 from foundation_lab.experiments.running.pickler import copied_caches, pickled
-from foundation_lab.formatting import first_few
 from foundation_lab.telemetry.event import catalogue
+from foundation_lab.units.formatting import first_few
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterable, Iterator, Mapping

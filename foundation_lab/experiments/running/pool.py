@@ -41,8 +41,8 @@ from foundation_lab.experiments.running.model_transfer import (
 from foundation_lab.experiments.running.pickler import pickled
 from foundation_lab.experiments.running.process import Process
 from foundation_lab.experiments.settings import printable
-from foundation_lab.formatting import first_few
 from foundation_lab.simulation.ending.finished_runs import free_finished_runs
+from foundation_lab.units.formatting import first_few
 
 TRIES: Final = 3
 """How often a run is started before the death of its worker counts as its failure."""

@@ -9,18 +9,18 @@ import polars as pl
 
 from foundation_lab._interface.suggestions import refuse_unknown_keywords
 from foundation_lab.analytics.result_frame import with_units
+from foundation_lab.documents.former_result import Result
 from foundation_lab.experiments.comparison.tables import KIND_OF_UNIT
 from foundation_lab.experiments.selection.wording import card_of
-from foundation_lab.presentation.result import Result
 
 if TYPE_CHECKING:
     from collections.abc import Mapping
 
     import plotly.graph_objects as go
 
+    from foundation_lab.charts.drawing.chart import Chart
+    from foundation_lab.documents.card import Card
     from foundation_lab.experiments.selection.ranking import Ranking
-    from foundation_lab.presentation.card import Card
-    from foundation_lab.reporting.drawing.chart import Chart
 
 _VALUES: Final = ("estimate", "low", "high", "difference", "difference_low", "difference_high")
 _SCHEMA: Final = {
@@ -112,7 +112,7 @@ class Best(Result):
             title: Chart title. Defaults to the headline.
             labels: Display names by parameter or metric, as in `Results.plot`.
         """
-        from foundation_lab.reporting.plotly.figure import figure_of  # noqa: PLC0415  (plotly is heavy)
+        from foundation_lab.charts.plotly.figure import figure_of  # noqa: PLC0415  (plotly is heavy)
 
         return figure_of(self._chart(title=title, labels=labels))
 

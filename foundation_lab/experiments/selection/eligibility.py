@@ -15,9 +15,9 @@ from foundation_lab.experiments.comparison.verdicts import MOST_SUCCEED
 from foundation_lab.experiments.metrics import why_no_limit_is_met
 from foundation_lab.experiments.outcome import BUILT_IN
 from foundation_lab.experiments.selection.direction import is_cost, is_duration
-from foundation_lab.formatting import count_text, share_text
-from foundation_lab.measures.open_figures import OpenFigure
 from foundation_lab.recording.objectives import names
+from foundation_lab.units.formatting import count_text, share_text
+from foundation_lab.units.values import OpenFigure
 
 if TYPE_CHECKING:
     from collections.abc import Sequence

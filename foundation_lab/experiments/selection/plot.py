@@ -5,20 +5,20 @@ from __future__ import annotations
 from dataclasses import replace
 from typing import TYPE_CHECKING, Final
 
+from foundation_lab.charts.drawing.row_panels import MOST_ROWS
+from foundation_lab.charts.drawing.texts import as_title
+from foundation_lab.charts.palette import GREEN, GREY, RED
 from foundation_lab.experiments.comparison.forest import Column, Style, forest_chart
 from foundation_lab.experiments.comparison.plot import Options, named
 from foundation_lab.experiments.selection.ranking import BEST, COULD_BE_BEST, EXCLUDED, WORSE
-from foundation_lab.presentation.prose import plain, statements_of
-from foundation_lab.reporting.drawing.row_panels import MOST_ROWS
-from foundation_lab.reporting.drawing.texts import as_title
-from foundation_lab.reporting.palette import GREEN, GREY, RED
+from foundation_lab.prose import plain, statements_of
 
 if TYPE_CHECKING:
     from collections.abc import Mapping
 
+    from foundation_lab.charts.drawing.chart import Chart
+    from foundation_lab.documents.card import Card
     from foundation_lab.experiments.selection.ranking import Ranking
-    from foundation_lab.presentation.card import Card
-    from foundation_lab.reporting.drawing.chart import Chart
 
 _STYLES: Final[dict[str | None, Style]] = {
     BEST: (BEST, GREEN, "diamond"),

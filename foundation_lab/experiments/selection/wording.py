@@ -6,16 +6,17 @@ from collections import defaultdict
 from itertools import islice
 from typing import TYPE_CHECKING, Final
 
+from foundation_lab.documents.card import Card
+from foundation_lab.documents.cells import Strong
+from foundation_lab.documents.frame_cards import MOST_ROWS
+from foundation_lab.documents.layout import TextTable
 from foundation_lab.experiments.cautions import sample_size
 from foundation_lab.experiments.comparison.conclusion import listed, metric_words
 from foundation_lab.experiments.comparison.skipped_work import on_skipped_work
 from foundation_lab.experiments.selection.direction import is_duration
 from foundation_lab.experiments.settings import SEEDS
-from foundation_lab.formatting import count_text, share_text
-from foundation_lab.presentation.card import Card
-from foundation_lab.presentation.cells import MOST_ROWS
-from foundation_lab.presentation.prose import Note, code, plain, printable_note, sentence
-from foundation_lab.presentation.table import Strong, TextTable
+from foundation_lab.prose import Note, code, plain, printable_note, sentence
+from foundation_lab.units.formatting import count_text, share_text
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Iterator

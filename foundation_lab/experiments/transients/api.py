@@ -13,8 +13,8 @@ from foundation_lab.experiments.reruns import repeat
 from foundation_lab.experiments.transients import rule, wording
 from foundation_lab.experiments.transients.curves import Course, Curves, band, curves_of
 from foundation_lab.experiments.transients.wording import Row
-from foundation_lab.presentation.prose import code, printable_note
-from foundation_lab.presentation.values import SECONDS
+from foundation_lab.prose import code, printable_note
+from foundation_lab.units.values import SECONDS
 
 if TYPE_CHECKING:
     from collections.abc import Iterator

@@ -9,20 +9,20 @@ import polars as pl
 
 from foundation_lab.analytics.named_series.grid import Grid
 from foundation_lab.analytics.named_series.seed_means import mean_of
-from foundation_lab.analytics.replays.spans import fault_spans
 from foundation_lab.analytics.streams.streams import streams_of
 from foundation_lab.analytics.subjects import require_calls
 from foundation_lab.analytics.usage.reading import period_of
 from foundation_lab.measures.items import Items
-from foundation_lab.presentation.values import NUMBER, SECONDS
+from foundation_lab.recording.fault_spans import fault_spans
 from foundation_lab.recording.time_units import has_unknown_unit
+from foundation_lab.units.values import NUMBER, SECONDS
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
 
     from foundation_lab.analytics.stats.floats import Numbers
-    from foundation_lab.formatting import Unit
     from foundation_lab.recording.recording import Recording
+    from foundation_lab.units.formatting import Unit
 
 
 class Course(NamedTuple):

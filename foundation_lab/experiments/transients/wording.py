@@ -4,12 +4,12 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Final, NamedTuple
 
-from foundation_lab.clock import clock_in
 from foundation_lab.experiments.transients.rule import NOT_SETTLED, UNDECIDED, Transient
-from foundation_lab.formatting import number_text
-from foundation_lab.presentation.prose import Note, code
-from foundation_lab.presentation.values import SECONDS, Formatter
-from foundation_lab.summary.fault_names import name_faults
+from foundation_lab.prose import Note, code
+from foundation_lab.recording.fault_names import name_faults
+from foundation_lab.units.clock import clock_in
+from foundation_lab.units.formatting import number_text
+from foundation_lab.units.values import SECONDS, Formatter
 
 if TYPE_CHECKING:
     from collections.abc import Iterator, Sequence

@@ -11,7 +11,6 @@ from typing import TYPE_CHECKING, Any, Final
 
 import msgspec
 
-from foundation_lab.clock import nanoseconds
 from foundation_lab.formats.agents.conventions import COSTS, METADATA, USAGE
 from foundation_lab.formats.agents.table_rows import rows_of
 from foundation_lab.formats.contents import name_of
@@ -19,6 +18,7 @@ from foundation_lab.formats.documents import documents
 from foundation_lab.formats.spans import UNREADABLE, Span, Spans
 from foundation_lab.tables.objects import read_mapping
 from foundation_lab.tables.roles.columns import letters
+from foundation_lab.units.clock import nanoseconds
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Iterator, Mapping, Sequence

@@ -10,7 +10,6 @@ import re
 from functools import cache, lru_cache
 from typing import TYPE_CHECKING, Any, Final
 
-from foundation_lab.clock import nanoseconds
 from foundation_lab.formats.agents.conventions import RUN_TYPE
 from foundation_lab.formats.agents.table_rows import rows_of
 from foundation_lab.formats.contents import name_of
@@ -18,6 +17,7 @@ from foundation_lab.formats.documents import documents
 from foundation_lab.formats.spans import UNREADABLE, Span, Spans
 from foundation_lab.tables.objects import read_object
 from foundation_lab.tables.roles.columns import letters
+from foundation_lab.units.clock import nanoseconds
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Iterator, Mapping, Sequence

@@ -8,11 +8,11 @@ from typing import TYPE_CHECKING, Any, Final
 
 import polars as pl
 
-from foundation_lab.clock import iso, nanoseconds
 from foundation_lab.errors import InvalidFile
 from foundation_lab.formats.tabular.call_tables import has_number, instants_of, texts_of
 from foundation_lab.tables.numbers import read_optional
 from foundation_lab.tables.roles.columns import letters
+from foundation_lab.units.clock import iso, nanoseconds
 
 if TYPE_CHECKING:
     from collections.abc import Iterator

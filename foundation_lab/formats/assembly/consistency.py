@@ -14,7 +14,7 @@ import polars as pl
 
 from foundation_lab.formats.options import UNITS
 from foundation_lab.formats.schema import CALL
-from foundation_lab.formatting import duration_text, share_text
+from foundation_lab.units.formatting import duration_text, share_text
 
 if TYPE_CHECKING:
     from collections.abc import Iterator

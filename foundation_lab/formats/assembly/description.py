@@ -9,9 +9,9 @@ import polars as pl
 
 from foundation_lab.formats.agents.description import agent_totals
 from foundation_lab.formats.schema import CALL, LOG, MODEL_CALL, REQUEST, SAMPLE
-from foundation_lab.formatting import count_text, duration_text, first_few, share_text
 from foundation_lab.recording.schema import FAILED_CALLS
 from foundation_lab.recording.work import checks
+from foundation_lab.units.formatting import count_text, duration_text, first_few, share_text
 
 if TYPE_CHECKING:
     from collections.abc import Iterator

@@ -10,7 +10,6 @@ from typing import Final
 import msgspec
 import polars as pl
 
-from foundation_lab.clock import iso
 from foundation_lab.errors import InvalidFile
 from foundation_lab.formats.agents.services import with_agents
 from foundation_lab.formats.assembly import ordering
@@ -28,6 +27,7 @@ from foundation_lab.recording.schema import DOES_NOT_FIT, Facts, TableFacts
 from foundation_lab.recording.storage.dtypes import SPINE
 from foundation_lab.recording.storage.parts import FramePart, Part
 from foundation_lab.recording.work import checks
+from foundation_lab.units.clock import iso
 
 _OF_CALLS = (
     "service", "client", "kind", "operation", "outcome", "error", "attempt", "start", "duration",

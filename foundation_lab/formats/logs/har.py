@@ -13,11 +13,11 @@ from urllib.parse import urlsplit
 import msgspec
 import polars as pl
 
-from foundation_lab.clock import LATEST, nanoseconds
 from foundation_lab.formats.documents import documents
 from foundation_lab.formats.outcomes import of_span
 from foundation_lab.formats.schema import CALL, ROWS
 from foundation_lab.tables.roles.statuses import of_error
+from foundation_lab.units.clock import LATEST, nanoseconds
 
 if TYPE_CHECKING:
     from pathlib import Path

@@ -14,12 +14,12 @@ from typing import Any, Final
 import msgspec
 import polars as pl
 
-from foundation_lab.clock import LATEST
 from foundation_lab.formats.contents import Contents, name_of
 from foundation_lab.formats.documents import documents
 from foundation_lab.formats.logs.lines import LINE
 from foundation_lab.formats.logs.structured_logs import read_messages
 from foundation_lab.formats.options import Options
+from foundation_lab.units.clock import LATEST
 
 _SERVICES: Final = ("service_name", "service", "app", "application", "container", "job")
 """The labels that may name the service, the most exact first."""

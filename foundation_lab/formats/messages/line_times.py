@@ -9,9 +9,9 @@ from zoneinfo import ZoneInfo
 
 import polars as pl
 
-from foundation_lab.quantities import date_of
 from foundation_lab.recording.texts.headers import CLOCK, MONTHS
 from foundation_lab.tables.agreement import end_of_earlier_files, with_later
+from foundation_lab.units.quantities import date_of
 
 if TYPE_CHECKING:
     from pathlib import Path

@@ -18,8 +18,8 @@ from collections import defaultdict
 from decimal import Decimal
 from typing import TYPE_CHECKING, Final
 
-from foundation_lab.clock import LATEST
 from foundation_lab.formats.samples.parts import UNNAMED, Source, pairs_of
+from foundation_lab.units.clock import LATEST
 
 if TYPE_CHECKING:
     from collections.abc import Iterator

@@ -19,10 +19,10 @@ from typing import TYPE_CHECKING, Any, Final
 import msgspec
 import numpy as np
 
-from foundation_lab.clock import LATEST
 from foundation_lab.formats.otlp_values import Attributes, plain
 from foundation_lab.formats.samples.parts import Source, pairs_of
 from foundation_lab.recording.metrics.prometheus_names import metric_name, target_labels
+from foundation_lab.units.clock import LATEST
 
 if TYPE_CHECKING:
     from collections.abc import Iterator, Mapping

@@ -15,9 +15,9 @@ from typing import TYPE_CHECKING, Any, Final
 
 import msgspec
 
-from foundation_lab.clock import LATEST
 from foundation_lab.formats.documents import documents
 from foundation_lab.formats.samples.parts import UNNAMED, Source
+from foundation_lab.units.clock import LATEST
 
 if TYPE_CHECKING:
     from collections.abc import Iterable

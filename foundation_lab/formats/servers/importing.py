@@ -12,7 +12,6 @@ from typing import Final
 
 import msgspec
 
-from foundation_lab.clock import iso, nanoseconds
 from foundation_lab.errors import InvalidFile, TooLarge, UnknownName
 from foundation_lab.formats.assembly.description import LISTED, totals
 from foundation_lab.formats.assembly.samples import recording_of_samples
@@ -32,6 +31,7 @@ from foundation_lab.output.memory import free_bytes
 from foundation_lab.output.progress import Progress
 from foundation_lab.recording.recording import Recording
 from foundation_lab.recording.texts.secrets import without_secrets
+from foundation_lab.units.clock import iso, nanoseconds
 
 _PER_SAMPLE: Final = 250
 """The bytes of memory for a sample until it is saved."""

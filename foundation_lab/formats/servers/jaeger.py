@@ -17,11 +17,11 @@ from collections.abc import Callable, Generator, Iterator, Sequence
 from itertools import chain, pairwise
 from typing import Final, NamedTuple
 
-from foundation_lab.clock import iso
 from foundation_lab.errors import UnknownName
 from foundation_lab.formats.servers.connection import Connection, Refused, RequestFailed, TooMuch
 from foundation_lab.formats.servers.jaeger_apis import Query, api_of
 from foundation_lab.formats.servers.period import Period
+from foundation_lab.units.clock import iso
 
 LIMIT: Final = 1000
 """The traces in one answer; about 6 MB if each has ten spans."""

@@ -11,10 +11,10 @@ from typing import Any, Final, NamedTuple
 
 import msgspec
 
-from foundation_lab.clock import iso
 from foundation_lab.formats.otlp_values import Attributes, plain
 from foundation_lab.formats.servers.connection import Connection, Denied, Refused
 from foundation_lab.formats.servers.period import now
+from foundation_lab.units.clock import iso
 
 
 class Query(NamedTuple):

@@ -6,14 +6,14 @@ from datetime import UTC, datetime, timedelta
 from time import time  # noqa: TID251  (a server's data end at the present)
 from typing import TYPE_CHECKING, Final, NamedTuple
 
-from foundation_lab.clock import date_time, latest, nanoseconds
 from foundation_lab.errors import InvalidFile
 from foundation_lab.formats.selection import AskedPeriod
-from foundation_lab.quantities import seconds
+from foundation_lab.units.clock import date_time, latest, nanoseconds
+from foundation_lab.units.quantities import seconds
 
 if TYPE_CHECKING:
-    from foundation_lab.clock import Moment
     from foundation_lab.telemetry.metrics.notation import Duration
+    from foundation_lab.units.clock import Moment
 
 _LONGEST: Final = 5 * 365 * 86_400
 """The seconds of the longest period; a longer one is a mistake in a unit or a year."""

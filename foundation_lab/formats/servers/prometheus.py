@@ -13,8 +13,8 @@ import msgspec
 import numpy as np
 
 from foundation_lab.formats.servers.connection import Denied, Refused, RequestFailed, TooMuch
-from foundation_lab.quantities import as_seconds
 from foundation_lab.recording.texts.secrets import without_secrets
+from foundation_lab.units.quantities import as_seconds
 
 if TYPE_CHECKING:
     from collections.abc import Iterator, Mapping

@@ -10,7 +10,6 @@ from typing import TYPE_CHECKING, Final
 
 import polars as pl
 
-from foundation_lab.clock import LATEST
 from foundation_lab.errors import InvalidFile
 from foundation_lab.formats.attributes import merged_objects
 from foundation_lab.formats.contents import Timing, name_of
@@ -40,6 +39,7 @@ from foundation_lab.tables.roles.failure_marks import marks_in
 from foundation_lab.tables.roles.statuses import STATUS_HEADING, suggests_failure
 from foundation_lab.tables.roles.time_columns import on_unlisted_time, unlisted_time
 from foundation_lab.tables.times.seconds import Times
+from foundation_lab.units.clock import LATEST
 
 if TYPE_CHECKING:
     from collections.abc import Mapping, Sequence

@@ -7,10 +7,10 @@ from typing import TYPE_CHECKING, Any
 import msgspec
 import polars as pl
 
-from foundation_lab.clock import nanoseconds
 from foundation_lab.formats.documents import documents
 from foundation_lab.formats.schema import CALL, ROWS
 from foundation_lab.recording.exports.chrome import KEPT, START
+from foundation_lab.units.clock import nanoseconds
 
 if TYPE_CHECKING:
     from pathlib import Path

@@ -13,7 +13,6 @@ from typing import TYPE_CHECKING, Any, Final
 import msgspec
 import polars as pl
 
-from foundation_lab.clock import LATEST, nanoseconds
 from foundation_lab.formats.documents import documents
 from foundation_lab.formats.otlp_values import identifier
 from foundation_lab.formats.samples.parts import Source, pairs_of
@@ -22,6 +21,7 @@ from foundation_lab.formats.schema import LOG, ROWS
 from foundation_lab.formats.spans import Process, Span, Spans
 from foundation_lab.recording.exports.otlp import SPAN_KINDS
 from foundation_lab.recording.metrics.prometheus_names import metric_name
+from foundation_lab.units.clock import LATEST, nanoseconds
 
 if TYPE_CHECKING:
     from collections.abc import Iterator, Mapping, Sequence

@@ -8,7 +8,6 @@ from typing import TYPE_CHECKING, Any, Final, Generic, TypeVar
 import msgspec
 from msgspec.structs import astuple
 
-from foundation_lab.clock import nanoseconds
 from foundation_lab.formats.documents import streamed_documents
 from foundation_lab.formats.otlp_values import identifier
 from foundation_lab.formats.spans import (
@@ -20,7 +19,8 @@ from foundation_lab.formats.spans import (
     Spans,
     exception_in,
 )
-from foundation_lab.quantities import seconds
+from foundation_lab.units.clock import nanoseconds
+from foundation_lab.units.quantities import seconds
 
 if TYPE_CHECKING:
     from collections.abc import Iterable

@@ -11,11 +11,11 @@ from typing import TYPE_CHECKING, Any, Final, NamedTuple
 import msgspec
 import polars as pl
 
-from foundation_lab.clock import LATEST
 from foundation_lab.formats.attributes import json_without_secrets
 from foundation_lab.formats.schema import CALL, LOG, ROWS, SAMPLE
 from foundation_lab.telemetry.application import SCOPE
 from foundation_lab.telemetry.event import NAMESPACE, is_dotted
+from foundation_lab.units.clock import LATEST
 
 if TYPE_CHECKING:
     from pathlib import Path

@@ -20,9 +20,9 @@ from urllib.parse import urlsplit
 
 import msgspec
 
-from foundation_lab.clock import nanoseconds
 from foundation_lab.formats.documents import documents
 from foundation_lab.formats.spans import Process, Span, Spans
+from foundation_lab.units.clock import nanoseconds
 
 if TYPE_CHECKING:
     from collections.abc import Iterator, Mapping

@@ -11,12 +11,12 @@ from collections.abc import Callable
 from typing import Final
 
 from foundation_lab.analytics.stats.floats import Numbers
-from foundation_lab.formatting import window_text
 from foundation_lab.investigation.search import signals
 from foundation_lab.investigation.search.episodes import FEWEST_BLOCKS, find_episodes
 from foundation_lab.investigation.search.incidents import Detector
 from foundation_lab.investigation.search.signals import Series
 from foundation_lab.investigation.search.windows import Table
+from foundation_lab.units.formatting import window_text
 
 _Fault = Callable[[Numbers, Numbers], Numbers]
 """Returns the totals of windows during a fault, given their counts and their totals."""

@@ -20,9 +20,9 @@ from foundation_lab.analytics.analyses.anomalies.gaps import (
     waits_through,
 )
 from foundation_lab.analytics.stats.floats import Numbers
-from foundation_lab.formatting import duration_text
 from foundation_lab.investigation.period import Period
 from foundation_lab.investigation.traces import IS_ENTRY
+from foundation_lab.units.formatting import duration_text
 
 STOOD_STILL: Final = "it stood still"
 """The first words of the reason that is given for blaming a frozen service."""

@@ -11,8 +11,6 @@ from typing import Any, Final
 
 import polars as pl
 
-from foundation_lab.clock import Clock
-from foundation_lab.formatting import count_text
 from foundation_lab.investigation.clues import (
     HINT,
     NOTABLE,
@@ -28,6 +26,8 @@ from foundation_lab.investigation.z_scores import least_score, score_of_shares
 from foundation_lab.recording.recording import Recording
 from foundation_lab.recording.texts.levels import severity
 from foundation_lab.recording.texts.templates import templates_of
+from foundation_lab.units.clock import Clock
+from foundation_lab.units.formatting import count_text
 
 LOG: Final = "log.record"
 

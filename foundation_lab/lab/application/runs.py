@@ -7,11 +7,11 @@ from typing import TYPE_CHECKING, Any
 
 from foundation_lab.errors import warn_without_failing
 from foundation_lab.lab.application.run import ApplicationRun
-from foundation_lab.quantities import PositiveSeconds, converts_arguments
 from foundation_lab.recording.recorder import Recorder
 from foundation_lab.recording.schema import Facts
 from foundation_lab.simulation.simpy_models.block import Recordings, recorded_in
 from foundation_lab.simulation.simpy_models.run import NotRecorded
+from foundation_lab.units.quantities import PositiveSeconds, converts_arguments
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -23,7 +23,7 @@ if TYPE_CHECKING:
     from foundation_lab.telemetry.bus import Telemetry
     from foundation_lab.telemetry.metrics.metric import Metric
     from foundation_lab.telemetry.metrics.service import TelemetryService
-    from foundation_lab.time_units import TimeUnit
+    from foundation_lab.units.model_time import TimeUnit
 
 
 class Runs(Recordings):

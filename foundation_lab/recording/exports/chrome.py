@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING, Any, Final
 import msgspec
 import polars as pl
 
-from foundation_lab.instants import reached
+from foundation_lab.units.instants import reached
 
 if TYPE_CHECKING:
     from collections.abc import Iterator

@@ -6,19 +6,19 @@ from functools import partial
 from typing import TYPE_CHECKING, Final
 
 from foundation_lab._interface.suggestions import explains_keywords
-from foundation_lab.clock import LATEST, latest, nanoseconds
 from foundation_lab.output.ownership import Kind
 from foundation_lab.output.reservation import reserved
 from foundation_lab.recording.exports.chrome import chrome_lines
 from foundation_lab.recording.exports.otlp import otlp_lines
 from foundation_lab.recording.inputs import opens_paths
+from foundation_lab.units.clock import LATEST, latest, nanoseconds
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator
     from pathlib import Path
 
-    from foundation_lab.clock import Moment
     from foundation_lab.recording.recording import Recording
+    from foundation_lab.units.clock import Moment
 
 MARK: Final = b"foundation_lab."
 """Occurs near the beginning of every file that is written here."""

@@ -9,8 +9,8 @@ from typing import TYPE_CHECKING, Any, Final
 import msgspec
 import polars as pl
 
-from foundation_lab.clock import nanoseconds
 from foundation_lab.recording.traces.attributes import attribute_texts
+from foundation_lab.units.clock import nanoseconds
 
 if TYPE_CHECKING:
     from collections.abc import Iterator

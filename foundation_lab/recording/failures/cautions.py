@@ -13,8 +13,7 @@ from typing import TYPE_CHECKING, Final
 import polars as pl
 
 from foundation_lab._interface.literals import literal
-from foundation_lab.formatting import count_text, first_few, joined
-from foundation_lab.presentation.prose import Note, code
+from foundation_lab.prose import Note, code
 from foundation_lab.recording.entities.tables import once_per_recording
 from foundation_lab.recording.work.custom_events import own_ends, own_work_of
 from foundation_lab.recording.work.disputes import CALLS, Dispute, disputes_in
@@ -23,6 +22,7 @@ from foundation_lab.tables.roles.failure_marks import (
     marks_in,
     role_of,
 )
+from foundation_lab.units.formatting import count_text, first_few, joined
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Mapping

@@ -12,7 +12,6 @@ from typing import TYPE_CHECKING, Final
 import polars as pl
 from msgspec.structs import replace
 
-from foundation_lab.formatting import share_text
 from foundation_lab.recording.calls import IMPORTED
 from foundation_lab.recording.declared_failures import with_outcomes
 from foundation_lab.recording.schema import FAILED_CALLS
@@ -22,6 +21,7 @@ from foundation_lab.recording.work.disputes import CALLS
 from foundation_lab.tables.roles.columns import find
 from foundation_lab.tables.roles.statuses import FIELDS, is_client_error, of_http
 from foundation_lab.telemetry.pattern import StoredName
+from foundation_lab.units.formatting import share_text
 
 if TYPE_CHECKING:
     from collections.abc import Callable

@@ -7,7 +7,6 @@ from typing import TYPE_CHECKING, Any
 import numpy as np
 import polars as pl
 
-from foundation_lab.instants import tick_number
 from foundation_lab.recording.metrics.new_rows import NewRows, source_of
 from foundation_lab.recording.metrics.recorded import feed, first_tick, own_field
 from foundation_lab.recording.metrics.rows import Wanted
@@ -18,6 +17,7 @@ from foundation_lab.telemetry.metrics.defaults import find_default
 from foundation_lab.telemetry.metrics.metric import Counter, Gauge
 from foundation_lab.telemetry.shared_names import Reader
 from foundation_lab.telemetry.unmatched import Doubts, Selection
+from foundation_lab.units.instants import tick_number
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Collection, Sequence

@@ -8,7 +8,6 @@ from typing import TYPE_CHECKING, Any
 import polars as pl
 
 from foundation_lab.errors import UnknownName
-from foundation_lab.instants import reached, tick_number, window_number
 from foundation_lab.recording.metrics.rows import Wanted, recorded_rows
 from foundation_lab.recording.metrics.samples import Samples
 from foundation_lab.recording.schema import STAMPS
@@ -16,6 +15,7 @@ from foundation_lab.telemetry.event import Field, catalogue, fields_of
 from foundation_lab.telemetry.metrics.metric import Counter, Metric
 from foundation_lab.telemetry.pattern import StoredName, class_of_table, stored_names
 from foundation_lab.telemetry.unmatched import refuse_typo
+from foundation_lab.units.instants import reached, tick_number, window_number
 
 if TYPE_CHECKING:
     from collections.abc import Collection, Sequence

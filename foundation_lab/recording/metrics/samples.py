@@ -11,7 +11,6 @@ import numpy as np
 import polars as pl
 
 from foundation_lab.errors import UnknownName, warn_without_failing
-from foundation_lab.instants import tick_number, window_number
 from foundation_lab.recording.metrics.named_labels import named_labels
 from foundation_lab.recording.metrics.sampling import HistogramTrack, SummaryTrack, track_of
 from foundation_lab.telemetry.metrics.defaults import all_defaults, base_name, find_default
@@ -20,6 +19,7 @@ from foundation_lab.telemetry.metrics.series import Latest, Series
 from foundation_lab.telemetry.pattern import stored_names
 from foundation_lab.telemetry.shared_names import Reader, filtered_fields
 from foundation_lab.telemetry.unmatched import Selection, why_absent, why_unmatched
+from foundation_lab.units.instants import tick_number, window_number
 
 if TYPE_CHECKING:
     from collections.abc import Collection, Iterator, Mapping, Sequence

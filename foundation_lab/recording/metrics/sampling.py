@@ -13,12 +13,12 @@ from typing import TYPE_CHECKING, Any, ClassVar, Generic, NamedTuple, TypeVar
 
 import numpy as np
 
-from foundation_lab.instants import latest
 from foundation_lab.recording.aggregates.tally import Texts
 from foundation_lab.recording.metrics.distributions import Distributions
 from foundation_lab.recording.metrics.grouping import Labels, Numbering, matches
 from foundation_lab.telemetry.metrics.metric import Counter, Gauge, Histogram, Metric, Summary
 from foundation_lab.telemetry.metrics.notation import number_text
+from foundation_lab.units.instants import latest
 
 if TYPE_CHECKING:
     from numpy.typing import NDArray

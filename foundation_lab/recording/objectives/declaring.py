@@ -9,9 +9,9 @@ from typing import Any, Final, TypeAlias
 
 import msgspec
 
-from foundation_lab.quantities import as_seconds, from_percentage, per_second
 from foundation_lab.recording.objectives import names
-from foundation_lab.time_units import TimeUnit, from_seconds, has_unit, to_seconds
+from foundation_lab.units.model_time import TimeUnit, from_seconds, has_unit, to_seconds
+from foundation_lab.units.quantities import as_seconds, from_percentage, per_second
 
 Limits: TypeAlias = "Mapping[str, float | str | timedelta]"
 """Limits by metric, with or without a unit, as in ``{"p99": "200ms", "error_rate": "1%"}``."""

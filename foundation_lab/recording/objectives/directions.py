@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from foundation_lab.presentation.prose import code
+from foundation_lab.prose import code
 from foundation_lab.recording.objectives import names
 
 if TYPE_CHECKING:

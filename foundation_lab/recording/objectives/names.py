@@ -13,9 +13,9 @@ from typing import Final, Literal, NamedTuple, TypeAlias
 
 from foundation_lab.errors import UnknownName, nearest
 from foundation_lab.measures.metrics import METRICS, QUANTILES
-from foundation_lab.presentation.values import PER_SECOND, SECONDS, SHARE
-from foundation_lab.quantities import as_seconds
-from foundation_lab.time_units import TimeUnit, has_unit, to_seconds
+from foundation_lab.units.model_time import TimeUnit, has_unit, to_seconds
+from foundation_lab.units.quantities import as_seconds
+from foundation_lab.units.values import PER_SECOND, SECONDS, SHARE
 
 Unit: TypeAlias = Literal["share", "time", "rate", "number"]
 

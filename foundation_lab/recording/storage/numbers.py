@@ -6,7 +6,7 @@ import re
 from datetime import timedelta
 from typing import TYPE_CHECKING, Any, Final
 
-from foundation_lab.quantities import as_seconds
+from foundation_lab.units.quantities import as_seconds
 
 if TYPE_CHECKING:
     import polars as pl

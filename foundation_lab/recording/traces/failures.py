@@ -16,7 +16,6 @@ from typing import TYPE_CHECKING, Final
 import polars as pl
 
 from foundation_lab.errors import DeadlinePassed
-from foundation_lab.instants import latest
 from foundation_lab.recording.calls import ROOT_COLUMNS, calls_of
 from foundation_lab.recording.excerpt import excerpt, sequences_in_whole
 from foundation_lab.recording.relays import handovers
@@ -27,6 +26,7 @@ from foundation_lab.recording.storage.row_numbers import or_null, rows_of
 from foundation_lab.recording.traces.call_table import served_calls
 from foundation_lab.recording.traces.timeouts import interrupted_calls
 from foundation_lab.telemetry.events import coordination, queue
+from foundation_lab.units.instants import latest
 
 if TYPE_CHECKING:
     from foundation_lab.recording.recording import Recording

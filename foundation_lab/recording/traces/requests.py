@@ -19,13 +19,13 @@ import numpy as np
 import polars as pl
 
 from foundation_lab.errors import InvalidRecording
-from foundation_lab.quantities import as_seconds
 from foundation_lab.recording.traces.attributes import attribute_values
 from foundation_lab.recording.traces.call_table import placed_calls
 from foundation_lab.recording.traces.routes import grouped
 from foundation_lab.recording.traces.span_order import NANO as NANO  # noqa: PLC0414
 from foundation_lab.recording.traces.spans import requests_among
 from foundation_lab.recording.traces.trees import NO_ROW, Trees, codes_of, rows_of
+from foundation_lab.units.quantities import as_seconds
 
 if TYPE_CHECKING:
     from foundation_lab.recording.recording import Recording

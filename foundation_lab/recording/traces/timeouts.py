@@ -18,10 +18,10 @@ from typing import TYPE_CHECKING, Final
 import polars as pl
 
 from foundation_lab.errors import DeadlinePassed
-from foundation_lab.instants import latest
 from foundation_lab.recording.call_roles import has_role
 from foundation_lab.recording.relays.wrappers import runs_code_of_caller
 from foundation_lab.recording.unfinished_calls import with_unfinished_calls
+from foundation_lab.units.instants import latest
 
 if TYPE_CHECKING:
     from foundation_lab.recording.recording import Recording

@@ -25,7 +25,7 @@ from foundation_lab.telemetry.call_parts import OUTCOMES
 from foundation_lab.telemetry.context import ABANDONED_FOR, OUTCOME_OF_EXCEPTION
 from foundation_lab.telemetry.event import NAMESPACE, SUBJECT_FIELDS
 from foundation_lab.telemetry.pattern import StoredName
-from foundation_lab.time_units import SECONDS_IN
+from foundation_lab.units.model_time import SECONDS_IN
 
 if TYPE_CHECKING:
     from collections.abc import Collection, Iterable, Mapping

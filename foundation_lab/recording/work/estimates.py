@@ -5,11 +5,11 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Final
 from weakref import WeakKeyDictionary
 
-from foundation_lab.formatting import first_few, printable
 from foundation_lab.recording.aggregates.aggregates import Aggregates
 from foundation_lab.recording.time_units import has_own_clock
 from foundation_lab.recording.work.kinds import kind_named
 from foundation_lab.recording.work.suspects import suspects_in
+from foundation_lab.units.formatting import first_few, printable
 
 if TYPE_CHECKING:
     from collections.abc import Sequence

@@ -24,10 +24,10 @@ from typing import TYPE_CHECKING, Final, NamedTuple
 import numpy as np
 from msgspec.structs import replace
 
-from foundation_lab.instants import reached
 from foundation_lab.measures.backlog import SMALLEST_BACKLOG
 from foundation_lab.recording.followed_work import FollowedWork, packed
 from foundation_lab.recording.work import overdue
+from foundation_lab.units.instants import reached
 
 if TYPE_CHECKING:
     from foundation_lab.recording.followed_work import Estimate, StateName

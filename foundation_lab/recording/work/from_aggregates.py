@@ -25,7 +25,7 @@ from foundation_lab.recording.sessions.labels import noun_for
 from foundation_lab.recording.work import custom_events, final_states, kinds, overdue
 from foundation_lab.telemetry.event import catalogue
 from foundation_lab.telemetry.events import coordination, model, queue, request, server
-from foundation_lab.time_units import SECONDS_IN
+from foundation_lab.units.model_time import SECONDS_IN
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator, Mapping, Sequence

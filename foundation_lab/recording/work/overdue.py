@@ -58,9 +58,9 @@ from typing import TYPE_CHECKING, Final, NamedTuple
 
 import numpy as np
 
-from foundation_lab.instants import reached
 from foundation_lab.measures.backlog import SMALLEST_BACKLOG, ends_high
 from foundation_lab.telemetry.resource_facts import WAITING
+from foundation_lab.units.instants import reached
 
 if TYPE_CHECKING:
     from foundation_lab.recording.aggregates.sketch import Floats

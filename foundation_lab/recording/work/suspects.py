@@ -12,13 +12,13 @@ from typing import TYPE_CHECKING, Final, NamedTuple
 
 import numpy as np
 
-from foundation_lab.instants import reached
 from foundation_lab.recording.aggregates.aggregates import Aggregates
 from foundation_lab.recording.aggregates.tally import OTHER
 from foundation_lab.recording.followed_work import Estimate
 from foundation_lab.recording.work import from_aggregates, item_times, kinds, overdue
 from foundation_lab.recording.work.risky_faults import last_risk
 from foundation_lab.telemetry.events import fault
+from foundation_lab.units.instants import reached
 
 if TYPE_CHECKING:
     from collections.abc import Iterator

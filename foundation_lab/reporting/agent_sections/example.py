@@ -9,13 +9,13 @@ import msgspec
 
 from foundation_lab.analytics.calls.session_causes import Explanation
 from foundation_lab.analytics.calls.session_example import example_session, role_of
+from foundation_lab.charts.plotly.reading import from_plotly
+from foundation_lab.charts.svg.page import picture
 from foundation_lab.recording.recording import Recording
 from foundation_lab.recording.sessions.labels import noun_for
 from foundation_lab.recording.texts.secrets import without_secrets
-from foundation_lab.reporting.plotly.reading import from_plotly
 from foundation_lab.reporting.sequence_diagram import traces_and_layout
 from foundation_lab.reporting.sequence_rows import Row, places_of, rows_of, with_ending
-from foundation_lab.reporting.svg.page import picture
 
 _MOST_EVENTS: Final = 1_000_000
 """Finding the messages of a larger recording would double the time of its report."""

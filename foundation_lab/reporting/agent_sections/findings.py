@@ -17,9 +17,9 @@ from foundation_lab.analytics.calls.session_example import (
     overdue_sessions,
     role_of,
 )
+from foundation_lab.analytics.run_tables.summary import Summary
 from foundation_lab.analytics.streams.ledger import items_of
 from foundation_lab.analytics.usage.reading import period_of
-from foundation_lab.formatting import count_text, duration_text
 from foundation_lab.measures.measure import measure_stream
 from foundation_lab.recording.recording import Recording
 from foundation_lab.recording.sessions.absences import absences
@@ -30,8 +30,8 @@ from foundation_lab.recording.work.kinds import SESSIONS, work_named
 from foundation_lab.reporting.agent_sections import idle_agents
 from foundation_lab.reporting.agent_sections.models import failed_calls
 from foundation_lab.reporting.phrases import when
-from foundation_lab.summary.summary import Summary
 from foundation_lab.telemetry.events import agent, coordination, fault
+from foundation_lab.units.formatting import count_text, duration_text
 
 _NAMED: Final = 2
 """The number of reasons for failures that the answer describes."""

@@ -6,9 +6,9 @@ from typing import TYPE_CHECKING, Final
 
 import polars as pl
 
-from foundation_lab.formatting import count_text
 from foundation_lab.recording.sessions.table import sessions_of
 from foundation_lab.telemetry.events import agent, coordination
+from foundation_lab.units.formatting import count_text
 
 if TYPE_CHECKING:
     from foundation_lab.recording.recording import Recording

@@ -7,11 +7,11 @@ from typing import Final
 import polars as pl
 
 from foundation_lab.analytics.calls.model_calls import model_calls_of, usage_of
-from foundation_lab.formatting import count_text
+from foundation_lab.analytics.run_tables.description import Column
 from foundation_lab.recording.recording import Recording
 from foundation_lab.reporting.tables import Table
-from foundation_lab.summary.description import Column
 from foundation_lab.telemetry.events import model
+from foundation_lab.units.formatting import count_text
 
 _COLUMNS: Final = {
     "agent": Column("agent", "text"),

@@ -7,15 +7,15 @@ from typing import Final
 
 import polars as pl
 
+from foundation_lab.analytics.run_tables.description import Column, Kind, columns_of
+from foundation_lab.analytics.run_tables.measures import percentile_columns
+from foundation_lab.analytics.run_tables.summary import Protocol, Summary
 from foundation_lab.measures.metrics import KEY_PERCENTILES
 from foundation_lab.recording.recording import Recording
 from foundation_lab.recording.sessions.absences import absences
 from foundation_lab.recording.sessions.table import NO_PROTOCOL, sessions_of
 from foundation_lab.reporting.agent_sections.models import token_tables
 from foundation_lab.reporting.tables import MAX_ROWS, Table
-from foundation_lab.summary.description import Column, Kind, columns_of
-from foundation_lab.summary.measures import percentile_columns
-from foundation_lab.summary.summary import Protocol, Summary
 
 _OF_PROTOCOLS: Final = (
     "protocol, sessions = started, completed, failed, open = running, "

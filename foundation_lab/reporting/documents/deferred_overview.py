@@ -18,7 +18,7 @@ from foundation_lab.reporting.documents.overviews import of_runs
 if TYPE_CHECKING:
     from collections.abc import Mapping
 
-    from foundation_lab.reporting.overview.result import Overview
+    from foundation_lab.analytics.overview.result import Overview
 
 
 class DeferredOverview:

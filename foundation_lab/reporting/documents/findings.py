@@ -11,23 +11,23 @@ from dataclasses import replace
 from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
 from foundation_lab.analytics.analyses import api
+from foundation_lab.analytics.fault_effects.degradation import TOLERANCE
 from foundation_lab.analytics.outcomes import Outcome
-from foundation_lab.analytics.replays.degradation import TOLERANCE
-from foundation_lab.presentation.card import Card
-from foundation_lab.presentation.table import TextTable
-from foundation_lab.presentation.values import MISSING
+from foundation_lab.documents.card import Card
+from foundation_lab.documents.layout import TextTable
 from foundation_lab.recording.failures.cautions import cautions_on_failures
 from foundation_lab.reporting.documents.patterns import patterns
 from foundation_lab.reporting.key_findings import reasons
 from foundation_lab.reporting.key_findings.wording import LISTED
 from foundation_lab.reporting.key_findings.work import rise
+from foundation_lab.units.values import MISSING
 
 if TYPE_CHECKING:
     from collections.abc import Mapping, Sequence
 
+    from foundation_lab.analytics.run_tables.summary import Summary
     from foundation_lab.reporting.key_findings.wording import Answer, Line
     from foundation_lab.reporting.views.evidence import Evidence
-    from foundation_lab.summary.summary import Summary
 
 _ON_THE_METHOD: Final = {"Sources", "Reach", "Basis"}
 """The headings of those reasons that describe the method, and not what was found."""

@@ -22,7 +22,7 @@ from foundation_lab.recording.time_arguments import seconds_for
 
 if TYPE_CHECKING:
     from foundation_lab.analytics.explore.result import Analysis
-    from foundation_lab.presentation.card import Card
+    from foundation_lab.documents.card import Card
     from foundation_lab.recording.recording import Recording
     from foundation_lab.reporting.views.evidence import Evidence
 

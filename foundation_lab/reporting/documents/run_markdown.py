@@ -5,25 +5,25 @@ from __future__ import annotations
 from dataclasses import replace
 from typing import TYPE_CHECKING
 
-from foundation_lab.presentation import markdown
-from foundation_lab.presentation.card import Card
-from foundation_lab.presentation.cells import MOST_ROWS
-from foundation_lab.presentation.table import TextTable
+from foundation_lab.analytics.objectives.slos.table import verdict_table
+from foundation_lab.documents import markdown
+from foundation_lab.documents.card import Card
+from foundation_lab.documents.frame_cards import MOST_ROWS
+from foundation_lab.documents.layout import TextTable
 from foundation_lab.reporting.documents import overviews, run_parts
 from foundation_lab.reporting.documents.cards import first_rows
 from foundation_lab.reporting.documents.findings import above_overview, findings_of
 from foundation_lab.reporting.documents.labels import labelled
 from foundation_lab.reporting.key_findings import answer_below_verdicts
-from foundation_lab.summary.slos.table import verdict_table
 
 if TYPE_CHECKING:
-    from foundation_lab.clock import Clock
+    from foundation_lab.analytics.run_tables.summary import Summary
     from foundation_lab.recording.recording import Recording
     from foundation_lab.reporting.documents.findings import Findings
     from foundation_lab.reporting.documents.sections import Sections
     from foundation_lab.reporting.tables import Table
     from foundation_lab.reporting.views.evidence import Evidence
-    from foundation_lab.summary.summary import Summary
+    from foundation_lab.units.clock import Clock
 
 
 def run_markdown(

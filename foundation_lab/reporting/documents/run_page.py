@@ -18,12 +18,10 @@ from typing import TYPE_CHECKING, Any, NamedTuple
 
 import msgspec
 
-from foundation_lab.clock import Clock
-from foundation_lab.formatting import event_text, number_text
+from foundation_lab.documents import markup
+from foundation_lab.documents.card import Card, advisory_lines
 from foundation_lab.output.ownership import REPORT_AUTHOR
-from foundation_lab.presentation import markup
-from foundation_lab.presentation.card import Card, advisory_lines
-from foundation_lab.presentation.prose import sentence
+from foundation_lab.prose import sentence
 from foundation_lab.recording.missing_data import ends_early
 from foundation_lab.recording.overview import fault_changes_text, sample_text
 from foundation_lab.recording.recording import Recording
@@ -39,14 +37,17 @@ from foundation_lab.reporting.documents.run_parts import (
 )
 from foundation_lab.reporting.key_findings import answer_below_verdicts
 from foundation_lab.reporting.tables import MAX_ROWS
+from foundation_lab.telemetry.event import event_text
+from foundation_lab.units.clock import Clock
+from foundation_lab.units.formatting import number_text
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
 
+    from foundation_lab.analytics.run_tables.summary import Summary
+    from foundation_lab.charts.drawing.chart import Chart
     from foundation_lab.reporting.documents.sections import Sections
-    from foundation_lab.reporting.drawing.chart import Chart
     from foundation_lab.reporting.views.evidence import Evidence
-    from foundation_lab.summary.summary import Summary
     from foundation_lab.telemetry.metrics import Metric
 
 MAX_EMBEDDED = 1_000
@@ -77,11 +78,12 @@ def render(
     """Return the HTML page that `write_report` writes; see there for arguments and errors."""
     from jinja2 import Environment, PackageLoader, StrictUndefined
 
+    from foundation_lab.analytics.objectives.slos.table import verdict_table
+    from foundation_lab.charts.page.graphic import in_script
+    from foundation_lab.charts.svg.elements import theme_rules
+    from foundation_lab.documents.page import page
     from foundation_lab.reporting.documents.findings import above_overview, findings_of
-    from foundation_lab.reporting.svg.elements import theme_rules
     from foundation_lab.reporting.template_cache import template_cache
-    from foundation_lab.reporting.views.view import in_script, page
-    from foundation_lab.summary.slos.table import verdict_table
 
     clock = clock_of(recording, wall_clock=wall_clock)
     summary, evidence = basis(recording, summary, evidence)
@@ -226,7 +228,7 @@ def _overview(recording: Recording, clock: Clock, *earlier: Card) -> list[Sectio
 
 def _drawn(anchor: str, chart: Chart, evidence: Evidence, clock: Clock) -> Section:
     """Return a chart on the page's clock, with the incidents that the page lists."""
-    from foundation_lab.reporting.views.inline import inline
+    from foundation_lab.charts.page.inline import inline
 
     if not chart.marks:
         return Section(anchor, chart.title, "<p>There is no data.</p>")

@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING, Any
 
 import msgspec
 
-from foundation_lab.clock import Clock
+from foundation_lab.analytics.run_tables.summary import service_kinds, summarise
 from foundation_lab.output.memory import free_bytes
 from foundation_lab.recording.calls import imported_calls
 from foundation_lab.recording.overview import sample_text
@@ -18,16 +18,16 @@ from foundation_lab.recording.texts.redaction import HIDDEN
 from foundation_lab.reporting.agent_sections.tables import for_agents
 from foundation_lab.reporting.imported_tables import for_imports
 from foundation_lab.reporting.tables import cell_text, tables
-from foundation_lab.summary.summary import service_kinds, summarise
+from foundation_lab.units.clock import Clock
 
 if TYPE_CHECKING:
     from collections.abc import Iterable
 
+    from foundation_lab.analytics.run_tables.description import Kind
+    from foundation_lab.analytics.run_tables.summary import Summary
     from foundation_lab.reporting.key_findings.wording import Answer
     from foundation_lab.reporting.tables import Table
     from foundation_lab.reporting.views.evidence import Evidence
-    from foundation_lab.summary.description import Kind
-    from foundation_lab.summary.summary import Summary
 
 _MOST_BYTES = 2e9
 """The most memory that the report of a large import may take, even if more is free."""

@@ -6,7 +6,9 @@ from typing import TYPE_CHECKING
 
 import msgspec
 
-from foundation_lab.presentation.prose import plain
+from foundation_lab.analytics.objectives.slos.budget_table import budget_table
+from foundation_lab.experiments.impact.table import fault_frame, formatter_of
+from foundation_lab.prose import plain
 from foundation_lab.reporting.documents import overviews
 from foundation_lab.reporting.documents.cards import text_without_table, without_table
 from foundation_lab.reporting.documents.labels import labelled
@@ -23,16 +25,14 @@ from foundation_lab.reporting.documents.run_parts import (
     period_of,
     tables_of,
 )
-from foundation_lab.reporting.impact.table import fault_frame, formatter_of
 from foundation_lab.reporting.key_findings import answer, reasons
 from foundation_lab.reporting.workbook import workbook
-from foundation_lab.summary.slos.budget_table import budget_table
 
 if TYPE_CHECKING:
+    from foundation_lab.analytics.run_tables.summary import Summary
     from foundation_lab.recording.recording import Recording
     from foundation_lab.reporting.documents.sections import Sections
     from foundation_lab.reporting.views.evidence import Evidence
-    from foundation_lab.summary.summary import Summary
 
 
 def run_workbook(

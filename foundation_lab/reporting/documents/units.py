@@ -4,12 +4,12 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Final
 
-from foundation_lab.presentation.values import COUNT, NUMBER, PER_SECOND, SECONDS, SHARE
 from foundation_lab.recording.objectives import names
 from foundation_lab.reporting.sheet import on_clock
+from foundation_lab.units.values import COUNT, NUMBER, PER_SECOND, SECONDS, SHARE
 
 if TYPE_CHECKING:
-    from foundation_lab.summary.objectives import Verdict
+    from foundation_lab.analytics.objectives.verdicts import Verdict
 
 _OF_KIND: Final = {
     "seconds": SECONDS,

@@ -11,7 +11,9 @@ from __future__ import annotations
 from dataclasses import replace
 from typing import TYPE_CHECKING, Final
 
-from foundation_lab.presentation.prose import statement_of, statements_of
+from foundation_lab.analytics.objectives.indicators.doubts import doubt_on
+from foundation_lab.analytics.run_tables.summary import without_objectives
+from foundation_lab.prose import statement_of, statements_of
 from foundation_lab.recording.advisories import advisories_on
 from foundation_lab.recording.failures.cautions import cautions_on_failures
 from foundation_lab.recording.missing_data import gaps_in
@@ -19,12 +21,10 @@ from foundation_lab.recording.objectives.stored import objectives_in
 from foundation_lab.reporting.agent_sections import findings as of_agents
 from foundation_lab.reporting.key_findings import simulated_runs
 from foundation_lab.reporting.key_findings.wording import LISTED, Answer, Line, listed
-from foundation_lab.summary.indicators.doubts import doubt_on
-from foundation_lab.summary.summary import without_objectives
 
 if TYPE_CHECKING:
+    from foundation_lab.analytics.run_tables.summary import Summary
     from foundation_lab.reporting.views.evidence import Evidence
-    from foundation_lab.summary.summary import Summary
 
 __all__ = ["Answer", "answer", "reasons"]
 

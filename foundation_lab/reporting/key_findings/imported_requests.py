@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING, Final
 
 import polars as pl
 
-from foundation_lab.formatting import count_text, share_text
+from foundation_lab.documents.card import Card
 from foundation_lab.investigation.result import (
     UNKNOWN_OUTCOMES,
     basis,
@@ -20,8 +20,7 @@ from foundation_lab.investigation.result import (
 )
 from foundation_lab.investigation.sources.freezes import STOOD_STILL
 from foundation_lab.investigation.timeline import describe_cause
-from foundation_lab.presentation.card import Card
-from foundation_lab.presentation.prose import plain
+from foundation_lab.prose import plain
 from foundation_lab.recording.schema import SAMPLE
 from foundation_lab.recording.work import checks
 from foundation_lab.recording.work.kinds import MESSAGES, REQUESTS, kind_named
@@ -39,11 +38,12 @@ from foundation_lab.reporting.key_findings.work import (
     rise,
     slowest_within,
 )
+from foundation_lab.units.formatting import count_text, share_text
 
 if TYPE_CHECKING:
+    from foundation_lab.analytics.run_tables.summary import Summary
     from foundation_lab.investigation import Investigation
     from foundation_lab.reporting.views.evidence import Evidence
-    from foundation_lab.summary.summary import Summary
 
 _MOST_LATE_REQUESTS: Final = 3
 """A period lasts to the end of the recording if at most this many sampled requests end after it. So

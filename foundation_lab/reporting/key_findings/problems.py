@@ -7,6 +7,8 @@ from typing import TYPE_CHECKING, Final, Literal, NamedTuple, TypeAlias
 
 import numpy as np
 
+from foundation_lab.analytics.objectives.judge import NOTABLE_SHARE
+from foundation_lab.analytics.run_tables.usage import may_end_with_backlog
 from foundation_lab.analytics.streams.backlog import (
     ends_with_backlog,
     is_backlog_in_queue,
@@ -30,17 +32,15 @@ from foundation_lab.recording.work.kinds import (
 )
 from foundation_lab.recording.work.rows import unread_queues
 from foundation_lab.reporting.key_findings.work import USUAL_FAILURES
-from foundation_lab.summary.judge import NOTABLE_SHARE
-from foundation_lab.summary.usage import may_end_with_backlog
 
 if TYPE_CHECKING:
     from collections.abc import Container, Iterator
 
+    from foundation_lab.analytics.run_tables.summary import Summary
     from foundation_lab.analytics.streams.streams import Stream
     from foundation_lab.recording.recording import Recording
     from foundation_lab.recording.work.kinds import Work
     from foundation_lab.reporting.views.evidence import Evidence
-    from foundation_lab.summary.summary import Summary
 
 Symptom: TypeAlias = Literal["stalled", "stuck", "failed", "too long", "late", "backlog"]
 Scope: TypeAlias = Literal["run", "outside the faults", "rerun"]

@@ -16,12 +16,12 @@ from foundation_lab.analytics.analyses import api
 from foundation_lab.analytics.analyses.breakdown.wording import on_largest_spans
 from foundation_lab.analytics.analyses.correlations.inner_spans import self_times, span_names
 from foundation_lab.analytics.usage.blocking import NEGLIGIBLE
-from foundation_lab.formatting import duration_text, joined
-from foundation_lab.presentation.prose import code
-from foundation_lab.presentation.values import Formatter
+from foundation_lab.prose import code
 from foundation_lab.recording.work.custom_events import own_work_of
 from foundation_lab.recording.work.declared.span_tree import span_tree
 from foundation_lab.reporting.key_findings.wording import LISTED
+from foundation_lab.units.formatting import duration_text, joined
+from foundation_lab.units.values import Formatter
 
 if TYPE_CHECKING:
     from collections.abc import Iterator

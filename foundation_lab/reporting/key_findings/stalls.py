@@ -4,15 +4,15 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from foundation_lab.presentation.prose import code
+from foundation_lab.prose import code
 from foundation_lab.telemetry.events import custom_service
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
 
+    from foundation_lab.analytics.run_tables.summary import Summary
     from foundation_lab.recording.recording import Recording
     from foundation_lab.reporting.key_findings.problems import Problem
-    from foundation_lab.summary.summary import Summary
 
 
 def causes_of_stalls(run: Recording, summary: Summary, problems: list[Problem]) -> Iterator[str]:

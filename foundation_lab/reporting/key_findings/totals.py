@@ -7,8 +7,8 @@ from typing import TYPE_CHECKING, Final, NamedTuple
 
 import polars as pl
 
-from foundation_lab.formatting import count_text, duration_text, share_text
 from foundation_lab.recording.schema import SAMPLE
+from foundation_lab.units.formatting import count_text, duration_text, share_text
 
 if TYPE_CHECKING:
     from foundation_lab.recording.recording import Recording

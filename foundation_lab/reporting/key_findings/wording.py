@@ -4,12 +4,12 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Final, NamedTuple, TypeAlias
 
-from foundation_lab.formatting import duration_text, first_few
 from foundation_lab.reporting.phrases import capitalised
+from foundation_lab.units.formatting import duration_text, first_few
 
 if TYPE_CHECKING:
     from foundation_lab.analytics.analyses.trends.latency_drift import Drift
-    from foundation_lab.presentation.card import Card
+    from foundation_lab.documents.card import Card
 
 LISTED: Final = 3
 """The names or findings that one sentence lists. It only counts the others, and so stays short."""

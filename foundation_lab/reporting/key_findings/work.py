@@ -7,7 +7,6 @@ from typing import TYPE_CHECKING, Final
 
 import polars as pl
 
-from foundation_lab.formatting import duration_text, joined, share_text
 from foundation_lab.measures.items import Items
 from foundation_lab.measures.measure import Metrics, measure_stream
 from foundation_lab.measures.metrics import KEY_PERCENTILES, METRICS
@@ -17,12 +16,13 @@ from foundation_lab.recording.traces.failures import with_root_errors
 from foundation_lab.recording.work.kinds import REQUESTS
 from foundation_lab.reporting.key_findings.wording import Line, drift_text, listed
 from foundation_lab.reporting.phrases import when
+from foundation_lab.units.formatting import duration_text, joined, share_text
 
 if TYPE_CHECKING:
-    from foundation_lab.clock import Clock
     from foundation_lab.recording.work.kinds import Kind
     from foundation_lab.reporting.views.evidence import Evidence
     from foundation_lab.reporting.views.examples import Example
+    from foundation_lab.units.clock import Clock
 
 USUAL_FAILURES: Final = 0.01
 """The share of the work that may fail in a recording in which nothing went wrong. This is a

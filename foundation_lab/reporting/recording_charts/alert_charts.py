@@ -9,14 +9,11 @@ from typing import TYPE_CHECKING, Any
 import polars as pl
 
 from foundation_lab.analytics.frames import Timed, require_result
-from foundation_lab.formatting import first_few, number_text, share_text, unit_of
-from foundation_lab.recording.dataframes import is_frame, to_polars
-from foundation_lab.recording.recording import Recording
-from foundation_lab.reporting.drawing.canvas import Canvas, empty_chart
-from foundation_lab.reporting.drawing.chart import Axis, Chart
-from foundation_lab.reporting.drawing.incidents import FAULT_FILL
-from foundation_lab.reporting.drawing.labels import labels_of
-from foundation_lab.reporting.drawing.marks import (
+from foundation_lab.charts.drawing.canvas import Canvas, empty_chart
+from foundation_lab.charts.drawing.chart import Axis, Chart
+from foundation_lab.charts.drawing.incidents import FAULT_FILL
+from foundation_lab.charts.drawing.labels import labels_of
+from foundation_lab.charts.drawing.marks import (
     Arrow,
     Bars,
     Line,
@@ -27,15 +24,18 @@ from foundation_lab.reporting.drawing.marks import (
     horizontal_rule,
     period,
 )
-from foundation_lab.reporting.drawing.texts import LONGEST_ROW_NAME, shortened, span_text
-from foundation_lab.reporting.palette import (
+from foundation_lab.charts.drawing.texts import LONGEST_ROW_NAME, shortened, span_text
+from foundation_lab.charts.palette import (
     ALERT_COLOUR,
     BLACK,
     BLUE,
     FAULT_COLOUR,
     SERIES_COLOURS,
 )
+from foundation_lab.recording.dataframes import is_frame, to_polars
+from foundation_lab.recording.recording import Recording
 from foundation_lab.reporting.recording_charts.burn_down import burn_down
+from foundation_lab.units.formatting import first_few, number_text, share_text, unit_of
 
 if TYPE_CHECKING:
     from foundation_lab.alerting import Assessment

@@ -7,19 +7,22 @@ from typing import TYPE_CHECKING, Final
 
 import numpy as np
 
-from foundation_lab.formatting import count_text
-from foundation_lab.presentation.prose import plain
+from foundation_lab.analytics.objectives.indicators.items import (
+    graded_work,
+    period_of as covered_by,
+)
+from foundation_lab.analytics.objectives.slos.error_budget import budget_of, used_text
+from foundation_lab.analytics.objectives.slos.table import label_of, period_of, subject_of
+from foundation_lab.analytics.run_tables.summary import lazy_summary
+from foundation_lab.charts.drawing.canvas import Canvas, empty_chart
+from foundation_lab.charts.drawing.chart import Axis, Chart
+from foundation_lab.charts.drawing.marks import Steps, horizontal_rule
+from foundation_lab.charts.drawing.timeline import Timeline
+from foundation_lab.charts.palette import BLACK, SERIES_COLOURS
+from foundation_lab.prose import plain
 from foundation_lab.recording.objectives.stored import objectives_in
 from foundation_lab.recording.time_units import has_unknown_unit
-from foundation_lab.reporting.drawing.canvas import Canvas, empty_chart
-from foundation_lab.reporting.drawing.chart import Axis, Chart
-from foundation_lab.reporting.drawing.marks import Steps, horizontal_rule
-from foundation_lab.reporting.drawing.timeline import Timeline
-from foundation_lab.reporting.palette import BLACK, SERIES_COLOURS
-from foundation_lab.summary.indicators.items import graded_work, period_of as covered_by
-from foundation_lab.summary.slos.error_budget import budget_of, used_text
-from foundation_lab.summary.slos.table import label_of, period_of, subject_of
-from foundation_lab.summary.summary import lazy_summary
+from foundation_lab.units.formatting import count_text
 
 if TYPE_CHECKING:
     from foundation_lab.recording.objectives.declaring import Objective

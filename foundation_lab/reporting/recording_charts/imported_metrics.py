@@ -8,20 +8,20 @@ import msgspec
 import polars as pl
 
 from foundation_lab.analytics.named_series.counters import IS_COUNTER, RATE
+from foundation_lab.charts.drawing.canvas import Canvas
+from foundation_lab.charts.drawing.chart import Axis
+from foundation_lab.charts.drawing.labels import row_labels
+from foundation_lab.charts.drawing.marks import Line
+from foundation_lab.charts.drawing.texts import shortened
+from foundation_lab.charts.drawing.timeline import Timeline
+from foundation_lab.charts.palette import SERIES_COLOURS
 from foundation_lab.recording.schema import SAMPLE
 from foundation_lab.recording.texts.redaction import HIDDEN, is_shown_of_metric
-from foundation_lab.reporting.drawing.canvas import Canvas
-from foundation_lab.reporting.drawing.chart import Axis
-from foundation_lab.reporting.drawing.labels import row_labels
-from foundation_lab.reporting.drawing.marks import Line
-from foundation_lab.reporting.drawing.texts import shortened
-from foundation_lab.reporting.drawing.timeline import Timeline
-from foundation_lab.reporting.palette import SERIES_COLOURS
 
 if TYPE_CHECKING:
+    from foundation_lab.charts.drawing.chart import Chart
     from foundation_lab.recording.recording import Recording
     from foundation_lab.recording.schema import Facts
-    from foundation_lab.reporting.drawing.chart import Chart
 
 MOST_METRICS: Final = 24
 """The largest number of metrics in a report."""

@@ -13,8 +13,8 @@ from foundation_lab.telemetry.events.simpy import is_simpy_model
 if TYPE_CHECKING:
     from collections.abc import Sequence
 
+    from foundation_lab.charts.drawing.chart import Chart
     from foundation_lab.recording.recording import Recording
-    from foundation_lab.reporting.drawing.chart import Chart
     from foundation_lab.telemetry.metrics import Metric
 
 

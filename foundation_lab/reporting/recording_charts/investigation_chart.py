@@ -7,15 +7,13 @@ from typing import TYPE_CHECKING, Final
 import polars as pl
 
 from foundation_lab.analytics.frames import require_result
-from foundation_lab.formatting import duration_text, share_text
-from foundation_lab.recording.dates import dates
-from foundation_lab.reporting.drawing.canvas import Canvas
-from foundation_lab.reporting.drawing.chart import Axis, Chart, Margins
-from foundation_lab.reporting.drawing.labels import row_labels
-from foundation_lab.reporting.drawing.marks import Bars, Line, Marker, Points, Symbol, period
-from foundation_lab.reporting.drawing.texts import LONGEST_ROW_NAME, shortened
-from foundation_lab.reporting.drawing.timeline import TimeColumn
-from foundation_lab.reporting.palette import (
+from foundation_lab.charts.drawing.canvas import Canvas
+from foundation_lab.charts.drawing.chart import Axis, Chart, Margins
+from foundation_lab.charts.drawing.labels import row_labels
+from foundation_lab.charts.drawing.marks import Bars, Line, Marker, Points, Symbol, period
+from foundation_lab.charts.drawing.texts import LONGEST_ROW_NAME, shortened
+from foundation_lab.charts.drawing.timeline import TimeColumn
+from foundation_lab.charts.palette import (
     ALERT_COLOUR,
     BLACK,
     BLUE,
@@ -24,6 +22,8 @@ from foundation_lab.reporting.palette import (
     RED,
     translucent,
 )
+from foundation_lab.recording.dates import dates
+from foundation_lab.units.formatting import duration_text, share_text
 
 if TYPE_CHECKING:
     from foundation_lab.investigation import Investigation

@@ -9,18 +9,18 @@ import numpy as np
 import polars as pl
 
 from foundation_lab.analytics.frames import require_recording
-from foundation_lab.formatting import count_text, duration_text
+from foundation_lab.charts.drawing.canvas import Canvas, empty_chart
+from foundation_lab.charts.drawing.chart import Axis, Chart
+from foundation_lab.charts.drawing.labels import row_labels
+from foundation_lab.charts.drawing.marks import Dash, Line, Marker, Steps
+from foundation_lab.charts.drawing.timeline import Timeline
+from foundation_lab.charts.palette import SERIES_COLOURS
 from foundation_lab.recording.recording import Recording
-from foundation_lab.reporting.drawing.canvas import Canvas, empty_chart
-from foundation_lab.reporting.drawing.chart import Axis, Chart
-from foundation_lab.reporting.drawing.labels import row_labels
-from foundation_lab.reporting.drawing.marks import Dash, Line, Marker, Steps
-from foundation_lab.reporting.drawing.timeline import Timeline
-from foundation_lab.reporting.palette import SERIES_COLOURS
 from foundation_lab.reporting.recording_charts.usage import utilisation
 from foundation_lab.reporting.recording_charts.windows import grid_of
 from foundation_lab.telemetry import events
 from foundation_lab.telemetry.event import Event
+from foundation_lab.units.formatting import count_text, duration_text
 
 MAX_SERVICES: Final = 6
 """The largest number of services in a chart."""

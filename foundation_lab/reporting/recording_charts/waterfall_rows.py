@@ -5,13 +5,13 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import Final, NamedTuple
 
-from foundation_lab.clock import Clock
-from foundation_lab.formatting import moment_text
-from foundation_lab.reporting.drawing.canvas import Canvas
-from foundation_lab.reporting.drawing.chart import USUAL_MARGINS, Axis, Margins
-from foundation_lab.reporting.drawing.marks import Label, Position, Share
-from foundation_lab.reporting.drawing.texts import text_width
-from foundation_lab.reporting.palette import BLACK, RED
+from foundation_lab.charts.drawing.canvas import Canvas
+from foundation_lab.charts.drawing.chart import USUAL_MARGINS, Axis, Margins
+from foundation_lab.charts.drawing.marks import Label, Position, Share
+from foundation_lab.charts.drawing.texts import text_width
+from foundation_lab.charts.palette import BLACK, RED
+from foundation_lab.units.clock import Clock
+from foundation_lab.units.formatting import moment_text
 
 MOST_ROWS: Final = 200
 """The largest number of bars."""

@@ -19,10 +19,10 @@ if TYPE_CHECKING:
 
     import polars as pl
 
+    from foundation_lab.charts.drawing.timeline import Timeline
     from foundation_lab.measures.items import Numbers
     from foundation_lab.measures.measure import Figures
     from foundation_lab.recording.recording import Recording
-    from foundation_lab.reporting.drawing.timeline import Timeline
 
 _LOWER_BOUNDS: Final = "where work was still unfinished, the lines are lower bounds or have gaps"
 

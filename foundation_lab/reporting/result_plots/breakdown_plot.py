@@ -7,17 +7,17 @@ from typing import TYPE_CHECKING, Final
 import polars as pl
 
 from foundation_lab.analytics.analyses.breakdown.stages import BANDS
-from foundation_lab.formatting import unit_of
-from foundation_lab.reporting.drawing.canvas import Canvas
-from foundation_lab.reporting.drawing.chart import Axis
-from foundation_lab.reporting.drawing.labels import labels_of
-from foundation_lab.reporting.drawing.marks import Bars
-from foundation_lab.reporting.drawing.texts import shortened
-from foundation_lab.reporting.palette import GREY, SERIES_COLOURS, translucent
+from foundation_lab.charts.drawing.canvas import Canvas
+from foundation_lab.charts.drawing.chart import Axis
+from foundation_lab.charts.drawing.labels import labels_of
+from foundation_lab.charts.drawing.marks import Bars
+from foundation_lab.charts.drawing.texts import shortened
+from foundation_lab.charts.palette import GREY, SERIES_COLOURS, translucent
+from foundation_lab.units.formatting import unit_of
 
 if TYPE_CHECKING:
     from foundation_lab.analytics.explore.result import PlotData
-    from foundation_lab.reporting.drawing.chart import Chart
+    from foundation_lab.charts.drawing.chart import Chart
 
 _MOST_PANELS: Final = 6
 _PANEL_HEIGHT: Final = 130

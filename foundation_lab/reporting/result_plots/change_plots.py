@@ -16,23 +16,23 @@ from foundation_lab.analytics.changes.panels import Panel
 from foundation_lab.analytics.changes.populations import NAMES
 from foundation_lab.analytics.changes.redaction import for_pages
 from foundation_lab.analytics.changes.wording import panel_title, unit_of as unit_of_metric
-from foundation_lab.formatting import plural, unit_of
-from foundation_lab.presentation.prose import plain
-from foundation_lab.presentation.values import PER_SECOND, SECONDS, SHARE
-from foundation_lab.reporting.drawing.canvas import Canvas, empty_chart
-from foundation_lab.reporting.drawing.chart import Axis
-from foundation_lab.reporting.drawing.incidents import faults_of
-from foundation_lab.reporting.drawing.marks import Line, Marker, period
-from foundation_lab.reporting.drawing.texts import shortened
-from foundation_lab.reporting.drawing.timeline import TimeColumn, time_axis
-from foundation_lab.reporting.palette import BLACK, BLUE, GREY, RED, translucent
+from foundation_lab.charts.drawing.canvas import Canvas, empty_chart
+from foundation_lab.charts.drawing.chart import Axis
+from foundation_lab.charts.drawing.incidents import faults_of
+from foundation_lab.charts.drawing.marks import Line, Marker, period
+from foundation_lab.charts.drawing.texts import shortened
+from foundation_lab.charts.drawing.timeline import TimeColumn, time_axis
+from foundation_lab.charts.palette import BLACK, BLUE, GREY, RED, translucent
+from foundation_lab.prose import plain
 from foundation_lab.reporting.result_plots.seed_plots import BANDS, add_with_band
+from foundation_lab.units.formatting import plural, unit_of
+from foundation_lab.units.values import PER_SECOND, SECONDS, SHARE
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
 
     from foundation_lab.analytics.changes.result import Change, Changes
-    from foundation_lab.reporting.drawing.chart import Chart
+    from foundation_lab.charts.drawing.chart import Chart
 
 MAX_PANELS: Final = 8
 

@@ -9,24 +9,24 @@ import numpy as np
 import polars as pl
 
 from foundation_lab.analytics.display import About
-from foundation_lab.formatting import unit_of
-from foundation_lab.presentation.prose import plain
-from foundation_lab.presentation.values import PER_SECOND, SECONDS, SHARE
-from foundation_lab.reporting.drawing.chart import Axis
-from foundation_lab.reporting.drawing.labels import labels_of
-from foundation_lab.reporting.drawing.marks import Line, Marker, period
-from foundation_lab.reporting.drawing.texts import shortened
-from foundation_lab.reporting.palette import BLACK, SERIES_COLOURS, UNUSUAL_COLOUR, translucent
+from foundation_lab.charts.drawing.chart import Axis
+from foundation_lab.charts.drawing.labels import labels_of
+from foundation_lab.charts.drawing.marks import Line, Marker, period
+from foundation_lab.charts.drawing.texts import shortened
+from foundation_lab.charts.palette import BLACK, SERIES_COLOURS, UNUSUAL_COLOUR, translucent
+from foundation_lab.prose import plain
 from foundation_lab.reporting.result_plots.parts import MOST_LINES, PANEL_HEIGHT, over_time
 from foundation_lab.reporting.result_plots.seed_plots import BANDS, add_with_band
+from foundation_lab.units.formatting import unit_of
+from foundation_lab.units.values import PER_SECOND, SECONDS, SHARE
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
 
     from foundation_lab.analytics.explore.result import Curve, PlotData
-    from foundation_lab.reporting.drawing.canvas import Canvas
-    from foundation_lab.reporting.drawing.chart import Chart
-    from foundation_lab.reporting.drawing.timeline import TimeColumn
+    from foundation_lab.charts.drawing.canvas import Canvas
+    from foundation_lab.charts.drawing.chart import Chart
+    from foundation_lab.charts.drawing.timeline import TimeColumn
 
 _MOST_PANELS: Final = 4
 _LEAST_HEIGHT: Final = 140

@@ -7,15 +7,15 @@ from typing import TYPE_CHECKING, Final
 import numpy as np
 import polars as pl
 
-from foundation_lab.reporting.drawing.canvas import Canvas
-from foundation_lab.reporting.drawing.chart import Axis
-from foundation_lab.reporting.drawing.marks import Bars
-from foundation_lab.reporting.drawing.texts import shortened
+from foundation_lab.charts.drawing.canvas import Canvas
+from foundation_lab.charts.drawing.chart import Axis
+from foundation_lab.charts.drawing.marks import Bars
+from foundation_lab.charts.drawing.texts import shortened
 from foundation_lab.reporting.result_plots.curve_plots import panel_height, scale_of
 
 if TYPE_CHECKING:
     from foundation_lab.analytics.explore.result import PlotData
-    from foundation_lab.reporting.drawing.chart import Chart
+    from foundation_lab.charts.drawing.chart import Chart
 
 _MOST_PANELS: Final = 6
 _GAP: Final = 100

@@ -11,18 +11,18 @@ from foundation_lab.analytics.objectives.display import (
     shown_places,
     worst_text,
 )
-from foundation_lab.formatting import count_text, unit_of
-from foundation_lab.presentation.prose import plain
-from foundation_lab.reporting.drawing.canvas import Canvas, empty_chart
-from foundation_lab.reporting.drawing.marks import Marker, Points, vertical_rule
-from foundation_lab.reporting.drawing.row_panels import MOST_ROWS, side_by_side
-from foundation_lab.reporting.palette import BLACK, GREEN, RED
+from foundation_lab.charts.drawing.canvas import Canvas, empty_chart
+from foundation_lab.charts.drawing.marks import Marker, Points, vertical_rule
+from foundation_lab.charts.drawing.row_panels import MOST_ROWS, side_by_side
+from foundation_lab.charts.palette import BLACK, GREEN, RED
+from foundation_lab.prose import plain
+from foundation_lab.units.formatting import count_text, unit_of
 
 if TYPE_CHECKING:
     from collections.abc import Iterator, Mapping, Sequence
 
     from foundation_lab.analytics.objectives.table import Cell, ObjectiveTable, Target
-    from foundation_lab.reporting.drawing.chart import Chart
+    from foundation_lab.charts.drawing.chart import Chart
 
 _TITLE: Final = "Objectives"
 

@@ -9,22 +9,22 @@ from typing import TYPE_CHECKING, Final, NamedTuple
 import numpy as np
 import polars as pl
 
-from foundation_lab.formatting import unit_of
-from foundation_lab.reporting.drawing.canvas import Canvas
-from foundation_lab.reporting.drawing.chart import Axis
-from foundation_lab.reporting.drawing.labels import labels_of, row_labels
-from foundation_lab.reporting.drawing.marks import Line, Marker, Points, Steps
-from foundation_lab.reporting.drawing.texts import shortened
-from foundation_lab.reporting.drawing.timeline import TimeColumn
-from foundation_lab.reporting.palette import SERIES_COLOURS
+from foundation_lab.charts.drawing.canvas import Canvas
+from foundation_lab.charts.drawing.chart import Axis
+from foundation_lab.charts.drawing.labels import labels_of, row_labels
+from foundation_lab.charts.drawing.marks import Line, Marker, Points, Steps
+from foundation_lab.charts.drawing.texts import shortened
+from foundation_lab.charts.drawing.timeline import TimeColumn
+from foundation_lab.charts.palette import SERIES_COLOURS
+from foundation_lab.units.formatting import unit_of
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
 
     from foundation_lab.analytics.display import About
     from foundation_lab.analytics.stats.floats import Numbers
-    from foundation_lab.reporting.drawing.chart import Chart
-    from foundation_lab.reporting.drawing.marks import Dash
+    from foundation_lab.charts.drawing.chart import Chart
+    from foundation_lab.charts.drawing.marks import Dash
 
 MOST_LINES: Final = len(SERIES_COLOURS)
 """The largest number of lines in a panel: one for each colour."""

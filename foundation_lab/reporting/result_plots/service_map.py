@@ -18,13 +18,13 @@ from typing import Any, Final, TypeAlias
 import polars as pl
 
 from foundation_lab.analytics.display import About
-from foundation_lab.formatting import duration_text, number_text, share_text
-from foundation_lab.reporting.drawing.canvas import Canvas
-from foundation_lab.reporting.drawing.chart import Axis, Chart, Margins
-from foundation_lab.reporting.drawing.layout import Layout, Point, Room, layers
-from foundation_lab.reporting.drawing.marks import Arrow, Label, Line, Marker, Points, Position
-from foundation_lab.reporting.drawing.texts import SHARE_BEFORE, shortened, text_height, text_width
-from foundation_lab.reporting.palette import BLACK, GREEN, ORANGE, RED
+from foundation_lab.charts.drawing.canvas import Canvas
+from foundation_lab.charts.drawing.chart import Axis, Chart, Margins
+from foundation_lab.charts.drawing.layout import Layout, Point, Room, layers
+from foundation_lab.charts.drawing.marks import Arrow, Label, Line, Marker, Points, Position
+from foundation_lab.charts.drawing.texts import SHARE_BEFORE, shortened, text_height, text_width
+from foundation_lab.charts.palette import BLACK, GREEN, ORANGE, RED
+from foundation_lab.units.formatting import duration_text, number_text, share_text
 
 _Call: TypeAlias = dict[str, Any]
 _Remarks: TypeAlias = Mapping[str, Sequence[str]]

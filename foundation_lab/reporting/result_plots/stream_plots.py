@@ -18,16 +18,16 @@ from foundation_lab.analytics.runs import RUN
 from foundation_lab.analytics.streams.stream_names import find_stream
 from foundation_lab.analytics.streams.streams import Stream, streams_of
 from foundation_lab.analytics.subjects import note_on_overdue
+from foundation_lab.charts.drawing.texts import shortened, stream_words
+from foundation_lab.charts.request_ids import KIND
 from foundation_lab.errors import UnknownName
-from foundation_lab.formatting import duration_text, number_text, share_text
-from foundation_lab.presentation.prose import code
-from foundation_lab.presentation.values import SECONDS, SHARE
+from foundation_lab.prose import code
 from foundation_lab.recording.dataframes import backdrop_of
 from foundation_lab.recording.time_units import has_unknown_unit
 from foundation_lab.recording.work.kinds import OF_SIMPY_MODELS
-from foundation_lab.reporting.drawing.texts import shortened, stream_words
-from foundation_lab.reporting.request_ids import KIND
 from foundation_lab.reporting.result_plots.parts import LABEL
+from foundation_lab.units.formatting import duration_text, number_text, share_text
+from foundation_lab.units.values import SECONDS, SHARE
 
 if TYPE_CHECKING:
     from collections.abc import Mapping, Sequence

@@ -9,12 +9,11 @@ import polars as pl
 
 from foundation_lab.analytics.named_series.windows import round_window
 from foundation_lab.analytics.usage.history import OF_SIMPY
-from foundation_lab.formatting import unit_of, window_text
-from foundation_lab.reporting.drawing.canvas import Canvas
-from foundation_lab.reporting.drawing.chart import Axis
-from foundation_lab.reporting.drawing.labels import numbered
-from foundation_lab.reporting.drawing.marks import Bars
-from foundation_lab.reporting.palette import BLUE, GREEN, GREY, ORANGE, RED, SKY
+from foundation_lab.charts.drawing.canvas import Canvas
+from foundation_lab.charts.drawing.chart import Axis
+from foundation_lab.charts.drawing.labels import numbered
+from foundation_lab.charts.drawing.marks import Bars
+from foundation_lab.charts.palette import BLUE, GREEN, GREY, ORANGE, RED, SKY
 from foundation_lab.reporting.recording_charts.usage import (
     PANEL_HEIGHT,
     PANELS,
@@ -31,12 +30,13 @@ from foundation_lab.reporting.result_plots.parts import (
     over_time,
 )
 from foundation_lab.telemetry.store_facts import QUEUE
+from foundation_lab.units.formatting import unit_of, window_text
 
 if TYPE_CHECKING:
     from collections.abc import Mapping, Sequence
 
     from foundation_lab.analytics.display import About
-    from foundation_lab.reporting.drawing.chart import Arrangement, Chart
+    from foundation_lab.charts.drawing.chart import Arrangement, Chart
 
     Measures = Mapping[str, tuple[pl.Expr, str]]
     """The bars of a row by name: how each is computed, and its colour."""

@@ -8,11 +8,9 @@ from typing import TYPE_CHECKING, Final
 import numpy as np
 
 from foundation_lab.analytics.explore.wording.phrases import column_label
-from foundation_lab.errors import UnknownName
-from foundation_lab.recording.objectives.names import is_same_key
-from foundation_lab.reporting.drawing.labels import labels_of
-from foundation_lab.reporting.drawing.marks import Dash, Line, Marker
-from foundation_lab.reporting.palette import (
+from foundation_lab.charts.drawing.labels import labels_of
+from foundation_lab.charts.drawing.marks import Dash, Line, Marker
+from foundation_lab.charts.palette import (
     BLUE,
     GREEN,
     GREY,
@@ -23,6 +21,8 @@ from foundation_lab.reporting.palette import (
     SERIES_COLOURS,
     SKY,
 )
+from foundation_lab.errors import UnknownName
+from foundation_lab.recording.objectives.names import is_same_key
 from foundation_lab.reporting.result_plots import curve_plots
 from foundation_lab.reporting.result_plots.seed_plots import BANDS
 
@@ -30,7 +30,7 @@ if TYPE_CHECKING:
     from collections.abc import Sequence
 
     from foundation_lab.analytics.explore.result import Curve, PlotData
-    from foundation_lab.reporting.drawing.chart import Chart
+    from foundation_lab.charts.drawing.chart import Chart
 
 _MOST_STREAMS: Final = 6
 _MOST_MARKERS: Final = 60

@@ -15,12 +15,12 @@ the same fragments. Start with `view`.
 - `incidents`: the incident timeline.
 - `resources`: the queues of a SimPy model.
 
-Axes, areas and legends come from `reporting.svg`.
+Axes, areas and legends come from `charts.svg`.
 """
 
+from foundation_lab.documents.view import View
 from foundation_lab.reporting.views.latencies import explore
 from foundation_lab.reporting.views.services import playback
-from foundation_lab.reporting.views.view import View
 
 __all__ = ["View", "explore", "playback"]
 

@@ -14,17 +14,17 @@ from foundation_lab.analytics.streams.ledger import items_of
 from foundation_lab.analytics.usage.reading import Usage, is_too_large, overview
 from foundation_lab.measures.items import Items, State
 from foundation_lab.recording.call_roles import kinds_with_role
+from foundation_lab.recording.spans import breaker_spans, capacities
 from foundation_lab.recording.work.kinds import REQUESTS, work_named
-from foundation_lab.summary.spans import breaker_spans, capacities
 from foundation_lab.telemetry.pattern import StoredName, resolve
 from foundation_lab.telemetry.resource_facts import CUSTOM_SERVICE
 
 if TYPE_CHECKING:
     from collections.abc import Mapping
 
+    from foundation_lab.charts.drawing.scales import Numbers
+    from foundation_lab.charts.svg.time_axis import Row, Windows
     from foundation_lab.recording.recording import Recording
-    from foundation_lab.reporting.drawing.scales import Numbers
-    from foundation_lab.reporting.svg.time_axis import Row, Windows
 
 
 _MOST_COUNTED: Final = 500

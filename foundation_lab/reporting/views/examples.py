@@ -14,7 +14,7 @@ import polars as pl
 
 from foundation_lab.analytics.calls.call_trees import add_inner_calls, by_parent, path_steps
 from foundation_lab.analytics.calls.groups import sessions_within
-from foundation_lab.formatting import duration_text
+from foundation_lab.charts.svg.time_axis import Windows
 from foundation_lab.measures.items import DECIMALS
 from foundation_lab.recording.backoffs import backoffs_within
 from foundation_lab.recording.call_roles import ends_of_waits, kinds_with_role
@@ -23,15 +23,15 @@ from foundation_lab.recording.traces.attributes import attribute_texts, shown_ca
 from foundation_lab.recording.traces.call_table import served_calls
 from foundation_lab.recording.traces.routes import OTHER
 from foundation_lab.recording.traces.trees import find_parents, or_null
-from foundation_lab.reporting.svg.time_axis import Windows
 from foundation_lab.telemetry.pattern import StoredName, resolve
+from foundation_lab.units.formatting import duration_text
 
 if TYPE_CHECKING:
     from collections.abc import Iterable
 
+    from foundation_lab.charts.drawing.scales import Numbers
+    from foundation_lab.charts.svg.time_axis import Row
     from foundation_lab.recording.recording import Recording
-    from foundation_lab.reporting.drawing.scales import Numbers
-    from foundation_lab.reporting.svg.time_axis import Row
 
     _Children = dict[int | None, list[Row]]
     """The calls by the `sequence` of their parent."""

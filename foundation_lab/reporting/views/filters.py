@@ -19,8 +19,8 @@ from foundation_lab.recording.traces.attributes import attribute_texts, with_rou
 from foundation_lab.recording.traces.trees import or_null, rows_of
 
 if TYPE_CHECKING:
+    from foundation_lab.charts.drawing.scales import Numbers
     from foundation_lab.recording.recording import Recording
-    from foundation_lab.reporting.drawing.scales import Numbers
 
 MOST_FILTERS: Final = 40
 """Each takes up to 3 kB of the page."""

@@ -9,17 +9,17 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Final
 
-from foundation_lab.formatting import window_text
-from foundation_lab.reporting.drawing.texts import some_names
-from foundation_lab.reporting.svg.elements import safe
-from foundation_lab.reporting.svg.panels import legend
-from foundation_lab.reporting.svg.time_axis import Windows
-from foundation_lab.reporting.views.view import View
+from foundation_lab.charts.drawing.texts import some_names
+from foundation_lab.charts.svg.elements import safe
+from foundation_lab.charts.svg.panels import legend
+from foundation_lab.charts.svg.time_axis import Windows
+from foundation_lab.documents.view import View
+from foundation_lab.units.formatting import window_text
 
 if TYPE_CHECKING:
-    from foundation_lab.clock import Clock
-    from foundation_lab.reporting.svg.time_axis import Row
+    from foundation_lab.charts.svg.time_axis import Row
     from foundation_lab.reporting.views.evidence import Evidence
+    from foundation_lab.units.clock import Clock
 
 _MOST_ROWS: Final = 40
 """The rows of each list on the page. With so many, the timeline takes about 40 kB."""

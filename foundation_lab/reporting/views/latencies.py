@@ -14,17 +14,18 @@ from foundation_lab import analytics
 from foundation_lab._user_code.variables import variable_of
 from foundation_lab.analytics.calls.recordings import Calls, as_recording
 from foundation_lab.analytics.streams.ledger import items_of
-from foundation_lab.formatting import duration_text, share_text
+from foundation_lab.charts.drawing.scales import Numbers, Scale, Tick
+from foundation_lab.charts.page.graphic import MESSAGE_HEIGHT, output_bytes
+from foundation_lab.charts.svg.elements import safe, stretched
+from foundation_lab.charts.svg.panels import area, cells, legend, settled, y_axis
+from foundation_lab.charts.svg.time_axis import Windows, fault_legend
+from foundation_lab.documents.view import View
 from foundation_lab.measures.items import DECIMALS, Items, State
 from foundation_lab.recording.dataframes import is_frame
 from foundation_lab.recording.inputs import opened
 from foundation_lab.recording.overview import sample_text
 from foundation_lab.recording.recording import Recording
 from foundation_lab.recording.work.kinds import REQUESTS, work_named
-from foundation_lab.reporting.drawing.scales import Numbers, Scale, Tick
-from foundation_lab.reporting.svg.elements import safe, stretched
-from foundation_lab.reporting.svg.panels import area, cells, legend, settled, y_axis
-from foundation_lab.reporting.svg.time_axis import Windows, fault_legend
 from foundation_lab.reporting.views.evidence import Evidence
 from foundation_lab.reporting.views.examples import (
     EXAMPLES,
@@ -40,11 +41,7 @@ from foundation_lab.reporting.views.examples import (
 from foundation_lab.reporting.views.filters import Filter, Filters, filters_of
 from foundation_lab.reporting.views.incidents import timeline
 from foundation_lab.reporting.views.listing import listing
-from foundation_lab.reporting.views.view import (
-    MESSAGE_HEIGHT,
-    View,
-    output_bytes,
-)
+from foundation_lab.units.formatting import duration_text, share_text
 
 _ROOM: Final = 355_000
 """The bytes of a notebook's output without script and styles; with them it stays below 400 kB."""

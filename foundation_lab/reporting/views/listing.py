@@ -4,12 +4,13 @@ from __future__ import annotations
 
 from typing import Any, Final, NamedTuple
 
-from foundation_lab.formatting import duration_text, event_text
-from foundation_lab.reporting.svg.elements import safe
-from foundation_lab.reporting.svg.time_axis import Row, Windows
+from foundation_lab.charts.page.graphic import output_bytes
+from foundation_lab.charts.svg.elements import safe
+from foundation_lab.charts.svg.time_axis import Row, Windows
 from foundation_lab.reporting.views.examples import MOST_ROWS, SHOWN, Example
-from foundation_lab.reporting.views.view import output_bytes
 from foundation_lab.reporting.views.waterfalls import Waterfall, Waterfalls, by_importance
+from foundation_lab.telemetry.event import event_text
+from foundation_lab.units.formatting import duration_text
 
 _MOST_CALLS: Final = 1_000
 """The calls of one request that a page holds; they take about 13 kB."""

@@ -10,24 +10,24 @@ from typing import TYPE_CHECKING, Final, NamedTuple, Self
 import numpy as np
 
 from foundation_lab.analytics.named_series.grid import Grid
-from foundation_lab.clock import Clock
-from foundation_lab.formatting import duration_text, number_text, share_text
+from foundation_lab.charts.svg.elements import stretched
+from foundation_lab.charts.svg.panels import area
+from foundation_lab.charts.svg.time_axis import Windows
+from foundation_lab.documents.view import View
 from foundation_lab.measures.items import Items
 from foundation_lab.recording.metrics.new_rows import NewRows, source_of
 from foundation_lab.recording.metrics.rows import Wanted
-from foundation_lab.reporting.svg.elements import stretched
-from foundation_lab.reporting.svg.panels import area
-from foundation_lab.reporting.svg.time_axis import Windows
 from foundation_lab.reporting.views.live_requests import LiveRequests
-from foundation_lab.reporting.views.view import View
 from foundation_lab.telemetry import events
 from foundation_lab.telemetry.pattern import StoredName
+from foundation_lab.units.clock import Clock
+from foundation_lab.units.formatting import duration_text, number_text, share_text
 
 if TYPE_CHECKING:
     from collections.abc import Callable
 
+    from foundation_lab.charts.drawing.scales import Numbers
     from foundation_lab.recording.recording import Recording
-    from foundation_lab.reporting.drawing.scales import Numbers
     from foundation_lab.simulation.engine import Simulation
 
 _STARTED: Final = events.request.Started.event_name

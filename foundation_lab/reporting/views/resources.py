@@ -8,21 +8,21 @@ from typing import TYPE_CHECKING, Final
 
 import numpy as np
 
+from foundation_lab.analytics.run_tables.simpy_models import OWN_UNIT
 from foundation_lab.analytics.usage.reading import Usage
-from foundation_lab.formatting import count_text, model_time_text, number_text, share_text
-from foundation_lab.reporting.drawing.scales import Scale
-from foundation_lab.reporting.svg.elements import safe, stretched
-from foundation_lab.reporting.svg.panels import area, stripe, x_axis
-from foundation_lab.reporting.svg.time_axis import ticks_in
-from foundation_lab.reporting.views.view import View
-from foundation_lab.summary.simpy_models import OWN_UNIT
+from foundation_lab.charts.drawing.scales import Scale
+from foundation_lab.charts.svg.elements import safe, stretched
+from foundation_lab.charts.svg.panels import area, stripe, x_axis
+from foundation_lab.charts.svg.time_axis import ticks_in
+from foundation_lab.documents.view import View
 from foundation_lab.telemetry.store_facts import QUEUE
+from foundation_lab.units.formatting import count_text, model_time_text, number_text, share_text
 
 if TYPE_CHECKING:
+    from foundation_lab.analytics.run_tables.simpy_models import ModelResource
+    from foundation_lab.analytics.run_tables.summary import Summary
+    from foundation_lab.charts.drawing.scales import Numbers
     from foundation_lab.recording.recording import Recording
-    from foundation_lab.reporting.drawing.scales import Numbers
-    from foundation_lab.summary.simpy_models import ModelResource
-    from foundation_lab.summary.summary import Summary
 
 MOST_RESOURCES: Final = 12
 """The rows that fit on a screen; those with the longest queues are shown."""

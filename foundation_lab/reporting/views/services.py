@@ -15,27 +15,24 @@ import polars as pl
 
 from foundation_lab.analytics.calls.agent_calls import with_agents_as_callers
 from foundation_lab.analytics.calls.groups import AGENTS, work_of_agents
-from foundation_lab.formatting import duration_text
+from foundation_lab.charts.drawing.layout import Layout, Room, layers
+from foundation_lab.charts.page.graphic import MESSAGE_HEIGHT
+from foundation_lab.charts.svg.elements import PICTURE_WIDTH, safe, stretched
+from foundation_lab.charts.svg.panels import area, cells, legend, settled
+from foundation_lab.charts.svg.time_axis import Windows, fault_legend
+from foundation_lab.documents.view import View, require_recording
 from foundation_lab.recording.inputs import opened
 from foundation_lab.recording.overview import sample_text
 from foundation_lab.recording.time_arguments import reads_times
-from foundation_lab.reporting.drawing.layout import Layout, Room, layers
-from foundation_lab.reporting.svg.elements import PICTURE_WIDTH, safe, stretched
-from foundation_lab.reporting.svg.panels import area, cells, legend, settled
-from foundation_lab.reporting.svg.time_axis import Windows, fault_legend
 from foundation_lab.reporting.views.activity import activity, add_states, with_groups
-from foundation_lab.reporting.views.view import (
-    MESSAGE_HEIGHT,
-    View,
-    require_recording,
-)
+from foundation_lab.units.formatting import duration_text
 
 if TYPE_CHECKING:
-    from foundation_lab.clock import Moment
+    from foundation_lab.charts.drawing.scales import Numbers
+    from foundation_lab.charts.svg.time_axis import Row
     from foundation_lab.recording.recording import Recording
-    from foundation_lab.reporting.drawing.scales import Numbers
-    from foundation_lab.reporting.svg.time_axis import Row
     from foundation_lab.reporting.views.activity import Activity, Service, Traffic
+    from foundation_lab.units.clock import Moment
 
 Pair = tuple[int, int]
 

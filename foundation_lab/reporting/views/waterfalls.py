@@ -13,13 +13,13 @@ from functools import lru_cache
 from string import ascii_lowercase, ascii_uppercase
 from typing import Any, Final, NamedTuple, TypeVar
 
-from foundation_lab.formatting import count_text, duration_text, unit_of
-from foundation_lab.reporting.drawing.scales import Scale, Tick
-from foundation_lab.reporting.drawing.texts import call_name
-from foundation_lab.reporting.svg.elements import safe
-from foundation_lab.reporting.svg.panels import x_axis
-from foundation_lab.reporting.svg.time_axis import Row
+from foundation_lab.charts.drawing.scales import Scale, Tick
+from foundation_lab.charts.drawing.texts import call_name
+from foundation_lab.charts.svg.elements import safe
+from foundation_lab.charts.svg.panels import x_axis
+from foundation_lab.charts.svg.time_axis import Row
 from foundation_lab.reporting.views.examples import MOST_ROWS, Example
+from foundation_lab.units.formatting import count_text, duration_text, unit_of
 
 _Entry = TypeVar("_Entry")
 

@@ -11,14 +11,14 @@ from typing import Final
 import msgspec
 
 from foundation_lab.alerting import Incident
-from foundation_lab.clock import Clock, clock_time
 from foundation_lab.errors import InvalidFile
-from foundation_lab.instants import reached
 from foundation_lab.tables.files import read_table
 from foundation_lab.tables.numbers import DAY, extremes
 from foundation_lab.tables.parse_options import ParseOptions
 from foundation_lab.tables.table import Table, without_remedy
 from foundation_lab.tables.times.number_times import YEAR_1970, YEAR_2100
+from foundation_lab.units.clock import Clock, clock_time
+from foundation_lab.units.instants import reached
 
 _TIMESTAMP: Final = 1e9
 """The number from which a time is a Unix timestamp; no recording is 31 years long."""

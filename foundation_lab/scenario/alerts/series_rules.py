@@ -12,10 +12,10 @@ from foundation_lab.alerting.on_series.rules import (
     RuleGroup,
     already_checked,
 )
-from foundation_lab.quantities import as_seconds
 from foundation_lab.scenario.schema.derived import Derived
 from foundation_lab.scenario.schema.section import Name, WholeOrZero
 from foundation_lab.telemetry.metrics.notation import STRICT_DURATION, duration_text, seconds
+from foundation_lab.units.quantities import as_seconds
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Iterator, Mapping

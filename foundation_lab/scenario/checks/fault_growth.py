@@ -11,11 +11,11 @@ from collections import deque
 from typing import TYPE_CHECKING, Final
 
 from foundation_lab import faults
-from foundation_lab.instants import passed
 from foundation_lab.scenario.checks.load_steps import occurrences, power
 from foundation_lab.scenario.sections.faults import LoadStepSpec, OnEventSpec
 from foundation_lab.telemetry import events
 from foundation_lab.telemetry.pattern import matcher
+from foundation_lab.units.instants import passed
 
 if TYPE_CHECKING:
     from collections.abc import Callable

@@ -12,10 +12,10 @@ from textwrap import dedent
 from typing import Any, Final, NoReturn
 
 from foundation_lab.errors import InvalidFile
-from foundation_lab.quantities import as_seconds, as_whole_number
 from foundation_lab.scenario.documents.diagnostics import Data, DataPath, Place, Problem
 from foundation_lab.scenario.documents.document import MAX_BYTES, Document
 from foundation_lab.scenario.documents.yaml_text import MAX_DEPTH, MAX_DIGITS, MAX_NODES, parsed
+from foundation_lab.units.quantities import as_seconds, as_whole_number
 
 TEXT: Final = "<text>"
 DICT: Final = "<dict>"

@@ -11,7 +11,6 @@ from typing import Any, cast
 from pydantic import ValidationError
 from pydantic_core import ErrorDetails
 
-from foundation_lab.quantities import HOW_TO_WRITE_SECONDS, PERCENTAGE, as_seconds, per_second
 from foundation_lab.scenario.documents.data_paths import data_path, full_path_hint, value_at
 from foundation_lab.scenario.documents.diagnostics import (
     Data,
@@ -23,6 +22,7 @@ from foundation_lab.scenario.documents.diagnostics import (
 )
 from foundation_lab.scenario.documents.schema_keys import keys_by_kind, known_keys, known_tags
 from foundation_lab.scenario.schema.section import NAME, STREAM, TARGET, TITLE
+from foundation_lab.units.quantities import HOW_TO_WRITE_SECONDS, PERCENTAGE, as_seconds, per_second
 
 
 def explain(

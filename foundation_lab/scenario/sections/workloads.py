@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING, Annotated, Any, Literal, Self, get_args
 from pydantic import Discriminator, Field, Tag, field_validator, model_validator
 
 from foundation_lab.scenario.documents.diagnostics import refuse, unknown
-from foundation_lab.scenario.replay.section import ReplaySpec
+from foundation_lab.scenario.recorded_traffic.section import ReplaySpec
 from foundation_lab.scenario.schema.deferred import Deferred
 from foundation_lab.scenario.schema.derived import register_type
 from foundation_lab.scenario.schema.distributions import (

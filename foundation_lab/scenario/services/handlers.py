@@ -12,7 +12,6 @@ from typing import Any
 
 from foundation_lab.distributions.distribution import Distribution
 from foundation_lab.errors import BackendError, DeadlinePassed
-from foundation_lab.instants import passed
 from foundation_lab.scenario.recorded import RecordedSteps, requests_in
 from foundation_lab.scenario.schema.distributions import distribution
 from foundation_lab.scenario.services.service import REQUEST_PROPERTIES, Parts, route
@@ -26,6 +25,7 @@ from foundation_lab.scenario.services.steps import (
 from foundation_lab.scenario.services.strata import Strata
 from foundation_lab.services.server.call import ServerCall
 from foundation_lab.simulation.sums import sum_in_order
+from foundation_lab.units.instants import passed
 
 Running = Generator[Any, Any, Any]
 Handler = Callable[[ServerCall], Running]

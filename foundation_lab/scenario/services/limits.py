@@ -10,7 +10,6 @@ from pydantic import ConfigDict, Field, model_validator
 
 from foundation_lab import services as classes
 from foundation_lab.errors import nearest
-from foundation_lab.quantities import many
 from foundation_lab.scenario.schema.derived import (
     ValueSection,
     one_of,
@@ -28,6 +27,7 @@ from foundation_lab.scenario.schema.section import (
 )
 from foundation_lab.scenario.services.service import ServiceSection
 from foundation_lab.services.connection_pool import options, presets
+from foundation_lab.units.quantities import many
 
 # -- Concurrent calls ------------------------------------------------------------------------------
 

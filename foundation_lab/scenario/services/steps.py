@@ -6,7 +6,6 @@ from typing import TYPE_CHECKING, Annotated, Final, NamedTuple, Self
 
 from pydantic import Field, model_validator
 
-from foundation_lab.quantities import as_seconds
 from foundation_lab.scenario.recorded import holds_in, rows_of, totals_of
 from foundation_lab.scenario.schema.distributions import Duration, distribution, refuse_zero_weights
 from foundation_lab.scenario.schema.section import (
@@ -19,6 +18,7 @@ from foundation_lab.scenario.schema.section import (
     Share,
 )
 from foundation_lab.scenario.schema.table_section import TableSection
+from foundation_lab.units.quantities import as_seconds
 
 if TYPE_CHECKING:
     from collections.abc import Iterator

@@ -11,15 +11,6 @@ import msgspec
 from foundation_lab.distributions.distribution import Distribution, as_distribution
 from foundation_lab.errors import BackendError, QueueFull, ServiceDown
 from foundation_lab.faults import BASIC, Impairments
-from foundation_lab.instants import lasts, reached
-from foundation_lab.quantities import (
-    PositiveSeconds,
-    Seconds,
-    Share,
-    Whole,
-    convert_fields,
-    converts_arguments,
-)
 from foundation_lab.services.backend.responder import Responder
 from foundation_lab.services.lease import evict
 from foundation_lab.services.service import Health
@@ -29,6 +20,15 @@ from foundation_lab.simulation.queues.slots import Slots, Waiter
 from foundation_lab.simulation.queues.usage_log import UsageLog
 from foundation_lab.telemetry import events
 from foundation_lab.telemetry.resource_facts import GRANTED, HOLDING, WITHDRAWN, ResourceFacts
+from foundation_lab.units.instants import lasts, reached
+from foundation_lab.units.quantities import (
+    PositiveSeconds,
+    Seconds,
+    Share,
+    Whole,
+    convert_fields,
+    converts_arguments,
+)
 
 if TYPE_CHECKING:
     import random

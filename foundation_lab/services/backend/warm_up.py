@@ -6,7 +6,7 @@ from typing import TYPE_CHECKING
 
 import msgspec
 
-from foundation_lab.quantities import Seconds, convert_fields, positive
+from foundation_lab.units.quantities import Seconds, convert_fields, positive
 
 if TYPE_CHECKING:
     import random

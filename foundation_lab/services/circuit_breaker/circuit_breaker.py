@@ -11,7 +11,6 @@ from functools import partial
 from typing import TYPE_CHECKING, Any, ClassVar, Literal
 
 from foundation_lab.errors import CircuitOpen, ServiceDown, TimedOut
-from foundation_lab.quantities import PositiveSeconds, Seconds, Whole, converts_arguments
 from foundation_lab.services.circuit_breaker.opening import (
     TOO_FEW,
     Consecutive,
@@ -33,6 +32,7 @@ from foundation_lab.simulation.arguments import length
 from foundation_lab.simulation.component import Held
 from foundation_lab.simulation.invocation import error_name, invoke
 from foundation_lab.telemetry import events
+from foundation_lab.units.quantities import PositiveSeconds, Seconds, Whole, converts_arguments
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Generator

@@ -15,8 +15,11 @@ from typing import TYPE_CHECKING, Final, NamedTuple, Protocol, TypeAlias
 
 import msgspec
 
-from foundation_lab.instants import reached
-from foundation_lab.quantities import (
+from foundation_lab.services.retry.backoff import Backoff
+from foundation_lab.services.retry.jitter import Jitter, NoJitter
+from foundation_lab.simulation.arguments import length, with_method
+from foundation_lab.units.instants import reached
+from foundation_lab.units.quantities import (
     PositiveSeconds,
     PositiveShare,
     Seconds,
@@ -27,9 +30,6 @@ from foundation_lab.quantities import (
     share,
     whole,
 )
-from foundation_lab.services.retry.backoff import Backoff
-from foundation_lab.services.retry.jitter import Jitter, NoJitter
-from foundation_lab.simulation.arguments import length, with_method
 
 if TYPE_CHECKING:
     import random

@@ -12,7 +12,6 @@ from enum import StrEnum
 from functools import partial
 from typing import TYPE_CHECKING, Final, Literal, get_args
 
-from foundation_lab.instants import exceeds, reached
 from foundation_lab.services.circuit_breaker.opening import (
     TOO_FEW,
     CountWindow,
@@ -22,6 +21,7 @@ from foundation_lab.services.circuit_breaker.opening import (
 )
 from foundation_lab.services.service import Health, Outbox
 from foundation_lab.telemetry import events
+from foundation_lab.units.instants import exceeds, reached
 
 if TYPE_CHECKING:
     from foundation_lab.services.circuit_breaker.opening import BreakDuration, Counting

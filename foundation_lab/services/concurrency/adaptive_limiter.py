@@ -9,7 +9,6 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Any, ClassVar, Final
 
 from foundation_lab.errors import LimitReached
-from foundation_lab.quantities import Seconds, converts_arguments
 from foundation_lab.services.concurrency.bulkhead import CallLimiter
 from foundation_lab.services.concurrency.limits import VegasLimit
 from foundation_lab.services.policy import Classifier, classifier
@@ -18,6 +17,7 @@ from foundation_lab.simulation.invocation import invoke
 from foundation_lab.simulation.queues.slots import Slots
 from foundation_lab.simulation.queues.usage_log import UsageLog
 from foundation_lab.telemetry import events
+from foundation_lab.units.quantities import Seconds, converts_arguments
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Generator

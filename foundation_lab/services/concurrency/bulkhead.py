@@ -7,7 +7,6 @@ from typing import TYPE_CHECKING, Any, ClassVar
 
 from foundation_lab.errors import BulkheadFull, ServiceDown
 from foundation_lab.faults import CapacityLoss, Impairments
-from foundation_lab.quantities import Seconds, Whole, converts_arguments
 from foundation_lab.services.service import Health, Service
 from foundation_lab.simulation.component import Held
 from foundation_lab.simulation.invocation import invoke
@@ -15,6 +14,7 @@ from foundation_lab.simulation.queues.slots import Slots
 from foundation_lab.simulation.queues.usage_log import UsageLog
 from foundation_lab.telemetry import events
 from foundation_lab.telemetry.resource_facts import WITHDRAWN, ResourceFacts
+from foundation_lab.units.quantities import Seconds, Whole, converts_arguments
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Generator

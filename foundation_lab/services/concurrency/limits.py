@@ -14,8 +14,9 @@ from __future__ import annotations
 import math
 from typing import TYPE_CHECKING, Protocol, TypeAlias
 
-from foundation_lab.instants import exceeds
-from foundation_lab.quantities import (
+from foundation_lab.services.rate_limiter.limits import CLOSE
+from foundation_lab.units.instants import exceeds
+from foundation_lab.units.quantities import (
     FromOne,
     PositiveSeconds,
     PositiveShare,
@@ -25,7 +26,6 @@ from foundation_lab.quantities import (
     positive,
     whole,
 )
-from foundation_lab.services.rate_limiter.limits import CLOSE
 
 if TYPE_CHECKING:
     import random

@@ -5,15 +5,15 @@ from __future__ import annotations
 import math
 from typing import TYPE_CHECKING
 
-from foundation_lab.instants import lasts, passed
-from foundation_lab.quantities import (
+from foundation_lab.simulation.arguments import with_method
+from foundation_lab.units.instants import lasts, passed
+from foundation_lab.units.quantities import (
     Between0And1,
     PositiveSeconds,
     Seconds,
     Whole,
     converts_arguments,
 )
-from foundation_lab.simulation.arguments import with_method
 
 if TYPE_CHECKING:
     import random

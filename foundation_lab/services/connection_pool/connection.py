@@ -8,11 +8,11 @@ from typing import TYPE_CHECKING, Any, Final
 import msgspec
 
 from foundation_lab.errors import CheckoutTimeout, ConnectFailed, ConnectionLost
-from foundation_lab.instants import passed
 from foundation_lab.services.lease import Lease, evict
 from foundation_lab.simulation.component import Held
 from foundation_lab.simulation.kernel.timer import Timer
 from foundation_lab.telemetry import events
+from foundation_lab.units.instants import passed
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Generator

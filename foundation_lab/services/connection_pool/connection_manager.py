@@ -8,17 +8,6 @@ from typing import TYPE_CHECKING, Any, ClassVar
 from foundation_lab.distributions.distribution import as_distribution
 from foundation_lab.errors import ConnectFailed, ConnectionLost, ServiceDown, TimedOut
 from foundation_lab.faults import CapacityLoss, ErrorRate, Impairments, Latency
-from foundation_lab.instants import passed
-from foundation_lab.quantities import (
-    Duration,
-    PositiveSeconds,
-    Seconds,
-    Share,
-    Whole,
-    WholeOrZero,
-    checks_itself,
-    converts_arguments,
-)
 from foundation_lab.services.connection_pool.connection import CheckedOut, Checkouts, Connection
 from foundation_lab.services.connection_pool.open_connections import OpenConnections
 from foundation_lab.services.connection_pool.options import Connecting, LinkCheck, PoolOptions
@@ -30,6 +19,17 @@ from foundation_lab.simulation.kernel.timer import Timer
 from foundation_lab.simulation.queues.usage_log import UsageLog
 from foundation_lab.telemetry import events
 from foundation_lab.telemetry.resource_facts import HOLDING, ResourceFacts
+from foundation_lab.units.instants import passed
+from foundation_lab.units.quantities import (
+    Duration,
+    PositiveSeconds,
+    Seconds,
+    Share,
+    Whole,
+    WholeOrZero,
+    checks_itself,
+    converts_arguments,
+)
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Generator

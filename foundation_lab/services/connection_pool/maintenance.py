@@ -11,9 +11,9 @@ from functools import partial
 from itertools import islice
 from typing import TYPE_CHECKING, Final
 
-from foundation_lab.instants import passed, window_number
 from foundation_lab.services.connection_pool.connection import Link, retire_at
 from foundation_lab.simulation.kernel.timer import Timer
+from foundation_lab.units.instants import passed, window_number
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterable

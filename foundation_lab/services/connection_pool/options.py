@@ -7,9 +7,9 @@ from typing import TYPE_CHECKING, Literal
 import msgspec
 
 from foundation_lab.distributions.distribution import Constant, Distribution, as_distribution
-from foundation_lab.instants import passed
-from foundation_lab.quantities import many, positive, share, whole
 from foundation_lab.simulation.arguments import one_of, positive_or_none, whole_or_none
+from foundation_lab.units.instants import passed
+from foundation_lab.units.quantities import many, positive, share, whole
 
 if TYPE_CHECKING:
     import random

@@ -10,7 +10,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Any
 
 if TYPE_CHECKING:
-    from foundation_lab.quantities import PositiveSeconds
+    from foundation_lab.units.quantities import PositiveSeconds
 
 
 def hikaricp(maximum_pool_size: int = 10, minimum_idle: int | None = None) -> dict[str, Any]:

@@ -22,7 +22,6 @@ from typing import TYPE_CHECKING, Any, Final
 import msgspec
 
 from foundation_lab._core import accelerated
-from foundation_lab.instants import passed
 from foundation_lab.services.custom.workers import Ceiling, Crew, Turn, Worker
 from foundation_lab.simulation.queues.usage_log import Span, UsageLog
 from foundation_lab.telemetry.resource_facts import (
@@ -36,6 +35,7 @@ from foundation_lab.telemetry.resource_facts import (
     WITHOUT_JOBS,
     ResourceFacts,
 )
+from foundation_lab.units.instants import passed
 
 if TYPE_CHECKING:
     from foundation_lab.services.custom.jobs import Job, Jobs

@@ -17,8 +17,8 @@ from typing import TYPE_CHECKING, Any
 
 import msgspec
 
-from foundation_lab.instants import passed
 from foundation_lab.services.custom.stacks import frames_of, is_user_code, services_in
+from foundation_lab.units.instants import passed
 
 if TYPE_CHECKING:
     from foundation_lab.simulation.engine import Simulation

@@ -12,8 +12,8 @@ from itertools import accumulate
 from operator import add, truediv
 from typing import TYPE_CHECKING, ClassVar
 
-from foundation_lab.quantities import positive
 from foundation_lab.simulation.sums import sum_in_order
+from foundation_lab.units.quantities import positive
 
 if TYPE_CHECKING:
     import random

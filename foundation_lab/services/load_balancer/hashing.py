@@ -14,7 +14,9 @@ from functools import lru_cache
 from hashlib import md5
 from typing import TYPE_CHECKING, Final, NamedTuple
 
-from foundation_lab.quantities import (
+from foundation_lab.services.load_balancer.algorithm import Algorithm, Key
+from foundation_lab.simulation.sums import sum_in_order
+from foundation_lab.units.quantities import (
     MOST_OBJECTS,
     AboveOne,
     Many,
@@ -22,8 +24,6 @@ from foundation_lab.quantities import (
     converts_arguments,
     many,
 )
-from foundation_lab.services.load_balancer.algorithm import Algorithm, Key
-from foundation_lab.simulation.sums import sum_in_order
 
 if TYPE_CHECKING:
     import random

@@ -9,8 +9,8 @@ from inspect import ismethod, signature
 from typing import TYPE_CHECKING, Any, Final
 
 from foundation_lab.errors import UnknownName
-from foundation_lab.quantities import share, whole
 from foundation_lab.telemetry import events
+from foundation_lab.units.quantities import share, whole
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterable

@@ -11,18 +11,18 @@ from itertools import count
 from typing import TYPE_CHECKING, Any, ClassVar, Protocol
 
 from foundation_lab.errors import UnknownName
-from foundation_lab.instants import reached
-from foundation_lab.quantities import (
+from foundation_lab.services.policy import Classifier, classifier
+from foundation_lab.services.service import Health, Service
+from foundation_lab.simulation.invocation import invoke
+from foundation_lab.telemetry import events
+from foundation_lab.units.instants import reached
+from foundation_lab.units.quantities import (
     Positive,
     PositiveSeconds,
     Share,
     Whole,
     converts_arguments,
 )
-from foundation_lab.services.policy import Classifier, classifier
-from foundation_lab.services.service import Health, Service
-from foundation_lab.simulation.invocation import invoke
-from foundation_lab.telemetry import events
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Generator, Iterable, Mapping

@@ -5,9 +5,9 @@ from __future__ import annotations
 import math
 from typing import TYPE_CHECKING, Final
 
-from foundation_lab.quantities import PositiveSeconds, converts_arguments
 from foundation_lab.services.load_balancer.algorithm import PowerOfTwo
 from foundation_lab.simulation.sums import sum_in_order
+from foundation_lab.units.quantities import PositiveSeconds, converts_arguments
 
 if TYPE_CHECKING:
     from foundation_lab.services.load_balancer.hosts import Host

@@ -10,8 +10,6 @@ from types import GeneratorType
 from typing import TYPE_CHECKING, Any, ClassVar, Final
 
 from foundation_lab.errors import ServiceDown
-from foundation_lab.instants import passed
-from foundation_lab.quantities import Many, ManyOrZero, Seconds, converts_arguments
 from foundation_lab.services.policy import Classifier, classifier
 from foundation_lab.services.queue.message import begin_on_behalf, end_on_behalf
 from foundation_lab.services.service import Health, Service
@@ -25,6 +23,8 @@ from foundation_lab.simulation.queues.slots import Slots
 from foundation_lab.simulation.queues.usage_log import Span
 from foundation_lab.telemetry import events
 from foundation_lab.telemetry.resource_facts import BUFFERED, HOLDING
+from foundation_lab.units.instants import passed
+from foundation_lab.units.quantities import Many, ManyOrZero, Seconds, converts_arguments
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Generator, Hashable

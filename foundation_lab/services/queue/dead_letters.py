@@ -6,13 +6,13 @@ from collections import deque
 from dataclasses import KW_ONLY, dataclass
 from typing import TYPE_CHECKING, Any, Protocol
 
-from foundation_lab.instants import reached
-from foundation_lab.quantities import positive
 from foundation_lab.services.queue.message import QueueMessage
 from foundation_lab.simulation.arguments import positive_or_none, with_method
 from foundation_lab.simulation.kernel.timer import Timer
 from foundation_lab.simulation.kernel.waiting import Changes
 from foundation_lab.telemetry import events
+from foundation_lab.units.instants import reached
+from foundation_lab.units.quantities import positive
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Generator

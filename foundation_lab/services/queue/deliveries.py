@@ -11,13 +11,13 @@ from typing import TYPE_CHECKING
 from simpy.events import PENDING
 
 from foundation_lab._core import accelerated
-from foundation_lab.instants import reached
 from foundation_lab.services.queue.message import Delivery
 from foundation_lab.simulation.arguments import length
 from foundation_lab.simulation.kernel.timer import AFTER_ALL, Timer
 from foundation_lab.simulation.kernel.waiting import Wait
 from foundation_lab.telemetry import events
 from foundation_lab.telemetry.context import Context
+from foundation_lab.units.instants import reached
 
 if TYPE_CHECKING:
     from collections.abc import Callable

@@ -9,12 +9,12 @@ from typing import TYPE_CHECKING, Any
 import msgspec
 
 from foundation_lab._core import accelerated
-from foundation_lab.quantities import Seconds
 from foundation_lab.services.service import Outbox, Service
 from foundation_lab.simulation.kernel.timer import Timer
 from foundation_lab.simulation.kernel.withdrawal import withdraw
 from foundation_lab.telemetry import events
 from foundation_lab.telemetry.context import NO_CAUSE, Context
+from foundation_lab.units.quantities import Seconds
 
 if TYPE_CHECKING:
     from collections.abc import Callable

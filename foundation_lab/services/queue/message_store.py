@@ -9,11 +9,11 @@ from heapq import heappop, heappush
 from itertools import count
 from typing import TYPE_CHECKING
 
-from foundation_lab.quantities import whole
 from foundation_lab.simulation.kernel.timer import Timer
 from foundation_lab.simulation.queues.slots import Slots
 from foundation_lab.simulation.queues.usage_log import UsageLog
 from foundation_lab.telemetry.resource_facts import WITHDRAWN
+from foundation_lab.units.quantities import whole
 
 if TYPE_CHECKING:
     from collections.abc import Callable

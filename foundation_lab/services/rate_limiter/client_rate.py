@@ -10,8 +10,9 @@ from __future__ import annotations
 
 import math
 
-from foundation_lab.instants import window_number
-from foundation_lab.quantities import (
+from foundation_lab.services.rate_limiter.limits import covers, wait_until
+from foundation_lab.units.instants import window_number
+from foundation_lab.units.quantities import (
     Between0And1,
     Positive,
     PositivePerSecond,
@@ -21,7 +22,6 @@ from foundation_lab.quantities import (
     converts_arguments,
     positive,
 )
-from foundation_lab.services.rate_limiter.limits import covers, wait_until
 
 
 class CubicRate:

@@ -5,9 +5,9 @@ from __future__ import annotations
 import math
 from bisect import bisect_left
 
-from foundation_lab.instants import window_number
-from foundation_lab.quantities import PositiveSeconds, Whole, converts_arguments
 from foundation_lab.services.rate_limiter.limits import CLOSE, Reservation, covers, wait_until
+from foundation_lab.units.instants import window_number
+from foundation_lab.units.quantities import PositiveSeconds, Whole, converts_arguments
 
 
 class CycleLimit:

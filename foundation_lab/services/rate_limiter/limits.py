@@ -11,8 +11,9 @@ from collections import deque
 from collections.abc import Callable
 from typing import Protocol, runtime_checkable
 
-from foundation_lab.instants import reached, window_number
-from foundation_lab.quantities import (
+from foundation_lab.services.rate_limiter.window_counts import WindowCounts
+from foundation_lab.units.instants import reached, window_number
+from foundation_lab.units.quantities import (
     FromOne,
     Positive,
     PositivePerSecond,
@@ -22,7 +23,6 @@ from foundation_lab.quantities import (
     converts_arguments,
     positive,
 )
-from foundation_lab.services.rate_limiter.window_counts import WindowCounts
 
 CLOSE = 1e-9
 """Relative tolerance for comparing amounts of permits, because accrued fractions are inexact."""

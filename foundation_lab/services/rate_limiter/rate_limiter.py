@@ -12,8 +12,6 @@ from typing import TYPE_CHECKING, Any, ClassVar
 
 from foundation_lab._interface.suggestions import explains_keywords
 from foundation_lab.errors import RateLimited, ServiceDown
-from foundation_lab.instants import exceeds
-from foundation_lab.quantities import Seconds, plain, positive
 from foundation_lab.services.rate_limiter.limits import Reserving
 from foundation_lab.services.service import Service
 from foundation_lab.simulation.arguments import a_function, length
@@ -21,6 +19,8 @@ from foundation_lab.simulation.invocation import invoke
 from foundation_lab.simulation.kernel.timer import Timer
 from foundation_lab.simulation.kernel.waiting import trigger
 from foundation_lab.telemetry import events
+from foundation_lab.units.instants import exceeds
+from foundation_lab.units.quantities import Seconds, plain, positive
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Generator

@@ -12,19 +12,6 @@ from collections import deque
 from itertools import count
 from typing import TYPE_CHECKING, Any, ClassVar, cast
 
-from foundation_lab.quantities import (
-    Duration,
-    Many,
-    PositiveRatio,
-    PositiveSeconds,
-    Ratio,
-    ReplicaCountOrZero,
-    Seconds,
-    Whole,
-    as_number,
-    converts_arguments,
-    whole,
-)
 from foundation_lab.services.queue.consumer import Consumer
 from foundation_lab.services.replica_set.consumer_workers import ConsumerWorkers, backlog
 from foundation_lab.services.replica_set.replica_set import ReplicaSet
@@ -38,6 +25,19 @@ from foundation_lab.simulation.ending.foreign import warn_if_foreign
 from foundation_lab.simulation.kernel.timer import Timer
 from foundation_lab.simulation.sums import sum_in_order
 from foundation_lab.telemetry import events
+from foundation_lab.units.quantities import (
+    Duration,
+    Many,
+    PositiveRatio,
+    PositiveSeconds,
+    Ratio,
+    ReplicaCountOrZero,
+    Seconds,
+    Whole,
+    as_number,
+    converts_arguments,
+    whole,
+)
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Generator

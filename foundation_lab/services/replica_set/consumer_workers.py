@@ -12,11 +12,11 @@ from functools import partial
 from typing import TYPE_CHECKING, Final
 
 from foundation_lab.distributions.distribution import as_distribution
-from foundation_lab.instants import reached
+from foundation_lab.units.instants import reached
 
 if TYPE_CHECKING:
-    from foundation_lab.quantities import Duration
     from foundation_lab.services.queue.consumer import Consumer
+    from foundation_lab.units.quantities import Duration
 
 POLLING_INTERVAL: Final = 30.0
 """KEDA's default ``pollingInterval``."""

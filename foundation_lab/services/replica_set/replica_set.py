@@ -10,14 +10,6 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Any, ClassVar, NamedTuple
 
 from foundation_lab.distributions.distribution import as_distribution
-from foundation_lab.quantities import (
-    MOST_REPLICAS,
-    Duration,
-    ReplicaCountOrZero,
-    Seconds,
-    converts_arguments,
-    many,
-)
 from foundation_lab.services.load_balancer.load_balancer import LoadBalancer
 from foundation_lab.services.replica_set.replicas import (
     DRAINING,
@@ -32,6 +24,14 @@ from foundation_lab.services.service import Health, Service
 from foundation_lab.services.supervisor.restart_policy import SHUTDOWN
 from foundation_lab.simulation.arguments import a_function
 from foundation_lab.telemetry import events
+from foundation_lab.units.quantities import (
+    MOST_REPLICAS,
+    Duration,
+    ReplicaCountOrZero,
+    Seconds,
+    converts_arguments,
+    many,
+)
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Generator

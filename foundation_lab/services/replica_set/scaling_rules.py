@@ -12,9 +12,9 @@ from typing import Literal, NamedTuple
 
 import msgspec
 
-from foundation_lab.instants import reached
-from foundation_lab.quantities import PositiveSeconds, Seconds, convert_fields, positive
 from foundation_lab.simulation.arguments import one_of
+from foundation_lab.units.instants import reached
+from foundation_lab.units.quantities import PositiveSeconds, Seconds, convert_fields, positive
 
 
 class ScalingPolicy(msgspec.Struct, frozen=True):

@@ -16,13 +16,13 @@ from typing import TYPE_CHECKING, ClassVar, Protocol, Self
 
 import msgspec
 
-from foundation_lab.quantities import (
+from foundation_lab.simulation.arguments import length
+from foundation_lab.units.quantities import (
     FromOne,
     PositiveSeconds,
     Seconds,
     converts_arguments,
 )
-from foundation_lab.simulation.arguments import length
 
 if TYPE_CHECKING:
     import random

@@ -13,8 +13,9 @@ from abc import abstractmethod
 from collections import deque
 from typing import TYPE_CHECKING, Protocol, TypeAlias
 
-from foundation_lab.instants import reached
-from foundation_lab.quantities import (
+from foundation_lab.simulation.arguments import with_method
+from foundation_lab.units.instants import reached
+from foundation_lab.units.quantities import (
     FromOne,
     PerSecond,
     PositiveSeconds,
@@ -24,7 +25,6 @@ from foundation_lab.quantities import (
     converts_arguments,
     positive,
 )
-from foundation_lab.simulation.arguments import with_method
 
 if TYPE_CHECKING:
     import random

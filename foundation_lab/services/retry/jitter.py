@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING, Protocol
 
 import msgspec
 
-from foundation_lab.quantities import (
+from foundation_lab.units.quantities import (
     Seconds,
     Share,
     converts_arguments,

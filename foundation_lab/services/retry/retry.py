@@ -9,8 +9,6 @@ from typing import TYPE_CHECKING, Any, ClassVar, Final
 import simpy
 
 from foundation_lab.errors import DeadlinePassed, Throttled, TimedOut
-from foundation_lab.instants import reached
-from foundation_lab.quantities import PositiveSeconds, Whole, converts_arguments
 from foundation_lab.services.policy import Classifier, Types, classifier, error_types
 from foundation_lab.services.retry.backoff import exponential_backoff
 from foundation_lab.services.retry.budget import RetryBudget, as_budget, label_of, pay
@@ -19,6 +17,8 @@ from foundation_lab.services.service import CountingService
 from foundation_lab.simulation.arguments import with_method
 from foundation_lab.simulation.invocation import error_name, invoke
 from foundation_lab.telemetry import events
+from foundation_lab.units.instants import reached
+from foundation_lab.units.quantities import PositiveSeconds, Whole, converts_arguments
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Generator

@@ -22,11 +22,11 @@ if TYPE_CHECKING:
     import random
     from collections.abc import Callable, Generator
 
-    from foundation_lab.quantities import Duration
     from foundation_lab.services.server.processor import Processor
     from foundation_lab.services.server.server import Server
     from foundation_lab.simulation.engine import Simulation
     from foundation_lab.simulation.queues.slots import Waiter
+    from foundation_lab.units.quantities import Duration
 else:
     Server = Any  # msgspec evaluates the annotations of fields, and the module imports this one
 

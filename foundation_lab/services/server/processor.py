@@ -13,12 +13,12 @@ from collections.abc import Collection
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any
 
-from foundation_lab.instants import reached
 from foundation_lab.services.backend.processor_sharing import Job, SharedCores
 from foundation_lab.simulation.kernel.events import Event
 from foundation_lab.simulation.kernel.timer import Timer
 from foundation_lab.simulation.queues.usage_log import UsageLog
 from foundation_lab.telemetry.resource_facts import GRANTED, ResourceFacts
+from foundation_lab.units.instants import reached
 
 if TYPE_CHECKING:
     from foundation_lab.simulation.engine import Simulation

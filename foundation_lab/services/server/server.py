@@ -19,7 +19,6 @@ from foundation_lab.errors import (
     ServiceDown,
 )
 from foundation_lab.faults import EVERY, Impairments
-from foundation_lab.quantities import Seconds, converts_arguments, whole
 from foundation_lab.services.backend.responder import QueueingResponder
 from foundation_lab.services.server.call import Eviction, ServerCall
 from foundation_lab.services.server.processor import Processor
@@ -32,15 +31,16 @@ from foundation_lab.simulation.queues.slots import Slots, Waiter
 from foundation_lab.simulation.queues.usage_log import UsageLog
 from foundation_lab.telemetry import events
 from foundation_lab.telemetry.resource_facts import GRANTED, WITHDRAWN, ResourceFacts
+from foundation_lab.units.quantities import Seconds, converts_arguments, whole
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Generator
 
     from foundation_lab.faults import Fault
-    from foundation_lab.quantities import Positive, PositiveSeconds, Share, Whole, WholeOrZero
     from foundation_lab.services.backend.warm_up import WarmUp
     from foundation_lab.simulation.engine import Simulation
     from foundation_lab.simulation.queues.disciplines import QueueDiscipline
+    from foundation_lab.units.quantities import Positive, PositiveSeconds, Share, Whole, WholeOrZero
 
 
 class Server(QueueingResponder):

@@ -8,9 +8,9 @@ from typing import TYPE_CHECKING, Any, ClassVar, Final, Literal, Protocol
 import msgspec
 
 from foundation_lab.errors import UnknownName
-from foundation_lab.quantities import Seconds, convert_fields
 from foundation_lab.services.supervisor.restart_policy import RESTARTS, affected
 from foundation_lab.telemetry.context import NO_CAUSE
+from foundation_lab.units.quantities import Seconds, convert_fields
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterable, Iterator

@@ -10,8 +10,8 @@ from collections import deque
 from collections.abc import Sequence
 from typing import Final, TypeVar
 
-from foundation_lab.instants import passed
-from foundation_lab.quantities import positive, whole
+from foundation_lab.units.instants import passed
+from foundation_lab.units.quantities import positive, whole
 
 SHUTDOWN: Final = "shutdown"
 """Exit reason of an orderly stop."""

@@ -11,13 +11,6 @@ from functools import partial
 from typing import TYPE_CHECKING, Any, ClassVar, Literal
 
 from foundation_lab.errors import ServiceDown
-from foundation_lab.quantities import (
-    PositiveSeconds,
-    Seconds,
-    WholeOrZero,
-    converts_arguments,
-    positive,
-)
 from foundation_lab.services.service import Health, Service
 from foundation_lab.services.supervisor.children import Child, ChildInfo, Children, SupervisedChild
 from foundation_lab.services.supervisor.restart_policy import (
@@ -29,6 +22,13 @@ from foundation_lab.services.supervisor.restart_policy import (
 from foundation_lab.services.supervisor.restarter import CallQueue, Restarter, Termination
 from foundation_lab.simulation.ending.foreign import warn_if_foreign
 from foundation_lab.telemetry import events
+from foundation_lab.units.quantities import (
+    PositiveSeconds,
+    Seconds,
+    WholeOrZero,
+    converts_arguments,
+    positive,
+)
 
 if TYPE_CHECKING:
     from collections.abc import Iterable

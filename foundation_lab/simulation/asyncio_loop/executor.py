@@ -15,7 +15,6 @@ from contextlib import suppress
 from math import inf
 from typing import TYPE_CHECKING, Any
 
-from foundation_lab.quantities import seconds
 from foundation_lab.simulation.asyncio_loop.clocks import real_threads, thread_waits
 from foundation_lab.simulation.asyncio_loop.poller import PollEntry, poller_of
 from foundation_lab.simulation.asyncio_loop.tasks import Future, settle
@@ -23,6 +22,7 @@ from foundation_lab.simulation.kernel.events import GONE
 from foundation_lab.simulation.patching.dispatch import call_for_the_application
 from foundation_lab.simulation.sums import sum_in_order
 from foundation_lab.telemetry.real_threads import module_of
+from foundation_lab.units.quantities import seconds
 
 if TYPE_CHECKING:
     from collections.abc import Callable

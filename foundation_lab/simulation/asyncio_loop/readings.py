@@ -11,7 +11,7 @@ from __future__ import annotations
 from math import ceil, inf, nextafter, ulp
 from typing import TYPE_CHECKING, Final
 
-from foundation_lab.quantities import seconds as length_of_time
+from foundation_lab.units.quantities import seconds as length_of_time
 
 if TYPE_CHECKING:
     from collections.abc import Callable

@@ -21,13 +21,13 @@ from weakref import WeakValueDictionary
 
 from simpy.core import StopSimulation
 
-from foundation_lab.instants import passed
 from foundation_lab.simulation.asyncio_loop.clocks.kept_times import UPTIMES
 from foundation_lab.simulation.asyncio_loop.handles import SleepingTasks, SoonHandle, TimerHandle
 from foundation_lab.simulation.asyncio_loop.limits import MET, Limit
 from foundation_lab.simulation.asyncio_loop.loop import END_OF_SLEEP, Idle, VirtualLoop
 from foundation_lab.simulation.asyncio_loop.system import PolledSelector
 from foundation_lab.simulation.kernel.events import GONE
+from foundation_lab.units.instants import passed
 
 if TYPE_CHECKING:
     from collections import deque

@@ -21,7 +21,6 @@ import msgspec
 
 from foundation_lab._upward import fault_kinds
 from foundation_lab.errors import ignoring_warnings
-from foundation_lab.instants import passed, reached
 from foundation_lab.output.reservation import at_first_interrupt, whole_or_interrupted
 from foundation_lab.recording.aggregates.aggregates import Aggregates
 from foundation_lab.recording.aggregates.followed import condensed
@@ -32,6 +31,7 @@ from foundation_lab.recording.work.suspects import suspects_in
 from foundation_lab.simulation.kernel.timer import Timer
 from foundation_lab.telemetry.application.ownership import Scope
 from foundation_lab.telemetry.events import fault
+from foundation_lab.units.instants import passed, reached
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Sequence

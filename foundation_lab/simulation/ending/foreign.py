@@ -108,7 +108,7 @@ class ForeignUse:
                 yield other
 
     def _warn_of_activity(self, other: Simulation) -> None:
-        from foundation_lab.formatting import first_few  # noqa: PLC0415  (for a fast start)
+        from foundation_lab.units.formatting import first_few  # noqa: PLC0415  (for a fast start)
 
         names = first_few(map(_title, other.components.values()), _MOST_NAMED)
         which = f" (the one with {names})" if names else ""

@@ -21,7 +21,7 @@ from typing import TYPE_CHECKING, Any, Final, NamedTuple
 from weakref import WeakSet
 
 from foundation_lab.errors import DoubtfulResult, warn_without_failing
-from foundation_lab.instants import reached
+from foundation_lab.units.instants import reached
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Iterator
@@ -109,8 +109,8 @@ class Plausibility:
 
     def cautions(self) -> tuple[Caution, ...]:
         """Return the findings for a run that ends now."""
-        from foundation_lab.formatting import first_few
         from foundation_lab.recording.schema import Caution
+        from foundation_lab.units.formatting import first_few
 
         keyless = [name for name, use in self._caches.items() if use.has_hits and not use.has_keys]
         subjects = self._subjects | {
@@ -186,7 +186,7 @@ def _in_a_process() -> list[Plausibility]:
 
 
 def _code(name: str) -> str:
-    from foundation_lab.presentation.prose import code
+    from foundation_lab.prose import code
 
     return code(name)
 

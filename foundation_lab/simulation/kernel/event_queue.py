@@ -14,7 +14,6 @@ from simpy.core import StopSimulation
 from simpy.events import NORMAL
 
 from foundation_lab._core import accelerated
-from foundation_lab.instants import NEAR, coincide
 from foundation_lab.simulation.kernel.events import (
     GONE,
     AbsoluteTimeout,
@@ -24,6 +23,7 @@ from foundation_lab.simulation.kernel.events import (
 )
 from foundation_lab.simulation.kernel.process import Process, ProcessTimeout
 from foundation_lab.simulation.kernel.timer import FEW_CANCELLED, Timer
+from foundation_lab.units.instants import NEAR, coincide
 
 if TYPE_CHECKING:
     from foundation_lab.simulation.environment import Environment

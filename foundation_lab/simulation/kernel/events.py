@@ -15,8 +15,8 @@ from simpy.core import StopSimulation
 from simpy.events import NORMAL, PENDING
 
 from foundation_lab.errors import SchedulingError
-from foundation_lab.instants import reached
-from foundation_lab.quantities import seconds
+from foundation_lab.units.instants import reached
+from foundation_lab.units.quantities import seconds
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Generator, Sequence

@@ -20,10 +20,10 @@ from simpy.events import URGENT
 
 from foundation_lab._core import accelerated
 from foundation_lab.errors import LivelockError, SchedulingError
-from foundation_lab.instants import NEAR
 from foundation_lab.simulation.kernel.event_queue import PRIORITIZED
 from foundation_lab.simulation.kernel.events import GONE, Event, process_callbacks
 from foundation_lab.simulation.kernel.process import Process
+from foundation_lab.units.instants import NEAR
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterable

@@ -9,10 +9,10 @@ from simpy.events import URGENT
 
 from foundation_lab._core import accelerated
 from foundation_lab.errors import DeadlinePassed, TimedOut
-from foundation_lab.quantities import seconds
 from foundation_lab.simulation.kernel.events import GONE, Event, possible_delay
 from foundation_lab.simulation.kernel.withdrawal import requeue, withdraw
 from foundation_lab.telemetry.callbacks import start_work
+from foundation_lab.units.quantities import seconds
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Generator

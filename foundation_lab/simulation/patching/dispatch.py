@@ -21,7 +21,7 @@ from contextlib import AbstractContextManager, ExitStack, contextmanager
 from types import FrameType
 from typing import Any, ClassVar, Final
 
-from foundation_lab._commands.installation import how_to_install
+from foundation_lab._shell_hints.installation import how_to_install
 from foundation_lab.simulation.patching.c_functions import obstacle
 from foundation_lab.simulation.patching.clock_function import (
     SLEEP,

@@ -14,7 +14,7 @@ from typing import TYPE_CHECKING, NamedTuple, Protocol
 
 from simpy.events import PENDING
 
-from foundation_lab.quantities import (
+from foundation_lab.units.quantities import (
     Whole,
     WholeOrZero,
     as_whole_number,

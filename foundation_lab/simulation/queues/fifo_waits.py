@@ -8,7 +8,7 @@ from heapq import heapreplace
 from typing import Any
 
 from foundation_lab._core import accelerated
-from foundation_lab.quantities import as_seconds, whole
+from foundation_lab.units.quantities import as_seconds, whole
 
 
 def waits_in_queue(

@@ -11,15 +11,15 @@ from typing import TYPE_CHECKING, TypeVar
 
 from simpy.events import PENDING
 
-from foundation_lab.instants import lasts, passed, reached
-from foundation_lab.quantities import (
+from foundation_lab.simulation.arguments import with_method
+from foundation_lab.simulation.queues.disciplines import EarliestDeadline, Fifo
+from foundation_lab.units.instants import lasts, passed, reached
+from foundation_lab.units.quantities import (
     PositiveSeconds,
     Seconds,
     WholeOrZero,
     converts_arguments,
 )
-from foundation_lab.simulation.arguments import with_method
-from foundation_lab.simulation.queues.disciplines import EarliestDeadline, Fifo
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator

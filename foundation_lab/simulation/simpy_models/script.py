@@ -22,7 +22,7 @@ if TYPE_CHECKING:
     from collections.abc import Iterator, Sequence
 
     from foundation_lab.recording.recording import Recording
-    from foundation_lab.time_units import TimeUnit
+    from foundation_lab.units.model_time import TimeUnit
 
 _LIBRARIES: Final = frozenset({"site-packages", "foundation_lab"})
 """Folders below that of a script which are not part of the model."""

@@ -8,7 +8,7 @@ from itertools import pairwise
 from statistics import multimode
 from typing import NamedTuple
 
-from foundation_lab.quantities import date_of
+from foundation_lab.units.quantities import date_of
 
 DAY = timedelta(days=1)
 SHORTEST_DAY = 23 * 3600

@@ -7,10 +7,10 @@ from typing import TYPE_CHECKING
 
 import polars as pl
 
-from foundation_lab.quantities import as_seconds
 from foundation_lab.tables.decimal_marks import SAMPLE
 from foundation_lab.tables.numbers import text_as_numbers
 from foundation_lab.tables.times.clocks import clock_times
+from foundation_lab.units.quantities import as_seconds
 
 if TYPE_CHECKING:
     from foundation_lab.tables.table import Table

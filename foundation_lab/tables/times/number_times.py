@@ -12,7 +12,6 @@ from typing import TYPE_CHECKING, Final, NamedTuple
 
 import polars as pl
 
-from foundation_lab.quantities import date_of
 from foundation_lab.tables.agreement import agreed
 from foundation_lab.tables.headings import (
     DAY,
@@ -24,6 +23,7 @@ from foundation_lab.tables.headings import (
     words,
 )
 from foundation_lab.tables.numbers import decimal_places, divided, extremes, in_unit
+from foundation_lab.units.quantities import date_of
 
 if TYPE_CHECKING:
     from foundation_lab.tables.parse_options import TimeUnit

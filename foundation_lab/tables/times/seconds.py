@@ -9,7 +9,6 @@ from zoneinfo import ZoneInfo
 
 import polars as pl
 
-from foundation_lab.quantities import date_of
 from foundation_lab.tables.headings import HOUR, unit_in
 from foundation_lab.tables.numbers import (
     divided,
@@ -27,6 +26,7 @@ from foundation_lab.tables.times.date_texts import read_dates
 from foundation_lab.tables.times.durations import read_durations
 from foundation_lab.tables.times.local_times import in_utc
 from foundation_lab.tables.times.number_times import seconds_of
+from foundation_lab.units.quantities import date_of
 
 if TYPE_CHECKING:
     from foundation_lab.tables.table import Table

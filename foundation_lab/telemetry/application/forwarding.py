@@ -7,7 +7,6 @@ from time import perf_counter  # noqa: TID251  (a real application runs on the w
 from typing import TYPE_CHECKING, Any, Final
 
 from foundation_lab.errors import MissingExtra
-from foundation_lab.quantities import plain
 from foundation_lab.telemetry.application.listeners import REAL_TIME_BUSES, recorders
 from foundation_lab.telemetry.application.real_time_bus import RealTimeBus
 from foundation_lab.telemetry.bus import DISABLED
@@ -15,6 +14,7 @@ from foundation_lab.telemetry.context import DEFAULT_NODE
 from foundation_lab.telemetry.event import Event, field_values
 from foundation_lab.telemetry.masking import message_of
 from foundation_lab.telemetry.pattern import dotted
+from foundation_lab.units.quantities import plain
 
 if TYPE_CHECKING:
     from collections.abc import Mapping

@@ -19,7 +19,7 @@ from foundation_lab.telemetry.event import (
 )
 
 if TYPE_CHECKING:
-    from foundation_lab.time_units import TimeUnit
+    from foundation_lab.units.model_time import TimeUnit
 
 PREFIX: Final = "foundation.simpy."
 """The beginning of the names of these events."""

@@ -10,8 +10,8 @@ from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 from typing import Any, Final, Literal, TypeAlias
 
-from foundation_lab.quantities import as_number
 from foundation_lab.telemetry.metrics.notation import label_text, number_text, quoted
+from foundation_lab.units.quantities import as_number
 
 Names: TypeAlias = str | Sequence[str]
 """One name of a label, or several."""

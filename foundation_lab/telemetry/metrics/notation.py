@@ -5,7 +5,7 @@ from __future__ import annotations
 import re
 from typing import Final, TypeAlias
 
-from foundation_lab import quantities
+from foundation_lab.units import quantities
 
 Duration: TypeAlias = str | float
 """A duration: seconds, or a text such as ``5m`` or ``1h30m``."""
@@ -26,7 +26,7 @@ def seconds(duration: Duration) -> float:
     """Return a duration in seconds.
 
     Raises:
-        ValueError: The value is not a length of time for `foundation_lab.quantities.as_seconds`.
+        ValueError: The value is not a length of time for `units.quantities.as_seconds`.
 
     >>> seconds("1h30m"), seconds("500ms"), seconds(90)
     (5400.0, 0.5, 90.0)

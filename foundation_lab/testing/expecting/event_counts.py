@@ -6,7 +6,6 @@ from collections.abc import Callable, Iterator, Mapping, Sequence
 from typing import Any, Self, overload
 
 from foundation_lab.errors import warn_without_failing
-from foundation_lab.quantities import as_whole_number, plain
 from foundation_lab.simulation.engine import Simulation
 from foundation_lab.telemetry.application import EMITTING
 from foundation_lab.telemetry.pattern import EventName
@@ -33,6 +32,7 @@ from foundation_lab.testing.vacuity.repairs.repair import Call
 from foundation_lab.testing.vacuity.repairs.search import mistake_in
 from foundation_lab.testing.vacuity.subject import Subject
 from foundation_lab.testing.vacuity.vacuous import VacuousWait, warn_of
+from foundation_lab.units.quantities import as_whole_number, plain
 
 
 class CountExpectation(Expectation):

@@ -19,7 +19,6 @@ import math
 from collections.abc import Callable, Iterable, Mapping
 from typing import Any
 
-from foundation_lab.quantities import Seconds
 from foundation_lab.simulation.engine import Simulation
 from foundation_lab.telemetry.pattern import EventName
 from foundation_lab.telemetry.record import Record
@@ -35,6 +34,7 @@ from foundation_lab.testing.expecting.expected_event import wanted_event
 from foundation_lab.testing.expecting.history import Mark
 from foundation_lab.testing.expecting.steps import ORDERS, Order, Rules, Step, as_step
 from foundation_lab.testing.following.run_until import require_seconds
+from foundation_lab.units.quantities import Seconds
 
 
 def assert_event(

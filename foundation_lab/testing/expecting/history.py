@@ -4,8 +4,8 @@ from __future__ import annotations
 
 import msgspec
 
-from foundation_lab.quantities import plain
 from foundation_lab.simulation.engine import Simulation
+from foundation_lab.units.quantities import plain
 
 
 class Seen(msgspec.Struct, frozen=True):

@@ -13,12 +13,12 @@ from typing import Any, Literal, TypeAlias
 
 import msgspec
 
-from foundation_lab.quantities import Seconds
 from foundation_lab.telemetry.pattern import EventName
 from foundation_lab.telemetry.record import Record
 from foundation_lab.testing.expecting.expected_event import Wanted, wanted_event
 from foundation_lab.testing.following.run_until import require_seconds
 from foundation_lab.testing.formatting import describe_wanted
+from foundation_lab.units.quantities import Seconds
 
 Order = Literal["simple", "strict", "none"]
 

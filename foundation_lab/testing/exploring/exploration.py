@@ -19,7 +19,6 @@ import msgspec
 from simpy.core import EmptySchedule
 from simpy.events import NORMAL, Condition
 
-from foundation_lab.quantities import plain
 from foundation_lab.simulation.asyncio_loop.blocking import is_of_a_loop
 from foundation_lab.simulation.asyncio_loop.handles import SleepingTasks, SoonHandle
 from foundation_lab.simulation.asyncio_loop.loop import END_OF_SLEEP
@@ -30,6 +29,7 @@ from foundation_lab.simulation.kernel.events import GONE, SimPyEntry, possible_d
 from foundation_lab.simulation.kernel.process import Process
 from foundation_lab.simulation.kernel.run_loop import call_waiter, process_event
 from foundation_lab.testing.exploring.schedules import schedule_named
+from foundation_lab.units.quantities import plain
 
 if TYPE_CHECKING:
     import random

@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING, Protocol
 from weakref import WeakKeyDictionary
 
 from foundation_lab.errors import MissingExtra
-from foundation_lab.quantities import plain
+from foundation_lab.units.quantities import plain
 
 if TYPE_CHECKING:
     import random

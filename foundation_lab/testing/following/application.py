@@ -19,7 +19,6 @@ from enum import Enum, auto
 from functools import cache
 from typing import TYPE_CHECKING, Any, Final
 
-from foundation_lab.formatting import first_few
 from foundation_lab.simulation.kernel.instant_hooks import next_instant
 from foundation_lab.telemetry.application import receiving
 from foundation_lab.testing import thread_origins
@@ -44,6 +43,7 @@ from foundation_lab.testing.following.run_until import (
 )
 from foundation_lab.testing.formatting import seconds
 from foundation_lab.testing.past_events import now_in_test
+from foundation_lab.units.formatting import first_few
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator, Sequence

@@ -12,11 +12,11 @@ from contextlib import nullcontext
 from functools import lru_cache
 from typing import TYPE_CHECKING, Any, Final
 
-from foundation_lab.instants import passed, reached
 from foundation_lab.simulation.engine import Simulation
 from foundation_lab.simulation.kernel.instant_hooks import next_instant
 from foundation_lab.simulation.kernel.timer import Timer
 from foundation_lab.testing.configuration import DEFAULT_WITHIN
+from foundation_lab.units.instants import passed, reached
 
 if TYPE_CHECKING:
     from collections.abc import Callable

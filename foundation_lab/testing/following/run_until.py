@@ -12,8 +12,6 @@ from typing import TYPE_CHECKING, Any, Literal, NamedTuple
 
 from simpy.core import EmptySchedule, StopSimulation
 
-from foundation_lab.instants import passed
-from foundation_lab.quantities import as_seconds
 from foundation_lab.simulation.kernel.instant_hooks import is_alive
 from foundation_lab.simulation.kernel.process import Process
 from foundation_lab.simulation.kernel.run_loop import PROGRESS_EVERY, note_use
@@ -21,6 +19,8 @@ from foundation_lab.simulation.kernel.waiting import innermost_line
 from foundation_lab.testing.configuration import current
 from foundation_lab.testing.following.instant_hooks import Window
 from foundation_lab.testing.wall_clock import Watch, describe_stack
+from foundation_lab.units.instants import passed
+from foundation_lab.units.quantities import as_seconds
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Generator

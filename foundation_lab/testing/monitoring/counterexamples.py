@@ -8,11 +8,11 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Final
 
 from foundation_lab.experiments.arguments import noted, secrets_in
-from foundation_lab.formatting import first_few
 from foundation_lab.recording.schema import COUNTEREXAMPLE
 from foundation_lab.recording.texts.field_names import is_private
 from foundation_lab.telemetry.event import NAMESPACE
 from foundation_lab.telemetry.masking import MASK
+from foundation_lab.units.formatting import first_few
 
 if TYPE_CHECKING:
     from foundation_lab.telemetry.record import Record

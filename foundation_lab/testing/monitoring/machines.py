@@ -9,7 +9,6 @@ from inspect import isfunction
 import msgspec
 
 from foundation_lab import errors
-from foundation_lab.instants import passed
 from foundation_lab.telemetry.record import Invariant, Record
 from foundation_lab.testing.expecting.expected_event import Wanted
 from foundation_lab.testing.formatting import describe_record
@@ -18,6 +17,7 @@ from foundation_lab.testing.vacuity.guard import warn_if_exceptions_escape, warn
 from foundation_lab.testing.vacuity.repairs.repair import Call
 from foundation_lab.testing.vacuity.subject import Subject
 from foundation_lab.testing.vacuity.vacuous import VacuousWait, warn_of_vacuous_check
+from foundation_lab.units.instants import passed
 
 #
 # When a run ends, a missing event violates the property if it has no time limit or the limit has

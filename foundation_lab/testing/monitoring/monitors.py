@@ -10,7 +10,6 @@ from functools import partial
 from typing import TYPE_CHECKING, Any, Self
 
 from foundation_lab.errors import DoubtfulRuntimeWarning, UnknownName, warn
-from foundation_lab.quantities import seconds as length_of_time
 from foundation_lab.recording.replay import records
 from foundation_lab.telemetry.application import EMITTING, receiver, receiving
 from foundation_lab.telemetry.pattern import StoredName, class_of_table
@@ -31,6 +30,7 @@ from foundation_lab.testing.past_events import now_in_test, timed_in_test
 from foundation_lab.testing.vacuity.activity import Period, warn_of_stopped_threads, why_too_early
 from foundation_lab.testing.vacuity.subject import Subject
 from foundation_lab.testing.vacuity.vacuous import VacuousWait, warn_of, warn_of_vacuous_check
+from foundation_lab.units.quantities import seconds as length_of_time
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator

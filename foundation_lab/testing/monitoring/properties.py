@@ -10,7 +10,6 @@ import math
 from collections.abc import Callable, Mapping
 from typing import Any
 
-from foundation_lab.quantities import Seconds
 from foundation_lab.telemetry.pattern import EventName
 from foundation_lab.telemetry.record import Invariant, Record
 from foundation_lab.testing.expecting.expected_event import wanted_later
@@ -26,6 +25,7 @@ from foundation_lab.testing.monitoring.machines import (
     Property,
     Sometimes,
 )
+from foundation_lab.units.quantities import Seconds
 
 
 def always(

@@ -28,7 +28,7 @@ def wall_limit(config: pytest.Config) -> float | None:
         where, limit = "lab_wall_limit", setting(config, "lab_wall_limit")
     if limit == "":
         return None
-    from foundation_lab.quantities import as_seconds  # noqa: PLC0415  (for a fast start)
+    from foundation_lab.units.quantities import as_seconds  # noqa: PLC0415  (for a fast start)
 
     seconds = as_seconds(limit)
     if seconds is None or not 0 <= seconds < math.inf:

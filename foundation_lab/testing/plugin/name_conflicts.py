@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING, Any, Final
 
 import pytest
 
-from foundation_lab._commands.shell import quoted
+from foundation_lab._shell_hints.shell import quoted
 from foundation_lab.testing.plugin.internals import (
     declaration_of,
     fixture_info,

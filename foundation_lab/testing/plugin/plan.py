@@ -268,7 +268,7 @@ def budget_of(config: pytest.Config, options: argparse.Namespace) -> float:
         where, given = "lab_search_budget", setting(config, "lab_search_budget")
     if given in {None, ""}:
         return 0.0
-    from foundation_lab.quantities import HOW_TO_WRITE_SECONDS, as_seconds  # noqa: PLC0415  (as everywhere)
+    from foundation_lab.units.quantities import HOW_TO_WRITE_SECONDS, as_seconds  # noqa: PLC0415  (as everywhere)
 
     seconds = as_seconds(given)
     if seconds is None or not 0 <= seconds < math.inf:
@@ -348,7 +348,7 @@ def _check(holds: object, message: str) -> None:
 
 
 def _plain(value: Any) -> Any:
-    from foundation_lab.quantities import plain  # noqa: PLC0415  (as everywhere)
+    from foundation_lab.units.quantities import plain  # noqa: PLC0415  (as everywhere)
 
     return plain(value)
 

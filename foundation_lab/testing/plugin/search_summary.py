@@ -6,7 +6,7 @@ from collections.abc import Iterable, Iterator
 from importlib.util import find_spec
 from typing import Any, Final, NamedTuple
 
-from foundation_lab._commands.installation import missing
+from foundation_lab._shell_hints.installation import missing
 
 PROPERTY: Final = "lab_search"
 """The prefix of the properties of a report, which reach the summary also from workers of xdist."""

@@ -13,7 +13,6 @@ from dataclasses import dataclass
 from traceback import walk_tb
 from typing import TYPE_CHECKING, Any, Final
 
-from foundation_lab.instants import passed
 from foundation_lab.simulation.asyncio_loop.blocking import block_the_loop
 from foundation_lab.simulation.asyncio_loop.handles import SleepingTasks, TimerHandle
 from foundation_lab.simulation.asyncio_loop.locations import place_of, waiting_frames, waiting_place
@@ -23,6 +22,7 @@ from foundation_lab.simulation.kernel.events import GONE
 from foundation_lab.testing.race_search.hangs import Wait, is_limit
 from foundation_lab.testing.race_search.points import SKIP
 from foundation_lab.testing.race_search.tracing import is_under_test
+from foundation_lab.units.instants import passed
 
 if TYPE_CHECKING:
     from collections.abc import Iterator

@@ -12,7 +12,6 @@ from collections.abc import Callable, Iterable, Mapping
 from typing import TYPE_CHECKING, Any, Self
 
 from foundation_lab.errors import EventsNotKept, warn_without_failing
-from foundation_lab.quantities import as_seconds
 from foundation_lab.recording.storage.columns import canonical_json
 from foundation_lab.recording.storage.numbers import number_in
 from foundation_lab.telemetry.application import EMITTING
@@ -29,6 +28,7 @@ from foundation_lab.telemetry.pattern import OwnName, stored_names
 from foundation_lab.telemetry.unmatched import Selection, why_unmatched
 from foundation_lab.testing.expecting.listener import free_id
 from foundation_lab.testing.past_events import past_records
+from foundation_lab.units.quantities import as_seconds
 
 if TYPE_CHECKING:
     from foundation_lab.simulation.engine import Simulation

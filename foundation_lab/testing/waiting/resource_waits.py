@@ -5,7 +5,6 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Any, Literal, Protocol
 
 from foundation_lab.errors import nearest
-from foundation_lab.quantities import Seconds
 from foundation_lab.services.connection_pool.connection_manager import ConnectionManager
 from foundation_lab.services.resource_manager import ResourceManager
 from foundation_lab.services.service import Service
@@ -24,6 +23,7 @@ from foundation_lab.testing.waiting.reported_states import (
 from foundation_lab.testing.waiting.service_waits import metrics_of, of_class, what_is_there
 from foundation_lab.testing.waiting.statistics import advice_on_statistic, refuse_statistic
 from foundation_lab.testing.waiting.waits import MatchingEvents, Wait, time_limit, until
+from foundation_lab.units.quantities import Seconds
 
 if TYPE_CHECKING:
     from collections.abc import Callable

@@ -12,7 +12,6 @@ from typing import Any, TypeVar
 import msgspec
 
 from foundation_lab.errors import UnknownName, nearest
-from foundation_lab.quantities import Seconds
 from foundation_lab.services.service import Health, Service
 from foundation_lab.simulation.engine import Simulation
 from foundation_lab.telemetry import events
@@ -30,6 +29,7 @@ from foundation_lab.testing.waiting.waits import (
     time_limit,
     until,
 )
+from foundation_lab.units.quantities import Seconds
 
 
 def wait_for_service_ready(

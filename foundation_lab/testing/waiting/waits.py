@@ -22,7 +22,6 @@ from typing import Any, Final, Self
 import msgspec
 
 from foundation_lab.errors import warn_without_failing
-from foundation_lab.quantities import Seconds, as_number
 from foundation_lab.simulation.engine import Simulation
 from foundation_lab.telemetry.application import EMITTING
 from foundation_lab.telemetry.pattern import OwnName
@@ -41,6 +40,7 @@ from foundation_lab.testing.formatting import describe_wanted
 from foundation_lab.testing.past_events import past_records, timed_in_test
 from foundation_lab.testing.vacuity.activity import services_in, unstarted_users
 from foundation_lab.testing.waiting.seen_values import describe_seen
+from foundation_lab.units.quantities import Seconds, as_number
 
 LIKELY_MILLISECONDS: Final = 1000
 """The lowest `timeout` that looks like milliseconds: 1 s is a common limit, and 17 min is not."""

@@ -7,7 +7,7 @@ from contextlib import ExitStack, contextmanager
 from importlib.util import find_spec
 from typing import TYPE_CHECKING, Any, ClassVar, Final
 
-from foundation_lab._commands.installation import missing
+from foundation_lab._shell_hints.installation import missing
 from foundation_lab.errors import TaskFailed
 from foundation_lab.simulation.asyncio_loop.network.memory import network_of
 from foundation_lab.simulation.asyncio_loop.network.names import canonical

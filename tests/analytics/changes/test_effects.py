@@ -12,8 +12,8 @@ from foundation_lab.analytics.changes.effects import effects_of
 from foundation_lab.analytics.changes.findings import finding_of, without_repeats
 from foundation_lab.analytics.changes.panels import course_over_seeds
 from foundation_lab.analytics.changes.replicates import Contrast, Profile
-from foundation_lab.presentation.table import Strong
-from foundation_lab.presentation.values import Formatter
+from foundation_lab.documents.cells import Strong
+from foundation_lab.units.values import Formatter
 from tests.analytics.replays.by_hand import items_with
 
 WAITS = np.tile(np.arange(1, 11) / 10, 12)

@@ -7,8 +7,8 @@ import pytest
 from foundation_lab import lab
 from foundation_lab.analytics.changes.changed_metrics import Move, Overview, Row
 from foundation_lab.analytics.changes.skipped_steps import skips_between
-from foundation_lab.presentation.values import Formatter
 from foundation_lab.recording.work.journeys.members import Reach
+from foundation_lab.units.values import Formatter
 from tests.analytics.changes.models import bakery_run, bakery_sweep, gallery, gallery_run, salon
 
 

@@ -13,7 +13,7 @@ from foundation_lab.agents import AgentRegistry, Coordinator, MajorityVote, Netw
 from foundation_lab.analytics.changes import common_period, single_runs
 from foundation_lab.analytics.changes.result import Change, Changes
 from foundation_lab.analytics.changes.verdict import verdict
-from foundation_lab.analytics.replays.degradation import DEVIATIONS
+from foundation_lab.analytics.fault_effects.degradation import DEVIATIONS
 from tests.analytics.replays.by_hand import as_ledger, items_with
 
 

@@ -5,7 +5,7 @@ from dataclasses import replace
 import pytest
 
 from foundation_lab.analytics.changes.changed_metrics import Move, Overview, Row
-from foundation_lab.presentation.values import Formatter
+from foundation_lab.units.values import Formatter
 
 
 @pytest.mark.parametrize(

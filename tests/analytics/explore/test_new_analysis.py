@@ -8,7 +8,7 @@ from foundation_lab import lab
 from foundation_lab.analytics.explore.dispatch import survey_of
 from foundation_lab.analytics.explore.query import Query
 from foundation_lab.analytics.explore.survey import Row
-from foundation_lab.presentation.values import SHARE, TEXT
+from foundation_lab.units.values import SHARE, TEXT
 from tests.manual.blocks import blocks_of
 from tests.reporting.pages import sheets
 

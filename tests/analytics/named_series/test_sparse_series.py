@@ -9,7 +9,7 @@ import polars as pl
 import pytest
 
 from foundation_lab import analytics, formats, lab
-from tests.systems import only_on_linux
+from tests.platforms import only_on_linux
 
 MARCH, JUNE, STEP = 1_772_323_200, 1_780_272_000, 15
 HOUR = STEP * np.arange(240)

@@ -2,9 +2,9 @@
 
 import numpy as np
 
-from foundation_lab.analytics.replays.comparison import Pair
-from foundation_lab.analytics.replays.episodes import Effect, Occurrence
-from foundation_lab.analytics.replays.recovery import Recovery
+from foundation_lab.analytics.fault_effects.comparison import Pair
+from foundation_lab.analytics.fault_effects.episodes import Effect, Occurrence
+from foundation_lab.analytics.fault_effects.recovery import Recovery
 from foundation_lab.analytics.streams.ledger import Ledger
 from foundation_lab.recording.work.kinds import REQUESTS
 from tests.measures.by_hand import items_from

@@ -2,10 +2,10 @@
 
 import numpy as np
 
-from foundation_lab.analytics.replays.comparison import compare
-from foundation_lab.analytics.replays.episodes import episodes_of
-from foundation_lab.analytics.replays.fault_table import fault_rows
-from foundation_lab.analytics.replays.periods import episodes_within
+from foundation_lab.analytics.fault_effects.comparison import compare
+from foundation_lab.analytics.fault_effects.episodes import episodes_of
+from foundation_lab.analytics.fault_effects.fault_table import fault_rows
+from foundation_lab.analytics.fault_effects.periods import episodes_within
 from tests.analytics.replays.by_hand import UNTIL, as_ledger, fault, items_with
 
 OUTAGE = fault(50, 100)

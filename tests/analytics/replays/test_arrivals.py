@@ -4,7 +4,7 @@ import numpy as np
 import pytest
 
 from foundation_lab import lab
-from foundation_lab.analytics.replays.arrivals import has_lost_traffic, is_same_sequence
+from foundation_lab.analytics.fault_effects.arrivals import has_lost_traffic, is_same_sequence
 from tests.analytics.replays.by_hand import UNTIL, items_with, pair_of
 from tests.analytics.replays.models import archive_run
 

@@ -5,8 +5,8 @@ from dataclasses import replace
 import numpy as np
 import pytest
 
-from foundation_lab.analytics.replays.comparison import compare
-from foundation_lab.analytics.replays.noise import dispersion_of_arrivals
+from foundation_lab.analytics.fault_effects.comparison import compare
+from foundation_lab.analytics.fault_effects.noise import dispersion_of_arrivals
 from tests.analytics.replays.by_hand import as_ledger, items_with, ledger, noisy_ledger, pair_of
 
 TROUBLE = [

@@ -4,8 +4,8 @@ from dataclasses import replace
 
 import pytest
 
-from foundation_lab.analytics.replays.comparison import compare
-from foundation_lab.analytics.replays.episodes import episode_of, episodes_of
+from foundation_lab.analytics.fault_effects.comparison import compare
+from foundation_lab.analytics.fault_effects.episodes import episode_of, episodes_of
 from foundation_lab.recording.work.kinds import SESSIONS
 from tests.analytics.replays.by_hand import (
     UNTIL,

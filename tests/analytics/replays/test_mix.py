@@ -6,9 +6,9 @@ import numpy as np
 import pytest
 
 from foundation_lab import lab
-from foundation_lab.analytics.replays.comparison import WHOLE_RUN
-from foundation_lab.analytics.replays.degradation import is_harmed
-from foundation_lab.analytics.replays.mix import change_from_mix
+from foundation_lab.analytics.fault_effects.comparison import WHOLE_RUN
+from foundation_lab.analytics.fault_effects.degradation import is_harmed
+from foundation_lab.analytics.fault_effects.mix import change_from_mix
 from tests.analytics.replays.by_hand import as_ledger, items_with, pair_of
 from tests.analytics.replays.fault_tables import alone, with_rerun
 from tests.analytics.replays.models import archive_run

@@ -5,7 +5,7 @@ from statistics import NormalDist, variance
 import numpy as np
 import pytest
 
-from foundation_lab.analytics.replays import noise
+from foundation_lab.analytics.fault_effects import noise
 
 
 @pytest.mark.parametrize(

@@ -3,7 +3,7 @@
 import numpy as np
 import pytest
 
-from foundation_lab.analytics.replays.periods import episodes_within, observed_spans
+from foundation_lab.analytics.fault_effects.periods import episodes_within, observed_spans
 from tests.analytics.replays.by_hand import UNTIL, as_ledger, fault, items_with
 from tests.analytics.replays.fault_tables import alone, steady
 

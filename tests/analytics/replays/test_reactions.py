@@ -6,7 +6,7 @@ import polars as pl
 import pytest
 
 import foundation_lab as fl
-from foundation_lab.analytics.replays.reactions import (
+from foundation_lab.analytics.fault_effects.reactions import (
     FALLBACKS,
     OPENINGS,
     Reaction,

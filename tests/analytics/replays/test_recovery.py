@@ -3,7 +3,7 @@
 import numpy as np
 import pytest
 
-from foundation_lab.analytics.replays.recovery import Period, harmed_measures, recovery_of
+from foundation_lab.analytics.fault_effects.recovery import Period, harmed_measures, recovery_of
 from tests.analytics.replays.by_hand import items_with, pair_of
 
 LASTING, UNKNOWN = (None, True), (None, False)

@@ -4,9 +4,9 @@ import numpy as np
 import pytest
 from scipy.signal import lfilter
 
-from foundation_lab.analytics.replays.comparison import compare
-from foundation_lab.analytics.replays.episodes import episodes_of
-from foundation_lab.analytics.replays.shifts import shifts_of
+from foundation_lab.analytics.fault_effects.comparison import compare
+from foundation_lab.analytics.fault_effects.episodes import episodes_of
+from foundation_lab.analytics.fault_effects.shifts import shifts_of
 from tests.analytics.replays.by_hand import fault, items_with, ledger, noisy_ledger, pair_of
 
 

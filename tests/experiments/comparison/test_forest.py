@@ -3,9 +3,9 @@
 import pytest
 
 from foundation_lab import Backend, Simulation, Workload, constant_rate, lab
+from foundation_lab.charts.drawing.marks import Line
 from foundation_lab.experiments.comparison.chart_selection import chart_of
 from foundation_lab.experiments.comparison.plot import Options
-from foundation_lab.reporting.drawing.marks import Line
 from tests.experiments.comparison.by_hand import costs, measured, results_of, served
 from tests.reporting.views.reading import of_class, parsed, text_of
 

@@ -13,12 +13,12 @@ from polars.testing import assert_frame_equal
 
 from foundation_lab import Backend, Simulation, Workload, lab, poisson
 from foundation_lab.analytics.objectives.frame import SCHEMA
+from foundation_lab.analytics.objectives.verdicts import Verdict
 from foundation_lab.analytics.result_frame import units_of
 from foundation_lab.cli.printing.sweep_tables import render_tables
 from foundation_lab.experiments.comparison.tables import of_summary
 from foundation_lab.experiments.metrics import Limit
 from foundation_lab.experiments.outcome import Outcome
-from foundation_lab.summary.objectives import Verdict
 from tests.experiments.comparison.by_hand import costs, measured, over_n, results_of, served
 from tests.reporting.pages import ATTACK, Page, rendered, sheets, table_rows
 

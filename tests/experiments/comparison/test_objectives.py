@@ -6,10 +6,10 @@ import re
 import pytest
 
 from foundation_lab import Backend, Simulation, Workload, exponential, lab, poisson
+from foundation_lab.analytics.objectives.verdicts import Verdict
 from foundation_lab.experiments.comparison.tables import estimate_text
 from foundation_lab.experiments.outcome import Outcome
 from foundation_lab.reporting.documents.sections import Sections
-from foundation_lab.summary.objectives import Verdict
 from tests.experiments.comparison.by_hand import measured, over_n
 
 METRICS = ["storefront_customers.success_within_300ms", "db.started_within_100ms", "mean"]

@@ -5,6 +5,8 @@ from itertools import cycle
 import pytest
 
 from foundation_lab import Backend, Simulation, Workload, exponential, lab, poisson
+from foundation_lab.charts.drawing.chart import Margins
+from foundation_lab.charts.drawing.marks import Line, Points
 from foundation_lab.errors import UnknownName
 from foundation_lab.experiments.comparison import chart_selection
 from foundation_lab.experiments.comparison.parameters import parameters_of
@@ -14,8 +16,6 @@ from foundation_lab.experiments.comparison.plot import (
     on_horizontal_axis,
 )
 from foundation_lab.experiments.outcome import Outcome
-from foundation_lab.reporting.drawing.chart import Margins
-from foundation_lab.reporting.drawing.marks import Line, Points
 from tests.experiments.comparison.by_hand import costs, measured, over_n, results_of, served
 from tests.experiments.failing import with_failing_runs
 

@@ -7,12 +7,12 @@ from itertools import accumulate
 import numpy as np
 import pytest
 
+from foundation_lab.analytics.run_tables.requests import idle
+from foundation_lab.charts.svg.paths import Paths
 from foundation_lab.experiments.comparison.grid import grid_of
 from foundation_lab.experiments.outcome import Outcome
 from foundation_lab.experiments.results import Results, Runs
 from foundation_lab.recording.aggregates.sketch import Sample
-from foundation_lab.reporting.svg.paths import Paths
-from foundation_lab.summary.requests import idle
 from tests.cli.running import command_line
 from tests.experiments.failing import with_failing_runs
 from tests.experiments.made_up import shifted

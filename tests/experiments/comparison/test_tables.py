@@ -3,7 +3,7 @@
 import numpy as np
 
 from foundation_lab import lab
-from foundation_lab.presentation.titled_tables import Table
+from foundation_lab.documents.titled_tables import Table
 from foundation_lab.recording.aggregates.sketch import Sample
 from tests.experiments.made_up import results_of, simulated
 from tests.reporting.views.reading import parsed, text_of

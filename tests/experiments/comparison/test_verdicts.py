@@ -3,6 +3,7 @@
 import numpy as np
 import pytest
 
+from foundation_lab.analytics.run_tables.requests import idle
 from foundation_lab.experiments.comparison.verdicts import (
     TimeSeries,
     final_success,
@@ -11,7 +12,6 @@ from foundation_lab.experiments.comparison.verdicts import (
 )
 from foundation_lab.experiments.outcome import Outcome
 from foundation_lab.recording.aggregates.sketch import Sample
-from foundation_lab.summary.requests import idle
 from tests.experiments.made_up import results_of, shifted, simulated
 
 

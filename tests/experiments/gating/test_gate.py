@@ -9,9 +9,9 @@ import pytest
 from markdown_it import MarkdownIt
 
 from foundation_lab import Consumer, Queue, Simulation, Workload, lab, poisson
+from foundation_lab.analytics.objectives.verdicts import objectives
 from foundation_lab.errors import SimulationFailed
 from foundation_lab.experiments.models.scenario import ScenarioModel
-from foundation_lab.summary.objectives import objectives
 from tests.cli.running import command_line, refused
 from tests.experiments.failing import with_failing_runs
 from tests.experiments.models import shop

@@ -4,7 +4,7 @@ import pytest
 
 from foundation_lab import Backend, Outage, Simulation, Workload, constant_rate, inject, lab
 from foundation_lab.errors import SimulationFailed
-from foundation_lab.experiments.replays.counterfactuals import (
+from foundation_lab.experiments.impact.counterfactuals import (
     counterfactual_for_report,
     counterfactual_without,
 )

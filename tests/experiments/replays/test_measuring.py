@@ -27,8 +27,8 @@ from foundation_lab import (
 )
 from foundation_lab.agents import AgentRegistry, Coordinator, MajorityVote, Network
 from foundation_lab.errors import InvalidRecording
+from foundation_lab.experiments.impact.chart import impact_chart
 from foundation_lab.faults import LostResponse
-from foundation_lab.reporting.recording_charts.impact_chart import impact_chart
 
 WINDOW = Window(start=20, duration=10)
 

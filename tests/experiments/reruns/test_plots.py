@@ -2,7 +2,7 @@ import numpy as np
 import pytest
 
 from foundation_lab import lab
-from foundation_lab.reporting.drawing.marks import Band, Line, Points
+from foundation_lab.charts.drawing.marks import Band, Line, Points
 from foundation_lab.reporting.result_plots.plots import plot
 from tests.experiments.reruns.models import analysed, listed, outages
 

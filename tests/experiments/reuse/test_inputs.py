@@ -17,7 +17,7 @@ import pytest
 from foundation_lab import lab
 from foundation_lab.experiments.reuse.inputs import Watch
 from tests.experiments.models import SHOP, sweep_here
-from tests.systems import needs
+from tests.platforms import needs
 
 
 @pytest.fixture(autouse=True)

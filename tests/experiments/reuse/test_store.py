@@ -13,7 +13,7 @@ from foundation_lab.experiments import experiment
 from tests.experiments.failing import with_failing_runs
 from tests.experiments.full_disk import fill_disk
 from tests.experiments.models import queue, shop, sweep_here
-from tests.systems import only_on_linux
+from tests.platforms import only_on_linux
 
 
 def test_more_seeds_and_values_add_runs_and_a_changed_scenario_starts_anew(tmp_path):

@@ -21,7 +21,7 @@ from foundation_lab.experiments.running.pool import DIED
 from tests.cli.running import ROOT, command_line
 from tests.experiments.failing import with_failing_runs
 from tests.experiments.models import queue, shop, sweep_here, troubled
-from tests.systems import needs
+from tests.platforms import needs
 
 PLAN = {"vary": {"slots": [1, 2]}, "seeds": 4}
 

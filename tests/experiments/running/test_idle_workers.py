@@ -17,7 +17,7 @@ from foundation_lab.experiments.running import idle_workers, pool
 from foundation_lab.experiments.running.process import Process
 from foundation_lab.testing import virtual_time
 from tests.experiments.models import shop, sweep_here
-from tests.systems import needs
+from tests.platforms import needs
 
 pytestmark = pytest.mark.usefixtures("one_worker_process")
 

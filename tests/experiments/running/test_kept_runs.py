@@ -38,7 +38,7 @@ from foundation_lab.telemetry import Event, Measurement
 from tests.experiments.full_disk import fill_disk
 from tests.experiments.models import sweep_here
 from tests.experiments.reruns.models import clinic
-from tests.systems import needs, not_on_windows
+from tests.platforms import needs, not_on_windows
 
 
 def shop(seed, tally=None, slots=1, row_limit=None):

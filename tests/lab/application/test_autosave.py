@@ -22,7 +22,7 @@ from foundation_lab.recording.storage.checkpoints import CheckpointFolder
 from foundation_lab.recording.storage.columns import ColumnTypeError
 from foundation_lab.simulation.simpy_models.run import NotRecorded
 from foundation_lab.telemetry.application.listeners import recorders
-from tests.systems import needs
+from tests.platforms import needs
 
 pytestmark = pytest.mark.filterwarnings("ignore:.*recording is incomplete")
 

@@ -12,8 +12,8 @@ from foundation_lab.recording.storage import batches, digest, frames
 from foundation_lab.recording.storage.columns import ColumnTypeError
 from foundation_lab.reporting import export, summarise, write_report
 from foundation_lab.telemetry.event import Count, Event, Metadata
+from tests.platforms import only_on_linux
 from tests.recording.models import busy
-from tests.systems import only_on_linux
 
 
 @pytest.fixture(params=["in memory", "spilled", "saved"])

@@ -7,8 +7,8 @@ from typer.testing import CliRunner
 
 from foundation_lab import Backend, Pause, Simulation, SlowDown, Workload, inject, lab, timestamps
 from foundation_lab.cli import app
+from foundation_lab.documents import markup
 from foundation_lab.errors import EstimatedSuccess
-from foundation_lab.presentation import markup
 from foundation_lab.recording.followed_work import Estimate
 from foundation_lab.recording.work.estimates import NEEDS_FUNCTION, caution_on
 from foundation_lab.reporting import summarise

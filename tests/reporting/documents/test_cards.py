@@ -5,9 +5,9 @@ from dataclasses import replace
 from bs4 import BeautifulSoup
 
 from foundation_lab import lab
-from foundation_lab.presentation.card import Card
-from foundation_lab.presentation.prose import Note, plain
-from foundation_lab.presentation.table import TextTable
+from foundation_lab.documents.card import Card
+from foundation_lab.documents.layout import TextTable
+from foundation_lab.prose import Note, plain
 from foundation_lab.reporting.documents import patterns, run_workbook
 from tests.reporting.pages import sheets
 

@@ -10,7 +10,7 @@ from bs4 import BeautifulSoup
 from python_calamine import CalamineWorkbook
 
 from foundation_lab import analytics
-from foundation_lab.reporting.documents.author_markdown import reader
+from foundation_lab.documents.sections.author_markdown import reader
 from foundation_lab.reporting.documents.sections import Sections
 from foundation_lab.reporting.workbook import workbook
 from tests.lab.inputs import depot_sweep

@@ -8,9 +8,9 @@ import pytest
 from bs4 import BeautifulSoup
 
 from foundation_lab import lab
+from foundation_lab.documents.view import FIGURE_OMITTED, View
 from foundation_lab.errors import MissingExtra
-from foundation_lab.presentation.prose import plain
-from foundation_lab.reporting.views.view import FIGURE_OMITTED, View
+from foundation_lab.prose import plain
 from tests.reporting.documents.kiosk import KINDS, result, run
 from tests.reporting.pages import rendered, table_rows
 

@@ -10,10 +10,10 @@ import pytest
 from bs4 import BeautifulSoup
 
 from foundation_lab import lab
-from foundation_lab.presentation.values import PER_SECOND, SECONDS, SHARE
 from foundation_lab.reporting.sheet import SLOPE, Sheet
 from foundation_lab.reporting.tables import Column, Table
 from foundation_lab.reporting.workbook import workbook
+from foundation_lab.units.values import PER_SECOND, SECONDS, SHARE
 from tests.lab.inputs import car_wash, depot_run, depot_sweep
 from tests.reporting.documents.kiosk import KINDS, SHORT, kiosk, records, result, run
 from tests.reporting.pages import sheets, table_rows

@@ -23,7 +23,7 @@ from foundation_lab import (
 )
 from foundation_lab.agents import AgentRegistry, Coordinator, MajorityVote, Network
 from foundation_lab.analytics.analyses.trends.latency_drift import drift_of
-from foundation_lab.presentation.prose import plain
+from foundation_lab.prose import plain
 from foundation_lab.reporting import summarise
 from foundation_lab.reporting.documents.patterns import patterns
 from foundation_lab.reporting.key_findings import answer

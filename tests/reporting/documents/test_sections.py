@@ -13,9 +13,9 @@ from IPython.display import HTML, SVG, Image, Markdown
 
 from foundation_lab import analytics, lab
 from foundation_lab.analytics.display import about_of, described
-from foundation_lab.presentation.prose import Note
+from foundation_lab.documents.sections.foreign_html import inert
+from foundation_lab.prose import Note
 from foundation_lab.reporting import charts, views, write_report
-from foundation_lab.reporting.documents.foreign_html import inert
 from foundation_lab.reporting.documents.sections import Sections
 
 MARKUP = '</td></section><marquee onstart="go()">x</marquee><a href="https://a.test">y</a>'

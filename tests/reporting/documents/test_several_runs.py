@@ -4,7 +4,7 @@ import pytest
 from bs4 import BeautifulSoup
 
 from foundation_lab import lab
-from foundation_lab.presentation.prose import plain
+from foundation_lab.prose import plain
 from tests.lab.inputs import application, car_wash, request_log
 from tests.reporting.documents.kiosk import records, run
 from tests.reporting.pages import ATTACK, rendered, table_rows

@@ -22,8 +22,8 @@ from foundation_lab.errors import InvalidFile
 from foundation_lab.output import browser
 from foundation_lab.output.pages import WrittenAsHtml
 from foundation_lab.reporting import views, write_report
+from tests.platforms import needs
 from tests.reporting.pages import sheets
-from tests.systems import needs
 
 PDF = b"%PDF-1.4\n<</CreationDate (D:20260102030405+00'00')>>\nstartxref\n9\n%%EOF\n"
 

@@ -6,10 +6,10 @@ import numpy as np
 import polars as pl
 import pytest
 
-from foundation_lab.reporting.drawing.canvas import Canvas
-from foundation_lab.reporting.drawing.chart import Axis
-from foundation_lab.reporting.drawing.marks import Band, Bars, Intervals, Line, Marker, Points
-from foundation_lab.reporting.drawing.timeline import TimeColumn
+from foundation_lab.charts.drawing.canvas import Canvas
+from foundation_lab.charts.drawing.chart import Axis
+from foundation_lab.charts.drawing.marks import Band, Bars, Intervals, Line, Marker, Points
+from foundation_lab.charts.drawing.timeline import TimeColumn
 
 X = np.arange(1000)
 PEAK = np.where(X == 333, 99.0, X % 5)

@@ -4,10 +4,10 @@ import polars as pl
 import pytest
 
 from foundation_lab import lab
-from foundation_lab.reporting.drawing.canvas import Canvas
-from foundation_lab.reporting.drawing.marks import Line
-from foundation_lab.reporting.drawing.texts import text_width
-from foundation_lab.reporting.plotly.figure import figure_of
+from foundation_lab.charts.drawing.canvas import Canvas
+from foundation_lab.charts.drawing.marks import Line
+from foundation_lab.charts.drawing.texts import text_width
+from foundation_lab.charts.plotly.figure import figure_of
 from tests.reporting.drawn import Picture
 
 LONG = "From 120 s to 164 s, 97.2 % of the requests of orders failed instead of 0 %, " * 3 + "alas"

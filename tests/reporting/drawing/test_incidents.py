@@ -2,9 +2,9 @@
 
 import pytest
 
-from foundation_lab.reporting.drawing.chart import Axis, Chart, Fault, Panel
-from foundation_lab.reporting.drawing.incidents import with_incidents_drawn
-from foundation_lab.reporting.drawing.marks import Box, Label
+from foundation_lab.charts.drawing.chart import Axis, Chart, Fault, Panel
+from foundation_lab.charts.drawing.incidents import with_incidents_drawn
+from foundation_lab.charts.drawing.marks import Box, Label
 
 
 @pytest.mark.parametrize(

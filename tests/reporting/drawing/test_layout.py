@@ -4,7 +4,7 @@ from itertools import pairwise
 
 import pytest
 
-from foundation_lab.reporting.drawing.layout import layers
+from foundation_lab.charts.drawing.layout import layers
 from foundation_lab.reporting.views.services import arrange
 
 

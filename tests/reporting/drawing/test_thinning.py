@@ -3,8 +3,8 @@
 import numpy as np
 import pytest
 
-from foundation_lab.reporting.drawing.marks import Steps
-from foundation_lab.reporting.drawing.thinning import shape_of, thinned
+from foundation_lab.charts.drawing.marks import Steps
+from foundation_lab.charts.drawing.thinning import shape_of, thinned
 
 
 @pytest.mark.parametrize("has_dates", [False, True])

@@ -11,7 +11,7 @@ from foundation_lab import (
     inject,
     lab,
 )
-from foundation_lab.reporting.impact.ranking import leading_metric, leading_row
+from foundation_lab.experiments.impact.ranking import leading_metric, leading_row
 
 
 def library(seed=1, *, at_most=None, search_fails=False):

@@ -4,16 +4,16 @@ from types import SimpleNamespace
 
 import pytest
 
-from foundation_lab.analytics.replays.comparison import compare
-from foundation_lab.analytics.replays.episodes import episodes_of
-from foundation_lab.analytics.replays.fault_table import fault_rows
-from foundation_lab.analytics.replays.periods import episodes_within
-from foundation_lab.analytics.replays.reactions import FALLBACKS, OPENINGS, Reaction
-from foundation_lab.presentation.table import Strong
-from foundation_lab.presentation.values import Formatter
-from foundation_lab.reporting.impact import ranking, wording
-from foundation_lab.reporting.impact.table import fault_card, fault_frame
-from foundation_lab.summary.faults import Finding
+from foundation_lab.analytics.fault_effects.comparison import compare
+from foundation_lab.analytics.fault_effects.counterfactual import Finding
+from foundation_lab.analytics.fault_effects.episodes import episodes_of
+from foundation_lab.analytics.fault_effects.fault_table import fault_rows
+from foundation_lab.analytics.fault_effects.periods import episodes_within
+from foundation_lab.analytics.fault_effects.reactions import FALLBACKS, OPENINGS, Reaction
+from foundation_lab.documents.cells import Strong
+from foundation_lab.experiments.impact import ranking, wording
+from foundation_lab.experiments.impact.table import fault_card, fault_frame
+from foundation_lab.units.values import Formatter
 from tests.analytics.replays.by_hand import UNTIL, as_ledger, fault
 from tests.analytics.replays.fault_tables import OUTAGE, steady, with_rerun
 from tests.reporting.worlds import play

@@ -11,11 +11,11 @@ from python_calamine import CalamineWorkbook
 import foundation_lab as fl
 from foundation_lab import lab
 from foundation_lab.agents import AgentRegistry, Coordinator, MajorityVote, Network
+from foundation_lab.charts.palette import GREEN
 from foundation_lab.errors import BackendError
 from foundation_lab.recording.schema import Defect
 from foundation_lab.reporting import summarise
 from foundation_lab.reporting.key_findings import answer, reasons
-from foundation_lab.reporting.palette import GREEN
 from foundation_lab.reporting.report import render
 from foundation_lab.reporting.views.evidence import Evidence
 from tests.reporting.pages import read_table, sheets

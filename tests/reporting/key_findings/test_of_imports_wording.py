@@ -7,10 +7,10 @@ import polars as pl
 import pytest
 
 from foundation_lab.analytics.analyses.trends.latency_drift import Drift
-from foundation_lab.formatting import duration_text
 from foundation_lab.reporting import summarise
 from foundation_lab.reporting.key_findings import answer, reasons
 from foundation_lab.reporting.views.evidence import Evidence
+from foundation_lab.units.formatting import duration_text
 from tests.reporting.worlds import imported_incident
 
 RISE = Drift(None, 0.04, 0.06, has_trend=True, is_steady=True)

@@ -24,8 +24,7 @@ from foundation_lab import (
 from foundation_lab.recording.excerpt import excerpt
 from foundation_lab.recording.recording import Recording
 from foundation_lab.recording.work.kinds import REQUESTS
-from foundation_lab.reporting import summarise
-from foundation_lab.reporting.impact import report_data
+from foundation_lab.reporting import fault_data as report_data, summarise
 from foundation_lab.reporting.key_findings import answer, reasons
 from foundation_lab.reporting.key_findings.component_issues import other_trouble
 from foundation_lab.reporting.key_findings.problems import problems_of

@@ -11,8 +11,8 @@ from bs4 import BeautifulSoup
 import foundation_lab as fl
 from foundation_lab import lab
 from foundation_lab.agents import AgentRegistry, Network
-from foundation_lab.reporting.drawing.marks import Band, Heat, Line, Points
-from foundation_lab.reporting.overview.grid import MOST_ROWS, grid_of
+from foundation_lab.analytics.overview.grid import MOST_ROWS, grid_of
+from foundation_lab.charts.drawing.marks import Band, Heat, Line, Points
 from tests.reporting.overview.models import (
     depot_run,
     kiosk_run,

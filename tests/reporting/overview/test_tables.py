@@ -8,7 +8,7 @@ from msgspec.structs import replace
 
 import foundation_lab as fl
 from foundation_lab import formats, lab, telemetry
-from foundation_lab.presentation.table import Strong
+from foundation_lab.documents.cells import Strong
 from foundation_lab.recording.missing_data import on_unread_records
 from foundation_lab.recording.schema import Defect
 from tests.reporting.overview.models import (

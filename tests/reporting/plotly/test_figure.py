@@ -8,8 +8,8 @@ import IPython.display
 import plotly.io
 import pytest
 
+from foundation_lab.charts.plotly.figure import Figure
 from foundation_lab.reporting import charts
-from foundation_lab.reporting.plotly.figure import Figure
 from tests.reporting.drawn import CHARTS, Picture, assert_near, box
 from tests.reporting.pages import ATTACK
 from tests.reporting.svg.recorded import RECORDING

@@ -10,9 +10,9 @@ import plotly.io
 import pytest
 
 from foundation_lab import analytics, lab
+from foundation_lab.charts.plotly.templates import is_dark
+from foundation_lab.charts.svg.elements import channels
 from foundation_lab.reporting import charts
-from foundation_lab.reporting.plotly.templates import is_dark
-from foundation_lab.reporting.svg.elements import channels
 from tests.reporting.worlds import incident
 
 run = cache(incident)

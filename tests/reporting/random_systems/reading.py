@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from itertools import groupby
 
-from foundation_lab.presentation.prose import plain
+from foundation_lab.prose import plain
 from foundation_lab.reporting import summarise
 from foundation_lab.reporting.key_findings import reasons
 from foundation_lab.reporting.key_findings.component_issues import other_trouble

@@ -7,13 +7,13 @@ import numpy as np
 import pytest
 
 from foundation_lab import lab
+from foundation_lab.charts.drawing.canvas import MAX_POINTS
+from foundation_lab.charts.drawing.incidents import MAX_BANDS
+from foundation_lab.charts.drawing.timeline import Timeline
+from foundation_lab.charts.plotly.writing import label
 from foundation_lab.faults import Latency, Once, Outage, Periodic, Poisson, inject
 from foundation_lab.recording.recording import Recording
 from foundation_lab.reporting import charts
-from foundation_lab.reporting.drawing.canvas import MAX_POINTS
-from foundation_lab.reporting.drawing.incidents import MAX_BANDS
-from foundation_lab.reporting.drawing.timeline import Timeline
-from foundation_lab.reporting.plotly.writing import label
 from foundation_lab.services import Backend
 from foundation_lab.simulation.engine import Simulation
 from foundation_lab.telemetry import events as e

@@ -7,7 +7,7 @@ import pytest
 
 import foundation_lab as fl
 from foundation_lab import lab
-from foundation_lab.reporting.recording_charts.impact_chart import impact_chart
+from foundation_lab.experiments.impact.chart import impact_chart
 from tests.food_delivery import food_delivery
 from tests.reporting.drawn import Picture, assert_near
 

@@ -16,9 +16,9 @@ from foundation_lab import (
 )
 from foundation_lab.agents import AgentRegistry, Coordinator, MajorityVote, Network
 from foundation_lab.analytics.display import about_of
+from foundation_lab.charts.drawing.marks import Points
 from foundation_lab.errors import BackendError
 from foundation_lab.reporting import charts
-from foundation_lab.reporting.drawing.marks import Points
 from foundation_lab.reporting.recording_charts.waterfall import waterfall
 from foundation_lab.reporting.views.examples import examples
 from foundation_lab.reporting.views.waterfalls import Waterfalls, by_importance

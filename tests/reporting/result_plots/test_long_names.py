@@ -14,7 +14,7 @@ from foundation_lab import (
     lab,
     poisson,
 )
-from foundation_lab.reporting.drawing.labels import labels_of, numbered
+from foundation_lab.charts.drawing.labels import labels_of, numbered
 
 PREFIX = "the regional checkout service of the online shop in "
 NAMES = [f"{PREFIX}Europe", f"{PREFIX}Asia"]

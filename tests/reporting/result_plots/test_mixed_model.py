@@ -7,13 +7,13 @@ import polars as pl
 import pytest
 
 from foundation_lab import analytics, lab
-from foundation_lab.clock import Clock
+from foundation_lab.charts.palette import BLACK, BLUE, SKY
+from foundation_lab.charts.svg.time_axis import Windows
 from foundation_lab.errors import UnknownName
-from foundation_lab.formatting import duration_text
 from foundation_lab.reporting import charts
-from foundation_lab.reporting.palette import BLACK, BLUE, SKY
 from foundation_lab.reporting.result_plots.plots import plot
-from foundation_lab.reporting.svg.time_axis import Windows
+from foundation_lab.units.clock import Clock
+from foundation_lab.units.formatting import duration_text
 from tests.food_delivery import END, food_delivery
 from tests.reporting.drawn import Picture, assert_near
 

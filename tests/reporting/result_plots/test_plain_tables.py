@@ -4,7 +4,7 @@ import polars as pl
 import pytest
 
 from foundation_lab.analytics.display import About, described
-from foundation_lab.reporting.drawing.marks import Bars
+from foundation_lab.charts.drawing.marks import Bars
 from foundation_lab.reporting.result_plots.plots import plot
 
 DURATIONS = [0.01, 0.03, 0.2, 0.04]

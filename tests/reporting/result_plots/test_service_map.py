@@ -9,7 +9,7 @@ import numpy as np
 import polars as pl
 import pytest
 
-from foundation_lab.reporting.drawing.marks import Arrow, Label, Line
+from foundation_lab.charts.drawing.marks import Arrow, Label, Line
 from foundation_lab.reporting.result_plots.service_map import MOST_PAIRS, service_map
 from foundation_lab.reporting.views.services import BOX, arrange
 

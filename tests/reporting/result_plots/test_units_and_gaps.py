@@ -5,8 +5,8 @@ import polars as pl
 import pytest
 
 from foundation_lab import alerting, analytics, lab
+from foundation_lab.charts.drawing.marks import Points
 from foundation_lab.reporting import summarise
-from foundation_lab.reporting.drawing.marks import Points
 from foundation_lab.reporting.result_plots.plots import plot
 from tests.analytics import kinds
 

@@ -8,8 +8,8 @@ import polars as pl
 import pytest
 
 from foundation_lab import analytics
+from foundation_lab.charts.plotly.figure import as_figure
 from foundation_lab.reporting import charts
-from foundation_lab.reporting.plotly.figure import as_figure
 from foundation_lab.reporting.recording_charts import line_charts, timelines
 from foundation_lab.reporting.recording_charts.in_report import CHARTS
 from foundation_lab.reporting.report import render

@@ -8,9 +8,9 @@ from dataclasses import replace
 import numpy as np
 import pytest
 
-from foundation_lab.reporting.drawing.canvas import Canvas
-from foundation_lab.reporting.drawing.chart import Axis
-from foundation_lab.reporting.drawing.marks import (
+from foundation_lab.charts.drawing.canvas import Canvas
+from foundation_lab.charts.drawing.chart import Axis
+from foundation_lab.charts.drawing.marks import (
     Arrow,
     Band,
     Bars,
@@ -26,9 +26,9 @@ from foundation_lab.reporting.drawing.marks import (
     period,
     vertical_rule,
 )
-from foundation_lab.reporting.palette import BLUE, RED, translucent
-from foundation_lab.reporting.plotly.reading import from_plotly
-from foundation_lab.reporting.plotly.writing import to_plotly
+from foundation_lab.charts.palette import BLUE, RED, translucent
+from foundation_lab.charts.plotly.reading import from_plotly
+from foundation_lab.charts.plotly.writing import to_plotly
 from tests.reporting.drawn import InReport, Picture, assert_near, box
 
 

@@ -3,11 +3,11 @@
 import numpy as np
 import pytest
 
-from foundation_lab.clock import Clock
-from foundation_lab.reporting.drawing.scales import Tick, round_step, tick_format
-from foundation_lab.reporting.svg.elements import safe, stretched
-from foundation_lab.reporting.svg.panels import area, cells, legend, settled, y_axis
-from foundation_lab.reporting.svg.time_axis import Windows, fault_legend
+from foundation_lab.charts.drawing.scales import Tick, round_step, tick_format
+from foundation_lab.charts.svg.elements import safe, stretched
+from foundation_lab.charts.svg.panels import area, cells, legend, settled, y_axis
+from foundation_lab.charts.svg.time_axis import Windows, fault_legend
+from foundation_lab.units.clock import Clock
 from tests.reporting.views.reading import heights, labels, parsed, percents, text_of
 from tests.reporting.views.recordings import with_faults
 

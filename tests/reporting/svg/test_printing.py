@@ -4,12 +4,12 @@ import re
 
 import pytest
 
-from foundation_lab.clock import Clock
-from foundation_lab.reporting.drawing.chart import Axis, Chart, Panel
-from foundation_lab.reporting.drawing.marks import Line
-from foundation_lab.reporting.palette import BLUE
-from foundation_lab.reporting.plotly.figure import figure_of
-from foundation_lab.reporting.views.inline import inline
+from foundation_lab.charts.drawing.chart import Axis, Chart, Panel
+from foundation_lab.charts.drawing.marks import Line
+from foundation_lab.charts.page.inline import inline
+from foundation_lab.charts.palette import BLUE
+from foundation_lab.charts.plotly.figure import figure_of
+from foundation_lab.units.clock import Clock
 
 
 def stack(count):

@@ -6,7 +6,7 @@ from xml.etree import ElementTree as ET
 
 import numpy as np
 
-from foundation_lab.clock import Clock
+from foundation_lab.units.clock import Clock
 
 
 def blank_recording(seconds, begin=0):

@@ -3,7 +3,7 @@
 import numpy as np
 
 import foundation_lab as fl
-from foundation_lab.reporting.svg.time_axis import Windows
+from foundation_lab.charts.svg.time_axis import Windows
 from foundation_lab.reporting.views.activity import Activity, Service, Traffic, activity
 
 

@@ -7,9 +7,8 @@ import polars as pl
 import pytest
 
 from foundation_lab import Backend, Simulation, analytics, request, services
-from foundation_lab.clock import Clock
+from foundation_lab.charts.svg.time_axis import Windows
 from foundation_lab.recording.call_roles import kinds_with_role
-from foundation_lab.reporting.svg.time_axis import Windows
 from foundation_lab.reporting.views.examples import (
     Example,
     _events,
@@ -19,6 +18,7 @@ from foundation_lab.reporting.views.examples import (
     chosen,
     examples,
 )
+from foundation_lab.units.clock import Clock
 from tests.learning.random_systems import imported
 from tests.reporting.views.recordings import burst, call
 

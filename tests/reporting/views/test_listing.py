@@ -4,11 +4,11 @@ import re
 
 import pytest
 
-from foundation_lab.clock import Clock
-from foundation_lab.reporting.svg.time_axis import Windows
+from foundation_lab.charts.page.graphic import output_bytes
+from foundation_lab.charts.svg.time_axis import Windows
 from foundation_lab.reporting.views.examples import Example
 from foundation_lab.reporting.views.listing import listing
-from foundation_lab.reporting.views.view import output_bytes
+from foundation_lab.units.clock import Clock
 from tests.reporting.views.reading import labels, of_class, parsed, percents, text_of
 from tests.reporting.views.recordings import call
 

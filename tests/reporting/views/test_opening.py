@@ -4,8 +4,8 @@ import pytest
 from bs4 import BeautifulSoup
 from python_calamine import CalamineWorkbook
 
+from foundation_lab.documents.view import Opening, View
 from foundation_lab.reporting import write_report
-from foundation_lab.reporting.views.view import Opening, View
 
 
 @pytest.mark.parametrize("sentence", ["", "It is slow."])

@@ -2,8 +2,8 @@
 
 import pytest
 
+from foundation_lab.documents.view import Opening
 from foundation_lab.reporting.views.incidents import _round_length
-from foundation_lab.reporting.views.view import Opening
 
 
 @pytest.mark.parametrize(

@@ -13,7 +13,7 @@ from foundation_lab.scenario.schema.derived import value_section
 if TYPE_CHECKING:
     from collections.abc import Callable
 
-    from foundation_lab.quantities import Positive, Whole
+    from foundation_lab.units.quantities import Positive, Whole
 
 
 def ramp(

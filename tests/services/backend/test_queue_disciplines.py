@@ -13,7 +13,6 @@ from hypothesis import given, strategies as st
 from foundation_lab.distributions.distribution import exponential
 from foundation_lab.errors import ServiceError
 from foundation_lab.faults import Outage, SlowDown, inject
-from foundation_lab.instants import passed
 from foundation_lab.services import Backend, LoadShedder, ProcessorSharing
 from foundation_lab.simulation.engine import Simulation
 from foundation_lab.simulation.queues.disciplines import (
@@ -26,6 +25,7 @@ from foundation_lab.simulation.queues.disciplines import (
 )
 from foundation_lab.simulation.queues.shedding import CoDel, ControlledDelay, DeadlineAware
 from foundation_lab.simulation.queues.slots import Slots
+from foundation_lab.units.instants import passed
 from tests.sizes import examples
 
 if TYPE_CHECKING:

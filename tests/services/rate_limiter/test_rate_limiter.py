@@ -7,7 +7,6 @@ import pytest
 from hypothesis import given, strategies as st
 
 from foundation_lab.errors import RateLimited, ServiceDown
-from foundation_lab.instants import reached
 from foundation_lab.services import (
     CycleLimit,
     FixedWindow,
@@ -18,6 +17,7 @@ from foundation_lab.services import (
     TokenBucket,
 )
 from foundation_lab.simulation.engine import Simulation
+from foundation_lab.units.instants import reached
 from tests.services.rate_limiter.callers import acquiring
 from tests.sizes import examples
 

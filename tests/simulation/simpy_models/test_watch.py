@@ -12,10 +12,10 @@ import simpy
 
 import foundation_lab
 from foundation_lab import Simulation, analytics, lab
+from foundation_lab.analytics.run_tables.bottleneck import finding
 from foundation_lab.reporting import summarise
 from foundation_lab.reporting.views.resources import resources_of
 from foundation_lab.simulation.simpy_models.run import NotRecorded
-from foundation_lab.summary.bottleneck import finding
 
 
 @pytest.fixture(

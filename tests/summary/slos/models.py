@@ -15,7 +15,7 @@ from foundation_lab import (
     lab,
     telemetry,
 )
-from foundation_lab.summary.objectives import objectives
+from foundation_lab.analytics.objectives.verdicts import objectives
 
 
 def shop(seed=1, outages=(), declared=None, keep="events", mail_time=0.5):

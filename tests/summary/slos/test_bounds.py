@@ -17,8 +17,8 @@ from foundation_lab import (
     lab,
     telemetry,
 )
+from foundation_lab.analytics.objectives.verdicts import objectives
 from foundation_lab.reporting import cell_text, summarise, tables
-from foundation_lab.summary.objectives import objectives
 
 
 def overloaded(seed=1):

@@ -13,10 +13,10 @@ from foundation_lab import (
     inject,
     lab,
 )
+from foundation_lab.analytics.objectives.slos.budget_table import budget_table
+from foundation_lab.analytics.objectives.slos.table import verdict_table
 from foundation_lab.errors import ServiceError
 from foundation_lab.reporting.views.evidence import Evidence
-from foundation_lab.summary.slos.budget_table import budget_table
-from foundation_lab.summary.slos.table import verdict_table
 
 UNTIL, REQUESTS = 200.9, 200
 

@@ -6,8 +6,8 @@ import msgspec
 import pytest
 
 from foundation_lab import Simulation, Workload, constant_rate, lab
+from foundation_lab.analytics.objectives.verdicts import objectives
 from foundation_lab.reporting import summarise_aggregates
-from foundation_lab.summary.objectives import objectives
 from tests.summary.slos.models import call_centre, shop
 
 TERMS = {"at_most": {"web.error_rate": "5%", "p99": "1s"}}

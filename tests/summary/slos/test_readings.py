@@ -19,8 +19,8 @@ from foundation_lab import (
     lab,
     telemetry,
 )
+from foundation_lab.analytics.objectives.verdicts import objectives
 from foundation_lab.errors import UnknownName
-from foundation_lab.summary.objectives import objectives
 from tests.summary.slos.models import call_centre, observed, shop
 
 BY_HAND = {

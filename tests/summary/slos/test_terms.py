@@ -5,8 +5,8 @@ import warnings
 import pytest
 
 from foundation_lab import lab
+from foundation_lab.analytics.objectives.slos.table import verdict_table
 from foundation_lab.recording.objectives.directions import on_reversed_limits
-from foundation_lab.summary.slos.table import verdict_table
 from tests.summary.slos.models import shop
 
 QUIET = {"seeds": 1, "until": 20.9, "workers": 0, "progress": False}

@@ -4,8 +4,8 @@ import pytest
 from msgspec.structs import replace
 
 from foundation_lab import Backend, Pause, Simulation, Window, Workload, constant_rate, inject, lab
+from foundation_lab.analytics.objectives.verdicts import objectives
 from foundation_lab.errors import InvalidFile
-from foundation_lab.summary.objectives import objectives
 from tests.summary.slos.models import observed
 
 PERIOD = {"start": 10, "until": 20}

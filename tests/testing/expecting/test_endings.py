@@ -26,7 +26,7 @@ from foundation_lab.testing import (
 from foundation_lab.testing.following.instant_hooks import Window
 from foundation_lab.testing.wall_clock import Watch
 from foundation_lab.virtual_runtime.virtual_time import virtual_time
-from tests.systems import WINDOWS, not_on_windows
+from tests.platforms import WINDOWS, not_on_windows
 from tests.testing.world import Ping, says
 
 if TYPE_CHECKING:

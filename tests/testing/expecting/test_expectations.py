@@ -8,7 +8,6 @@ import simpy
 
 from foundation_lab import testing
 from foundation_lab.errors import UnknownName
-from foundation_lab.instants import after
 from foundation_lab.simulation.engine import Simulation
 from foundation_lab.telemetry import events
 from foundation_lab.testing import (
@@ -19,6 +18,7 @@ from foundation_lab.testing import (
     capture_events,
     refute_event,
 )
+from foundation_lab.units.instants import after
 from tests.testing.world import Ping, change, says
 
 if TYPE_CHECKING:

@@ -13,8 +13,8 @@ import pytest
 
 from foundation_lab.errors import MissingExtra
 from foundation_lab.testing import lab_schedules
+from tests.platforms import not_under_wine
 from tests.plugins import RARE_COLLECTIONS
-from tests.systems import not_under_wine
 from tests.testing.inner import PLUGIN
 
 if TYPE_CHECKING:

@@ -7,7 +7,7 @@ import sys
 import pytest
 
 from foundation_lab.testing.race_search.tracing import is_under_test
-from tests.systems import not_on_windows
+from tests.platforms import not_on_windows
 from tests.testing.race_search.programs import RUN_STOCK, STOCK, place_of, replay_of, run, story_of
 
 pytest_plugins = ["pytester"]

@@ -8,7 +8,7 @@ import time
 import pytest
 
 from foundation_lab import Simulation, testing
-from tests.systems import has
+from tests.platforms import has
 
 if not has("signal.setitimer"):
     pytest.skip("this system has no interval timers", allow_module_level=True)

@@ -24,7 +24,7 @@ import time_machine
 from foundation_lab import Simulation, testing
 from foundation_lab.simulation.patching import c_functions, dispatch
 from foundation_lab.virtual_runtime.clocks.patched_time import patched_clock
-from tests.systems import has, needs
+from tests.platforms import has, needs
 from tests.testing.inner import run_pytest
 
 pytest_plugins = ["pytester"]

@@ -14,7 +14,7 @@ from foundation_lab import Simulation
 from foundation_lab.errors import LivelockError
 from foundation_lab.testing import virtual_time
 from foundation_lab.virtual_runtime.clocks.patched_time import patched_clock
-from tests.systems import has, needs
+from tests.platforms import has, needs
 from tests.virtual_runtime.blocks import in_a_real_thread
 
 DAY = 86_400

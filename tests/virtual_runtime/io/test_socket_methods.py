@@ -10,7 +10,7 @@ from contextlib import ExitStack, suppress
 import pytest
 
 from foundation_lab.simulation.asyncio_loop.poller import poller_of
-from tests.systems import WINDOWS, needs, not_on_windows, only_on_linux
+from tests.platforms import WINDOWS, needs, not_on_windows, only_on_linux
 from tests.virtual_runtime.blocks import later, started
 
 HERE = ("127.0.0.1", 0)

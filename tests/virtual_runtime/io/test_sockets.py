@@ -26,7 +26,7 @@ from foundation_lab.agents import ModelServer
 from foundation_lab.errors import DeadlockError
 from foundation_lab.simulation.asyncio_loop import poller
 from foundation_lab.simulation.patching.dispatch import real
-from tests.systems import has, not_on_windows, only_on_linux
+from tests.platforms import has, not_on_windows, only_on_linux
 
 pytest.importorskip("greenlet")
 

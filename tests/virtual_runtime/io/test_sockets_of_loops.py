@@ -14,7 +14,7 @@ import pytest
 from foundation_lab import Workers
 from foundation_lab.agents import ModelServer
 from foundation_lab.simulation.asyncio_loop import poller, system
-from tests.systems import not_on_windows
+from tests.platforms import not_on_windows
 
 HERE = ("127.0.0.1", 0)
 

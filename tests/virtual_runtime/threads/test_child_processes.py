@@ -18,7 +18,7 @@ import pytest
 from foundation_lab import Simulation
 from foundation_lab.simulation.asyncio_loop.poller import poller_of
 from foundation_lab.testing import virtual_time
-from tests.systems import CAT, WINDOWS, needs, not_on_windows
+from tests.platforms import CAT, WINDOWS, needs, not_on_windows
 from tests.virtual_runtime.blocks import in_a_real_thread, started
 
 START = "spawn" if WINDOWS else "fork"

@@ -20,7 +20,7 @@ from foundation_lab.simulation.asyncio_loop.poller import poller_of
 from foundation_lab.testing import virtual_time
 from foundation_lab.virtual_runtime.threads import event_loops, real_loops
 from foundation_lab.virtual_runtime.threads.locks import VirtualLock
-from tests.systems import not_on_windows
+from tests.platforms import not_on_windows
 from tests.virtual_runtime.blocks import in_a_real_thread, in_a_thread, started, suite
 
 

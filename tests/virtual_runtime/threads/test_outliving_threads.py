@@ -21,7 +21,7 @@ from foundation_lab.virtual_runtime.threads import parked as parked_threads
 from foundation_lab.virtual_runtime.threads.patching import locks_for_all_threads
 from foundation_lab.virtual_runtime.threads.real_loops import OlderThreads
 from foundation_lab.virtual_runtime.threads.scheduler import LATE_JOBS
-from tests.systems import needs
+from tests.platforms import needs
 from tests.virtual_runtime.blocks import in_a_real_thread, started
 
 pytest.importorskip("greenlet")

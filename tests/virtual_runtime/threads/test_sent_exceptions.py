@@ -9,7 +9,7 @@ import time
 
 import pytest
 
-from tests.systems import needs
+from tests.platforms import needs
 from tests.virtual_runtime.blocks import in_a_thread, later, started
 
 pytest.importorskip("greenlet")

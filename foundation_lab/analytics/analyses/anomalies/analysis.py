@@ -37,10 +37,10 @@ from foundation_lab.analytics.outcomes import Outcome, is_large_change_of_share
 from foundation_lab.analytics.stats.excursions import FEWEST_AFFECTED, LASTING
 from foundation_lab.analytics.streams.significance import is_far_less_work, mean_effect
 from foundation_lab.measures.metrics import KEY_TAILS, UNITS
-from foundation_lab.presentation.values import COUNT, SECONDS, TEXT, TIME
 from foundation_lab.recording.origin import obstacle_to_other_seeds
 from foundation_lab.recording.recording import Recording
 from foundation_lab.recording.work.kinds import DURATIONS
+from foundation_lab.units.values import COUNT, SECONDS, TEXT, TIME
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Sequence

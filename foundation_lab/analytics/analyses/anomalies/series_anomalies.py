@@ -41,7 +41,7 @@ from foundation_lab.analytics.stats.excursions import (
 from foundation_lab.analytics.stats.floats import rescaled
 from foundation_lab.measures.measure import Metrics, measure_stream
 from foundation_lab.measures.study import Replicate
-from foundation_lab.presentation.values import SECONDS
+from foundation_lab.units.values import SECONDS
 
 if TYPE_CHECKING:
     from collections.abc import Iterator

@@ -41,7 +41,6 @@ from foundation_lab.analytics.analyses.anomalies.unusual_periods import (
     outside,
 )
 from foundation_lab.analytics.outcomes import Outcome, is_large_change
-from foundation_lab.analytics.replays.spans import fault_spans
 from foundation_lab.analytics.stats.excursions import (
     FEWEST_AFFECTED,
     FEWEST_VALUES,
@@ -56,6 +55,7 @@ from foundation_lab.analytics.streams.significance import mean_effect
 from foundation_lab.measures.durations import percentiles_of
 from foundation_lab.measures.items import ROUNDING, Items, State
 from foundation_lab.measures.study import Replicate
+from foundation_lab.recording.fault_spans import fault_spans
 
 if TYPE_CHECKING:
     from foundation_lab.analytics.stats.floats import Numbers

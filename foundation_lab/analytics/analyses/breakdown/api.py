@@ -12,10 +12,10 @@ from foundation_lab.analytics.explore.dispatch import survey_of
 from foundation_lab.analytics.explore.query import Query, as_names
 from foundation_lab.analytics.explore.result import Analysis
 from foundation_lab.analytics.runs import Runs, Sweep
-from foundation_lab.clock import Moment
 from foundation_lab.recording.aggregates.aggregates import Aggregates
 from foundation_lab.recording.inputs import DataPath, opens_paths
 from foundation_lab.recording.recording import Recording
+from foundation_lab.units.clock import Moment
 
 
 @explains_keywords

@@ -27,13 +27,13 @@ from foundation_lab.analytics.streams.end_to_end import explored_streams
 from foundation_lab.analytics.streams.unfinished import Unfinished
 from foundation_lab.analytics.usage.blocking import NEGLIGIBLE
 from foundation_lab.measures.items import ROUNDING
-from foundation_lab.presentation.values import SECONDS, SHARE, TEXT
 from foundation_lab.recording.entities import steps as of_entities
 from foundation_lab.recording.excerpt import whole_run
 from foundation_lab.recording.recording import Recording
 from foundation_lab.recording.work.declared import span_steps
 from foundation_lab.recording.work.declared.span_tree import span_tree
 from foundation_lab.recording.work.kinds import JOURNEYS, PROCESSES, REQUESTS, work_of
+from foundation_lab.units.values import SECONDS, SHARE, TEXT
 
 if TYPE_CHECKING:
     from collections.abc import Iterator, Sequence

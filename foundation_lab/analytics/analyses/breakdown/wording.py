@@ -7,9 +7,9 @@ from typing import TYPE_CHECKING, Any
 from foundation_lab.analytics.analyses.breakdown.scheduled import DELAYS
 from foundation_lab.analytics.explore.wording.phrases import with_variant
 from foundation_lab.analytics.usage.blocking import NEGLIGIBLE
-from foundation_lab.formatting import first_few, share_text
-from foundation_lab.presentation.prose import Note, code
+from foundation_lab.prose import Note, code
 from foundation_lab.recording.work.kinds import PROCESSES
+from foundation_lab.units.formatting import first_few, share_text
 
 if TYPE_CHECKING:
     from collections.abc import Collection, Iterator, Mapping, Sequence

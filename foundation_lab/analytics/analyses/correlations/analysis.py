@@ -44,12 +44,15 @@ from foundation_lab.analytics.named_series.stream_series import RATE
 from foundation_lab.analytics.outcomes import Outcome
 from foundation_lab.analytics.streams.end_to_end import explored_streams
 from foundation_lab.analytics.subjects import measures_of
-from foundation_lab.formatting import window_text
 from foundation_lab.measures.measure import measure
 from foundation_lab.measures.open_figures import as_searched
 from foundation_lab.measures.periods import windows_between
 from foundation_lab.measures.study import Study
-from foundation_lab.presentation.values import (
+from foundation_lab.recording.recording import Recording
+from foundation_lab.recording.work.declared.span_tree import span_tree
+from foundation_lab.recording.work.kinds import JOURNEYS, OF_SIMPY_MODELS, PROCESSES
+from foundation_lab.units.formatting import window_text
+from foundation_lab.units.values import (
     COEFFICIENT,
     COUNT,
     NUMBER,
@@ -58,9 +61,6 @@ from foundation_lab.presentation.values import (
     SHARE,
     TEXT,
 )
-from foundation_lab.recording.recording import Recording
-from foundation_lab.recording.work.declared.span_tree import span_tree
-from foundation_lab.recording.work.kinds import JOURNEYS, OF_SIMPY_MODELS, PROCESSES
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Iterator, Sequence

@@ -28,7 +28,7 @@ from foundation_lab.analytics.named_series.grid import SERVICE
 from foundation_lab.analytics.outcomes import is_large_correlation
 from foundation_lab.analytics.streams.streams import streams_of
 from foundation_lab.analytics.usage.blocking import NEGLIGIBLE
-from foundation_lab.presentation.values import SECONDS
+from foundation_lab.units.values import SECONDS
 
 if TYPE_CHECKING:
     from collections.abc import Collection, Iterator, Mapping

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import Final
 
-from foundation_lab.formatting import nice_width
+from foundation_lab.units.formatting import nice_width
 
 _STEPS: Final = 30
 """The most lags in each direction. More would make the test stricter, and the windows noisier."""

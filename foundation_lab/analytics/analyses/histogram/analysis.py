@@ -10,9 +10,9 @@ import numpy as np
 
 from foundation_lab.analytics.analyses.histogram import wording
 from foundation_lab.analytics.explore.survey import MOST_ROWS, ROW_UNIT, Excerpt, Row
-from foundation_lab.formatting import count_text
 from foundation_lab.measures.measure import measure
-from foundation_lab.presentation.values import COUNT
+from foundation_lab.units.formatting import count_text
+from foundation_lab.units.values import COUNT
 
 if TYPE_CHECKING:
     from collections.abc import Sequence

@@ -6,8 +6,8 @@ from functools import partial
 from typing import TYPE_CHECKING, Any
 
 from foundation_lab.analytics.explore.wording.phrases import on_durations, with_variant
-from foundation_lab.formatting import first_few, share_text
-from foundation_lab.presentation.prose import code
+from foundation_lab.prose import code
+from foundation_lab.units.formatting import first_few, share_text
 
 if TYPE_CHECKING:
     from collections.abc import Sequence

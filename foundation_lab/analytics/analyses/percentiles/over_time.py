@@ -18,7 +18,7 @@ from foundation_lab.analytics.explore.result import Curve
 from foundation_lab.analytics.explore.survey import MOST_ROWS, ROW_UNIT, Excerpt, Row
 from foundation_lab.measures.open_figures import without_open
 from foundation_lab.measures.study import Study
-from foundation_lab.presentation.values import TIME
+from foundation_lab.units.values import TIME
 
 if TYPE_CHECKING:
     from collections.abc import Iterator, Mapping, Sequence

@@ -9,10 +9,10 @@ import numpy as np
 from foundation_lab.analytics.explore.survey import ROW_UNIT, Row
 from foundation_lab.measures.measure import measure
 from foundation_lab.measures.metrics import ADDED, UNITS, percentile
-from foundation_lab.measures.open_figures import OpenFigure, with_numbers
-from foundation_lab.presentation.values import COUNT, PER_SECOND, SECONDS, SHARE
+from foundation_lab.measures.open_figures import with_numbers
 from foundation_lab.recording.aggregates.sketch import Sample
 from foundation_lab.recording.aggregates.tail_interval import reported_percentile
+from foundation_lab.units.values import COUNT, PER_SECOND, SECONDS, SHARE, OpenFigure
 
 if TYPE_CHECKING:
     from collections.abc import Sequence

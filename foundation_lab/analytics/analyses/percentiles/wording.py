@@ -10,11 +10,11 @@ from foundation_lab.analytics.explore.wording.phrases import (
     on_durations,
     with_variant,
 )
-from foundation_lab.formatting import count_text, window_text
-from foundation_lab.measures.open_figures import OpenFigure, bounds_of
-from foundation_lab.presentation.prose import code
-from foundation_lab.presentation.values import SHARE
+from foundation_lab.measures.open_figures import bounds_of
+from foundation_lab.prose import code
 from foundation_lab.recording.work.kinds import LATENCY, OBSERVED
+from foundation_lab.units.formatting import count_text, window_text
+from foundation_lab.units.values import SHARE, OpenFigure
 
 if TYPE_CHECKING:
     from collections.abc import Mapping, Sequence
@@ -22,7 +22,7 @@ if TYPE_CHECKING:
     from foundation_lab.analytics.explore.subjects import Label
     from foundation_lab.analytics.explore.survey import Row
     from foundation_lab.analytics.explore.windows import Windows
-    from foundation_lab.presentation.values import Formatter
+    from foundation_lab.units.values import Formatter
 
 
 def headline(rows: Sequence[Row], tail: str, typical: str) -> str:

@@ -14,7 +14,7 @@ from foundation_lab.analytics.explore.wording.phrases import on_durations
 from foundation_lab.analytics.explore.wording.unfinished import growing_backlog, where_it_grows
 from foundation_lab.analytics.outcomes import Outcome
 from foundation_lab.analytics.streams.unfinished import Unfinished
-from foundation_lab.presentation.values import SECONDS, TEXT, TIME
+from foundation_lab.units.values import SECONDS, TEXT, TIME
 
 if TYPE_CHECKING:
     from collections.abc import Callable

@@ -10,10 +10,10 @@ import polars as pl
 from foundation_lab._interface.literals import literal
 from foundation_lab.analytics.explore.user_call import UserCall
 from foundation_lab.analytics.named_series.frame_series import FEWEST_VALUES
-from foundation_lab.formatting import joined
-from foundation_lab.presentation.prose import Note, code
+from foundation_lab.prose import Note, code
 from foundation_lab.tables.headings import words
 from foundation_lab.tables.roles.columns import find
+from foundation_lab.units.formatting import joined
 
 _MOST_SHORT_SERIES: Final = 50
 """Up to this many groups still make a readable table, however few values each has."""

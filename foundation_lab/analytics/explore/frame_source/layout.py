@@ -11,12 +11,12 @@ import polars as pl
 
 from foundation_lab._interface.literals import literal
 from foundation_lab.analytics.explore.query import Query
-from foundation_lab.formatting import first_few
-from foundation_lab.presentation.prose import Note, code
+from foundation_lab.prose import Note, code
 from foundation_lab.recording.schema import SUMMARY_ROWS, Facts
 from foundation_lab.tables.roles.columns import find, percentile_columns
 from foundation_lab.tables.roles.time_columns import holds_instants, is_unnamed
 from foundation_lab.tables.table import FEW_VALUES, sum_by_chance, summary_words
+from foundation_lab.units.formatting import first_few
 
 _NO_DISTRIBUTION: Final = f"{SUMMARY_ROWS}, so this is not the distribution of request latency"
 

@@ -16,8 +16,7 @@ from foundation_lab.analytics.arguments import require_columns, require_numbers
 from foundation_lab.analytics.explore.frame_source.text_numbers import with_numbers
 from foundation_lab.analytics.explore.query import STREAM, Query
 from foundation_lab.analytics.subjects import measures_of
-from foundation_lab.formatting import first_few, joined
-from foundation_lab.presentation.prose import Note, code
+from foundation_lab.prose import Note, code
 from foundation_lab.recording import dataframes
 from foundation_lab.recording.calls import incoming_among
 from foundation_lab.recording.frame_logs import has_own_columns, is_of_a_run
@@ -26,6 +25,7 @@ from foundation_lab.tables.headings import named_unit
 from foundation_lab.tables.roles import weights
 from foundation_lab.tables.roles.columns import NO_COLUMN, percentile_columns
 from foundation_lab.tables.roles.log_columns import LogColumns
+from foundation_lab.units.formatting import first_few, joined
 
 _ROW: Final = "source row"
 _ORDER: Final = "row order"

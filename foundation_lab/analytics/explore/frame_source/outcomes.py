@@ -7,12 +7,12 @@ from typing import Any
 import polars as pl
 
 from foundation_lab.analytics.arguments import require_columns
-from foundation_lab.formatting import count_text, joined
-from foundation_lab.presentation.prose import Note, code
+from foundation_lab.prose import Note, code
 from foundation_lab.recording import dataframes
 from foundation_lab.tables.roles.failure_marks import marks_in, needed_for
 from foundation_lab.tables.roles.log_columns import unnested
 from foundation_lab.tables.roles.statuses import of_word
+from foundation_lab.units.formatting import count_text, joined
 
 
 def declared_outcomes(

@@ -38,10 +38,7 @@ from foundation_lab.analytics.subjects import (
 )
 from foundation_lab.analytics.unparsed_columns import cautions_on_columns
 from foundation_lab.analytics.usage.reading import period_of
-from foundation_lab.clock import clock_in
-from foundation_lab.formatting import count_text
-from foundation_lab.presentation.prose import Note, code, sentence
-from foundation_lab.presentation.values import NUMBER, SECONDS, Formatter
+from foundation_lab.prose import Note, code, sentence
 from foundation_lab.recording import dataframes
 from foundation_lab.recording.frame_logs import is_of_a_run
 from foundation_lab.recording.overview import cautions_on_run
@@ -50,6 +47,9 @@ from foundation_lab.recording.schema import SAMPLE
 from foundation_lab.recording.work.kinds import OBSERVED, REQUESTS, kind_of_rows, without_outcomes
 from foundation_lab.tables.roles.log_columns import LogColumns
 from foundation_lab.tables.roles.time_columns import holds_instants
+from foundation_lab.units.clock import clock_in
+from foundation_lab.units.formatting import count_text
+from foundation_lab.units.values import NUMBER, SECONDS, Formatter
 
 _SAVED_INDEX: Final = ("Unnamed: 0", "")
 """What pandas and polars call the row numbers that `to_csv` writes by default."""

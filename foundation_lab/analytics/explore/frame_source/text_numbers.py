@@ -9,12 +9,12 @@ import polars as pl
 
 from foundation_lab.analytics.subjects import measures_of
 from foundation_lab.analytics.unparsed_columns import measurements_as_text
-from foundation_lab.formatting import count_text
-from foundation_lab.presentation.prose import Note, code
+from foundation_lab.prose import Note, code
 from foundation_lab.tables.decimal_marks import SAMPLE, bare, fits
 from foundation_lab.tables.frame_table import FrameTable, UnreadableCell
 from foundation_lab.tables.headings import names_label
 from foundation_lab.tables.numbers import text_as_numbers
+from foundation_lab.units.formatting import count_text
 
 _PERCENTAGE: Final = r"^\s*(-?\d+(?:\.\d+)?)\s*%\s*$"
 _MISSING: Final = r"(?i)^\s*(?:|#?n/?a|nan|null|none)\s*$"

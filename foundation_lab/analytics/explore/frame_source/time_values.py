@@ -10,7 +10,7 @@ from foundation_lab._interface.literals import literal
 from foundation_lab.analytics.explore.frame_source.text_numbers import parse_numbers
 from foundation_lab.analytics.explore.user_call import UserCall
 from foundation_lab.analytics.unparsed_columns import on_date_order
-from foundation_lab.presentation.prose import Note, code
+from foundation_lab.prose import Note, code
 from foundation_lab.tables.frame_table import FrameTable, UnreadableCell, parse_dates, with_gaps_of
 from foundation_lab.tables.headings import DATES, DAY
 from foundation_lab.tables.roles.columns import find

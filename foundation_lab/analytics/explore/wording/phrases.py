@@ -5,17 +5,17 @@ from __future__ import annotations
 import re
 from typing import TYPE_CHECKING, Final
 
-from foundation_lab.formatting import first_few
 from foundation_lab.measures.metrics import LATENCIES, METRICS
 from foundation_lab.measures.open_figures import text_of
-from foundation_lab.presentation.prose import code
+from foundation_lab.prose import code
 from foundation_lab.recording.work.kinds import OBSERVED
+from foundation_lab.units.formatting import first_few
 
 if TYPE_CHECKING:
     from collections.abc import Iterable
 
     from foundation_lab.analytics.explore.subjects import Label
-    from foundation_lab.presentation.values import Formatter
+    from foundation_lab.units.values import Formatter
 
 LATENCY_EXCLUDES_FAILURES: Final = "latency excludes failures"
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Any
 
-from foundation_lab.formatting import count_text
+from foundation_lab.units.formatting import count_text
 
 if TYPE_CHECKING:
     from foundation_lab.analytics.explore.survey import Survey

@@ -5,9 +5,9 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Final, NamedTuple
 
 from foundation_lab.analytics.streams.unfinished import Unfinished
-from foundation_lab.formatting import count_text, first_few, joined
-from foundation_lab.presentation.prose import code
+from foundation_lab.prose import code
 from foundation_lab.recording.work.kinds import LATENCY, quantity_of
+from foundation_lab.units.formatting import count_text, first_few, joined
 
 if TYPE_CHECKING:
     from collections.abc import Sequence

@@ -15,7 +15,7 @@ from typing import Final
 
 import polars as pl
 
-from foundation_lab._commands.shell import quoted
+from foundation_lab._shell_hints.shell import quoted
 from foundation_lab.formats.logs.layouts.compiling import ANY_PREFIX, START_OF_WORD, LineFormat
 from foundation_lab.formats.logs.layouts.variables import NUMBER
 from foundation_lab.recording.texts.field_names import is_private

@@ -24,12 +24,12 @@ from typing import TYPE_CHECKING
 
 import polars as pl
 
-from foundation_lab.instants import reached
 from foundation_lab.recording.entities.steps import STEP_SCHEMA
 from foundation_lab.recording.entities.tables import once_per_recording
 from foundation_lab.recording.excerpt import whole_run
 from foundation_lab.recording.work.declared.span_table import span_table
 from foundation_lab.telemetry.context import ABANDONED_FOR
+from foundation_lab.units.instants import reached
 
 if TYPE_CHECKING:
     from collections.abc import Iterator

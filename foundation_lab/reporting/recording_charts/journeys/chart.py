@@ -5,13 +5,12 @@ from __future__ import annotations
 import math
 from typing import TYPE_CHECKING, Final
 
-from foundation_lab.formatting import duration_text, number_text, unit_of
+from foundation_lab.charts.drawing.canvas import empty_chart
+from foundation_lab.charts.drawing.marks import Bars, Marker, Points
+from foundation_lab.charts.drawing.texts import shortened
+from foundation_lab.charts.palette import BLUE, OUTCOME_COLOURS, PURPLE, RED, SKY, outcome_style
 from foundation_lab.recording.excerpt import whole_run
 from foundation_lab.recording.time_units import has_unknown_unit
-from foundation_lab.reporting.drawing.canvas import empty_chart
-from foundation_lab.reporting.drawing.marks import Bars, Marker, Points
-from foundation_lab.reporting.drawing.texts import shortened
-from foundation_lab.reporting.palette import BLUE, OUTCOME_COLOURS, PURPLE, RED, SKY, outcome_style
 from foundation_lab.reporting.recording_charts import waterfall_rows as layout
 from foundation_lab.reporting.recording_charts.journeys import simulated, traced
 from foundation_lab.reporting.recording_charts.journeys.legs import (
@@ -22,13 +21,14 @@ from foundation_lab.reporting.recording_charts.journeys.legs import (
     Leg,
     arranged,
 )
+from foundation_lab.units.formatting import duration_text, number_text, unit_of
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator
 
+    from foundation_lab.charts.drawing.chart import Chart
     from foundation_lab.recording.recording import Recording
     from foundation_lab.recording.schema import Facts
-    from foundation_lab.reporting.drawing.chart import Chart
 
 _COLOURS: Final = {WAITING: SKY, RETRY_DELAY: PURPLE, IN_FLIGHT: BLUE}
 

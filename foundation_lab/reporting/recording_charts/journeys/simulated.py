@@ -10,6 +10,7 @@ import polars as pl
 from foundation_lab.analytics.analyses.breakdown.nodes import MESSAGE, WAIT, Node
 from foundation_lab.analytics.analyses.breakdown.tree import Tree
 from foundation_lab.analytics.analyses.breakdown.waits import waits_of
+from foundation_lab.charts.drawing.texts import call_name
 from foundation_lab.measures.items import ROUNDING
 from foundation_lab.recording.entities import steps as entity_steps
 from foundation_lab.recording.excerpt import whole_run
@@ -19,7 +20,6 @@ from foundation_lab.recording.work.declared import span_steps
 from foundation_lab.recording.work.journeys import parts
 from foundation_lab.recording.work.journeys.origins import origins_of, sequences
 from foundation_lab.recording.work.kinds import JOURNEYS, PROCESSES, Work, has_entities
-from foundation_lab.reporting.drawing.texts import call_name
 from foundation_lab.reporting.recording_charts.journeys import traced
 from foundation_lab.reporting.recording_charts.journeys.legs import (
     IN_FLIGHT,

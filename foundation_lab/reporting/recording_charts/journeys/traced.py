@@ -12,13 +12,13 @@ from typing import TYPE_CHECKING
 import polars as pl
 
 from foundation_lab.analytics.calls.call_trees import request_calls
+from foundation_lab.charts.drawing.texts import call_name
 from foundation_lab.measures.items import ROUNDING
 from foundation_lab.recording.storage.row_numbers import ends_of_chains
 from foundation_lab.recording.traces.attributes import shown_calls
 from foundation_lab.recording.traces.call_table import served_calls
 from foundation_lab.recording.work.declared.span_table import span_table
 from foundation_lab.recording.work.kinds import MESSAGES, Work
-from foundation_lab.reporting.drawing.texts import call_name
 from foundation_lab.reporting.recording_charts.journeys.legs import (
     IN_FLIGHT,
     RETRY_DELAY,

@@ -5,9 +5,9 @@ from __future__ import annotations
 import threading
 from typing import Any, Final
 
-from foundation_lab.formatting import first_few
 from foundation_lab.simulation.asyncio_loop.clocks.real_threads import waits_for_its_turn
 from foundation_lab.simulation.patching.originals import TOOLS
+from foundation_lab.units.formatting import first_few
 
 _UNINVOLVED: Final = TOOLS | {"anyio", "foundation_lab", "IPython", "rich", "tqdm"}
 """Packages whose threads do no work for a simulation; see `anyio_workers`."""

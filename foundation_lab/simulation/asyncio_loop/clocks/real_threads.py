@@ -21,7 +21,6 @@ from math import inf
 from typing import TYPE_CHECKING, Any, Final
 
 from foundation_lab.errors import DoubtfulRuntimeWarning, warn
-from foundation_lab.instants import reached
 from foundation_lab.simulation.asyncio_loop.blocking import block_the_loop, can_block_the_loop
 from foundation_lab.simulation.asyncio_loop.clocks.thread_waits import (
     PARTICIPANTS,
@@ -46,6 +45,7 @@ from foundation_lab.simulation.patching.dispatch import (
 from foundation_lab.simulation.patching.originals import acquire_really, new_lock, running_thread
 from foundation_lab.simulation.patching.patches import undone_by
 from foundation_lab.simulation.patching.time_functions import length_of_sleep
+from foundation_lab.units.instants import reached
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator

@@ -7,9 +7,9 @@ from typing import TYPE_CHECKING, Final
 
 import msgspec
 
-from foundation_lab.instants import reached
-from foundation_lab.quantities import PositiveSeconds, Seconds, convert_fields
 from foundation_lab.simulation.asyncio_loop.network.disturbed import DELAY, GAP, disturbs_data
+from foundation_lab.units.instants import reached
+from foundation_lab.units.quantities import PositiveSeconds, Seconds, convert_fields
 
 if TYPE_CHECKING:
     from foundation_lab.simulation.asyncio_loop.network.memory import MemoryNetwork

@@ -18,7 +18,7 @@ from foundation_lab import (
     poisson,
     ramp,
 )
-from foundation_lab.formatting import share_text
+from foundation_lab.units.formatting import share_text
 
 
 def depot(seed=1, load=0.3, spells=()):

@@ -9,7 +9,7 @@ from scipy import stats
 from foundation_lab.analytics.analyses.trends.findings import find_trends
 from foundation_lab.analytics.analyses.trends.history import Topic, history_of, pooled
 from foundation_lab.analytics.analyses.trends.templates import Shape
-from foundation_lab.presentation.values import SECONDS
+from foundation_lab.units.values import SECONDS
 from tests.analytics.analyses.trends.work import as_work
 
 TIMES = np.arange(400.0)

@@ -3,7 +3,7 @@
 import polars as pl
 import pytest
 
-from foundation_lab._commands.shell import quoted
+from foundation_lab._shell_hints.shell import quoted
 from foundation_lab.formats.logs.layouts.compiling import compile_expression, compile_format
 from foundation_lab.formats.logs.layouts.explaining import (
     explain_misfit,

@@ -11,7 +11,7 @@ import pytest
 
 from foundation_lab.testing import watchdog
 from foundation_lab.testing.plugin.pacing import pace
-from tests.systems import has, needs, not_on_windows
+from tests.platforms import has, needs, not_on_windows
 from tests.testing.race_search.programs import POOL, STOCK, replay_of, run
 
 pytest_plugins = ["pytester"]

@@ -1,0 +1,163 @@
+"""`lab.overview`, which reads its input as the analyses do, and assembles the result."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Sequence
+from dataclasses import replace
+from functools import partial
+from typing import TYPE_CHECKING, Any, Final, NamedTuple
+
+from foundation_lab._interface.suggestions import explains_keywords
+from foundation_lab.analytics.explore.dispatch import survey_of
+from foundation_lab.analytics.explore.query import Query, as_names
+from foundation_lab.analytics.explore.survey import Survey
+from foundation_lab.analytics.explore.windows import Windows
+from foundation_lab.analytics.overview import tables
+from foundation_lab.analytics.overview.faults import lanes_of
+from foundation_lab.analytics.overview.observing import observe_run, run_of
+from foundation_lab.analytics.overview.result import Overview
+from foundation_lab.analytics.overview.runs import Runs
+from foundation_lab.analytics.runs import RUN, Sweep
+from foundation_lab.charts.drawing.scales import round_step
+from foundation_lab.recording.inputs import opens_paths
+from foundation_lab.recording.recording import Recording
+from foundation_lab.recording.work.kinds import LEADERLESS
+
+if TYPE_CHECKING:
+    from foundation_lab.analytics.explore.query import Data, Names
+    from foundation_lab.analytics.explore.source import Source
+    from foundation_lab.analytics.explore.windows import Length
+    from foundation_lab.units.clock import Clock, Moment
+
+_WINDOWS: Final = 60
+"""The most windows by default. Each is then about three pixels wide."""
+
+
+@explains_keywords
+@opens_paths
+def overview(
+    data: Data,
+    *,
+    stream: Names = None,
+    start: Moment | None = None,
+    end: Moment | None = None,
+    window: Length | None = None,
+) -> Overview:
+    """Show every objective, stream and resource of a run, or of several runs or settings.
+
+    The headline lists each missed objective. The table has each limit and its verdict in the cell
+    that it limits. The grid has the load, error rate, latency and work in flight of each stream,
+    and the utilisation, wait and queue length of each resource. With more than 16 rows, it is a
+    heat map. Nothing is ranked, tested or rerun.
+
+    Args:
+        data: A recording, the path of a saved run or a log, a dataframe of requests, a dict of
+            these, or the results of `lab.sweep`. A sweep pools the work of each setting's seeds,
+            and averages their resources.
+        stream: Streams to include. Defaults to all streams.
+        start: Include only work that started at or after this time, such as ``120`` (seconds),
+            ``"2m"`` or ``"12:05"``. Objectives are still judged over their own periods.
+        end: Include only work that started before this time.
+        window: Window size of the grid, such as ``"2s"``. By default, there are up to 60 windows.
+
+    Returns:
+        A result with the usual members and three polars dataframes. Times are in seconds, and `run`
+        is the dict's key, the setting, or else the run's name.
+
+        - `frame`: `run`, `stream`, `count`, `failed`, `in_flight`, `error_rate`, `throughput`,
+          `p50`, `p95` and `p99`, as in `percentiles`. `in_flight` is the work that was unfinished
+          at the end of the period. It is null for a log, which has no rows for such work.
+        - `resources`: `run`, `resource`, `utilisation`, `mean_wait` and `mean_queue`, as in
+          `analytics.resource_usage`. A SimPy store also has `mean_item_wait`, its time in store,
+          and `mean_level`.
+        - `series`: `run`, `kind` (``stream`` or ``resource``), `name`, `metric`, `start`, `end` and
+          `value`. A stream has `arrivals` per second, `throughput`, `error_rate`, `p50`, `p99` and
+          the mean `in_flight`. Throughput belongs to the window in which work ended, and outcomes
+          to that in which it started.
+
+        A figure that work of unknown outcome leaves open is null, and has its bounds in further
+        columns, such as `p99_at_least` and `p99_at_most`.
+
+    Raises:
+        ValueError: If a name is unknown, the selection is empty, the data has no work with
+            timestamps, or there would be more than 200,000 windows in total.
+
+    Examples:
+        >>> from foundation_lab import lab
+        >>> run = lab.run("first_run", until=10)
+        >>> lab.overview(run).frame["stream"].to_list()
+        ['shop']
+        >>> other = lab.replay(run, seed=2)
+        >>> figure = lab.overview({"first": run, "second": other}, window="1s").plot()
+
+    See Also:
+        `impact` measures what each fault caused, and `compare` tests a difference between runs.
+    """
+    query = Query(as_names(stream), start=start, end=end, windows=Windows.of(window, None))
+    return overview_of(data, query)
+
+
+def overview_of(
+    data: Any, query: Query, *, for_report: bool = False, clock: Clock | None = None
+) -> Overview:
+    """Implement `overview`.
+
+    A report may choose the `clock`, and leaves out the resources of a run too large to sort.
+    """
+    query = replace(query, optional=(LEADERLESS.name,))
+    is_sweep = isinstance(data, Sweep)
+    # All runs share their windows, so their periods must be known first.
+    survey = survey_of(
+        "overview", data, query, partial(_with_work, clock=clock, keeps=not is_sweep)
+    )
+    scopes = [variant.scope for variant in survey.variants]
+    origin = min(map(query.origin_in, scopes))
+    length = max(scope.period[1] for scope in scopes) - origin
+    if (windows := query.windows) is None:
+        windows = Windows(width := round_step(length, _WINDOWS), width)
+    else:
+        sizes = [size for one in survey.variants for run in one.replicates for size in run.sizes]
+        windows.require_few(length, sizes)
+
+    observe = partial(observe_run, origin=origin, windows=windows, for_report=for_report)
+    if is_sweep:
+        observed = survey_of("overview", data, query, partial(observe, runs=len(data)))
+        every = [
+            run_of(one.name or data.name, one.scope, one.replicates, origin, windows, is_sweep=True)
+            for one in observed.variants
+        ]
+    else:
+        each = [observe(variant.replicates[0].source) for variant in survey.variants]
+        every = [
+            run_of(label, seen.run.scope, [seen], origin, windows, is_sweep=False)
+            for label, seen in zip(_labels(data, survey), each, strict=True)
+        ]
+    lanes = lanes_of([(run.label, run.lanes) for run in every])
+    runs = Runs(every, lanes, origin, windows, is_sweep)
+    cards = tables.cards_of(runs, survey, data._objectives if is_sweep else None)
+    return Overview._of(runs, cards, tables.details_of(runs))
+
+
+class _Checked(NamedTuple):
+    """The amount of work in each stream of a run, and the run unless it is in a sweep's worker."""
+
+    sizes: Sequence[int]
+    source: Any
+
+
+def _with_work(source: Source, clock: Clock | None, *, keeps: bool) -> _Checked:
+    source.require_times()
+    if not all(subject.label.noun for subject in source.subjects):
+        raise ValueError(
+            "An overview needs requests or other work, but this data has only time series. Use "
+            "lab.plot to draw them, or lab.read to import a log of requests."
+        )
+    write = replace(source.scope.write, clock=clock or source.scope.write.clock)
+    source = replace(source, scope=replace(source.scope, write=write))
+    return _Checked([len(one.work) for one in source.subjects], source if keeps else None)
+
+
+def _labels(data: Any, survey: Survey[Any]) -> list[Any]:
+    if isinstance(data, Mapping):
+        return survey.settings[RUN].to_list()
+    return [data.facts.name if isinstance(data, Recording) else "dataframe"]

@@ -1,0 +1,91 @@
+"""Examines each run, in its worker if it belongs to a sweep, and joins a setting's runs."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from typing import TYPE_CHECKING, Any, NamedTuple
+
+import numpy as np
+
+from foundation_lab.analytics.explore.query import Scope
+from foundation_lab.analytics.explore.replicates import small_enough
+from foundation_lab.analytics.explore.windows import Windows
+from foundation_lab.analytics.objectives.slos.table import verdict_table
+from foundation_lab.analytics.overview import tables
+from foundation_lab.analytics.overview.faults import lanes_in
+from foundation_lab.analytics.overview.limits import Limits
+from foundation_lab.analytics.overview.pooling import summed_processes, tracks_of
+from foundation_lab.analytics.overview.runs import Run
+from foundation_lab.analytics.overview.tracks import resource_tracks, stream_tracks
+from foundation_lab.analytics.usage.reading import is_too_large
+from foundation_lab.measures.periods import windows_between
+from foundation_lab.measures.study import Replicate, Study
+from foundation_lab.recording.entities.counts import process_counts
+from foundation_lab.recording.recording import Recording
+
+if TYPE_CHECKING:
+    from foundation_lab.analytics.explore.source import Source
+    from foundation_lab.measures.items import Numbers
+
+
+class Observed(NamedTuple):
+    """One run, whose streams still lack their metrics, and its work."""
+
+    run: Run
+    work: Replicate
+
+
+def observe_run(
+    source: Source, origin: float, windows: Windows, *, for_report: bool, runs: int = 1
+) -> Observed:
+    """Examine one of some `runs`, whose windows begin at `origin`."""
+    (number, edges), limits = _edges(source.scope, origin, windows), Limits(source)
+    tracks = list(stream_tracks(source, edges, limits))
+    run = Run(None, source.scope, number, edges, tracks, limits.verdicts, [], {}, [], [])
+    if isinstance(recording := source.data, Recording):
+        problems, verdicts = tables.problems_of(recording.facts), verdict_table(recording)
+        if for_report and is_too_large(recording):
+            problems.append("resources are left out of the overview of so large a run")
+        else:
+            tracks += resource_tracks(recording, edges, limits)
+        run = run._replace(
+            problems=problems,
+            processes=process_counts(recording, *source.scope.period),
+            lanes=list(lanes_in(source)),
+            cautions=verdicts.card.cautions if verdicts else [],
+        )
+    return Observed(run, small_enough(source, windows_between(edges).tolist(), runs))
+
+
+def run_of(
+    label: Any,
+    scope: Scope,
+    observed: Sequence[Observed],
+    origin: float,
+    windows: Windows,
+    *,
+    is_sweep: bool,
+) -> Run:
+    """Return a run with the metrics of its streams, or all the seeds of a setting as one."""
+    seeds, study = [one.run for one in observed], Study([one.work for one in observed])
+    number, edges = _edges(scope, origin, windows)
+    tracks = list(tracks_of([seed.tracks for seed in seeds], study, edges))
+    run = seeds[0]._replace(label=label, scope=scope, first_window=number, edges=edges)
+    if not is_sweep:
+        return run._replace(tracks=tracks)
+    lanes = [lane for lane in run.lanes if all(lane in seed.lanes for seed in seeds)]
+    differ = any(len(seed.lanes) > len(lanes) for seed in seeds)
+    return run._replace(
+        tracks=tracks,
+        verdicts=(),
+        problems=list(dict.fromkeys(text for seed in seeds for text in seed.problems)),
+        processes=summed_processes([seed.processes for seed in seeds]),
+        lanes=lanes,
+        cautions=["faults whose times differ between seeds are not shown"] * differ,
+    )
+
+
+def _edges(scope: Scope, origin: float, windows: Windows) -> tuple[int, Numbers]:
+    """Return the number of a run's first window, and the edges of its windows."""
+    own, (first, last) = windows.over(scope.period, origin), scope.period
+    return min(own), np.array([*(start for start, _ in own.values()), last]).clip(first, last)

@@ -1,0 +1,132 @@
+"""The result of `lab.overview`."""
+
+from __future__ import annotations
+
+import math
+from dataclasses import dataclass, field, replace
+from typing import TYPE_CHECKING, Any, Final
+
+import polars as pl
+
+from foundation_lab.analytics.objectives.display import for_stdout
+from foundation_lab.analytics.overview.figure import chart_of
+from foundation_lab.analytics.overview.grid import grid_of
+from foundation_lab.analytics.overview.tables import STREAM_COLUMNS
+from foundation_lab.analytics.overview.tracks import OF_RESOURCES, OF_STORES, RESOURCE, STREAM
+from foundation_lab.analytics.overview.view import view_of
+from foundation_lab.analytics.runs import RUN
+from foundation_lab.analytics.tabular import Tabular
+from foundation_lab.documents.card import html_of
+from foundation_lab.measures.open_figures import bound_columns, without_open
+from foundation_lab.prose import sentence
+from foundation_lab.units.values import COUNT
+
+if TYPE_CHECKING:
+    from collections.abc import Mapping, Sequence
+
+    from foundation_lab.analytics.overview.runs import Runs
+    from foundation_lab.charts.drawing.chart import Chart
+    from foundation_lab.documents.card import Card
+    from foundation_lab.documents.view import View
+
+_SERIES: Final[dict[str, Any]] = {
+    **dict.fromkeys(("kind", "name", "metric"), pl.String),
+    **dict.fromkeys(("start", "end"), pl.List(pl.Float64)),
+}
+
+
+@dataclass(frozen=True, eq=False, repr=False)
+class Overview(Tabular):
+    """Every objective, stream and resource of some runs. See `lab.overview` for the columns.
+
+    A notebook shows the headline, the tables and the grid. `print` shows the headline and the
+    tables, and `plot` returns the grid as a plotly figure.
+
+    Attributes:
+        frame: One row per run and stream.
+        resources: One row per run and resource.
+        series: One row per run, stream or resource, metric and window.
+    """
+
+    frame: pl.DataFrame
+    resources: pl.DataFrame
+    series: pl.DataFrame
+    _runs: Runs = field(kw_only=True)
+    _cards: Sequence[Card] = field(kw_only=True)
+    _details: Sequence[Card] = field(kw_only=True)
+
+    @classmethod
+    def _of(cls, runs: Runs, cards: Sequence[Card], details: Sequence[Card]) -> Overview:
+        of_streams = {
+            name: pl.Int64 if unit == COUNT else pl.Float64
+            for name, (_, unit) in STREAM_COLUMNS.items()
+        }
+        of_resources = dict.fromkeys([*OF_RESOURCES, *OF_STORES], pl.Float64)
+        frames = _totals(runs, STREAM, of_streams), _totals(runs, RESOURCE, of_resources)
+        return cls(*frames, _series(runs), _runs=runs, _cards=cards, _details=details)
+
+    @property
+    def headline(self) -> str:
+        """One sentence for each run, which lists every objective that it did not meet."""
+        return self._card.headline
+
+    @property
+    def cautions(self) -> tuple[str, ...]:
+        """Caveats that apply to this result, one sentence each."""
+        return tuple(map(sentence, self._card.cautions))
+
+    def __repr__(self) -> str:
+        return for_stdout("\n\n".join(card.text() for card in (*self._cards, *self._details)))
+
+    def _repr_html_(self) -> str:
+        return self._around(self._grid().output())
+
+    def _grid(self, page_period: tuple[float, float] | None = None) -> View:
+        return view_of(grid_of(self._runs), self._runs, page_period)
+
+    def _around(self, grid: str) -> str:
+        """Return the verdicts, the HTML of the grid, and then the tables that explain it."""
+        return html_of(self._cards) + grid + html_of(self._details)
+
+    @property
+    def _card(self) -> Card:
+        return self._cards[0]
+
+    def _chart(self, *, title: str | None = None) -> Chart:
+        """Return the chart that `lab.plot` draws."""
+        chart = chart_of(grid_of(self._runs), self._runs)
+        return chart if title is None else replace(chart, title=str(title))
+
+
+def _totals(runs: Runs, kind: str, schema: Mapping[str, Any]) -> pl.DataFrame:
+    pairs = runs.rows(kind)
+    columns: dict[str, list[Any]] = {kind: [track.name for _, track in pairs]}
+    bounds = []
+    for name, dtype in schema.items():
+        values = [track.totals[name] for _, track in pairs]
+        columns[name] = [
+            None if one is None or math.isnan(one) else one for one in without_open(values)
+        ]
+        bounds += bound_columns(name, values, dtype)
+    frame = pl.DataFrame(columns, {kind: pl.String, **schema}).hstack(bounds)
+    return frame.insert_column(0, _labels(runs, [run.label for run, _ in pairs]))
+
+
+def _series(runs: Runs) -> pl.DataFrame:
+    labels, rows, every = [], [], list[float]()
+    for run in runs.every:
+        edges = run.edges.tolist()
+        for track in run.tracks:
+            for metric, values in track.windows.items():
+                labels.append(run.label)
+                rows.append((track.kind, track.name, metric, edges[:-1], edges[1:]))
+                every += values
+    nested = pl.DataFrame(rows, _SERIES, orient="row").insert_column(0, _labels(runs, labels))
+    value = pl.Series("value", without_open(every), pl.Float64).fill_nan(None)
+    return nested.explode("start", "end").hstack(
+        [value, *bound_columns("value", every, pl.Float64)]
+    )
+
+
+def _labels(runs: Runs, labels: Sequence[Any]) -> pl.Series:
+    return pl.Series(RUN, labels, pl.Series([runs.every[0].label]).dtype)

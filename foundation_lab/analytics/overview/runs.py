@@ -1,0 +1,100 @@
+"""Everything that an overview shows, without the recordings that it came from."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+from typing import TYPE_CHECKING, Any, NamedTuple
+
+from foundation_lab.units.clock import Clock
+
+if TYPE_CHECKING:
+    from collections.abc import Mapping, Sequence
+
+    from foundation_lab.analytics.explore.query import Scope
+    from foundation_lab.analytics.explore.subjects import Label
+    from foundation_lab.analytics.explore.windows import Windows
+    from foundation_lab.analytics.objectives.verdicts import Verdict
+    from foundation_lab.analytics.overview.faults import Lane
+    from foundation_lab.analytics.overview.tracks import Track
+    from foundation_lab.analytics.stats.floats import Numbers
+    from foundation_lab.units.values import Formatter
+
+
+class Run(NamedTuple):
+    """One run, or the pooled seeds of one setting.
+
+    Attributes:
+        label: Its key in the dict, its setting, or else its name.
+        scope: Its period, and the formatter for its values.
+        first_window: The number of windows of other runs before its first one.
+        edges: The start of each of its windows, and the end of the last.
+        tracks: Its streams, followed by its resources.
+        verdicts: Its objectives. Those of a sweep have a table of their own.
+        problems: Clauses on its defects and missing data.
+        processes: The counts of each process function of a SimPy model.
+        lanes: Its faults, other than those that differ between its seeds.
+        cautions: Caveats on its objectives and its faults.
+    """
+
+    label: Any
+    scope: Scope
+    first_window: int
+    edges: Numbers
+    tracks: Sequence[Track]
+    verdicts: Sequence[Verdict]
+    problems: Sequence[str]
+    processes: Mapping[str, Mapping[str, int | None]]
+    lanes: Sequence[Lane]
+    cautions: Sequence[str]
+
+
+class Runs(NamedTuple):
+    """The runs, their faults, and the windows that they share from the time `origin` on."""
+
+    every: Sequence[Run]
+    lanes: Sequence[Lane]
+    origin: float
+    windows: Windows
+    is_sweep: bool = False
+
+    @property
+    def are_several(self) -> bool:
+        """Whether tables and legends must name the runs."""
+        return len(self.every) > 1
+
+    @property
+    def labels(self) -> list[Label]:
+        """The label of each stream of each run."""
+        return [track.details.label for run in self.every for track in run.tracks if track.details]
+
+    @property
+    def period(self) -> tuple[float, float]:
+        """The ends of the time axis, which has a length even if the data has a single timestamp."""
+        last = max(float(run.edges[-1]) for run in self.every)
+        return self.origin, last if last > self.origin else self.origin + self.windows.length
+
+    @property
+    def window_count(self) -> int:
+        """The number of windows on the time axis."""
+        return max(run.first_window + len(run.edges) - 1 for run in self.every)
+
+    @property
+    def write(self) -> Formatter:
+        """The formatter for the time axis. Runs of different dates count from their starts."""
+        write = replace(self.every[0].scope.write, decimals=self.windows.decimals)
+        if len({run.scope.write.clock.start for run in self.every}) > 1:
+            return replace(write, clock=Clock(None, self.period[1]))
+        return write
+
+    def by_name(self, kind: str) -> dict[str, list[tuple[Run, Track]]]:
+        """Return the streams or the resources in their own order, each with its runs."""
+        found: dict[str, list[tuple[Run, Track]]] = {}
+        for run in self.every:
+            for track in run.tracks:
+                if track.kind == kind:
+                    found.setdefault(track.name, []).append((run, track))
+        return found
+
+    def rows(self, kind: str) -> list[tuple[Run, Track]]:
+        """Return the rows of a table, in which the runs of each name are adjacent."""
+        return [pair for pairs in self.by_name(kind).values() for pair in pairs]

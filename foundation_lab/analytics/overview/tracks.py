@@ -1,0 +1,196 @@
+"""What an overview needs from a run's events: its resources, and the details of its streams."""
+
+from __future__ import annotations
+
+from collections import defaultdict
+from dataclasses import replace
+from functools import cache
+from typing import TYPE_CHECKING, Any, Final, NamedTuple
+
+import numpy as np
+import polars as pl
+
+from foundation_lab.analytics.named_series.grid import Grid
+from foundation_lab.analytics.overview.limits import Limit, Limits
+from foundation_lab.analytics.queues.resource_usage import between_edges, existing
+from foundation_lab.analytics.usage.history import WITHOUT_SLOTS
+from foundation_lab.analytics.usage.reading import Usage
+from foundation_lab.charts.request_ids import KIND, tooltips_of
+from foundation_lab.measures.items import ROUNDING, State
+from foundation_lab.recording.recording import Recording
+from foundation_lab.recording.texts.redaction import shown_error, shown_errors
+
+if TYPE_CHECKING:
+    from collections.abc import Callable, Iterator, Mapping, Sequence
+
+    from foundation_lab.analytics.explore.source import Source
+    from foundation_lab.analytics.explore.subjects import Label, Subject
+    from foundation_lab.analytics.stats.floats import Numbers
+    from foundation_lab.measures.items import Items
+    from foundation_lab.recording.work.kinds import Work
+
+STREAM: Final = "stream"
+RESOURCE: Final = "resource"
+
+OF_RESOURCES: Final = ("utilisation", "mean_wait", "mean_queue")
+OF_STORES: Final = ("mean_item_wait", "mean_level")
+"""The further metrics of a SimPy store."""
+
+_AFTER_THE_RUN: Final = {
+    State.STUCK: "stuck",
+    State.LATE_FAILED: "after the run",
+    State.OVERDUE: "possibly stuck",
+}
+
+_START: Final = pl.col("time") - pl.col("duration").fill_null(0)
+
+
+class Failures(NamedTuple):
+    """The work that failed with one error, and the times of the first and the last failure."""
+
+    error: str
+    total: int
+    first: float
+    last: float
+
+
+class Details(NamedTuple):
+    """What only a stream has.
+
+    Attributes:
+        failures: Its failures by error.
+        peak: The most work in flight, and when it was first reached; ``None`` without durations.
+        slowest: The arguments of `lab.plot` for the slowest success, by the number of its window.
+        label: What its durations are.
+    """
+
+    failures: Sequence[Failures]
+    peak: tuple[int, float] | None
+    slowest: Mapping[int, str]
+    label: Label
+
+
+class Track(NamedTuple):
+    """One stream or resource in one run or setting.
+
+    Attributes:
+        kind: `STREAM` or `RESOURCE`.
+        name: Its name.
+        totals: Its metrics over the whole period.
+        windows: Its metrics in each window.
+        limits: Its objectives.
+        details: What else is known of a stream.
+        unfinished: The number of each window's items that have no known outcome.
+    """
+
+    kind: str
+    name: str
+    totals: Mapping[str, Any]
+    windows: Mapping[str, Sequence[float]]
+    limits: Sequence[Limit]
+    details: Details | None = None
+    unfinished: Sequence[int] = ()
+
+
+def stream_tracks(source: Source, edges: Numbers, limits: Limits) -> Iterator[Track]:
+    """Yield each stream of `lab.percentiles`, still without the metrics that `measure` gives."""
+    rows_by_group = cache(_rows_by_group)
+    for subject in source.subjects:
+        rows, work = _finished_rows(subject, rows_by_group), subject.all_work
+        in_flight, peak = np.full(len(edges) - 1, np.nan), None
+        has_durations = not len(work) or not np.isnan(work.duration).all()
+        if has_durations and not work.lacks_earlier:
+            # Work from before the period may still be in flight.
+            parts = [work, *filter(None, [work.earlier])]
+            in_flight = np.sum([_mean_in_flight(part, edges) for part in parts], axis=0)
+            peak = _peak(parts, source.scope.period)
+        failures = _failures(subject, rows, source.data) if subject.label.has_outcomes else []
+        details = Details(failures, peak, _slowest(rows, edges), subject.label)
+        windows = {"in_flight": in_flight.tolist()}
+        yield Track(STREAM, subject.label.name, {}, windows, limits.of_stream(subject), details)
+
+
+def resource_tracks(run: Recording, edges: Numbers, limits: Limits) -> Iterator[Track]:
+    """Yield each resource of `analytics.resource_usage`."""
+    usage = replace(Usage.of(run), first=float(edges[0]), last=float(edges[-1]))
+    if not usage.history.resources:
+        return
+    over_time = between_edges(usage, edges).iter_slices(len(edges) - 1)
+    for totals, rows, exists in zip(usage.rows, over_time, existing(usage), strict=True):
+        if exists:
+            name, metrics, shown = totals["resource"], [*OF_RESOURCES], dict(totals)
+            if totals["kind"] == "store":
+                metrics += OF_STORES
+            shown["level"] = totals["mean_level"] if totals["kind"] in WITHOUT_SLOTS else None
+            if totals["kind"] != "resource":
+                shown["preempted"] = None
+            windows = {metric: rows[metric].to_numpy().tolist() for metric in metrics}
+            yield Track(RESOURCE, name, shown, windows, limits.of_resource(name))
+
+
+def _mean_in_flight(work: Items, edges: Numbers) -> Numbers:
+    ends = np.minimum(work.end, edges[-1])
+    with np.errstate(divide="ignore", invalid="ignore"):  # data with one timestamp has no length
+        return Grid(edges, edges[1] - edges[0]).under_way(np.minimum(work.start, ends), ends)[0]
+
+
+def _peak(parts: Sequence[Items], period: tuple[float, float]) -> tuple[int, float]:
+    """Return the most work in flight, and when. The count rises only when an item starts."""
+    first, last = period
+    times = np.append(first, parts[0].begun_in(first, last).start)
+    later = times + ROUNDING  # an item that ends as another starts does not overlap it
+    counts = np.sum(
+        [work.start.searchsorted(later) - work.sorted_ends.searchsorted(later) for work in parts], 0
+    )
+    return int(counts.max()), float(times[counts.argmax()])
+
+
+def _rows_by_group(work: Work) -> Mapping[tuple[object, ...], pl.DataFrame]:
+    rows = work.timings_with("error", "correlation_id").with_columns(
+        pl.lit(work.kind.name).alias(KIND)
+    )
+    return defaultdict(rows.clear, rows.partition_by("group", as_dict=True))
+
+
+def _finished_rows(
+    subject: Subject,
+    rows_by_group: Callable[[Work], Mapping[tuple[object, ...], pl.DataFrame]],
+) -> pl.DataFrame:
+    """Return the finished work that started in the period, with its errors and ids."""
+    stream = subject.stream
+    if stream is None or stream.is_pooled:
+        rows = subject.load_rows()
+        return rows if "error" in rows.columns else rows.with_columns(error=None)
+    rows = rows_by_group(stream.work)[stream.group,].with_columns(start=_START)
+    starts = subject.work.start
+    first, last = (starts[0], starts[-1]) if len(starts) else (np.inf, np.inf)
+    return rows.filter(pl.col("start").is_between(first - ROUNDING, last + ROUNDING))
+
+
+def _failures(subject: Subject, rows: pl.DataFrame, data: object) -> list[Failures]:
+    work, found = subject.work, []
+    for state, error in _AFTER_THE_RUN.items():
+        if len(starts := work.start[work.is_in(state)]):
+            found.append(Failures(error, len(starts), float(starts[0]), float(starts[-1])))
+    if not work.failures:
+        return found
+    failed = rows.filter(pl.col("outcome").cast(pl.String).ne_missing("ok"))
+    errors = failed["error"].cast(pl.String)
+    if isinstance(data, Recording):  # a message may quote a secret
+        errors = shown_errors(errors, data.facts)
+    else:
+        errors = errors.map_elements(shown_error, pl.String)
+    name = pl.coalesce(errors, pl.col("outcome").cast(pl.String), pl.lit("error")).alias("error")
+    by_error = failed.group_by(name).agg(pl.len(), first=pl.min("time"), last=pl.max("time"))
+    return [*found, *map(Failures._make, by_error.iter_rows())]
+
+
+def _slowest(rows: pl.DataFrame, edges: Numbers) -> dict[int, str]:
+    timed = rows.filter(pl.col("duration").is_not_null(), outcome="ok")
+    window = pl.Series("window", (edges[1:-1] - ROUNDING).searchsorted(timed["start"], "right"))
+    found = (
+        timed.with_columns(window)
+        .sort("duration", maintain_order=True)
+        .unique("window", keep="last")
+    )
+    return dict(zip(found["window"], tooltips_of(found), strict=False))

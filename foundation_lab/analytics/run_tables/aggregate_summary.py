@@ -1,0 +1,232 @@
+"""Summary of a run that kept aggregates instead of events.
+
+It has requests, objectives, durations and errors. It lacks everything that depends on the order of
+events, such as how long a circuit breaker was open, the use of a pool, or the times of faults.
+"""
+
+from __future__ import annotations
+
+import math
+from collections import Counter
+from typing import TYPE_CHECKING, NamedTuple
+
+import msgspec
+import polars as pl
+
+from foundation_lab.analytics.objectives.verdicts import Verdict, objectives_of_totals
+from foundation_lab.analytics.run_tables.failures import ERROR_FIELDS
+from foundation_lab.analytics.run_tables.incidents import of_kind
+from foundation_lab.analytics.run_tables.measures import Latency, latency_of
+from foundation_lab.analytics.run_tables.requests import TOTAL, Client, client_of, idle
+from foundation_lab.analytics.run_tables.summary import WITH_OWN_TABLES, Run, run_of
+from foundation_lab.measures.measure import measure
+from foundation_lab.measures.study import Study
+from foundation_lab.recording.work import from_aggregates
+from foundation_lab.recording.work.overdue import together
+from foundation_lab.telemetry import events
+
+if TYPE_CHECKING:
+    from collections.abc import Sequence
+
+    from foundation_lab.recording.aggregates.aggregates import Aggregates
+    from foundation_lab.recording.aggregates.sketch import Sample
+    from foundation_lab.recording.work.from_aggregates import CountedWork
+    from foundation_lab.telemetry.event import Event
+
+
+class CountedService(msgspec.Struct, frozen=True):
+    """A service.
+
+    Attributes:
+        name: Its name.
+        kind: Its kind: ``backend``, ``circuit_breaker``, ...
+        status: ``up`` or ``down`` at the end.
+        restarts: Number of restarts.
+        events: Number of emitted events by name, without ``foundation.service.*``. Of services with
+            the same name, each has the events of its own kind and those that belong to no kind.
+    """
+
+    name: str
+    kind: str
+    status: str
+    restarts: int
+    events: dict[str, int]
+
+
+class CountedDuration(msgspec.Struct, frozen=True):
+    """A field in seconds of one event of one service, such as `wait`."""
+
+    service: str
+    event: str
+    field: str
+    latency: Latency
+
+
+class CountedError(msgspec.Struct, frozen=True):
+    """The number of occurrences of an error in one event of one emitter."""
+
+    event: str
+    service: str | None
+    error: str
+    count: int
+
+
+class AggregateSummary(msgspec.Struct, frozen=True):
+    """The summary of a run's aggregates.
+
+    Attributes:
+        run: The run.
+        requests: The requests of all clients together.
+        clients: The requests of each client.
+        services: The services that started, and their events.
+        durations: All durations except those of requests, faults and alerts.
+        objectives: The objectives of the scenario, and whether they were met.
+        failures: The errors, most frequent first. An error that propagates through several services
+            counts once in each.
+        events: Number of events by name.
+    """
+
+    run: Run
+    requests: Client
+    clients: tuple[Client, ...]
+    services: tuple[CountedService, ...]
+    durations: tuple[CountedDuration, ...]
+    objectives: tuple[Verdict, ...]
+    failures: tuple[CountedError, ...]
+    events: dict[str, int]
+
+
+def summarise_aggregates(aggregates: Aggregates) -> AggregateSummary:
+    """Return the summary of the aggregates of a complete, partial or empty run.
+
+    The structs and units are like those of `foundation_lab.reporting.summarise`. Counts, means and
+    extremes are exact; quantiles have an error of at most 0.8 %.
+
+    Examples:
+        >>> from foundation_lab import lab
+        >>> from foundation_lab.reporting import summarise_aggregates
+        >>> summarise_aggregates(lab.aggregate("first_run", until=1)).requests.started
+        57
+    """
+    frames = _Frames(aggregates.occurrences(), aggregates.labels(), aggregates.frame())
+    total, by_client = requests_of(aggregates)
+    return AggregateSummary(
+        run=run_of(aggregates, *_horizon(aggregates)),
+        requests=total,
+        clients=by_client,
+        services=_services(frames),
+        durations=_durations(frames),
+        objectives=objectives_of_totals(aggregates.facts, by_client, total),
+        failures=_failures(frames),
+        events=aggregates.counts,
+    )
+
+
+def requests_of(aggregates: Aggregates) -> tuple[Client, tuple[Client, ...]]:
+    """Return the requests of all clients together and of each, without using a data frame."""
+    horizon, of_clients = _horizon(aggregates), from_aggregates.counted_requests(aggregates)
+    if not of_clients:
+        return idle(TOTAL, horizon[1] - horizon[0]), ()
+    last_end = from_aggregates.last_end(aggregates, from_aggregates.REQUESTS)
+    clients = tuple(_counted_client(name, [work], horizon) for name, work in of_clients.items())
+    return _counted_client(TOTAL, list(of_clients.values()), horizon, last_end), clients
+
+
+def counted_stream(aggregates: Aggregates, name: str, work: CountedWork) -> tuple[Client, Sample]:
+    """Return the figures of one stream, and the durations of its successes."""
+    client = _counted_client(name, [work], _horizon(aggregates))
+    return client, from_aggregates.sample_of(work.durations)
+
+
+def _counted_client(
+    name: str,
+    parts: Sequence[CountedWork],
+    horizon: tuple[float, float],
+    last_end: float = -math.inf,
+) -> Client:
+    """Return the figures of some work together. `last_end` is when any of it last ended."""
+    figures = measure(Study.of(dict(enumerate(part.tally for part in parts)), horizon))
+    tally, outcomes = figures.tally, Counter[str]()
+    for part in parts:
+        failures = 0 if part.ok is None else part.finished - part.ok
+        outcomes.update(part.outcomes or {"error": failures})
+    still_open = together((part.open_work for part in parts), last_end)
+    return client_of(
+        name,
+        tally,
+        figures.rows[0],
+        outcomes,
+        late=max(int((tally.latencies.size - tally.completed).item()), 0),
+        standstill=still_open.standstill,
+        total_age=still_open.total_age,
+    )
+
+
+class _Frames(NamedTuple):
+    """The three data frames of a run's aggregates."""
+
+    occurrences: pl.DataFrame
+    labels: pl.DataFrame
+    measurements: pl.DataFrame
+
+    def kinds(self, event: type[Event]) -> Counter[tuple[str, str]]:
+        """Return the number of events by service and value of the field `kind`."""
+        own = self.labels.filter(event=event.event_name, field="kind")
+        rows = own.select("service", "value", "count").iter_rows()
+        return Counter({(service, kind): count for service, kind, count in rows})
+
+
+def _horizon(aggregates: Aggregates) -> tuple[float, float]:
+    until = aggregates.facts.until
+    groups = [group for event in aggregates.counts for group in aggregates.groups(event)]
+    begin = min(aggregates.facts.since, min((each.first for each in groups), default=until))
+    return begin, max([until, *(each.last for each in groups)])
+
+
+def _services(frames: _Frames) -> tuple[CountedService, ...]:
+    e = events.service
+    started, restarted = frames.kinds(e.Started), frames.kinds(e.Restarted)
+    emitted: dict[str, dict[str, int]] = {}
+    for event, service, count in frames.occurrences.select("event", "service", "count").iter_rows():
+        emitted.setdefault(service, {})[event] = count
+    down = set(frames.kinds(e.Stopped) - restarted)
+    active = frames.kinds(events.fault.Injected) - frames.kinds(events.fault.Cleared)
+    down |= {
+        (name, kind)
+        for name, kind in started
+        if active[name, "outage"] and (kind == "backend" or (name, "backend") not in started)
+    }
+    starts = frames.occurrences.filter(event=e.Started.event_name).sort("first", "service")
+    order = starts["service"].to_list()
+    kinds: dict[str, list[str]] = {}
+    for name, kind in sorted(started, key=lambda each: order.index(each[0])):
+        kinds.setdefault(name, []).append(kind)
+    return tuple(
+        CountedService(
+            name=name,
+            kind=kind,
+            status="down" if (name, kind) in down else "up",
+            restarts=restarted[name, kind],
+            events=of_kind(emitted[name], kind, kinds[name]),
+        )
+        for name in kinds
+        for kind in kinds[name]
+    )
+
+
+def _durations(frames: _Frames) -> tuple[CountedDuration, ...]:
+    timed = frames.measurements.filter(
+        (pl.col("unit") == "s") & (pl.col("count") > 0) & pl.col("service").is_not_null()
+    )
+    return tuple(
+        CountedDuration(row["service"], row["event"], row["field"], latency_of(row))
+        for row in timed.sort("service", "event", "field").iter_rows(named=True)
+        if not row["event"].startswith(WITH_OWN_TABLES)
+    )
+
+
+def _failures(frames: _Frames) -> tuple[CountedError, ...]:
+    named = frames.labels.filter(pl.col("field").is_in(ERROR_FIELDS))
+    alike = named.sort("count", "event", "service", "value", descending=[True, False, False, False])
+    columns = alike.select("event", "service", "value", "count")
+    return tuple(CountedError(*row) for row in columns.iter_rows())

@@ -1,0 +1,177 @@
+"""A chart as data: panels with axes, the marks in them, and the faults and alerts of its time.
+
+A chart says what is shown, and a back end decides how. Reports use the SVG back end alone, because
+plotly takes longer to load than all other steps of a short run.
+"""
+
+from __future__ import annotations
+
+from dataclasses import KW_ONLY, dataclass, replace
+from typing import TYPE_CHECKING, Final, Literal, NamedTuple, TypeAlias
+
+from foundation_lab.charts.palette import GRID
+from foundation_lab.prose import plain, statement_of, statements_of
+
+if TYPE_CHECKING:
+    from collections.abc import Sequence
+
+    from foundation_lab.charts.drawing.marks import Guide, Mark, Value
+    from foundation_lab.units.formatting import Unit
+
+ScaleName: TypeAlias = Literal["linear", "log", "date", "category"]
+Arrangement: TypeAlias = Literal["stack", "group", "overlay"]
+"""Bars at the same place stand on each other, side by side, or in front of each other."""
+
+
+@dataclass(frozen=True)
+class Axis:
+    """An axis. Marks and `range` give plain values, also on a logarithmic scale.
+
+    Attributes:
+        title: What the axis shows, with the unit.
+        scale: How values become positions.
+        range: The values at the start and the end. For None, the axis ends just behind the data.
+        from_zero: Whether an automatic range includes 0.
+        is_reversed: Whether an automatic range runs from high to low, as rows are read.
+        categories: The order of the categories; by default that of their first use.
+        ticks: The values that are labelled; by default round ones.
+        tick_labels: The labels of `ticks`; by default the values.
+        step: The distance between automatic ticks.
+        most_ticks: The most ticks of a small panel, whose labels are small too.
+        grid: The colour of the grid lines, if there are any.
+        is_visible: Whether the axis has a grid and labels.
+        is_labelled: Whether its ticks have labels.
+        is_fixed: Whether zooming leaves the axis as it is.
+        is_timeline: Whether it spans the time of a recording, which a report labels by its clock.
+        drawn_in: The unit of time in the title of a horizontal axis, if its values are still
+            seconds. `Canvas.finish` converts them.
+        dated_by: For an axis of time, whether work is drawn at its ``start`` or at its ``end``.
+    """
+
+    title: str = ""
+    scale: ScaleName = "linear"
+    _: KW_ONLY
+    range: tuple[Value | None, Value | None] = (None, None)
+    from_zero: bool = False
+    is_reversed: bool = False
+    categories: Sequence[str] = ()
+    ticks: Sequence[Value] = ()
+    tick_labels: Sequence[str] = ()
+    step: float | None = None
+    most_ticks: int | None = None
+    grid: str | None = GRID
+    is_visible: bool = True
+    is_labelled: bool = True
+    is_fixed: bool = False
+    is_timeline: bool = False
+    drawn_in: Unit | None = None
+    dated_by: str = ""
+
+    @property
+    def full_title(self) -> str:
+        """The title as it is displayed."""
+        is_dated = self.title and self.dated_by
+        return f"{self.title}, work dated by its {self.dated_by}" if is_dated else self.title
+
+
+@dataclass(frozen=True)
+class Panel:
+    """A pair of axes.
+
+    Attributes:
+        heading: The text above the panel.
+        across: Its left and right edge, as shares of the area of all panels.
+        upward: Likewise, its lower and upper edge.
+        follows: The panel whose horizontal range this panel shares.
+        is_overlay: Whether it lies over the panel that it follows, and adds only a vertical axis.
+    """
+
+    x: Axis
+    y: Axis
+    heading: str = ""
+    _: KW_ONLY
+    across: tuple[float, float] = (0, 1)
+    upward: tuple[float, float] = (0, 1)
+    follows: int | None = None
+    is_overlay: bool = False
+
+
+class Fault(NamedTuple):
+    """An injected fault; `start` and `end` are positions on the time axis."""
+
+    kind: str
+    service: str
+    start: Value
+    end: Value
+
+
+class Alert(NamedTuple):
+    """An alert; `start` and `end` are positions on the time axis. It has no end while it fires."""
+
+    rule: str
+    description: str
+    start: Value
+    end: Value | None
+
+
+class Margins(NamedTuple):
+    """The pixels around the area of all panels."""
+
+    left: int = 60
+    right: int = 24
+    top: int = 80
+    bottom: int = 60
+
+
+USUAL_MARGINS: Final = Margins()
+
+
+@dataclass(frozen=True, eq=False, kw_only=True)
+class Chart:
+    """A chart; `Canvas` builds one.
+
+    Attributes:
+        title: The topic.
+        finding: What the data say about it. A picture has this as its title, and the topic below.
+            A report leaves it out, because it has its own findings.
+        notes: What the chart rests on and what it leaves out.
+        panels: The panels, from top to bottom.
+        marks: The data, in the order of drawing.
+        guides: Boxes, lines, texts and arrows.
+        faults: Shown as bands behind all panels.
+        alerts: Shown where they fire and where they are resolved.
+        bars: How bars at the same place are arranged.
+        has_joint_tooltip: Whether one tooltip lists all marks at a horizontal position.
+        height: The height in pixels.
+        width: The width in pixels; by default that of the page.
+        margins: The room for the title and the labels of the axes.
+    """
+
+    title: str
+    finding: str = ""
+    notes: Sequence[str] = ()
+    panels: Sequence[Panel]
+    marks: Sequence[Mark] = ()
+    guides: Sequence[Guide] = ()
+    faults: Sequence[Fault] = ()
+    alerts: Sequence[Alert] = ()
+    bars: Arrangement = "stack"
+    has_joint_tooltip: bool = False
+    height: int
+    width: int | None = None
+    margins: Margins = USUAL_MARGINS
+
+    def __post_init__(self) -> None:
+        """Drop the markup and the advice of sentences, since a picture shows neither."""
+        object.__setattr__(self, "finding", plain(statement_of(self.finding)))
+        object.__setattr__(self, "notes", tuple(map(plain, statements_of(self.notes))))
+
+    def dated_by(self, moment: str) -> Chart:
+        """Return the chart with time axes that say whether work is drawn at its start or end."""
+        panels = [replace(each, x=replace(each.x, dated_by=moment)) for each in self.panels]
+        return replace(self, panels=panels)
+
+    @property
+    def subtitle(self) -> str:
+        """The notes in one line."""
+        return " · ".join(self.notes)

@@ -1,0 +1,94 @@
+"""The title and the subtitle of a picture, in lines that fit. Neither plotly nor SVG wraps text."""
+
+from __future__ import annotations
+
+import re
+from dataclasses import replace
+from typing import TYPE_CHECKING, Final
+
+from foundation_lab.charts.drawing.texts import (
+    LONGEST_TOOLTIP,
+    shortened,
+    text_height,
+    text_width,
+)
+
+if TYPE_CHECKING:
+    from collections.abc import Iterable, Iterator
+
+    from foundation_lab.charts.drawing.chart import Chart
+
+TITLE_SIZE: Final = 18
+SUBTITLE_SIZE: Final = 12
+
+_WIDTH: Final = 760
+"""The pixels of a line by `text_width`. Real text is a tenth narrower, and with its indentation
+fits a cell of JupyterLab beside the file browser, in a window of 1,200 pixels."""
+
+_SLACK: Final = 1.2
+"""Lines of about equal length may be longer than their mean by this factor, which is a word."""
+
+_BETWEEN_WORDS: Final = re.compile(r" (?!(?:[mµ]?s|min|h|%)(?!\w))")
+"""Matches a space that does not stand before a unit."""
+
+
+def with_heading_wrapped(chart: Chart) -> Chart:
+    """Return a chart with its finding as the title, and with room for all lines of its heading."""
+    title, notes = chart.title, chart.notes
+    if chart.finding:
+        title, notes = chart.finding, (chart.title, *chart.notes)
+    lines = _wrapped([title], TITLE_SIZE), _wrapped(notes, SUBTITLE_SIZE)
+    # A chart that was read from a figure has its lines already, and the room for them.
+    room = round(_height(*lines) - _height(title, "".join(notes)))
+    return replace(
+        chart,
+        title=lines[0],
+        finding="",
+        notes=[lines[1]],
+        height=chart.height + room,
+        margins=chart.margins._replace(top=chart.margins.top + room),
+    )
+
+
+def _height(title: str, subtitle: str) -> float:
+    return text_height(title, TITLE_SIZE) + text_height(subtitle, SUBTITLE_SIZE)
+
+
+def _wrapped(texts: Iterable[str], size: float) -> str:
+    """Return some texts in lines; each is broken only if it needs more than a line for itself."""
+    lines: list[str] = []
+    for text in filter(None, texts):
+        if lines and text_width(joined := f"{lines[-1]} · {text}", size) <= _WIDTH:
+            lines[-1] = joined
+        else:
+            lines += [line for given in text.split("\n") for line in _lines(given, size)]
+    return "\n".join(lines)
+
+
+def _lines(text: str, size: float) -> list[str]:
+    """Return the fewest lines for a text; the last one is not left with a single word."""
+    words = _BETWEEN_WORDS.split(shortened(text, LONGEST_TOOLTIP))
+    full = _filled(words, size, _WIDTH)
+    even = _filled(words, size, min(_WIDTH, _SLACK * text_width(text, size) / len(full)))
+    return [piece for line in min(even, full, key=len) for piece in _pieces(line, size)]
+
+
+def _filled(words: list[str], size: float, width: float) -> list[str]:
+    lines = words[:1]
+    for word in words[1:]:
+        if text_width(f"{lines[-1]} {word}", size) <= width:
+            lines[-1] += f" {word}"
+        else:
+            lines.append(word)
+    return lines
+
+
+def _pieces(line: str, size: float) -> Iterator[str]:
+    """Yield a line in as many parts as it needs, since a single word may be too long."""
+    start = 0
+    if text_width(line, size) > _WIDTH:
+        for end in range(1, len(line)):
+            if text_width(line[start : end + 1], size) > _WIDTH:
+                yield line[start:end]
+                start = end
+    yield line[start:]

@@ -1,0 +1,98 @@
+"""Names and tooltips in charts, as plain text, and the room that a text needs."""
+
+from __future__ import annotations
+
+import unicodedata
+from collections.abc import Iterable
+from typing import Any, Final
+
+from foundation_lab.recording.work.kinds import Kind, words_for
+from foundation_lab.units.formatting import duration_text, first_few, moment_text
+
+LONGEST_NAME: Final = 40
+"""The number of characters of a name at which a line of the legend still has room for three."""
+
+LONGEST_ROW_NAME: Final = 28
+"""The number of characters at which names of rows take a quarter of a printed page's width."""
+
+LONGEST_TITLE: Final = 100
+"""The number of characters that fit in one line above a panel or below an axis."""
+
+LONGEST_TOOLTIP: Final = 400
+"""A limit that only keeps absurd names from filling the screen."""
+
+SHARE_BEFORE: Final = {"left": 0, "center": 0.5, "right": 1, "top": 0, "middle": 0.5, "bottom": 1}
+"""The share of a text that lies left of each side, and above each edge."""
+
+_MOST_NAMES: Final = 3
+"""The faults, alert rules or streams that fit into one line."""
+
+_USUAL_CHARACTER: Final = 0.64
+"""The width of a digit in DejaVu Sans, the widest of the usual fonts, as a share of its size."""
+
+_LINE_HEIGHT: Final = 1.35
+"""The height of a line as a share of the font's size; plotly's is 1.3."""
+
+
+def shortened(text: str, longest: int = LONGEST_NAME) -> str:
+    """Return a text in one line, with at most `longest` characters.
+
+    >>> shortened("checkout", 6)
+    'check…'
+    """
+    line = text.replace("\n", " ")
+    return line if len(line) <= longest else f"{line[: longest - 1]}…"
+
+
+def as_title(clause: str) -> str:
+    """Return a clause with a capital first letter."""
+    return clause[:1].upper() + clause[1:]
+
+
+def some_names(names: Iterable[str]) -> str:
+    """Return the first distinct names, and the number of the others."""
+    return first_few(dict.fromkeys(names), _MOST_NAMES)
+
+
+def stream_words(kind: Kind, group: str | None) -> str:
+    """Return the label of a stream's work in a chart, such as ``web requests``."""
+    if group is None:
+        return kind.plural
+    plural = words_for(kind, group).removesuffix(f" of {group}")
+    return plural if group in {plural, plural.removesuffix("s")} else f"{shortened(group)} {plural}"
+
+
+def call_name(call: dict[str, Any], longest: int = 44, *, with_kind: bool = True) -> str:
+    """Return the service of a call with its operation, or else with its kind, as a label."""
+    operation = call.get("operation")
+    if not operation or operation == call["service"]:
+        return shortened(f"{call['kind']} {call['service']}" if with_kind else call["service"])
+    if len(operation) > longest:  # paths and methods differ at their ends
+        operation = f"{operation[: longest // 3]}…{operation[longest // 3 - longest + 1 :]}"
+    return f"{shortened(call['service'])}: {shortened(operation, longest)}"
+
+
+def span_text(what: str, start: float, duration: float) -> str:
+    """Return the tooltip of a span."""
+    text = f"{what}, from {moment_text(start)}, for {duration_text(duration)}"
+    return shortened(text, LONGEST_TOOLTIP)
+
+
+def text_width(text: str, size: float = 12) -> float:
+    """Return the pixels that the longest line of a text takes at most."""
+    lines = text.split("\n")
+    return size * max(sum(map(_character_width, line)) for line in lines)
+
+
+def text_height(text: str, size: float = 12) -> float:
+    """Return the pixels that the lines of a text take at most."""
+    return _LINE_HEIGHT * size * len(text.split("\n"))
+
+
+def _character_width(character: str) -> float:
+    if unicodedata.east_asian_width(character) in {"W", "F"}:
+        return 2 * _USUAL_CHARACTER
+    if character in " .,:·":
+        return _USUAL_CHARACTER / 2
+    is_wide = character.isupper() or character in "mw%@#&" or not character.isascii()
+    return 1 if is_wide else _USUAL_CHARACTER

@@ -1,0 +1,144 @@
+"""A figure as HTML with the data for its script, for a page or for the output of a notebook."""
+
+from __future__ import annotations
+
+import os
+from base64 import b64encode
+from dataclasses import dataclass, field
+from functools import cache
+from importlib.resources import files
+from typing import TYPE_CHECKING, Any, Final
+
+import msgspec
+
+from foundation_lab.charts.svg.elements import PICTURE_WIDTH, safe
+from foundation_lab.charts.svg.page import picture
+
+if TYPE_CHECKING:
+    from foundation_lab.charts.drawing.chart import Chart
+
+MESSAGE_HEIGHT: Final = 50
+"""The pixels of a view that has one sentence instead of a figure."""
+
+PLOTLY: Final = ("plotly.min.js", "plotly_figures.js")
+"""The scripts of a page with figures that only plotly can draw."""
+
+_SVG: Final = '<svg xmlns="http://www.w3.org/2000/svg" '
+
+
+@dataclass(frozen=True, repr=False)
+class Graphic:
+    """An interactive figure.
+
+    Attributes:
+        title: What it shows, as plain text.
+        body: Its HTML, which is also valid XML and can be read without the script.
+        height: The height of its picture in pixels.
+        data: What the script needs.
+        scripts: The names of further scripts, which run after that of all views.
+    """
+
+    title: str
+    body: str
+    height: int
+    data: dict[str, Any] = field(default_factory=dict)
+    scripts: tuple[str, ...] = ()
+
+    def svg(self) -> str:
+        """Return a picture without controls. It contains HTML, so only browsers can show it."""
+        height = self._whole_height()
+        size = f'width="{PICTURE_WIDTH}" height="{height}"'
+        # In XML, each inner picture needs its namespace, and there is no `&nbsp;`.
+        body = self._whole_body().replace(_SVG, "<svg ").replace("<svg ", _SVG)
+        body = body.replace("&nbsp;", "&#160;")
+        return (
+            f'{_SVG}{size} viewBox="0 0 {PICTURE_WIDTH} {height}">'
+            f"<foreignObject {size}>"
+            '<div xmlns="http://www.w3.org/1999/xhtml" class="fl picture">'
+            f"<style>{asset('view.css')}</style>{body}</div>"
+            "</foreignObject></svg>"
+        )
+
+    def fragment(self) -> str:
+        """Return the HTML for a page that has the styles and the script."""
+        return self._with_data(f'<div class="fl">{self._whole_body()}</div>')
+
+    def output(self) -> str:
+        """Return the HTML for a notebook: the picture, and the script that unpacks it.
+
+        Notebooks that are not trusted lose SVG, styles and scripts, but keep images.
+        """
+        source = "data:image/svg+xml;base64," + _base64(self.svg().encode())
+        picture = f'<img alt="{safe(self.title)}" style="max-width:100%" src="{source}">'
+        return f"{self._with_data(picture)}<script>{script_of(self.scripts)}</script>"
+
+    def __repr__(self) -> str:
+        return "".join(each if each.isprintable() else " " for each in self.title)
+
+    def _repr_html_(self) -> str | None:
+        return None if _wants_pictures() else self.output()
+
+    def _repr_svg_(self) -> str | None:
+        return self.svg() if _wants_pictures() else None
+
+    def _whole_height(self) -> int:
+        return self.height
+
+    def _whole_body(self) -> str:
+        return self.body
+
+    def _with_data(self, content: str) -> str:
+        script = f'<script type="application/json">{_json(self.data)}</script>'
+        return f'<div class="fl-view">{content}{script}</div>'
+
+
+def graphic_of(figure: Chart | Graphic) -> Graphic:
+    """Return a chart as a page shows it."""
+    if isinstance(figure, Graphic):
+        return figure
+    return Graphic(figure.title, f'<div class="figure">{picture(figure)}</div>', figure.height)
+
+
+@cache
+def asset(name: str) -> str:
+    """Return a style sheet or script, with the line ends that browsers use when they hash it."""
+    file = files("foundation_lab.charts.page") / "assets" / name
+    if name == PLOTLY[0]:
+        file = files("plotly") / "package_data" / name
+    return file.read_text(encoding="utf-8")
+
+
+def in_script(json: str) -> str:
+    r"""Return JSON with the same value that is safe in a ``<script>`` element.
+
+    JSON contains characters with a meaning in HTML only within strings, where they can be escaped.
+
+    >>> in_script('["</script>"]')
+    '["\\u003c/script\\u003e"]'
+    """
+    escaped = json
+    for character in "<>&\u2028\u2029":
+        escaped = escaped.replace(character, f"\\u{ord(character):04x}")
+    return escaped
+
+
+def output_bytes(body: str, data: object) -> int:
+    """Return the bytes that HTML and data add to `View.output`, which has the HTML in base64."""
+    return len(body.encode()) * 4 // 3 + len(_json(data).encode())
+
+
+def script_of(further: tuple[str, ...]) -> str:
+    """Return the script of all graphics, followed by some further ones."""
+    return "".join(map(asset, ("view.js", *further)))
+
+
+def _json(data: object) -> str:
+    return in_script(msgspec.json.encode(data).decode())
+
+
+def _base64(content: bytes) -> str:
+    return b64encode(content).decode()
+
+
+def _wants_pictures() -> bool:
+    return os.environ.get("FOUNDATION_LAB_PICTURES", "") not in {"", "0"}

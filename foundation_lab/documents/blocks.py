@@ -1,0 +1,132 @@
+"""The blocks that documents are made of. Every format renders these, and nothing else."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterator, Mapping, Sequence
+from dataclasses import KW_ONLY, dataclass, field, replace
+from enum import Enum, auto
+from typing import TYPE_CHECKING, Any, Literal, NamedTuple, TypeAlias
+
+from foundation_lab.documents.table import Table
+from foundation_lab.prose import sentences, statements_of
+
+if TYPE_CHECKING:
+    from foundation_lab.charts.drawing.chart import Chart
+    from foundation_lab.charts.page.graphic import Graphic
+
+
+class Role(Enum):
+    """What a paragraph is for, which decides how each format sets it apart."""
+
+    HEADLINE = auto()
+    TEXT = auto()
+    CAUTION = auto()
+    ADVISORY = auto()
+    FOOTER = auto()
+
+
+@dataclass(frozen=True)
+class Paragraph:
+    """Text that we wrote. Its only markup is a name in backticks; see `prose`.
+
+    Attributes:
+        clauses: Each becomes a sentence, except that a headline is shown as it is.
+        role: What they are for.
+
+    >>> Paragraph(["`db` is full", "", "3 requests failed"]).text
+    '`db` is full. 3 requests failed.'
+    """
+
+    clauses: Sequence[str]
+    role: Role = Role.TEXT
+
+    @property
+    def text(self) -> str:
+        """The clauses as one text. Formats omit a paragraph that has none."""
+        if self.role is Role.HEADLINE:
+            return " ".join(filter(None, self.clauses))
+        return sentences(self.clauses)
+
+
+@dataclass(frozen=True)
+class Prose:
+    """Markdown that the author of a report wrote, and the definitions of its reference links."""
+
+    source: str
+    references: Mapping[str, Any] = field(default_factory=dict)
+
+
+@dataclass(frozen=True)
+class Listing:
+    """Text that is shown exactly as it is, such as a command or a test to copy."""
+
+    text: str
+
+
+class Markup(NamedTuple):
+    """HTML from another library that has been made safe, and the scripts that it needs."""
+
+    html: str
+    scripts: tuple[str, ...] = ()
+
+
+@dataclass(frozen=True)
+class Figure:
+    """Something that only a browser can show.
+
+    Attributes:
+        draw: Computes it. Other formats do not call this, so they do not pay for it.
+        fallback: What those formats show in its place.
+    """
+
+    draw: Callable[[], Chart | Graphic | Markup | None]
+    fallback: Sequence[Block] = ()
+
+
+@dataclass(frozen=True)
+class Section:
+    """Blocks that belong together, under a title that may be empty.
+
+    Attributes:
+        title: Plain text.
+        blocks: The content.
+        anchor: The name by which a link can refer to it in a page.
+        is_folded: Whether a browser hides the content until the title is clicked.
+        tone: Whether the section gives good or bad news, if it is a verdict.
+    """
+
+    title: str
+    blocks: Sequence[Block]
+    _: KW_ONLY
+    anchor: str = ""
+    is_folded: bool = False
+    tone: Literal["good", "bad", "neutral"] | None = None
+
+
+Block: TypeAlias = Section | Paragraph | Prose | Listing | Table | Figure
+
+
+def for_readers(blocks: Sequence[Block]) -> list[Block]:
+    """Return blocks without the advice of their `Note`s, for readers who cannot run code."""
+    return list(map(_for_readers, blocks))
+
+
+def without_figures(blocks: Sequence[Block]) -> Iterator[Block]:
+    """Yield blocks with each figure replaced by its fallback. Sections are not entered."""
+    for block in blocks:
+        if isinstance(block, Figure):
+            yield from without_figures(block.fallback)
+        else:
+            yield block
+
+
+def _for_readers(block: Block) -> Block:
+    match block:
+        case Paragraph():
+            return replace(block, clauses=statements_of(block.clauses))
+        case Table():
+            return replace(block, notes=statements_of(block.notes))
+        case Section():
+            return replace(block, blocks=for_readers(block.blocks))
+        case _:
+            return block

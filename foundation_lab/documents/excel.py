@@ -1,0 +1,228 @@
+"""Documents as a workbook: the sentences on the first sheet, and then a sheet for each table.
+
+Text stays text: it becomes neither a formula nor a link.
+"""
+
+from __future__ import annotations
+
+import io
+import math
+import re
+from datetime import date
+from decimal import Decimal
+from typing import TYPE_CHECKING, Any, Final
+
+from foundation_lab.documents import sheets, text as plain_text
+from foundation_lab.documents.blocks import Listing, Paragraph, Prose, Section, without_figures
+from foundation_lab.documents.sections.author_markdown import html_of
+from foundation_lab.documents.sections.foreign_html import visible_text
+from foundation_lab.documents.table import Table
+from foundation_lab.errors import MissingExtra, warn, warn_without_failing
+from foundation_lab.output.ownership import DOCUMENT_DATE, REPORT_AUTHOR
+from foundation_lab.prose import plain
+from foundation_lab.units.values import COUNT, SECONDS, SHARE, TEXT, TIME
+
+if TYPE_CHECKING:
+    from collections.abc import Iterator, Sequence
+
+    from foundation_lab.documents.blocks import Block
+    from foundation_lab.documents.sheets import SheetColumn
+
+SHEET_ROWS = 1_048_575
+"""The largest number of rows in a sheet, without the heading."""
+
+# Limits of Excel
+_MOST_COLUMNS: Final = 16_384
+_LONGEST_CELL: Final = 32_767
+_LONGEST_NAME: Final = 31
+_MOST_DIGITS: Final = 15
+_FIRST_YEAR: Final = 1900
+_HIGHEST_ROW: Final = 409
+_NOT_IN_NAMES: Final = re.compile(r"[\[\]:*?/\\'\x00-\x1f\ud800-\udfff\ufffe\uffff]")
+_NOT_IN_XML: Final = re.compile(r"[\ud800-\udfff]")
+"""Lone surrogates, as in the names of some files; they are written as escapes."""
+
+_HEADING_WIDTH: Final = 24
+"""The characters in the first sheet's column of headings."""
+
+_TEXT_WIDTH: Final = 100
+"""The characters in its column of texts; both columns together fit the width of a screen."""
+
+_LINE_POINTS: Final = 15
+"""The default height of a row in Excel, which holds one line."""
+
+_SMALL: Final = 0.1
+_TINY: Final = 1e-4
+"""Below these, three and six decimals would show fewer than three digits."""
+
+_STYLES: Final[dict[str, dict[str, Any]]] = {
+    "heading": {"bold": True, "text_wrap": True, "valign": "top"},
+    "prose": {"text_wrap": True, "valign": "top", "align": "left"},
+    "date": {"num_format": "yyyy-mm-dd hh:mm:ss"},
+    COUNT: {"num_format": "#,##0"},
+    "number": {"num_format": "#,##0.000"},
+    "small number": {"num_format": "0.000###"},
+    SECONDS: {"num_format": "0.000000"},
+    TIME: {"num_format": "0.000000"},
+    SHARE: {"num_format": "0.00%"},
+}
+
+
+def render(
+    title: str, blocks: Sequence[Block], *, numbers: bool = True, is_report: bool = True
+) -> bytes:
+    """Return a document as a workbook. The same content gives the same bytes.
+
+    Args:
+        title: The title, which ends the first sheet.
+        blocks: The content.
+        numbers: Whether measurements are numbers, or else the text that other formats show.
+        is_report: Whether a later report may replace the file, as long as nobody has edited it.
+
+    Raises:
+        MissingExtra: XlsxWriter is not installed.
+    """
+    try:
+        import xlsxwriter  # noqa: PLC0415  (the light installation lacks it)
+    except ImportError as error:
+        raise MissingExtra.of("xlsxwriter", "excel") from error
+    content = io.BytesIO()  # XlsxWriter would hide errors of the disk in exceptions of its own
+    options = {"nan_inf_to_errors": True, "in_memory": True, "remove_timezone": True}
+    texts: dict[str, list[str]] = {}
+    tables: list[tuple[str, Table]] = []
+    for heading, item in _contents(blocks, title):
+        if isinstance(item, Table):
+            tables.append((item.name or heading, item))
+        elif item:
+            texts.setdefault(heading, []).append(item)
+    texts.setdefault("Report", []).append(title)
+
+    first, *names = _sheet_names(["answer", *(name for name, _ in tables)])
+    spread = sheets.as_numbers if numbers else sheets.as_text
+    with xlsxwriter.Workbook(content, options) as book:
+        book.set_properties({"created": DOCUMENT_DATE, "author": REPORT_AUTHOR * is_report})
+        styles = {name: book.add_format(style) for name, style in _STYLES.items()}
+        _write_texts(book.add_worksheet(first), texts, styles)
+        for name, (_, table) in zip(names, tables, strict=True):
+            _write_table(book.add_worksheet(name), spread(table), styles)
+    return content.getvalue()
+
+
+def _contents(blocks: Sequence[Block], heading: str) -> Iterator[tuple[str, str | Table]]:
+    """Yield each text and each table that has rows, with the nearest heading above it."""
+    for block in without_figures(blocks):
+        match block:
+            case Section():
+                yield from _contents(block.blocks, block.title or heading)
+            case Table() if len(block):
+                yield heading, block
+            case Paragraph():
+                yield heading, plain(plain_text.labelled(block))
+            case Listing(text):
+                yield heading, text
+            case Prose():
+                yield heading, visible_text(html_of(block))
+
+
+def cut_to(length: int, text: str) -> str:
+    """Return the start of a text. Excel counts UTF-16 units, so an emoji has the length 2."""
+    return text.encode("utf-16-le", "replace")[: 2 * length].decode("utf-16-le", "ignore")
+
+
+def _sheet_names(wanted: list[str]) -> list[str]:
+    """Return names that Excel allows; it tells them apart regardless of case."""
+    names: dict[str, str] = {}
+    for text in wanted:
+        name = stem = cut_to(_LONGEST_NAME, _NOT_IN_NAMES.sub(" ", text).strip()) or "table"
+        number = 1
+        while name.lower() in names or name.lower() == "history":  # Excel reserves that name
+            number += 1
+            suffix = f" {number}"
+            name = cut_to(_LONGEST_NAME - len(suffix), stem) + suffix
+        names[name.lower()] = name
+    return list(names.values())
+
+
+def _write_texts(sheet: Any, texts: dict[str, list[str]], styles: dict[str, Any]) -> None:
+    sheet.set_column(0, 0, _HEADING_WIDTH)
+    sheet.set_column(1, 1, _TEXT_WIDTH)
+    sheet.fit_to_pages(1, 0)
+    for row, (heading, paragraphs) in enumerate(texts.items()):
+        text = "\n".join(paragraphs)
+        _write_text(sheet, row, 0, heading, styles["heading"])
+        _write_text(sheet, row, 1, text, styles["prose"])
+        lines = max(_lines(heading, _HEADING_WIDTH), _lines(text, _TEXT_WIDTH))
+        sheet.set_row(row, min(lines * _LINE_POINTS, _HIGHEST_ROW))
+
+
+def _lines(text: str, width: int) -> int:
+    return sum(max(math.ceil(len(line) / width), 1) for line in text.split("\n"))
+
+
+def _write_table(sheet: Any, columns: Sequence[SheetColumn], styles: dict[str, Any]) -> None:
+    height = len(columns[0].values)
+    if height > SHEET_ROWS or len(columns) > _MOST_COLUMNS:
+        warn_without_failing(
+            f"The table on sheet {sheet.name!r} ({height:,} × {len(columns):,}) was "
+            f"truncated to Excel's limit of {SHEET_ROWS:,} rows and {_MOST_COLUMNS:,} columns. To "
+            "keep all of it, write the table as CSV or Parquet.",
+            UserWarning,
+        )
+    for place, column in enumerate(columns[:_MOST_COLUMNS]):
+        _write_text(sheet, 0, place, column.heading, styles["heading"])
+        sheet.set_column(place, place, 28 if column.unit == TEXT else 12)
+        for row, value in enumerate(column.values[:SHEET_ROWS], start=1):
+            if isinstance(value, float) and math.isnan(value):
+                continue  # it would be #NUM!, which breaks formulas
+            _write_cell(sheet, row, place, value, styles.get(_style_of(value, column.unit)))
+    sheet.freeze_panes(1, 1)
+
+
+def _style_of(value: Any, unit: str) -> str:
+    if isinstance(value, date):
+        return "date"
+    if unit in {TEXT, COUNT, SECONDS, TIME, SHARE}:
+        return unit
+    if isinstance(value, int):
+        return COUNT
+    if isinstance(value, float) and 0 < abs(value) < _SMALL:
+        return "small number" if abs(value) >= _TINY else "general"
+    return "number"
+
+
+def _write_cell(sheet: Any, row: int, place: int, value: Any, style: Any) -> None:
+    """Write a value; a number or a date that Excel cannot hold becomes text."""
+    if isinstance(value, bool):
+        sheet.write_boolean(row, place, value, style)
+    elif isinstance(value, int | float | Decimal) and not _is_beyond_excel(value):
+        sheet.write_number(row, place, value, style)
+    elif isinstance(value, date) and value.year >= _FIRST_YEAR:
+        sheet.write_datetime(row, place, value, style)
+    elif value is not None:
+        _write_text(sheet, row, place, str(value), style)
+
+
+def _is_beyond_excel(number: float | Decimal) -> bool:
+    """Return whether a number is infinite, or is exact, like an id, and would be rounded."""
+    if isinstance(number, float):
+        return math.isinf(number)
+    if isinstance(number, Decimal):
+        digits = "".join(map(str, number.as_tuple().digits))
+        return len(digits.rstrip("0")) > _MOST_DIGITS
+    return abs(number) >= 10**_MOST_DIGITS
+
+
+def _write_text(sheet: Any, row: int, place: int, text: str, style: Any) -> None:
+    text = _NOT_IN_XML.sub(lambda found: ascii(found[0])[1:-1], text)
+    if (kept := cut_to(_LONGEST_CELL, text)) != text:
+        problem = (
+            f"A cell on sheet {sheet.name!r} was truncated to Excel's limit of {_LONGEST_CELL:,} "
+            "characters"
+        )
+        warn(f"{problem}. To keep the full text, write the table as CSV or Parquet.", UserWarning)
+        text = kept
+    if text.startswith("<r>") and text.endswith("</r>"):
+        # XlsxWriter would take this for its own XML, but it escapes the pieces of a rich text.
+        sheet.write_rich_string(row, place, text[0], text[1], text[2:], *filter(None, [style]))
+    else:
+        sheet.write_string(row, place, text, style)

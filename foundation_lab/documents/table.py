@@ -1,0 +1,163 @@
+"""A table of numbers with their units. They become text only when a format displays them."""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Iterable, Mapping, Sequence
+from dataclasses import KW_ONLY, dataclass, field, replace
+from itertools import pairwise
+from typing import TYPE_CHECKING, Any, Final, TypeAlias
+
+from foundation_lab.documents.cells import text_of
+from foundation_lab.documents.layout import TextTable
+from foundation_lab.units.values import NUMBER, SLOPE, TEXT, Formatter, is_number
+
+if TYPE_CHECKING:
+    import polars as pl
+
+Units: TypeAlias = str | Sequence[str]
+"""A unit from `units.values`, or else one for each row."""
+
+_LONGEST_TEXT: Final = 120
+"""Text of unknown origin is displayed up to this length. A workbook has all of it."""
+
+
+@dataclass(frozen=True)
+class Column:
+    """A column of a table.
+
+    Attributes:
+        name: The heading in a workbook of numbers, which should match the result's dataframe.
+        values: Numbers, dates, text, ``None`` for a missing value, or the classes in `cells`.
+        unit: The unit of the numbers. If it is unknown, integers are shown as they are, because
+            they may be ids or status codes.
+        label: The heading that is displayed, if it differs from `name`.
+        is_displayed: If false, only a workbook has the column.
+    """
+
+    name: str
+    values: Sequence[Any] | pl.Series
+    unit: Units | None = None
+    label: str | None = None
+    is_displayed: bool = True
+
+    @property
+    def heading(self) -> str:
+        """The heading that is displayed."""
+        return self.name if self.label is None else self.label
+
+    def unit_of(self, row: int) -> str | None:
+        """Return the unit of one value."""
+        if self.unit is None or isinstance(self.unit, str):
+            return self.unit
+        return self.unit[row]
+
+
+@dataclass(frozen=True)
+class Table:
+    """Columns of equal length.
+
+    Attributes:
+        columns: The columns.
+        write: Formats the values on the clock of their run. Rows of different runs have one each.
+        name: The name of its sheet in a workbook. Defaults to the title of its section.
+        notes: Clauses that explain its columns or marks, which are displayed below it.
+        excerpt: The numbers of the rows to display, if not all. A workbook always has all.
+        selection: How the excerpt was chosen, such as ``the slowest``, unless it is the first rows.
+        is_grouped: Whether consecutive rows with the same first value are displayed as a group.
+        is_displayed: If false, only a workbook has the table.
+
+    >>> table = Table.of({"stream": TEXT, "p99": "s"}, [("web", 0.095), ("jobs", None)])
+    >>> print(table.layout().text())
+    stream    p99
+    web     95 ms
+    jobs        —
+    """
+
+    columns: Sequence[Column] = ()
+    write: Formatter | Sequence[Formatter] = field(default_factory=Formatter)
+    _: KW_ONLY
+    name: str = ""
+    notes: Sequence[str] = ()
+    excerpt: Sequence[int] | None = None
+    selection: str = ""
+    is_grouped: bool = False
+    is_displayed: bool = True
+
+    @classmethod
+    def of(
+        cls, units: Mapping[str, Units | None], rows: Iterable[Sequence[Any]], **options: Any
+    ) -> Table:
+        """Return a table of rows, with a column for each key of `units`."""
+        values = list(zip(*rows, strict=True)) or [()] * len(units)
+        columns = zip(units, values, units.values(), strict=True)
+        return cls([Column(*column) for column in columns], **options)
+
+    @classmethod
+    def of_frame(cls, frame: pl.DataFrame, units: Mapping[str, Units], **options: Any) -> Table:
+        """Return a dataframe as a table, with the `units` of those columns that have one."""
+        return cls([Column(each.name, each, units.get(each.name)) for each in frame], **options)
+
+    def __len__(self) -> int:
+        return len(self.columns[0].values) if self.columns else 0
+
+    def head(self, most: int) -> Table:
+        """Return the table with at most so many of its rows displayed."""
+        if len(self.displayed_rows) <= most:
+            return self
+        return replace(self, excerpt=self.displayed_rows[:most])
+
+    def without(self, names: Collection[str]) -> Table:
+        """Return the table without some columns."""
+        return replace(self, columns=[each for each in self.columns if each.name not in names])
+
+    @property
+    def displayed_rows(self) -> Sequence[int]:
+        """The numbers of the rows that are displayed."""
+        if not self.is_displayed:
+            return ()
+        return range(len(self)) if self.excerpt is None else self.excerpt
+
+    @property
+    def footnotes(self) -> list[str]:
+        """The clauses below the displayed table, which say if it omits rows."""
+        count = len(self.displayed_rows)
+        if count == len(self):
+            return list(self.notes)
+        share = f"{count:,} of {len(self):,} rows"
+        return [f"{share}, {self.selection}" if self.selection else f"first {share}", *self.notes]
+
+    def formatter_of(self, row: int) -> Formatter:
+        """Return the formatter of a row."""
+        return self.write if isinstance(self.write, Formatter) else self.write[row]
+
+    def row_units(self) -> Sequence[str] | None:
+        """Return the unit of each row, if a column's unit varies."""
+        units = (column.unit for column in self.columns)
+        return next((unit for unit in units if not isinstance(unit, str | None)), None)
+
+    def text_at(self, column: Column, row: int) -> str:
+        """Return a value as every format displays it."""
+        value, unit, write = column.values[row], column.unit_of(row), self.formatter_of(row)
+        if unit is None:
+            text = text_of(value, write, NUMBER if isinstance(value, float) else TEXT)
+            return text if len(text) <= _LONGEST_TEXT else f"{text[: _LONGEST_TEXT - 1]}…"
+        if unit == SLOPE and is_number(value):
+            by_row = self.row_units()
+            return write.slope(value, by_row[row] if by_row else NUMBER)
+        return text_of(value, write, unit)
+
+    def layout(self) -> TextTable:
+        """Return the displayed rows and columns as text."""
+        columns = [column for column in self.columns if column.is_displayed]
+        rows = [[self.text_at(column, row) for column in columns] for row in self.displayed_rows]
+        if self.is_grouped:
+            for above, row in reversed(list(pairwise(rows))):
+                if row[0] == above[0]:
+                    row[0] = ""
+        numeric = {column.heading for column in columns if self._is_numeric(column)}
+        return TextTable([column.heading for column in columns], rows, numeric, self.is_grouped)
+
+    def _is_numeric(self, column: Column) -> bool:
+        if column.unit is None:
+            return any(is_number(column.values[row]) for row in self.displayed_rows)
+        return column.unit != TEXT

@@ -1,0 +1,66 @@
+"""Documents as plain text, for `print` and the terminal."""
+
+from __future__ import annotations
+
+import math
+from itertools import groupby
+from typing import TYPE_CHECKING, Final
+
+from foundation_lab.documents.blocks import (
+    Listing,
+    Paragraph,
+    Prose,
+    Role,
+    Section,
+    without_figures,
+)
+from foundation_lab.documents.table import Table
+from foundation_lab.prose import sentences, wrapped
+from foundation_lab.units.formatting import printable
+
+if TYPE_CHECKING:
+    from collections.abc import Iterator, Sequence
+
+    from foundation_lab.documents.blocks import Block
+
+_LABELS: Final = {Role.CAUTION: "Caution: ", Role.ADVISORY: "Note: "}
+
+
+def render(blocks: Sequence[Block], width: float = math.inf) -> str:
+    """Return blocks wrapped to `width`. Folded sections are left out, as on a page."""
+    return "\n\n".join(filter(None, _passages(blocks, width)))
+
+
+def labelled(paragraph: Paragraph) -> str:
+    """Return a paragraph with a word in place of the style that other formats give its role."""
+    text, label = paragraph.text, _LABELS.get(paragraph.role, "")
+    if not text or text.startswith(label.rstrip(": ")):  # a forecast's cautions have their own
+        return text
+    return label + text
+
+
+def _passages(blocks: Sequence[Block], width: float) -> Iterator[str]:
+    """Yield the texts that blank lines separate. Consecutive paragraphs have none between them."""
+    rendered = [(block, _block(block, width)) for block in without_figures(blocks)]
+    shown = [(block, text) for block, text in rendered if text or isinstance(block, Table)]
+    for are_paragraphs, group in groupby(shown, lambda pair: isinstance(pair[0], Paragraph)):
+        texts = [text for _, text in group]
+        if are_paragraphs:
+            yield "\n".join(filter(None, texts))
+        else:
+            yield from texts
+
+
+def _block(block: Block, width: float) -> str:
+    match block:
+        case Paragraph():
+            return wrapped(labelled(block), width)
+        case Table() if block.displayed_rows:
+            notes = wrapped(sentences(block.footnotes), width)
+            return "\n".join(filter(None, [block.layout().text(width), notes]))
+        case Section(is_folded=False) if content := render(block.blocks, width):
+            return "\n".join(filter(None, [wrapped(block.title, width), content]))
+        case Listing(text) | Prose(text):
+            return "\n".join(map(printable, text.split("\n")))
+        case _:
+            return ""

@@ -1,0 +1,194 @@
+"""The fault table as a card and as a dataframe."""
+
+from __future__ import annotations
+
+from collections import Counter
+from typing import TYPE_CHECKING, Any, Final
+
+import polars as pl
+
+from foundation_lab.analytics.changes.wording import on_ignored_failures
+from foundation_lab.analytics.explore.wording.phrases import column_label
+from foundation_lab.analytics.explore.wording.unfinished import Leftover, on_cut_off_work
+from foundation_lab.analytics.fault_effects.fault_table import new_streams
+from foundation_lab.analytics.fault_effects.ignored_failures import clearly_more, failed_calls
+from foundation_lab.documents.card import Card
+from foundation_lab.documents.cells import Strong
+from foundation_lab.documents.layout import TextTable
+from foundation_lab.experiments.impact import wording
+from foundation_lab.experiments.impact.ranking import leading_row
+from foundation_lab.measures.items import ROUNDING
+from foundation_lab.measures.metrics import ADDED, KEY_PERCENTILES, UNITS
+from foundation_lab.measures.open_figures import (
+    bounds_of,
+    change_text,
+    with_bounds,
+    without_open,
+)
+from foundation_lab.prose import plain, sentence
+from foundation_lab.recording.time_units import has_unknown_unit
+from foundation_lab.units.values import COUNT, Formatter
+
+if TYPE_CHECKING:
+    from collections.abc import Sequence
+
+    from foundation_lab.analytics.fault_effects.counterfactual import Finding
+    from foundation_lab.analytics.fault_effects.fault_table import FaultRow
+    from foundation_lab.experiments.impact.violations import Violation
+    from foundation_lab.recording.recording import Recording
+
+_SHOWN: Final = ("error_rate", *KEY_PERCENTILES, *ADDED)
+
+_MOST_ROWS: Final = 12
+"""Beyond this many rows, a row is shown only if no earlier one has the same faults and stream."""
+
+_MOST_REACTIONS: Final = 4
+
+_IN_FRAME: Final = {"count": "count"} | {
+    name: name for name in ("failed", "stuck", *_SHOWN, "throughput")
+}
+"""The field of `Metrics` behind each pair of columns."""
+
+_SCHEMA: Final[dict[str, Any]] = {
+    **dict.fromkeys(("fault", "stream"), pl.String),
+    **dict.fromkeys(("start", "end"), pl.Float64),
+    **{
+        f"{prefix}{column}": pl.Int64 if UNITS[metric] == COUNT else pl.Float64
+        for column, metric in _IN_FRAME.items()
+        for prefix in ("baseline_", "")
+    },
+    "recovered_at": pl.Float64,
+    **dict.fromkeys(("outcome", "violates", "compared_with"), pl.String),
+}
+
+
+def formatter_of(run: Recording) -> Formatter:
+    """Return the formatter for the values and times of a run."""
+    return Formatter(run.clock, has_unknown_unit(run))
+
+
+def fault_card(
+    run: Recording,
+    findings: Sequence[Finding],
+    rows: Sequence[FaultRow],
+    violations: Sequence[Violation] = (),
+) -> Card:
+    """Return the card for the `fault_rows` of the given findings. Violations lead it."""
+    write = formatter_of(run)
+    lines = [wording.on_violation(each, write) for each in violations]
+    if not rows:
+        headline, *lines = lines or [wording.without_work(findings, write)]
+        return Card(sentence(headline), findings=lines)
+    joint = [row for row in rows if row.is_harmed and row.compared_with != "other faults"]
+    cautions = []
+    if stuck := [row for row in joint if bounds_of(row.metrics.stuck).low]:
+        cautions.append(wording.on_stuck_work(stuck))
+    cautions += on_cut_off_work(
+        [Leftover(row.stream, row.kind.noun, row.unfinished) for row in joint]
+    )
+    lead = leading_row(run, sorted(rows, key=lambda row: not row.is_harmed) if violations else rows)
+    # These rows would look harmless, since the table has no column for the mean.
+    unseen = [row for row in joint if row.degraded[:1] == ["mean"] and row is not lead]
+    if lead.is_harmed or not violations:
+        lines += [wording.headline(row, findings, write) for row in (lead, *unseen)]
+    headline, *lines = lines
+    if new := new_streams([finding.episode for finding in findings]):
+        lines.append(wording.on_new_streams(new))
+    lines += on_ignored_failures(_ignored_failures(run, findings))
+    shown = _without_repetitions(rows)
+    return Card(
+        sentence(headline),
+        text_table(shown, write),
+        [*wording.scope(shown, len(rows) - len(shown)), f"seed {run.facts.seed}"],
+        cautions,
+        findings=lines,
+    )
+
+
+def text_table(rows: Sequence[FaultRow], write: Formatter) -> TextTable:
+    """Return the rows as text. Each fault is named once, and degraded metrics are bold.
+
+    Throughput gets a column only if it degraded, since it otherwise mirrors the error rate.
+    """
+    metrics = [*_SHOWN, "throughput"] if _shows_throughput(rows) else _SHOWN
+    numeric = [*map(column_label, metrics), "recovered at"]
+    has_violations = any(row.violates for row in rows)
+    of_rules = ["violates"] if has_violations else []
+    cells, previous = [], None
+    for row in rows:
+        group = row.faults, row.compared_with, row.is_isolated
+        name = "" if group == previous else plain(wording.label(row, write))
+        changes = [_change(row, metric, write) for metric in metrics]
+        rules = [_rules(row) if name else ""] if has_violations else []
+        cells.append([name, *rules, row.stream, *changes, wording.recovery(row, write)])
+        previous = group
+    heading = "during fault" if any(row.compared_with == "before" for row in rows) else "fault"
+    return TextTable([heading, *of_rules, "stream", *numeric], cells, numeric, is_grouped=True)
+
+
+def fault_frame(rows: Sequence[FaultRow]) -> pl.DataFrame:
+    """Return the rows as a dataframe; see `Impact.table`."""
+    values = [*map(_values, rows)]
+    columns = {name: [row[place] for row in values] for place, name in enumerate(_SCHEMA)}
+    certain = {name: without_open(column) for name, column in columns.items()}
+    return with_bounds(pl.DataFrame(certain, _SCHEMA).fill_nan(None), columns)
+
+
+def reaction_lines(findings: Sequence[Finding], write: Formatter) -> list[str]:
+    """Return a line on the retries, breakers and fallbacks of each harmful episode."""
+    lines = []
+    for finding in findings:
+        since = f"from {write.time(finding.episode.period.start)}, " if len(findings) > 1 else ""
+        if clauses := wording.reactions(finding):
+            lines.append(since + "; ".join(clauses))
+    further = len(lines) - _MOST_REACTIONS
+    if further > 1:
+        lines[_MOST_REACTIONS:] = [f"{further:,} later faults caused reactions, too"]
+    return lines
+
+
+def _ignored_failures(run: Recording, findings: Sequence[Finding]) -> Counter[str]:
+    """Return the failed calls to the targets of harmless faults, in a run with journeys."""
+    found = Counter[str]()
+    for episode, _, has_struck, _ in findings:
+        if has_struck and episode.end_to_end and not episode.harms:
+            start, end = episode.period.start, max(fault.end for fault in episode.faults)
+            # A service that failed as often just before the fault is not worth mentioning.
+            usual = failed_calls(run, start - (end - start), start - ROUNDING)
+            more = clearly_more(failed_calls(run, start, end), usual)
+            found += Counter({fault.target: more.get(fault.target, 0) for fault in episode.faults})
+    return found
+
+
+def _shows_throughput(rows: Sequence[FaultRow]) -> bool:
+    return any("throughput" in row.degraded for row in rows)
+
+
+def _without_repetitions(rows: Sequence[FaultRow]) -> list[FaultRow]:
+    shown, seen = [], set()
+    for place, row in enumerate(rows):
+        key = frozenset((each.kind, each.target) for each in row.faults), row.stream, row.outcome
+        if place < _MOST_ROWS or key not in seen:
+            shown.append(row)
+        seen.add(key)
+    return shown
+
+
+def _change(row: FaultRow, metric: str, write: Formatter) -> str:
+    before, after = row.baseline.values[metric], row.metrics.values[metric]
+    text = change_text(before, after, UNITS[metric], write)
+    return Strong(text) if metric in row.degraded and not row.may_be_chance else text
+
+
+def _rules(row: FaultRow) -> str:
+    names = ", ".join(rule.removeprefix("the rule ") for rule in row.violates)
+    return Strong(names) if names else ""
+
+
+def _values(row: FaultRow) -> list[Any]:
+    sides = row.baseline, row.metrics
+    metrics = [getattr(side, metric) for metric in _IN_FRAME.values() for side in sides]
+    keys = [plain(wording.fault_name(row.faults)), row.stream, row.start, row.end]
+    outcome = "violation" if row.violates else row.outcome
+    rules = ", ".join(row.violates) or None
+    return [*keys, *metrics, row.recovered_at, outcome, rules, row.compared_with]

@@ -1,0 +1,64 @@
+"""Names for faults, both for display and as values in dataframes."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, Final
+
+from foundation_lab._upward import fault_kinds
+from foundation_lab.prose import code
+from foundation_lab.units.formatting import first_few, joined
+
+if TYPE_CHECKING:
+    from collections.abc import Iterable, Sequence
+
+_MOST_TARGETS: Final = 4
+
+
+def name_faults(faults: Iterable[tuple[str, str]]) -> str:
+    """Name faults, given as pairs of kind and target. Each kind is named once.
+
+    Targets are in backticks; use `prose.plain` for a plot or a table cell.
+
+    >>> name_faults([("error_rate", "payments")])
+    '`payments` errors'
+    >>> name_faults([("crash", "ann"), ("outage", "db"), ("crash", "cy"), ("crash", "ann")])
+    '`ann` and `cy` crash, `db` outage'
+    """
+    return ", ".join(
+        f"{_listed([code(target) for target in targets])} {noun_of_fault(kind)}"
+        for kind, targets in _targets_by_kind(faults).items()
+    )
+
+
+def fault_labels(faults: Iterable[tuple[str, str]]) -> list[str]:
+    """Return the dataframe value for each kind of fault. Users' programs filter on these.
+
+    >>> fault_labels([("error_rate", "payments"), ("cpu_stress", "a"), ("cpu_stress", "b")])
+    ['errors of payments', 'CPU stress on a and b']
+    """
+    return [
+        f"{noun_of_fault(kind)} {_wording(kind, 'preposition', 'of')} {_listed(targets)}"
+        for kind, targets in _targets_by_kind(faults).items()
+    ]
+
+
+def _targets_by_kind(faults: Iterable[tuple[str, str]]) -> dict[str, list[str]]:
+    targets: dict[str, list[str]] = {}
+    for kind, target in dict.fromkeys(faults):
+        targets.setdefault(kind, []).append(target)
+    return targets
+
+
+def noun_of_fault(kind: str) -> str:
+    """Return the word for a kind of fault, such as "slowdown"."""
+    return _wording(kind, "noun", "") or kind.replace("_", " ")
+
+
+def _wording(kind: str, trait: str, default: str) -> str:
+    """Return a trait of a kind of fault, unless a user's class has a field of that name."""
+    declared = getattr(fault_kinds.class_of(kind), trait)
+    return declared if isinstance(declared, str) else default
+
+
+def _listed(names: Sequence[str]) -> str:
+    return joined(names) if len(names) <= _MOST_TARGETS else first_few(names, _MOST_TARGETS - 1)

@@ -1,5 +1,0 @@
-"""One summary class for each kind of service that appears in summaries, tables and text.
-
-See `summary.measures` for how fields are computed, and `summary.description` for how they are
-displayed. To put a new class to use, add a field for it to `Summary`.
-"""
