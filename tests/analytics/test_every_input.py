@@ -10,7 +10,7 @@ import polars as pl
 import pytest
 
 from foundation_lab import Recording, analytics, lab
-from foundation_lab.reporting.result_plots.plots import plot
+from foundation_lab.reporting.plotting import plot
 from tests.analytics.kinds import KINDS
 from tests.plain_arguments import plain_arguments
 

@@ -27,7 +27,7 @@ from foundation_lab.analytics.subjects import TAKE_RUNS
 from foundation_lab.charts.svg.page import picture
 from foundation_lab.errors import warn
 from foundation_lab.reporting import summarise
-from foundation_lab.reporting.result_plots.plots import plot
+from foundation_lab.reporting.plotting import plot
 from tests.analytics import kinds
 
 SERIES = pl.DataFrame({"time": range(100), "value": [1.0, 2.0, 3.0, 2.0] * 25})

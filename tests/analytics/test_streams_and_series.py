@@ -8,7 +8,7 @@ from scipy.signal import lfilter
 from foundation_lab import analytics, lab
 from foundation_lab.analytics.display import about_of
 from foundation_lab.charts.drawing.marks import Points
-from foundation_lab.reporting.result_plots.plots import plot
+from foundation_lab.reporting.plotting import plot
 from tests.analytics import kinds
 
 ONE_RUN = "Single run"

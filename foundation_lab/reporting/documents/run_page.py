@@ -164,8 +164,8 @@ def render(
 
 def _breakdown(evidence: Evidence, clock: Clock) -> tuple[list[Section], list[Section]]:
     """Return the headline and chart of the latency breakdown, and its table for the appendix."""
+    from foundation_lab.analytics.plots.analysis_plots import analysis_chart
     from foundation_lab.reporting.documents.cards import without_table
-    from foundation_lab.reporting.result_plots.analysis_plots import analysis_chart
 
     if (result := evidence.breakdown) is None:
         return [], []

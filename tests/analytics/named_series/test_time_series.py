@@ -26,7 +26,7 @@ from foundation_lab import (
     poisson,
 )
 from foundation_lab.analytics.streams.streams import streams_of
-from foundation_lab.reporting.result_plots.plots import plot
+from foundation_lab.reporting.plotting import plot
 from tests.analytics import kinds
 
 

@@ -3,7 +3,7 @@ import pytest
 
 from foundation_lab import lab
 from foundation_lab.charts.drawing.marks import Band, Line, Points
-from foundation_lab.reporting.result_plots.plots import plot
+from foundation_lab.reporting.plotting import plot
 from tests.experiments.reruns.models import analysed, listed, outages
 
 

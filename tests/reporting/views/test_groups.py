@@ -11,7 +11,7 @@ from foundation_lab import analytics
 from foundation_lab.agents import AgentRegistry, Network
 from foundation_lab.charts.drawing.marks import Label
 from foundation_lab.reporting import views
-from foundation_lab.reporting.result_plots.plots import plot
+from foundation_lab.reporting.plotting import plot
 from foundation_lab.units.formatting import duration_text, share_text
 from tests.food_delivery import END, food_delivery
 from tests.reporting.views.reading import of_class, parsed, text_of

@@ -11,7 +11,7 @@ from foundation_lab.analytics.analyses.trends.findings import find_trends
 from foundation_lab.analytics.analyses.trends.history import Topic, history_of, replicates
 from foundation_lab.measures.items import State
 from foundation_lab.recording.dataframes import Backdrop
-from foundation_lab.reporting.result_plots.plots import plot
+from foundation_lab.reporting.plotting import plot
 from tests.analytics.analyses.trends.work import as_work
 
 T = np.arange(401.0)

@@ -9,12 +9,7 @@ import numpy as np
 import polars as pl
 
 from foundation_lab.analytics.display import About
-from foundation_lab.charts.drawing.canvas import empty_chart
-from foundation_lab.charts.drawing.chart import Axis
-from foundation_lab.charts.drawing.labels import labels_of
-from foundation_lab.charts.drawing.marks import Band, Line, period, vertical_rule
-from foundation_lab.charts.palette import GREY, SERIES_COLOURS, translucent
-from foundation_lab.reporting.result_plots.parts import (
+from foundation_lab.analytics.plots.parts import (
     MOST_LINES,
     PANEL_HEIGHT,
     SETTING,
@@ -22,6 +17,11 @@ from foundation_lab.reporting.result_plots.parts import (
     floats,
     over_time,
 )
+from foundation_lab.charts.drawing.canvas import empty_chart
+from foundation_lab.charts.drawing.chart import Axis
+from foundation_lab.charts.drawing.labels import labels_of
+from foundation_lab.charts.drawing.marks import Band, Line, period, vertical_rule
+from foundation_lab.charts.palette import GREY, SERIES_COLOURS, translucent
 from foundation_lab.units.values import NUMBER, PER_SECOND, SECONDS, SHARE
 
 if TYPE_CHECKING:

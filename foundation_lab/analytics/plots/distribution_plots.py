@@ -10,12 +10,7 @@ import numpy as np
 import polars as pl
 
 from foundation_lab.analytics.display import About, about_of
-from foundation_lab.charts.drawing.canvas import Canvas
-from foundation_lab.charts.drawing.chart import Axis
-from foundation_lab.charts.drawing.marks import Heat, Intervals, Marker, Points
-from foundation_lab.charts.drawing.texts import shortened, some_names
-from foundation_lab.charts.palette import BLUE, ordered_colours, translucent
-from foundation_lab.reporting.result_plots.parts import (
+from foundation_lab.analytics.plots.parts import (
     MOST_ROWS,
     PANEL_HEIGHT,
     ValueAxis,
@@ -25,6 +20,11 @@ from foundation_lab.reporting.result_plots.parts import (
     over_time,
     parts_of,
 )
+from foundation_lab.charts.drawing.canvas import Canvas
+from foundation_lab.charts.drawing.chart import Axis
+from foundation_lab.charts.drawing.marks import Heat, Intervals, Marker, Points
+from foundation_lab.charts.drawing.texts import shortened, some_names
+from foundation_lab.charts.palette import BLUE, ordered_colours, translucent
 
 if TYPE_CHECKING:
     from collections.abc import Iterator, Mapping, Sequence

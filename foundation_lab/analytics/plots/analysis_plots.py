@@ -10,16 +10,16 @@ import polars as pl
 from foundation_lab.analytics.display import About, described, statistics_of
 from foundation_lab.analytics.explore.survey import ROW_UNIT
 from foundation_lab.analytics.explore.wording.phrases import column_label
+from foundation_lab.analytics.plots import distribution_plots
+from foundation_lab.analytics.plots.breakdown_plot import breakdown_chart
+from foundation_lab.analytics.plots.curve_plots import curve_chart
+from foundation_lab.analytics.plots.histogram_plot import histogram_chart
+from foundation_lab.analytics.plots.usage_plots import figures_of_groups
+from foundation_lab.analytics.plots.window_plot import window_chart
 from foundation_lab.charts.drawing.canvas import empty_chart
 from foundation_lab.errors import warn_without_failing
 from foundation_lab.measures.open_figures import AT_LEAST, AT_MOST, GAPS
 from foundation_lab.prose import plain
-from foundation_lab.reporting.result_plots import distribution_plots
-from foundation_lab.reporting.result_plots.breakdown_plot import breakdown_chart
-from foundation_lab.reporting.result_plots.curve_plots import curve_chart
-from foundation_lab.reporting.result_plots.histogram_plot import histogram_chart
-from foundation_lab.reporting.result_plots.usage_plots import figures_of_groups
-from foundation_lab.reporting.result_plots.window_plot import window_chart
 from foundation_lab.units.values import NUMBER, SECONDS, SHARE, TEXT
 
 if TYPE_CHECKING:

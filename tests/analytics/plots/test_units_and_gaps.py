@@ -7,7 +7,7 @@ import pytest
 from foundation_lab import alerting, analytics, lab
 from foundation_lab.charts.drawing.marks import Points
 from foundation_lab.reporting import summarise
-from foundation_lab.reporting.result_plots.plots import plot
+from foundation_lab.reporting.plotting import plot
 from tests.analytics import kinds
 
 

@@ -14,6 +14,7 @@ from foundation_lab.analytics.named_series.event_series import (
     series_names,
 )
 from foundation_lab.analytics.named_series.table import holds_series, time_series
+from foundation_lab.analytics.plots.parts import LABEL
 from foundation_lab.analytics.runs import RUN
 from foundation_lab.analytics.streams.stream_names import find_stream
 from foundation_lab.analytics.streams.streams import Stream, streams_of
@@ -25,7 +26,6 @@ from foundation_lab.prose import code
 from foundation_lab.recording.dataframes import backdrop_of
 from foundation_lab.recording.time_units import has_unknown_unit
 from foundation_lab.recording.work.kinds import OF_SIMPY_MODELS
-from foundation_lab.reporting.result_plots.parts import LABEL
 from foundation_lab.units.formatting import duration_text, number_text, share_text
 from foundation_lab.units.values import SECONDS, SHARE
 

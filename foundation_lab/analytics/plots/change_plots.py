@@ -16,6 +16,7 @@ from foundation_lab.analytics.changes.panels import Panel
 from foundation_lab.analytics.changes.populations import NAMES
 from foundation_lab.analytics.changes.redaction import for_pages
 from foundation_lab.analytics.changes.wording import panel_title, unit_of as unit_of_metric
+from foundation_lab.analytics.plots.seed_plots import BANDS, add_with_band
 from foundation_lab.charts.drawing.canvas import Canvas, empty_chart
 from foundation_lab.charts.drawing.chart import Axis
 from foundation_lab.charts.drawing.incidents import faults_of
@@ -24,7 +25,6 @@ from foundation_lab.charts.drawing.texts import shortened
 from foundation_lab.charts.drawing.timeline import TimeColumn, time_axis
 from foundation_lab.charts.palette import BLACK, BLUE, GREY, RED, translucent
 from foundation_lab.prose import plain
-from foundation_lab.reporting.result_plots.seed_plots import BANDS, add_with_band
 from foundation_lab.units.formatting import plural, unit_of
 from foundation_lab.units.values import PER_SECOND, SECONDS, SHARE
 

@@ -8,16 +8,7 @@ from typing import TYPE_CHECKING, Final
 import numpy as np
 import polars as pl
 
-from foundation_lab.charts.drawing.canvas import MAX_POINTS
-from foundation_lab.charts.drawing.chart import Axis
-from foundation_lab.charts.drawing.labels import labels_of
-from foundation_lab.charts.drawing.marks import Line, Marker, Points
-from foundation_lab.charts.drawing.texts import as_title, shortened
-from foundation_lab.charts.drawing.thinning import shape_of
-from foundation_lab.charts.palette import BLUE, RED, SERIES_COLOURS, translucent
-from foundation_lab.charts.request_ids import tooltips_of
-from foundation_lab.recording.work.kinds import kind_of_rows
-from foundation_lab.reporting.result_plots.parts import (
+from foundation_lab.analytics.plots.parts import (
     LABEL,
     MOST_LINES,
     PANEL_HEIGHT,
@@ -30,6 +21,15 @@ from foundation_lab.reporting.result_plots.parts import (
     over_time,
     parts_of,
 )
+from foundation_lab.charts.drawing.canvas import MAX_POINTS
+from foundation_lab.charts.drawing.chart import Axis
+from foundation_lab.charts.drawing.labels import labels_of
+from foundation_lab.charts.drawing.marks import Line, Marker, Points
+from foundation_lab.charts.drawing.texts import as_title, shortened
+from foundation_lab.charts.drawing.thinning import shape_of
+from foundation_lab.charts.palette import BLUE, RED, SERIES_COLOURS, translucent
+from foundation_lab.charts.request_ids import tooltips_of
+from foundation_lab.recording.work.kinds import kind_of_rows
 from foundation_lab.telemetry.call_parts import OUTCOMES
 from foundation_lab.units.formatting import count_text, duration_text
 

@@ -5,8 +5,8 @@ import polars as pl
 import pytest
 
 from foundation_lab.analytics.display import About
-from foundation_lab.reporting.result_plots import usage_plots
-from foundation_lab.reporting.result_plots.parts import has_fixed_interval
+from foundation_lab.analytics.plots import usage_plots
+from foundation_lab.analytics.plots.parts import has_fixed_interval
 
 
 @pytest.mark.parametrize(

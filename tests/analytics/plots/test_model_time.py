@@ -7,9 +7,9 @@ import pytest
 
 from foundation_lab import analytics
 from foundation_lab.analytics.display import About
-from foundation_lab.reporting.result_plots import relation_plots, series_plots
-from foundation_lab.reporting.result_plots.parts import over_time
-from foundation_lab.reporting.result_plots.plots import plot
+from foundation_lab.analytics.plots import relation_plots, series_plots
+from foundation_lab.analytics.plots.parts import over_time
+from foundation_lab.reporting.plotting import plot
 from foundation_lab.units.formatting import window_for
 from tests.analytics import kinds
 

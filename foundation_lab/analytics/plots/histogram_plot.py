@@ -7,11 +7,11 @@ from typing import TYPE_CHECKING, Final
 import numpy as np
 import polars as pl
 
+from foundation_lab.analytics.plots.curve_plots import panel_height, scale_of
 from foundation_lab.charts.drawing.canvas import Canvas
 from foundation_lab.charts.drawing.chart import Axis
 from foundation_lab.charts.drawing.marks import Bars
 from foundation_lab.charts.drawing.texts import shortened
-from foundation_lab.reporting.result_plots.curve_plots import panel_height, scale_of
 
 if TYPE_CHECKING:
     from foundation_lab.analytics.explore.result import PlotData

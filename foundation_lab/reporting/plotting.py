@@ -31,6 +31,21 @@ from foundation_lab.analytics.named_series.event_series import find_field
 from foundation_lab.analytics.named_series.table import holds_series, time_series
 from foundation_lab.analytics.named_series.windows import round_window
 from foundation_lab.analytics.objectives.frame import table_behind
+from foundation_lab.analytics.plots import (
+    change_plots,
+    distribution_plots,
+    inference,
+    named_series_plots,
+    relation_plots,
+    seed_plots,
+    series_plots,
+    service_map,
+    stream_plots,
+    usage_plots,
+)
+from foundation_lab.analytics.plots.analysis_plots import analysis_chart
+from foundation_lab.analytics.plots.objective_plot import objective_chart
+from foundation_lab.analytics.plots.parts import uncovered
 from foundation_lab.analytics.run_tables.frames import TABLE_OF_A_RUN
 from foundation_lab.analytics.runs import RUN, AcrossSeeds, require_runs, stacked
 from foundation_lab.analytics.subjects import TAKE_RUNS, in_model_time, refuse_several, unmixed
@@ -51,21 +66,6 @@ from foundation_lab.reporting.recording_charts.comparison import comparison
 from foundation_lab.reporting.recording_charts.investigation_chart import investigation
 from foundation_lab.reporting.recording_charts.timelines import alert_history
 from foundation_lab.reporting.recording_charts.waterfall import waterfall
-from foundation_lab.reporting.result_plots import (
-    change_plots,
-    distribution_plots,
-    inference,
-    named_series_plots,
-    relation_plots,
-    seed_plots,
-    series_plots,
-    service_map,
-    stream_plots,
-    usage_plots,
-)
-from foundation_lab.reporting.result_plots.analysis_plots import analysis_chart
-from foundation_lab.reporting.result_plots.objective_plot import objective_chart
-from foundation_lab.reporting.result_plots.parts import uncovered
 from foundation_lab.reporting.sequence_diagram import chart_of_request
 from foundation_lab.telemetry import events
 from foundation_lab.units.clock import Clock

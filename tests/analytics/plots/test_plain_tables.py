@@ -5,7 +5,7 @@ import pytest
 
 from foundation_lab.analytics.display import About, described
 from foundation_lab.charts.drawing.marks import Bars
-from foundation_lab.reporting.result_plots.plots import plot
+from foundation_lab.reporting.plotting import plot
 
 DURATIONS = [0.01, 0.03, 0.2, 0.04]
 CALLS = pl.DataFrame(

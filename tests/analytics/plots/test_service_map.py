@@ -9,8 +9,8 @@ import numpy as np
 import polars as pl
 import pytest
 
+from foundation_lab.analytics.plots.service_map import MOST_PAIRS, service_map
 from foundation_lab.charts.drawing.marks import Arrow, Label, Line
-from foundation_lab.reporting.result_plots.service_map import MOST_PAIRS, service_map
 from foundation_lab.reporting.views.services import BOX, arrange
 
 NAMES = ["db", "ts-order-other-service", "WWWWMMMM", "注文サービス", "server:a_long_name_" * 3]

@@ -11,7 +11,7 @@ from foundation_lab.charts.palette import BLACK, BLUE, SKY
 from foundation_lab.charts.svg.time_axis import Windows
 from foundation_lab.errors import UnknownName
 from foundation_lab.reporting import charts
-from foundation_lab.reporting.result_plots.plots import plot
+from foundation_lab.reporting.plotting import plot
 from foundation_lab.units.clock import Clock
 from foundation_lab.units.formatting import duration_text
 from tests.food_delivery import END, food_delivery

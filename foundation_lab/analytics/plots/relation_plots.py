@@ -9,6 +9,7 @@ import polars as pl
 
 from foundation_lab.analytics.display import About
 from foundation_lab.analytics.frames import Timed
+from foundation_lab.analytics.plots.parts import MOST_ROWS, floats, in_rows
 from foundation_lab.charts.drawing.canvas import MAX_POINTS
 from foundation_lab.charts.drawing.chart import Axis, Chart
 from foundation_lab.charts.drawing.labels import numbered, row_labels
@@ -16,7 +17,6 @@ from foundation_lab.charts.drawing.marks import Bars, Marker, Points
 from foundation_lab.charts.drawing.texts import call_name, shortened
 from foundation_lab.charts.drawing.timeline import TimeColumn
 from foundation_lab.charts.palette import OUTCOME_COLOURS
-from foundation_lab.reporting.result_plots.parts import MOST_ROWS, floats, in_rows
 from foundation_lab.telemetry.event import event_text
 from foundation_lab.units.formatting import duration_text, unit_of
 

@@ -8,6 +8,14 @@ from typing import TYPE_CHECKING, Final
 import polars as pl
 
 from foundation_lab.analytics.named_series.windows import round_window
+from foundation_lab.analytics.plots import inference
+from foundation_lab.analytics.plots.parts import (
+    MOST_ROWS,
+    ValueAxis,
+    floats,
+    group_labels,
+    over_time,
+)
 from foundation_lab.analytics.usage.history import OF_SIMPY
 from foundation_lab.charts.drawing.canvas import Canvas
 from foundation_lab.charts.drawing.chart import Axis
@@ -20,14 +28,6 @@ from foundation_lab.reporting.recording_charts.usage import (
     TITLE,
     most_loaded,
     with_lines,
-)
-from foundation_lab.reporting.result_plots import inference
-from foundation_lab.reporting.result_plots.parts import (
-    MOST_ROWS,
-    ValueAxis,
-    floats,
-    group_labels,
-    over_time,
 )
 from foundation_lab.telemetry.store_facts import QUEUE
 from foundation_lab.units.formatting import unit_of, window_text

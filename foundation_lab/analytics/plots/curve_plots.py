@@ -9,14 +9,14 @@ import numpy as np
 import polars as pl
 
 from foundation_lab.analytics.display import About
+from foundation_lab.analytics.plots.parts import MOST_LINES, PANEL_HEIGHT, over_time
+from foundation_lab.analytics.plots.seed_plots import BANDS, add_with_band
 from foundation_lab.charts.drawing.chart import Axis
 from foundation_lab.charts.drawing.labels import labels_of
 from foundation_lab.charts.drawing.marks import Line, Marker, period
 from foundation_lab.charts.drawing.texts import shortened
 from foundation_lab.charts.palette import BLACK, SERIES_COLOURS, UNUSUAL_COLOUR, translucent
 from foundation_lab.prose import plain
-from foundation_lab.reporting.result_plots.parts import MOST_LINES, PANEL_HEIGHT, over_time
-from foundation_lab.reporting.result_plots.seed_plots import BANDS, add_with_band
 from foundation_lab.units.formatting import unit_of
 from foundation_lab.units.values import PER_SECOND, SECONDS, SHARE
 

@@ -8,6 +8,8 @@ from typing import TYPE_CHECKING, Final
 import numpy as np
 
 from foundation_lab.analytics.explore.wording.phrases import column_label
+from foundation_lab.analytics.plots import curve_plots
+from foundation_lab.analytics.plots.seed_plots import BANDS
 from foundation_lab.charts.drawing.labels import labels_of
 from foundation_lab.charts.drawing.marks import Dash, Line, Marker
 from foundation_lab.charts.palette import (
@@ -23,8 +25,6 @@ from foundation_lab.charts.palette import (
 )
 from foundation_lab.errors import UnknownName
 from foundation_lab.recording.objectives.names import is_same_key
-from foundation_lab.reporting.result_plots import curve_plots
-from foundation_lab.reporting.result_plots.seed_plots import BANDS
 
 if TYPE_CHECKING:
     from collections.abc import Sequence

@@ -7,11 +7,7 @@ from typing import TYPE_CHECKING, Final
 
 import polars as pl
 
-from foundation_lab.analytics.runs import RUN
-from foundation_lab.charts.drawing.chart import Axis
-from foundation_lab.charts.drawing.labels import labels_of
-from foundation_lab.charts.palette import SERIES_COLOURS
-from foundation_lab.reporting.result_plots.parts import (
+from foundation_lab.analytics.plots.parts import (
     MOST_LINES,
     PANEL_HEIGHT,
     add_line,
@@ -19,6 +15,10 @@ from foundation_lab.reporting.result_plots.parts import (
     line_of_windows,
     over_time,
 )
+from foundation_lab.analytics.runs import RUN
+from foundation_lab.charts.drawing.chart import Axis
+from foundation_lab.charts.drawing.labels import labels_of
+from foundation_lab.charts.palette import SERIES_COLOURS
 from foundation_lab.units.formatting import unit_of
 from foundation_lab.units.values import SECONDS, SHARE
 
