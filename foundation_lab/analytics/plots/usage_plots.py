@@ -16,19 +16,19 @@ from foundation_lab.analytics.plots.parts import (
     group_labels,
     over_time,
 )
-from foundation_lab.analytics.usage.history import OF_SIMPY
-from foundation_lab.charts.drawing.canvas import Canvas
-from foundation_lab.charts.drawing.chart import Axis
-from foundation_lab.charts.drawing.labels import numbered
-from foundation_lab.charts.drawing.marks import Bars
-from foundation_lab.charts.palette import BLUE, GREEN, GREY, ORANGE, RED, SKY
-from foundation_lab.reporting.recording_charts.usage import (
+from foundation_lab.analytics.plots.utilisation import (
     PANEL_HEIGHT,
     PANELS,
     TITLE,
     most_loaded,
     with_lines,
 )
+from foundation_lab.analytics.usage.history import OF_SIMPY
+from foundation_lab.charts.drawing.canvas import Canvas
+from foundation_lab.charts.drawing.chart import Axis
+from foundation_lab.charts.drawing.labels import numbered
+from foundation_lab.charts.drawing.marks import Bars
+from foundation_lab.charts.palette import BLUE, GREEN, GREY, ORANGE, RED, SKY
 from foundation_lab.telemetry.store_facts import QUEUE
 from foundation_lab.units.formatting import unit_of, window_text
 

@@ -9,13 +9,13 @@ from typing import TYPE_CHECKING, Final, Literal, NamedTuple, TypeAlias
 
 import numpy as np
 
+from foundation_lab.analytics.plots.windows import grid_of, marker_sizes, notes_on_bounds
 from foundation_lab.charts.drawing.canvas import Canvas, empty_chart
 from foundation_lab.charts.drawing.chart import Axis
 from foundation_lab.charts.drawing.marks import Line, Marker
 from foundation_lab.charts.drawing.texts import LONGEST_TITLE, shortened, stream_words
 from foundation_lab.charts.drawing.timeline import Timeline
 from foundation_lab.charts.palette import BLACK, GREEN, ORANGE, PINK, RED, SKY
-from foundation_lab.reporting.recording_charts.windows import grid_of, marker_sizes, notes_on_bounds
 from foundation_lab.units.formatting import duration_text, unit_of, window_for
 
 if TYPE_CHECKING:

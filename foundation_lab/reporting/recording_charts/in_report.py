@@ -4,8 +4,9 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Protocol
 
+from foundation_lab.analytics.plots import utilisation as usage
 from foundation_lab.analytics.usage.reading import MOST_SORTED_EVENTS
-from foundation_lab.reporting.recording_charts import agents, levels, line_charts, timelines, usage
+from foundation_lab.reporting.recording_charts import agents, levels, line_charts, timelines
 from foundation_lab.reporting.recording_charts.imported_metrics import imported_metrics
 from foundation_lab.telemetry.events.queue import Published
 from foundation_lab.telemetry.events.simpy import is_simpy_model

@@ -9,6 +9,8 @@ import numpy as np
 import polars as pl
 
 from foundation_lab.analytics.frames import require_recording
+from foundation_lab.analytics.plots.utilisation import utilisation
+from foundation_lab.analytics.plots.windows import grid_of
 from foundation_lab.charts.drawing.canvas import Canvas, empty_chart
 from foundation_lab.charts.drawing.chart import Axis, Chart
 from foundation_lab.charts.drawing.labels import row_labels
@@ -16,8 +18,6 @@ from foundation_lab.charts.drawing.marks import Dash, Line, Marker, Steps
 from foundation_lab.charts.drawing.timeline import Timeline
 from foundation_lab.charts.palette import SERIES_COLOURS
 from foundation_lab.recording.recording import Recording
-from foundation_lab.reporting.recording_charts.usage import utilisation
-from foundation_lab.reporting.recording_charts.windows import grid_of
 from foundation_lab.telemetry import events
 from foundation_lab.telemetry.event import Event
 from foundation_lab.units.formatting import count_text, duration_text

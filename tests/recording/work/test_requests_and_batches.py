@@ -7,9 +7,9 @@ import pytest
 from foundation_lab import analytics, formats, lab
 from foundation_lab.alerting import AlertRule, RecordingRule, RuleGroup, ThresholdRule, backtest
 from foundation_lab.analytics.display import about_of
+from foundation_lab.analytics.plots.windows import finished_by
 from foundation_lab.reporting import summarise
 from foundation_lab.reporting.imported_tables import for_imports
-from foundation_lab.reporting.recording_charts.windows import finished_by
 from foundation_lab.reporting.tables import tables
 
 SERVER, CONSUMER, COUNT = 2, 5, 100

@@ -7,8 +7,8 @@ import simpy
 
 import foundation_lab as fl
 from foundation_lab import analytics, lab
+from foundation_lab.analytics.plots.utilisation import utilisation
 from foundation_lab.reporting.plotting import plot
-from foundation_lab.reporting.recording_charts.usage import utilisation
 
 
 def from_table(recording, window):
