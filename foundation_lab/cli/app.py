@@ -24,9 +24,12 @@ from foundation_lab import __version__
 from foundation_lab._shell_hints.shell import expand_path
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Iterator
+    from collections.abc import Callable, Iterator, Sequence
 
+    from rich.console import Console
     from typer.models import CommandInfo
+
+    from foundation_lab.documents.blocks import Block
 
 
 GROUPS: Final = {
@@ -435,14 +438,35 @@ def show(text: object) -> None:
     print(escaped(str(text)))
 
 
-def print_table(table: Any) -> None:
-    """Print an object that rich can render, with control characters escaped."""
+def print_blocks(blocks: Sequence[Block]) -> None:
+    """Print a document as wide as the terminal, with its headlines and titles in bold."""
+    from rich.text import Text
+
+    from foundation_lab.documents import text
+    from foundation_lab.documents.blocks import Paragraph, Role, Section
+    from foundation_lab.prose import wrapped
+
+    width = _console().width
+    page = Text(text.render(blocks, width))
+    headings = [each.title for each in blocks if isinstance(each, Section)]
+    headings += [b.text for b in blocks if isinstance(b, Paragraph) and b.role is Role.HEADLINE]
+    for heading in filter(None, headings):
+        page.highlight_regex(f"(?m)^{re.escape(wrapped(heading, width))}$", "bold")
+    print_table(page)
+
+
+def _console() -> Console:
     from rich.console import Console
-    from rich.segment import Segment, Segments
 
     # Pipes and files have no width; a default of 80 columns would truncate tables.
-    width = None if sys.stdout.isatty() or "COLUMNS" in os.environ else 160
-    console = Console(width=width)
+    return Console(width=None if sys.stdout.isatty() or "COLUMNS" in os.environ else 160)
+
+
+def print_table(table: Any) -> None:
+    """Print an object that rich can render, with control characters escaped."""
+    from rich.segment import Segment, Segments
+
+    console = _console()
     with console.capture() as text:
         parts = [Segment(escaped(part.text), part.style) for part in console.render(table)]
         console.print(Segments(parts), end="")

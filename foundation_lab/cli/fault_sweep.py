@@ -17,8 +17,8 @@ from foundation_lab.cli.app import (
     WarmUp,
     app,
     examples,
+    print_blocks,
     print_json,
-    print_table,
     refuse,
     say,
     until_pipe_is_closed,
@@ -95,7 +95,6 @@ def fault_sweep(
     code 0 whatever it finds; to fail a CI job, use the test that it prints.
     """
     from foundation_lab import lab
-    from foundation_lab.cli.printing.sweep_tables import render_card
 
     given, folder = (
         runnable(scenario, model, overrides),
@@ -121,7 +120,7 @@ def fault_sweep(
             facts = {name: getattr(found, name) for name in ("headline", "cautions", "interrupted")}
             print_json({**facts, "faults": found.frame.to_dicts()})
         else:
-            print_table(render_card(found._card))
+            print_blocks(found._blocks())
     if found.interrupted:
         raise interrupted(folder)
     with reported():

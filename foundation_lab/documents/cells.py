@@ -107,6 +107,38 @@ class Remarked(Cell):
         return parts | {"remark": self.remark.strip() or None}
 
 
+@dataclass(frozen=True)
+class OutOf(Cell):
+    """A count and its total, such as ``2 of 3``. A workbook has only the count."""
+
+    count: int
+    total: int
+
+    def text(self, write: Formatter, unit: str) -> str:
+        """Return both numbers."""
+        return f"{write.value(self.count, unit)} of {write.value(self.total, unit)}"
+
+    def parts(self) -> dict[str, Any]:
+        """Return the count."""
+        return {"": self.count}
+
+
+@dataclass(frozen=True)
+class Worded(Cell):
+    """A value that is displayed as words, such as a duration of 0 as ``at once``."""
+
+    value: Any
+    words: str
+
+    def text(self, write: Formatter, unit: str) -> str:  # noqa: ARG002
+        """Return the words."""
+        return self.words
+
+    def parts(self) -> dict[str, Any]:
+        """Return the value."""
+        return {"": self.value}
+
+
 def text_of(value: Any, write: Formatter, unit: str) -> str:
     """Return any value of a table as it is displayed. Text stays as it is, whatever the unit."""
     if isinstance(value, str):

@@ -10,11 +10,10 @@ from typing import TYPE_CHECKING, Any, Final
 import polars as pl
 
 from foundation_lab.analytics.result_frame import with_units
-from foundation_lab.documents.former_result import Result
+from foundation_lab.documents.result import Result
 from foundation_lab.errors import InvalidRecording, SimulationFailed
 from foundation_lab.experiments.fault_sweep import wording
 from foundation_lab.experiments.fault_sweep.search import TOLERATED
-from foundation_lab.prose import sentence
 from foundation_lab.recording.objectives import names
 from foundation_lab.recording.objectives.declaring import Objective
 
@@ -60,6 +59,8 @@ class FaultSweep(Result):
     _setting: Sequence[str]
     _cautions: Sequence[str]
 
+    _title = "Fault sweep"
+
     @property
     def interrupted(self) -> bool:
         """Whether Ctrl-C ended the search, so that some rows are missing."""
@@ -100,14 +101,9 @@ class FaultSweep(Result):
         return with_units(pl.DataFrame(rows, _SCHEMA, orient="row"), units)
 
     @property
-    def headline(self) -> str:
-        """A one-sentence summary of the first row."""
-        return self._card.headline
-
-    @property
     def cautions(self) -> list[str]:
         """Caveats that apply to this result."""
-        return list(map(sentence, self._card.cautions))
+        return list(super().cautions)
 
     def recording(self, row: int) -> Recording:
         """Rerun the fault of a row, and return a recording that shows its verdict.
@@ -150,12 +146,6 @@ class FaultSweep(Result):
 
     def __bool__(self) -> bool:
         return not self.interrupted and all(each.verdict == TOLERATED for each in self._findings)
-
-    def __repr__(self) -> str:
-        return self._card.text()
-
-    def _repr_html_(self) -> str:
-        return self._card.html()
 
     @cached_property
     def _card(self) -> Card:

@@ -7,8 +7,8 @@ from textwrap import shorten
 from typing import TYPE_CHECKING, Final
 
 from foundation_lab.documents.card import Card
-from foundation_lab.documents.cells import Phrase, Strong
-from foundation_lab.documents.layout import TextTable
+from foundation_lab.documents.cells import OutOf, Phrase, Strong, Worded
+from foundation_lab.documents.table import Column, Table
 from foundation_lab.experiments.fault_sweep.search import DEFECT, DOWN, MISSED, TOLERATED, VERDICTS
 from foundation_lab.faults.as_code import arguments_of
 from foundation_lab.faults.fault import SCHEDULE
@@ -17,6 +17,7 @@ from foundation_lab.recording.fault_names import name_faults, noun_of_fault
 from foundation_lab.recording.objectives import names
 from foundation_lab.recording.texts.secrets import without_secrets
 from foundation_lab.units.formatting import count_text, duration_text, first_few
+from foundation_lab.units.values import COUNT, SECONDS, TEXT
 
 if TYPE_CHECKING:
     from collections.abc import Iterator, Sequence
@@ -24,8 +25,6 @@ if TYPE_CHECKING:
     from foundation_lab.experiments.fault_sweep.result import FaultSweep
     from foundation_lab.experiments.fault_sweep.search import Finding
     from foundation_lab.faults import Fault
-
-_HEADINGS: Final = ("target", "fault", "verdict", "breaks at", "stays down at", "seeds", "missed")
 
 _MOST_ROWS: Final = 20
 """The rows that fit on a screen. The heat map, the frame and a workbook have all of them."""
@@ -42,13 +41,11 @@ def card_of(found: FaultSweep) -> Card:
     """Return the faults that break the model; the tolerated ones are only counted."""
     findings = found._findings
     broken = [each for each in findings if each.verdict != TOLERATED]
-    rows = [_row(each, len(found.seeds)) for each in broken[:_MOST_ROWS]]
     verdicts = Counter(each.verdict for each in findings)
     counts = [f"{verdicts[each]:,} {each}" for each in reversed(VERDICTS) if verdicts[each]]
     lines = []
     if broken:
-        hidden = f" The table has the first {len(rows)}." if broken[len(rows) :] else ""
-        lines.append(f"{count_text(len(findings), 'fault')} tried: {', '.join(counts)}.{hidden}")
+        lines.append(f"{count_text(len(findings), 'fault')} tried: {', '.join(counts)}")
         lines += [broken[0].trial.defect] if broken[0].trial.defect else []
         lines.append(f"to keep the first row as a test: {code(found._call.line_for(broken[0]))}")
     idle = _on_idle_targets(findings)
@@ -56,7 +53,7 @@ def card_of(found: FaultSweep) -> Card:
     cautions = [*_on_interruption(found), *found._cautions, *_doubts(findings)]
     return Card(
         sentence(_headline(found)),
-        TextTable(_HEADINGS, rows, _HEADINGS[3:6]),
+        _table(found, shown=min(len(broken), _MOST_ROWS)),
         [*found._setting, *scope(found), _NO_PROOF] if findings else [],
         cautions + idle if tested_nothing else cautions,
         findings=lines if tested_nothing else [*lines, *map(statement_of, idle)],
@@ -133,24 +130,42 @@ def _name(finding: Finding) -> str:
     return name_faults((finding.cell.fault.kind, target) for target in finding.cell.targets)
 
 
-def _row(finding: Finding, seeds: int) -> list[str]:
-    verdict = finding.verdict
-    if verdict == DEFECT and finding.defect_at != finding.breaks_at:
-        verdict += f" at {length_text(finding.defect_at)}"
-    missed = plain(missed_text(finding))
-    return [
-        " + ".join(finding.cell.targets),
-        fault_text(finding.cell.fault),
-        verdict if finding.verdict == MISSED else Strong(verdict),
-        length_text(finding.breaks_at),
-        length_text(finding.stays_down_at),
-        f"{len(finding.failed_seeds)} of {seeds}",
-        Phrase(
-            shorten(missed, _LONGEST_DEFECT)
-            if finding.trial.defect
-            else first_few(missed.split(", "), 2)
-        ),
+def _table(found: FaultSweep, shown: int) -> Table:
+    """Return the frame, of which the first rows are displayed."""
+    findings, frame = found._findings, found.frame
+
+    def lengths(name: str) -> Column:
+        cells = [Worded(0, length_text(0)) if each == 0 else each for each in frame[name]]
+        return Column(name, cells, SECONDS, name.replace("_", " "))
+
+    faults = [Worded(each.cell.fault.kind, fault_text(each.cell.fault)) for each in findings]
+    seeds = [OutOf(count, len(found.seeds)) for count in frame["failed_seeds"]]
+    columns = [
+        Column("target", frame["target"], TEXT),
+        Column("fault", faults, TEXT),
+        Column("verdict", list(map(_verdict_cell, findings)), TEXT),
+        lengths("breaks_at"),
+        lengths("stays_down_at"),
+        Column("failed_seeds", seeds, COUNT, "seeds"),
+        Column("missed", list(map(_missed_cell, findings)), TEXT),
+        *(Column(key, frame[key], SECONDS, is_displayed=False) for key in ("defect_at", "start")),
+        *(Column(key, frame[key], TEXT, is_displayed=False) for key in ("parameters", "test")),
     ]
+    return Table(columns, name="fault sweep", excerpt=range(shown), selection="worst first")
+
+
+def _verdict_cell(finding: Finding) -> Worded:
+    words = finding.verdict
+    if finding.verdict == DEFECT and finding.defect_at != finding.breaks_at:
+        words += f" at {length_text(finding.defect_at)}"
+    return Worded(finding.verdict, words if finding.verdict == MISSED else Strong(words))
+
+
+def _missed_cell(finding: Finding) -> Worded:
+    missed = missed_text(finding)
+    if finding.trial.defect:
+        return Worded(missed, Phrase(shorten(plain(missed), _LONGEST_DEFECT)))
+    return Worded(missed or None, Phrase(first_few(plain(missed).split(", "), 2)))
 
 
 def _on_interruption(found: FaultSweep) -> Iterator[str]:

@@ -195,7 +195,9 @@ def test_heat_map_has_each_verdict_in_its_cell(found):
 def test_display_has_the_test_the_limits_and_only_the_broken_rows(found):
     assert found.frame["test"][0] in str(found)
     assert "error_rate at most 2 %" in str(found)
-    assert len(found._card.table.rows) == len(found.frame.filter(verdict="limit missed")) > 0
+    assert (
+        len(found._card.table.displayed_rows) == len(found.frame.filter(verdict="limit missed")) > 0
+    )
     assert found._card.table.rows[0] == [
         "db",
         "crash",
