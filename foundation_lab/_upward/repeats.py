@@ -9,7 +9,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Iterator
+    from collections.abc import Callable
 
     from foundation_lab.analytics.fault_effects.counterfactual import Counterfactual
     from foundation_lab.experiments.impact.result import Impact
@@ -20,6 +20,3 @@ counterfactual_for_report: Callable[[Recording], Counterfactual | str]
 
 impact_for_report: Callable[[Recording, int], Impact | str]
 """Returns `lab.impact` for a run with so many separate faults, or likewise a clause."""
-
-with_other_seeds: Callable[[Recording, int], Iterator[Recording]]
-"""Yields the given number of reruns, each with a different seed."""

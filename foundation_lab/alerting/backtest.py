@@ -537,7 +537,7 @@ def _warn_of_mistakes(
 ) -> None:
     """Warn about typos and missing labels. Other unknown names are valid, as in `absent(up)`."""
     from foundation_lab.recording.metrics.samples import Samples  # noqa: PLC0415  (slow to import)
-    from foundation_lab.telemetry.metrics.service import TelemetryService  # noqa: PLC0415
+    from foundation_lab.recording.metrics.service import TelemetryService  # noqa: PLC0415
 
     if isinstance(source, SeriesOfImport) and not source.imported.names:
         source = source.of_events

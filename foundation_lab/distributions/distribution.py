@@ -7,12 +7,13 @@ in seconds.
 from __future__ import annotations
 
 import math
-from typing import TYPE_CHECKING, Any, Protocol, TypeAlias, cast
+from typing import TYPE_CHECKING, Any, TypeAlias, cast
 
 import msgspec
 
 from foundation_lab.distributions.from_scipy import from_scipy, is_scipy
 from foundation_lab.units.quantities import (
+    Distribution as Distribution,  # noqa: PLC0414  (durations in `units` may be one)
     Many,
     NotNegative,
     PositiveSeconds,
@@ -28,17 +29,6 @@ if TYPE_CHECKING:
 
 Shape: TypeAlias = float
 """A shape parameter, above 0; scenario files accept 0.01 or more."""
-
-
-class Distribution(Protocol):
-    """The interface that distributions implement."""
-
-    @property
-    def mean(self) -> float:
-        """The expected value in seconds."""
-
-    def sample(self, stream: random.Random) -> float:
-        """Return one duration in seconds."""
 
 
 class Constant(msgspec.Struct, frozen=True):

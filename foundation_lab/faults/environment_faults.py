@@ -40,7 +40,6 @@ class ClockSkew(Fault, frozen=True, kw_only=True):
 
     kind: ClassVar[str] = "clock_skew"
     suitable_target: ClassVar[str] = "a NodeClock"
-    holds_work: ClassVar[bool] = False
     needs: ClassVar[tuple[str, ...]] = ("skew", "correct")
 
     offset: SignedSeconds = 0.0
@@ -85,7 +84,6 @@ class LoadStep(Fault, frozen=True, kw_only=True):
 
     kind: ClassVar[str] = "load_step"
     suitable_target: ClassVar[str] = "a workload"
-    holds_work: ClassVar[bool] = False
     needs: ClassVar[tuple[str, ...]] = ("change_load",)
 
     factor: NotNegative
@@ -126,7 +124,6 @@ class CacheFlush(Fault, frozen=True, kw_only=True):
     """
 
     kind: ClassVar[str] = "cache_flush"
-    noun: ClassVar[str] = "flush"
     suitable_target: ClassVar[str] = "a Cache"
     needs: ClassVar[tuple[str, ...]] = ("flush",)
     has_own_length: ClassVar[bool] = True
@@ -164,7 +161,6 @@ class QueueRedrive(Fault, frozen=True, kw_only=True):
     """
 
     kind: ClassVar[str] = "queue_redrive"
-    noun: ClassVar[str] = "redrive"
     suitable_target: ClassVar[str] = "a dead-letter Queue"
     needs: ClassVar[tuple[str, ...]] = ("redrive",)
     has_own_length: ClassVar[bool] = True
@@ -247,7 +243,6 @@ class Crash(Fault, frozen=True, kw_only=True):
 
     kind: ClassVar[str] = "crash"
     suitable_target: ClassVar[str] = "a service or an agent"
-    fails_calls: ClassVar[bool] = True
     needs: ClassVar[tuple[str, ...]] = ("kill",)
 
     down_for: PositiveSeconds | None = None

@@ -13,6 +13,7 @@ from foundation_lab.distributions.from_scipy import FromScipy, from_scipy, is_sc
 from foundation_lab.simulation.arguments import with_method
 from foundation_lab.simulation.kernel.timer import Timer
 from foundation_lab.telemetry import events
+from foundation_lab.telemetry.fault_kinds import TRAITS, Traits, traits_of
 from foundation_lab.units.quantities import HOW_TO_WRITE_SECONDS, Seconds, convert_fields
 
 if TYPE_CHECKING:
@@ -39,8 +40,8 @@ KINDS: Final[dict[str, type[Fault]]] = {}
 class Fault(msgspec.Struct, frozen=True, kw_only=True, metaclass=ExplainsKeywords):
     """Base class of faults.
 
-    A subclass declares its traits as class variables, from which the rest of the package learns
-    how to name the fault and what it does to work. It inherits all but `noun` and `preposition`.
+    A subclass with a new `kind` inherits the `traits` of its parent, apart from their wording,
+    unless it declares its own.
 
     Attributes:
         service: Name of the service. Defaults to the target's name.
@@ -49,25 +50,13 @@ class Fault(msgspec.Struct, frozen=True, kw_only=True, metaclass=ExplainsKeyword
     """
 
     kind: ClassVar[str] = "fault"
-    noun: ClassVar[str] = ""
-    """Its name in sentences and labels, if `kind` does not read well as a noun."""
-    preposition: ClassVar[str] = "of"
-    """The word between the noun and the target in a label, as in "CPU stress on db"."""
+    traits: ClassVar[Traits] = Traits()
+    """How the rest of the package names the fault, and what it does to work."""
     needs: ClassVar[tuple[str, ...]] = ()
     suitable_target: ClassVar[str] = ""
     """What an error suggests to inject it into, such as "a Cache"."""
     collective: ClassVar[bool] = False
     has_own_length: ClassVar[bool] = False
-    holds_work: ClassVar[bool] = True
-    """Whether work may have to wait for its end. Under a slowdown, work goes on."""
-    only_strikes: ClassVar[bool] = False
-    """Whether it can act only by striking a call, unlike a crash or a load step."""
-    fails_calls: ClassVar[bool] = False
-    """Whether it is the origin of the failure of a call that it struck."""
-    stops_calls: ClassVar[bool] = False
-    """Whether a call that it struck stands still."""
-    loses_calls: ClassVar[bool] = False
-    """Whether such a call may stay in flight even after the fault has ended."""
 
     service: str = ""
     start: Seconds = 0.0
@@ -77,10 +66,14 @@ class Fault(msgspec.Struct, frozen=True, kw_only=True, metaclass=ExplainsKeyword
         """Register a class that declares a kind. It cannot take over a built-in one."""
         super().__init_subclass__(**options)
         declared, known = vars(cls), KINDS.get(cls.kind)
-        if "kind" in declared and not (known and known.__module__.startswith("foundation_lab.")):
-            KINDS[cls.kind] = cls
-            cls.noun = declared.get("noun", Fault.noun)
-            cls.preposition = declared.get("preposition", Fault.preposition)
+        if "kind" not in declared or (known and known.__module__.startswith("foundation_lab.")):
+            return
+        KINDS[cls.kind] = cls
+        if cls.__module__.startswith("foundation_lab."):
+            cls.traits = traits_of(cls.kind)
+        elif "traits" not in declared:
+            cls.traits = cls.traits._replace(noun="", preposition="of")
+        TRAITS[cls.kind] = cls.traits
 
     def __post_init__(self) -> None:
         """Convert numbers and durations."""

@@ -7,6 +7,7 @@ from typing import TYPE_CHECKING, Any, ClassVar
 
 from foundation_lab.distributions.distribution import Distribution
 from foundation_lab.faults.fault import Impairment, drawn, seconds_are_wrong, share_is_wrong
+from foundation_lab.telemetry.fault_kinds import LOSS, Traits
 from foundation_lab.units.quantities import Seconds, Share
 
 if TYPE_CHECKING:
@@ -57,8 +58,6 @@ class Latency(RequestFault, frozen=True, kw_only=True):
     """
 
     kind: ClassVar[str] = "latency"
-    noun: ClassVar[str] = "added latency"
-    holds_work: ClassVar[bool] = False
 
     delay: Seconds | Distribution
     jitter: Seconds = 0.0
@@ -95,9 +94,6 @@ class ErrorRate(Impairment, frozen=True, kw_only=True):
     """
 
     kind: ClassVar[str] = "error_rate"
-    noun: ClassVar[str] = "errors"
-    only_strikes: ClassVar[bool] = True
-    fails_calls: ClassVar[bool] = True
 
     rate: Share
 
@@ -130,9 +126,6 @@ class Hang(RequestFault, frozen=True, kw_only=True):
     """
 
     kind: ClassVar[str] = "hang"
-    only_strikes: ClassVar[bool] = True
-    stops_calls: ClassVar[bool] = True
-    loses_calls: ClassVar[bool] = True
 
     release: bool = True
 
@@ -159,7 +152,6 @@ class Reset(RequestFault, frozen=True, kw_only=True):
     """
 
     kind: ClassVar[str] = "connection_reset"
-    noun: ClassVar[str] = "connection resets"
 
     after: Seconds | Distribution | None = None
 
@@ -184,9 +176,7 @@ class Loss(RequestFault, frozen=True, kw_only=True):
             waits for its own timeout.
     """
 
-    fails_calls: ClassVar[bool] = True
-    stops_calls: ClassVar[bool] = True
-    loses_calls: ClassVar[bool] = True
+    traits: ClassVar[Traits] = LOSS
 
     detect_after: Seconds | None = None
 
@@ -218,9 +208,6 @@ class LostRequest(Loss, frozen=True, kw_only=True):
     """
 
     kind: ClassVar[str] = "lost_request"
-    noun: ClassVar[str] = "lost requests"
-    preposition: ClassVar[str] = "to"
-    only_strikes: ClassVar[bool] = True
 
 
 class LostResponse(Loss, frozen=True, kw_only=True):
@@ -236,8 +223,6 @@ class LostResponse(Loss, frozen=True, kw_only=True):
     """
 
     kind: ClassVar[str] = "lost_response"
-    noun: ClassVar[str] = "lost responses"
-    only_strikes: ClassVar[bool] = True
 
 
 class Partition(Loss, frozen=True, kw_only=True):
@@ -277,6 +262,3 @@ class Duplication(RequestFault, frozen=True, kw_only=True):
     """
 
     kind: ClassVar[str] = "duplication"
-    noun: ClassVar[str] = "duplicated messages"
-    preposition: ClassVar[str] = "to"
-    holds_work: ClassVar[bool] = False

@@ -13,6 +13,7 @@ from foundation_lab.faults.fault import (
     number_is_wrong,
     share_is_wrong,
 )
+from foundation_lab.telemetry.fault_kinds import SLOWDOWN, Traits
 from foundation_lab.units.quantities import Positive, PositiveShare, ShareBelowOne, Whole
 
 
@@ -32,8 +33,6 @@ class Outage(Impairment, frozen=True, kw_only=True):
     """
 
     kind: ClassVar[str] = "outage"
-    only_strikes: ClassVar[bool] = True
-    fails_calls: ClassVar[bool] = True
 
     def take_effect(self, injection: Injection) -> None:
         """Drop the requests in service."""
@@ -60,7 +59,6 @@ class Pause(Impairment, frozen=True, kw_only=True):
     """
 
     kind: ClassVar[str] = "pause"
-    stops_calls: ClassVar[bool] = True
 
     def take_effect(self, injection: Injection) -> None:
         """Suspend the service."""
@@ -71,8 +69,7 @@ class Pause(Impairment, frozen=True, kw_only=True):
 class Slowing(Impairment, frozen=True, kw_only=True):
     """Base class of faults that lengthen services begun under them; their factors multiply."""
 
-    holds_work: ClassVar[bool] = False
-    only_strikes: ClassVar[bool] = True
+    traits: ClassVar[Traits] = SLOWDOWN
 
     @property
     def slowdown(self) -> float:
@@ -98,7 +95,6 @@ class SlowDown(Slowing, frozen=True, kw_only=True):
     """
 
     kind: ClassVar[str] = "slow_down"
-    noun: ClassVar[str] = "slowdown"
 
     factor: Positive
 
@@ -146,8 +142,6 @@ class CpuStress(Slowing, frozen=True, kw_only=True):
     """
 
     kind: ClassVar[str] = "cpu_stress"
-    noun: ClassVar[str] = "CPU stress"
-    preposition: ClassVar[str] = "on"
 
     share: ShareBelowOne
 

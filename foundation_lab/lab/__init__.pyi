@@ -2,7 +2,6 @@
 
 from foundation_lab.alerting import AlertHistory as AlertHistory, backtest as backtest
 from foundation_lab.analytics.analyses.api import (
-    anomalies as anomalies,
     correlations as correlations,
     histogram as histogram,
     percentiles as percentiles,
@@ -12,6 +11,7 @@ from foundation_lab.analytics.analyses.breakdown.api import breakdown as breakdo
 from foundation_lab.analytics.explore.result import Analysis as Analysis
 from foundation_lab.analytics.overview.api import overview as overview
 from foundation_lab.collecting import Collected as Collected, collect as collect
+from foundation_lab.experiments.anomalies import anomalies as anomalies
 from foundation_lab.experiments.fault_sweep.api import fault_sweep as fault_sweep
 from foundation_lab.experiments.fault_sweep.result import FaultSweep as FaultSweep
 from foundation_lab.experiments.forecasts.validation import Checked as Checked

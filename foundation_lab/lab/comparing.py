@@ -7,7 +7,6 @@ from dataclasses import replace
 from typing import Any
 
 from foundation_lab._interface.suggestions import explains_keywords
-from foundation_lab._upward import verbs
 from foundation_lab.analytics.arguments import require_confidence
 from foundation_lab.analytics.changes.comparison import MEASURES, changes_among, require_measures
 from foundation_lab.analytics.changes.populations import NAMES
@@ -169,8 +168,10 @@ def _as_requests(side: Any) -> Any:
     names = dataframes.to_polars(side.head(0)).columns
     if "outcome" in names:
         return side
+    from foundation_lab.formats import read  # noqa: PLC0415  (an add-on, loaded on demand)
+
     if "duration" not in names:
-        return verbs.read(side)
+        return read(side)
     log = LogColumns.of(dataframes.to_polars(side))
     is_whole_log = log.is_log and log.time and not is_of_a_run(log.rows)
-    return verbs.read(log.rows, unit="s") if is_whole_log else side
+    return read(log.rows, unit="s") if is_whole_log else side

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Final
 
-from foundation_lab._upward import fault_kinds
 from foundation_lab.prose import code
+from foundation_lab.telemetry.fault_kinds import traits_of
 from foundation_lab.units.formatting import first_few, joined
 
 if TYPE_CHECKING:
@@ -37,7 +37,7 @@ def fault_labels(faults: Iterable[tuple[str, str]]) -> list[str]:
     ['errors of payments', 'CPU stress on a and b']
     """
     return [
-        f"{noun_of_fault(kind)} {_wording(kind, 'preposition', 'of')} {_listed(targets)}"
+        f"{noun_of_fault(kind)} {traits_of(kind).preposition} {_listed(targets)}"
         for kind, targets in _targets_by_kind(faults).items()
     ]
 
@@ -51,13 +51,7 @@ def _targets_by_kind(faults: Iterable[tuple[str, str]]) -> dict[str, list[str]]:
 
 def noun_of_fault(kind: str) -> str:
     """Return the word for a kind of fault, such as "slowdown"."""
-    return _wording(kind, "noun", "") or kind.replace("_", " ")
-
-
-def _wording(kind: str, trait: str, default: str) -> str:
-    """Return a trait of a kind of fault, unless a user's class has a field of that name."""
-    declared = getattr(fault_kinds.class_of(kind), trait)
-    return declared if isinstance(declared, str) else default
+    return traits_of(kind).noun or kind.replace("_", " ")
 
 
 def _listed(names: Sequence[str]) -> str:

@@ -1,4 +1,4 @@
-"""Imports a dataframe that is a request log, so that every function reads it like its file."""
+"""Decides whether a dataframe is a request log, so that every function reads it like its file."""
 
 from __future__ import annotations
 
@@ -7,11 +7,8 @@ from typing import Any, Final
 
 import polars as pl
 
-from foundation_lab._upward import verbs
-from foundation_lab.errors import InvalidFile, InvalidRecording
 from foundation_lab.recording import dataframes
 from foundation_lab.recording.calls import requests_among
-from foundation_lab.recording.recording import Recording
 from foundation_lab.tables.roles.log_columns import SAMPLE, LogColumns
 
 _OF_A_RUN: Final = {"sequence", "time", "correlation_id"}
@@ -21,36 +18,29 @@ _NAMES: Final = {"service", "client", "operation", "route"}
 """An import keeps these columns under their own names."""
 
 
-def opened_frame(frame: Any, arguments: Mapping[str, Any] = {}) -> Any:
-    """Return the import of a request log that has times and a unit, and any other frame as it is.
+def log_in(frame: Any, arguments: Mapping[str, Any]) -> pl.DataFrame | None:
+    """Return the rows to import, if a frame is a request log that has times and a unit.
 
-    An import replaces a log's columns with its own. The frame therefore also stays as it is if the
+    An import replaces a log's columns with its own. A frame is therefore not imported if the
     `arguments` of the function that receives it refer to those columns.
-
-    Raises:
-        InvalidRecording: The frame is a request log, but its file could not be imported either.
     """
     is_declared = any(arguments.get(name) is not None for name in ("kind", "failed"))
     head = dataframes.to_polars(frame.head(SAMPLE))
     if is_declared or head.is_empty() or is_of_a_run(head):
-        return frame
+        return None
     sample = LogColumns.of(head)
     named = {*_as_names(arguments.get("column")), *_as_names(arguments.get("time"))}
     named |= _as_names(arguments.get("by")) - _NAMES
     if not sample.has_durations or not named.isdisjoint(sample.rows.columns):
-        return frame
+        return None
     log = LogColumns.of(dataframes.to_polars(frame))
     if has_own_columns(log.rows) or not (log.is_log and log.has_unit and log.time):
-        return frame
-    try:
-        return verbs.read(log.rows)
-    except InvalidFile as error:
-        remedy = "To pass options for reading a log, call lab.read(frame, ...) first."
-        raise InvalidRecording(f"{error}\n{remedy}") from error
+        return None
+    return log.rows
 
 
-def imported_work(frame: Any) -> Recording:
-    """Import any dataframe of work, for a function that needs a recording.
+def work_in(frame: Any) -> pl.DataFrame:
+    """Return the rows to import from any dataframe of work.
 
     Among a run's calls, only the requests count. An import would add the calls whose request had
     not finished, because their parent is missing.
@@ -61,7 +51,7 @@ def imported_work(frame: Any) -> Recording:
         rows = rows if requests.is_empty() else requests
     if dataframes.lacks_outcomes(frame):  # their ``ok`` is only a placeholder
         rows = rows.drop("outcome", "error", strict=False)
-    return verbs.read(rows)
+    return rows
 
 
 def is_of_a_run(rows: pl.DataFrame) -> bool:

@@ -1,5 +1,10 @@
-"""Opens what stands for data: a path, the dataframe of a log, or a `lab.record` block."""
+"""Opens what stands for data: a path, the dataframe of a log, or a `lab.record` block.
 
+Every analysis accepts these, but logs and sweeps belong to higher layers. So this module and
+`recording` are the only two that import upwards.
+"""
+
+# ruff: noqa: PLC0415  (higher layers)
 from __future__ import annotations
 
 from collections.abc import Mapping
@@ -12,7 +17,6 @@ from pathlib import Path
 from typing import Any, Final, TypeAlias, TypeVar, cast
 
 from foundation_lab._interface.suggestions import Function
-from foundation_lab._upward import verbs
 from foundation_lab.errors import InvalidFile, InvalidRecording, warn_without_failing
 from foundation_lab.output.ownership import (
     APPLICATION_FOLDER,
@@ -23,7 +27,7 @@ from foundation_lab.output.ownership import (
 )
 from foundation_lab.output.reservation import expanded
 from foundation_lab.recording.dataframes import is_frame
-from foundation_lab.recording.frame_logs import opened_frame
+from foundation_lab.recording.frame_logs import log_in, work_in
 from foundation_lab.recording.recording import Recording
 from foundation_lab.recording.time_arguments import reads_times
 
@@ -39,7 +43,7 @@ _RUN_IT: Final = "If it is a scenario, pass it to lab.run first."
 def opened(given: _Other | DataPath, arguments: Mapping[str, Any] = {}) -> _Other | Recording:
     """Return a saved run, an imported log or a block's only recording; else the argument.
 
-    `arguments` are those of the function that receives the data; see `opened_frame`.
+    `arguments` are those of the function that receives the data; see `log_in`.
 
     Raises:
         InvalidRecording: Nothing at that path can be read.
@@ -47,18 +51,20 @@ def opened(given: _Other | DataPath, arguments: Mapping[str, Any] = {}) -> _Othe
     if only_recording := getattr(type(given), "_only_recording", None):  # `Runs`, a higher layer
         return cast("Recording", only_recording(given))
     if is_frame(given):
-        return cast("_Other | Recording", opened_frame(given, arguments))
+        rows = log_in(given, arguments)
+        return cast("_Other", given) if rows is None else _imported(rows, "frame")
     if not isinstance(given, str | PathLike):
         return given
     if isinstance(given, str) and _is_content(given):  # not quoted, as it may contain secrets
         raise InvalidRecording(f"Expected a run or its path, got the text of a file. {_RUN_IT}")
     if not holds_logs(path := expanded(given)):
         return load_first(fspath(given))
-    try:
-        return verbs.read(path)
-    except InvalidFile as error:
-        remedy = "To pass options for reading a log, call lab.read(path, ...) first."
-        raise InvalidRecording(f"{error}\n{remedy}") from error
+    return _imported(path, "path")
+
+
+def imported_work(frame: Any) -> Recording:
+    """Import any dataframe of work, for a function that needs a recording."""
+    return _imported(work_in(frame), "frame")
 
 
 def holds_logs(path: Path) -> bool:
@@ -93,7 +99,9 @@ def opened_result(given: Any, arguments: Mapping[str, Any] = {}) -> Any:
         return {name: opened(run, arguments) for name, run in given.items()}
     is_path = isinstance(given, str | PathLike) and not _is_content(fspath(given))
     if is_path and is_experiment(expanded(given)):
-        return verbs.load(given)
+        from foundation_lab.experiments.results import Results
+
+        return Results.load(given)
     return opened(given, arguments)
 
 
@@ -119,6 +127,17 @@ def opens_paths(function: Function, count: int = 1) -> Function:
 def opens_two_paths(function: Function) -> Function:
     """Like `opens_paths`, for a function that compares or joins two inputs."""
     return opens_paths(function, 2)
+
+
+def _imported(source: Any, name: str) -> Recording:
+    """Import a log with the default options. An error refers to it by `name`."""
+    from foundation_lab.formats import read
+
+    try:
+        return read(source)
+    except InvalidFile as error:
+        remedy = f"To pass options for reading a log, call lab.read({name}, ...) first."
+        raise InvalidRecording(f"{error}\n{remedy}") from error
 
 
 def _is_content(text: str) -> bool:

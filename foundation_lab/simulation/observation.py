@@ -14,9 +14,9 @@ if TYPE_CHECKING:
     from collections.abc import Callable, Iterable, Iterator
 
     from foundation_lab.recording.metrics.live import LiveSamples
+    from foundation_lab.recording.metrics.service import TelemetryService
     from foundation_lab.simulation.engine import Simulation
     from foundation_lab.telemetry.metrics.metric import Metric
-    from foundation_lab.telemetry.metrics.service import TelemetryService
 
 
 class Observation:
@@ -110,7 +110,7 @@ class Observation:
 
     def _serve(self, samples: LiveSamples) -> TelemetryService:
         """Return a new service, and start its ticks."""
-        from foundation_lab.telemetry.metrics.service import TelemetryService  # noqa: PLC0415
+        from foundation_lab.recording.metrics.service import TelemetryService  # noqa: PLC0415
 
         service = TelemetryService(self._sim, samples, lock=self._sim.telemetry._guard)
         self._ticks = Ticks(self._sim, samples.every, service.tick)

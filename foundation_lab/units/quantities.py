@@ -17,7 +17,7 @@ from functools import cache, partial, wraps
 from inspect import get_annotations
 from numbers import Number
 from operator import index, is_
-from typing import TYPE_CHECKING, Any, Final, ParamSpec, TypeAlias, TypeVar
+from typing import TYPE_CHECKING, Any, Final, ParamSpec, Protocol, TypeAlias, TypeVar
 
 from msgspec.structs import force_setattr
 
@@ -25,9 +25,8 @@ from foundation_lab._interface.positional import CALL_ERRORS
 from foundation_lab._interface.suggestions import explain_call
 
 if TYPE_CHECKING:
+    import random
     from collections.abc import Callable, Sequence
-
-    from foundation_lab.distributions.distribution import Distribution
 
 T = TypeVar("T")
 P = ParamSpec("P")
@@ -94,6 +93,17 @@ Duration: TypeAlias = "_Length | Distribution"
 """A duration in seconds, at least 0: a number or a distribution."""
 PositiveDuration: TypeAlias = "_Length | Distribution"
 """A duration in seconds: a number above 0 or a distribution."""
+
+
+class Distribution(Protocol):
+    """The interface of distributions, which can stand for a `Duration`."""
+
+    @property
+    def mean(self) -> float:
+        """The expected value in seconds."""
+
+    def sample(self, stream: random.Random) -> float:
+        """Return one duration in seconds."""
 
 
 def as_number(value: Any) -> float | None:

@@ -16,13 +16,12 @@ class Throttle(fl.SlowDown, frozen=True, kw_only=True):
 
 class Blackhole(fl.Partition, frozen=True, kw_only=True):
     kind: ClassVar[str] = "blackhole"
-    noun: ClassVar[str] = "black hole"
-    preposition: ClassVar[str] = "before"
+    traits = fl.Partition.traits._replace(noun="black hole", preposition="before")
 
 
 def built_in_kinds(trait, value):
     own = (each for each in KINDS.values() if each.__module__.startswith("foundation_lab."))
-    return {each.kind for each in own if getattr(each, trait) == value} - {"message_loss"}
+    return {each.kind for each in own if getattr(each.traits, trait) == value} - {"message_loss"}
 
 
 LOSSES = {"lost_request", "lost_response", "partition"}

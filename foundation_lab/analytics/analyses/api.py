@@ -1,4 +1,4 @@
-"""The exploratory analyses in `lab`: percentiles, histogram, trends, correlations and anomalies."""
+"""The exploratory analyses in `lab`: percentiles, histogram, trends and correlations."""
 
 from __future__ import annotations
 
@@ -8,7 +8,6 @@ from typing import Literal
 
 from foundation_lab._interface.suggestions import explains_keywords
 from foundation_lab.analytics.analyses import referrals
-from foundation_lab.analytics.analyses.anomalies import analysis as _anomalies, other_seeds
 from foundation_lab.analytics.analyses.correlations import analysis as _correlations
 from foundation_lab.analytics.analyses.histogram import analysis as _histogram
 from foundation_lab.analytics.analyses.percentiles import analysis as _percentiles, over_time
@@ -344,100 +343,3 @@ def correlations(
     longest = require_not_negative("max_lag", seconds(max_lag, "max_lag"))
     examine = partial(_correlations.examine, max_lag=longest)
     return _correlations.conclude(survey_of("correlations", data, query, examine), max_lag=longest)
-
-
-@explains_keywords
-@opens_paths
-def anomalies(
-    data: Data,
-    *,
-    stream: Names = None,
-    series: Names = None,
-    by: Names = None,
-    start: Moment | None = None,
-    end: Moment | None = None,
-    column: str | None = None,
-    time: str = "time",
-    kind: Literal["requests", "series"] | None = None,
-    failed: Failed = None,
-    seeds: int | None = None,
-) -> Analysis:
-    """Find the intervals in which a stream or time series deviates from its baseline.
-
-    Streams are checked for stalls and for increases in error rate, typical latency and tail
-    latency. Stuck work counts as failed. Time series are checked for lasting shifts, and for values
-    unlike anything in their past, so a nightly job counts only the first time. Drops count unless
-    the series measures latency or errors.
-
-    One run cannot always tell an incident from a backlog that formed by chance, and the outcome is
-    then ``"undecided"``. Pass `seeds` or a sweep to decide by a randomisation test across seeds.
-    More seeds also make smaller anomalies detectable.
-
-    Args:
-        data: A recording, a dict of recordings, the results of `lab.sweep`, the path of a saved run
-            or a log, or a polars or pandas dataframe. A request log is read like its file, and a
-            dataframe with a `duration` column as requests, where an `outcome` of ``ok`` marks a
-            success. Otherwise, each numeric column is a time series.
-        stream: Streams, services or series to include. Defaults to all streams.
-        series: Event fields to analyse instead of a run's streams, such as ``"gpu.batch.size"``
-            for ``emit("gpu.batch", size=n)``.
-        by: Columns to group each stream by, such as ``route``. Pass ``"service"`` to analyse the
-            calls that each service received instead.
-        start: Include only work that started at or after this time, such as ``120`` (seconds),
-            ``"2m"`` or ``"12:05"``.
-        end: Include only work that started before this time.
-        column: Column to analyse, such as ``wait``. Defaults to `duration`.
-        time: Name of the time column in a dataframe. By default, it is detected as in `lab.read`.
-        kind: Pass ``"requests"`` if each row of a dataframe is a request although it has no status.
-            `column` is then its latency, in the unit given by its name (``latency_ms``), its dtype
-            or a known tool. Pass ``"series"`` to read a request log's numbers as time series.
-        failed: Which rows are failed requests: a boolean column's name, Series or array, a polars
-            expression, or a function of the dataframe. Implies ``kind="requests"``.
-        seeds: Number of runs to decide by, including the given one. The minimum is 3, and 6 is
-            usually enough. The model is rerun with the seeds that follow the run's own, but the
-            rows still describe the given run.
-
-    Returns:
-        An `Analysis` whose frame has the columns `stream`, `metric` (the one that changed most),
-        `start`, `end`, `baseline` (measured outside all anomalies), `value`, `count` and `outcome`,
-        with the largest change first. Errors and latency get separate rows. A sweep adds `seeds`,
-        the number of seeds averaged, and has null `start` and `end` if the timing varies by seed.
-
-    Raises:
-        ValueError: If a name is unknown, the selection is empty, or the data has no timestamps.
-        TypeError: If `seeds` is passed with a dataframe or a sweep.
-        InvalidRecording: If `seeds` is passed with a recording that cannot be rerun.
-
-    Examples:
-        >>> from foundation_lab import lab
-        >>> found = lab.anomalies(lab.run("slow_payments"), stream="buyers")
-        >>> found.outcome, round(found.frame["start"].min())
-        ('found', 20)
-
-    See Also:
-        `investigate` looks for the root cause of an incident.
-
-    Notes:
-        The stream ``all requests`` stands for an incident that shows only when small streams are
-        pooled, and the metric ``throughput`` for a blocked stream. A sweep averages `baseline` and
-        `value` over its seeds, and sums `count`.
-
-        An outlier in a time series has the values just before it as its `baseline`, and lasts
-        until the series is halfway back. A healthy series that wanders or has cycles may have one
-        such outlier in 1,000 values.
-
-        With `seeds`, an unconfirmed backlog becomes a caution, while a clear incident stays
-        ``found``. The reruns are serial, and send no notifications.
-    """
-    query = Query(as_names(stream), as_names(by), start, end, column, time, series=as_names(series))
-    query = replace(query, kind=kind, failed=failed)
-    with_trend = partial(referrals.shown_by_trends, data, query)
-    if seeds is None:
-        return _anomalies.conclude(
-            survey_of("anomalies", data, query, _anomalies.examine), with_trend
-        )
-    other_seeds.require_reruns(data, seeds)
-    survey = other_seeds.with_other_seeds(
-        survey_of("anomalies", data, query, _anomalies.examine), data, seeds
-    )
-    return _anomalies.conclude(survey, with_trend)

@@ -12,8 +12,7 @@ from foundation_lab.experiments.models.source import Runnable, resolved
 from foundation_lab.experiments.settings import SEEDS
 from foundation_lab.output.reservation import expanded
 from foundation_lab.recording.dataframes import is_frame
-from foundation_lab.recording.frame_logs import imported_work
-from foundation_lab.recording.inputs import opened
+from foundation_lab.recording.inputs import imported_work, opened
 from foundation_lab.recording.objectives.judged import note_judged
 from foundation_lab.recording.origin import model_of
 from foundation_lab.recording.recording import Recording

@@ -5,7 +5,6 @@ from __future__ import annotations
 from collections import Counter
 from typing import TYPE_CHECKING, Final
 
-from foundation_lab._upward import fault_kinds
 from foundation_lab.analytics.explore.wording.phrases import (
     LATENCY_EXCLUDES_FAILURES,
     metric_name,
@@ -21,6 +20,7 @@ from foundation_lab.measures.open_figures import bounds_of, text_of
 from foundation_lab.prose import code
 from foundation_lab.recording.fault_names import name_faults
 from foundation_lab.recording.work.kinds import KINDS
+from foundation_lab.telemetry.fault_kinds import traits_of
 from foundation_lab.units.formatting import count_text, first_few, plural
 from foundation_lab.units.values import OpenFigure
 
@@ -218,10 +218,10 @@ def _harmless(row: FaultRow, finding: Finding, fault: str) -> str:
 
 
 def _without_effect(finding: Finding) -> str:
-    kinds = {fault_kinds.class_of(fault.kind) for fault in finding.episode.faults}
+    kinds = {traits_of(fault.kind) for fault in finding.episode.faults}
     if finding.has_struck or not all(kind.only_strikes for kind in kinds):
         return "had no effect"
-    if finding.is_on_agent and all(hasattr(kind, "slowdown") for kind in kinds):
+    if finding.is_on_agent and all(kind.slows for kind in kinds):
         return "hit no calls; it slows an agent only in `think()`"
     return "hit no calls"
 

@@ -18,11 +18,11 @@ if TYPE_CHECKING:
     from pathlib import Path
 
     from foundation_lab.lab.application.autosave import Autosave
+    from foundation_lab.recording.metrics.service import TelemetryService
     from foundation_lab.recording.recording import Recording
     from foundation_lab.simulation.simpy_models.run import Run
     from foundation_lab.telemetry.bus import Telemetry
     from foundation_lab.telemetry.metrics.metric import Metric
-    from foundation_lab.telemetry.metrics.service import TelemetryService
     from foundation_lab.units.model_time import TimeUnit
 
 

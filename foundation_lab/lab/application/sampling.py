@@ -11,7 +11,7 @@ from foundation_lab.units.instants import window_number
 
 if TYPE_CHECKING:
     from foundation_lab.recording.metrics.live import LiveSamples
-    from foundation_lab.telemetry.metrics.service import HandlerHealth, TelemetryService
+    from foundation_lab.recording.metrics.service import HandlerHealth, TelemetryService
 
 
 class ApplicationObservation(Observation):
@@ -44,7 +44,7 @@ class ApplicationObservation(Observation):
         return [handler for handler in handlers if handler.last_error and handler.attached]
 
     def _serve(self, samples: LiveSamples) -> TelemetryService:
-        from foundation_lab.telemetry.metrics.service import TelemetryService  # noqa: PLC0415
+        from foundation_lab.recording.metrics.service import TelemetryService  # noqa: PLC0415
 
         service = TelemetryService(self._sim, samples, lock=self._bus)
         self._next_tick = window_number(self._bus.now, service.every) + 1

@@ -10,10 +10,10 @@ from typing import TYPE_CHECKING, Final
 
 import polars as pl
 
-from foundation_lab._upward import fault_kinds
 from foundation_lab.recording.call_roles import call_parts, has_role, kinds_with_role
 from foundation_lab.recording.relays.cache_loads import has_shared_loads, joined_loads
 from foundation_lab.telemetry import events as e
+from foundation_lab.telemetry.fault_kinds import traits_of
 from foundation_lab.telemetry.pattern import StoredName
 
 if TYPE_CHECKING:
@@ -134,7 +134,7 @@ def _jobs(recording: Recording, unexplained: pl.DataFrame) -> pl.DataFrame:
     if jobs.is_empty() or e.fault.Struck.event_name not in recording.counts:
         return jobs
     strikes = recording.frame(e.fault.Struck, ["service", "kind", "correlation_id", "time"])
-    failing = [kind for kind in strikes["kind"].unique() if fault_kinds.class_of(kind).fails_calls]
+    failing = [kind for kind in strikes["kind"].unique() if traits_of(kind).fails_calls]
     strikes = strikes.filter(pl.col("kind").is_in(failing))
     struck = jobs.join(strikes, on=["service", "correlation_id"]).filter(
         pl.col("time_right").is_between("start", "time")

@@ -6,9 +6,9 @@ import math
 from collections import Counter
 from typing import TYPE_CHECKING
 
-from foundation_lab._upward import fault_kinds
 from foundation_lab.recording.aggregates.aggregates import Aggregates
 from foundation_lab.telemetry.events import fault
+from foundation_lab.telemetry.fault_kinds import traits_of
 from foundation_lab.telemetry.pattern import StoredName
 
 if TYPE_CHECKING:
@@ -19,9 +19,9 @@ def last_risk(run: Recording | Aggregates) -> float:
     """Return the last time at which an injected fault could block work permanently."""
     injected, cleared = (_faults(run, each.event_name) for each in (fault.Injected, fault.Cleared))
     active = Counter(kind for kind, _ in injected) - Counter(kind for kind, _ in cleared)
-    if any(kind == "crash" or fault_kinds.class_of(kind).stops_calls for kind in active):
+    if any(kind == "crash" or traits_of(kind).stops_calls for kind in active):
         return run.facts.until
-    losses = (time for kind, time in cleared if fault_kinds.class_of(kind).loses_calls)
+    losses = (time for kind, time in cleared if traits_of(kind).loses_calls)
     return max(losses, default=-math.inf)
 
 

@@ -15,6 +15,7 @@ from foundation_lab.analytics.fault_effects.degradation import TOLERANCE
 from foundation_lab.analytics.outcomes import Outcome
 from foundation_lab.documents.card import Card
 from foundation_lab.documents.layout import TextTable
+from foundation_lab.experiments.anomalies import anomalies
 from foundation_lab.recording.failures.cautions import cautions_on_failures
 from foundation_lab.reporting.documents.patterns import patterns
 from foundation_lab.reporting.key_findings import reasons
@@ -32,7 +33,7 @@ if TYPE_CHECKING:
 _ON_THE_METHOD: Final = {"Sources", "Reach", "Basis"}
 """The headings of those reasons that describe the method, and not what was found."""
 
-_OVER_TIME: Final = {"Anomalies": api.anomalies, "Trend": api.trends}
+_OVER_TIME: Final = {"Anomalies": anomalies, "Trend": api.trends}
 """The analyses that detect incidents. Anomalies come first, because their intervals are exact."""
 
 _MAJORITY: Final = 0.5

@@ -19,7 +19,6 @@ from typing import TYPE_CHECKING, Any, Final, NamedTuple, TypeVar
 
 import msgspec
 
-from foundation_lab._upward import fault_kinds
 from foundation_lab.errors import ignoring_warnings
 from foundation_lab.output.reservation import at_first_interrupt, whole_or_interrupted
 from foundation_lab.recording.aggregates.aggregates import Aggregates
@@ -31,6 +30,7 @@ from foundation_lab.recording.work.suspects import suspects_in
 from foundation_lab.simulation.kernel.timer import Timer
 from foundation_lab.telemetry.application.ownership import Scope
 from foundation_lab.telemetry.events import fault
+from foundation_lab.telemetry.fault_kinds import traits_of
 from foundation_lab.units.instants import passed, reached
 
 if TYPE_CHECKING:
@@ -214,7 +214,7 @@ class _DrainPhase:
                 component.stop()
 
     def _note_cleared_fault(self, record: Record) -> None:
-        if fault_kinds.class_of(record["kind"]).holds_work:
+        if traits_of(record["kind"]).holds_work:
             age = self._end - (record.time - record["duration"])
             self._age_of_cleared_fault = max(self._age_of_cleared_fault, age)
 

@@ -25,7 +25,7 @@ IN_REAL_TIME: Final = TOOLS | {
     "foundation_lab.lab.application.model_snapshots",
     "foundation_lab.output.progress",
     "foundation_lab.simulation.asyncio_loop.poller",
-    "foundation_lab.telemetry.metrics.service",
+    "foundation_lab.recording.metrics.service",
     "foundation_lab.testing.following.real_time",
     "foundation_lab.testing.timer_thread",
     "foundation_lab.testing.watchdog",

@@ -6,7 +6,6 @@ Start with `metric`. `defaults` defines the metrics that need no declaration.
 from foundation_lab.telemetry.metrics.defaults import default_metrics
 from foundation_lab.telemetry.metrics.metric import Counter, Gauge, Histogram, Metric, Summary
 from foundation_lab.telemetry.metrics.series import Series, SeriesSource
-from foundation_lab.telemetry.metrics.service import TelemetryService
 
 __all__ = [
     "Counter",
@@ -16,7 +15,6 @@ __all__ = [
     "Series",
     "SeriesSource",
     "Summary",
-    "TelemetryService",
     "default_metrics",
 ]
 

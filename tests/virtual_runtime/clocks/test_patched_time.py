@@ -120,7 +120,7 @@ def is_virtual_for(module):
         *("debugpy", "pydevd", "_pydevd_bundle", "_pydev_bundle", "ipykernel", "jupyter_client"),
         *("subprocess", "multiprocessing.connection", "multiprocessing.queues"),
         "foundation_lab.simulation.asyncio_loop.poller",
-        "foundation_lab.telemetry.metrics.service",
+        "foundation_lab.recording.metrics.service",
         "foundation_lab.testing.watchdog",
     ],
 )

@@ -12,7 +12,6 @@ from typing import TYPE_CHECKING, Final
 import numpy as np
 import polars as pl
 
-from foundation_lab._upward import fault_kinds
 from foundation_lab.analytics.analyses.breakdown.worker_waits import passed_to_jobs
 from foundation_lab.analytics.usage.history import Capacities, History, Integral, Steps
 from foundation_lab.analytics.usage.reading import Usage
@@ -22,6 +21,7 @@ from foundation_lab.recording.relays.cache_loads import has_shared_loads, joined
 from foundation_lab.recording.remembered import once_per_run
 from foundation_lab.recording.work.journeys.parts import with_origins
 from foundation_lab.telemetry import events as e
+from foundation_lab.telemetry.fault_kinds import traits_of
 from foundation_lab.telemetry.resource_facts import HOLDING
 
 if TYPE_CHECKING:
@@ -235,11 +235,10 @@ def _in_faults(recording: Recording) -> pl.DataFrame:
     resuming = [
         fault_id
         for fault_id, kind, parameters in injected.iter_rows()
-        if not fault_kinds.class_of(kind).loses_calls
-        or json.loads(parameters).get("release", kind == "hang")
+        if not traits_of(kind).loses_calls or json.loads(parameters).get("release", kind == "hang")
     ]
     strikes = recording.frame(e.fault.Struck, ["sequence", "service", "time", "fault_id", "kind"])
-    stopping = [kind for kind in strikes["kind"].unique() if fault_kinds.class_of(kind).stops_calls]
+    stopping = [kind for kind in strikes["kind"].unique() if traits_of(kind).stops_calls]
     resumes = pl.col("fault_id").is_in(resuming)
     cleared = recording.frame(e.fault.Cleared, ["fault_id", "time"]).filter(resumes)
     return (

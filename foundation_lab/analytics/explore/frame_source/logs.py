@@ -11,7 +11,6 @@ from typing import Final, NamedTuple
 
 import polars as pl
 
-from foundation_lab._upward import verbs
 from foundation_lab.analytics.arguments import require_columns, require_numbers
 from foundation_lab.analytics.explore.frame_source.text_numbers import with_numbers
 from foundation_lab.analytics.explore.query import STREAM, Query
@@ -95,7 +94,9 @@ def imported(rows: pl.DataFrame, query: Query, outcomes: pl.Series | None) -> Lo
         named |= {"start": _ORDER, "time_unit": "s"}
     if not has_unit:  # such numbers cannot be added to times
         named |= {"start": time or _ORDER, "time": NO_COLUMN, "duration": NO_COLUMN}
-    run = verbs.read_calls(table, keep_fields=_ROW, drop_fields="*", **named)
+    from foundation_lab.formats import read_calls  # noqa: PLC0415  (an add-on, loaded on demand)
+
+    run = read_calls(table, keep_fields=_ROW, drop_fields="*", **named)
     if run.requests.is_empty():
         raise ValueError(
             'The dataframe contains no requests. To analyse its numbers, pass kind="series".'

@@ -10,7 +10,7 @@ from foundation_lab.telemetry import Record
 from tests.telemetry.metrics.models import SEED, shop
 
 if TYPE_CHECKING:
-    from foundation_lab.telemetry.metrics import TelemetryService
+    from foundation_lab.recording.metrics.service import TelemetryService
 
 
 def test_batched_handler_receives_every_event_once_a_tick() -> None:

@@ -23,7 +23,6 @@ if TYPE_CHECKING:
 
     from foundation_lab.recording.aggregates.sketch import Sketch
     from foundation_lab.recording.metrics.live import LiveSamples
-    from foundation_lab.simulation.engine import Simulation
     from foundation_lab.telemetry.metrics.metric import Metric
     from foundation_lab.telemetry.metrics.series import Latest, Series
     from foundation_lab.telemetry.pattern import EventName
@@ -109,7 +108,7 @@ class TelemetryService:
 
     def __init__(
         self,
-        sim: Simulation,
+        sim: Any,  # a simulation, or what stands in for one in a real application
         samples: LiveSamples,
         lock: AbstractContextManager[object] | None = None,
     ) -> None:
