@@ -17,7 +17,7 @@ from foundation_lab.analytics.explore.dispatch import survey_of
 from foundation_lab.analytics.explore.query import Query
 from foundation_lab.analytics.outcomes import Outcome
 from foundation_lab.analytics.streams.streams import streams_of
-from foundation_lab.experiments.anomalies import anomalies
+from foundation_lab.experiments.anomalies import anomalies as find_anomalies
 from foundation_lab.recording.schema import SAMPLE
 from foundation_lab.recording.time_arguments import seconds_for
 
@@ -42,7 +42,7 @@ def analyses_of(evidence: Evidence) -> list[tuple[str, Analysis]]:
         ("Trend", evidence.analysis(api.trends)),
         *_correlations(evidence),
     ]
-    anomalies = evidence.analysis(anomalies)
+    anomalies = evidence.analysis(find_anomalies)
     # The incidents of an import may also come from its logs and metrics.
     has_incidents = evidence.is_searched and len(evidence.periods)
     if anomalies.outcome == Outcome.FOUND or not has_incidents:
@@ -60,7 +60,7 @@ def _correlations(evidence: Evidence) -> list[tuple[str, Analysis]]:
         return [("Correlations", _correlated(run))]
     first, last = run.horizon
     length = (last - first) / evidence.weight
-    onsets = evidence.analysis(anomalies).frame["start"].drop_nulls()
+    onsets = evidence.analysis(find_anomalies).frame["start"].drop_nulls()
     middle = onsets[0] if len(onsets) else np.median(evidence.requests["time"].to_numpy())
     start = min(max(float(middle) - length / 2, first), last - length)
     part = run.between(seconds_for(run, start), seconds_for(run, start + length))

@@ -16,7 +16,7 @@ from foundation_lab.analytics.analyses import api
 from foundation_lab.analytics.analyses.breakdown.wording import on_largest_spans
 from foundation_lab.analytics.analyses.correlations.inner_spans import self_times, span_names
 from foundation_lab.analytics.usage.blocking import NEGLIGIBLE
-from foundation_lab.experiments.anomalies import anomalies
+from foundation_lab.experiments.anomalies import anomalies as find_anomalies
 from foundation_lab.prose import code
 from foundation_lab.recording.work.custom_events import own_work_of
 from foundation_lab.recording.work.declared.span_tree import span_tree
@@ -103,7 +103,7 @@ def _slow_periods(evidence: Evidence) -> Iterator[tuple[str, float, float]]:
     has_risen = (pl.col("outcome") == "found") & (pl.col("value") > pl.col("baseline"))
     anomalies, trends = (
         evidence.analysis(analyse).frame.filter(has_risen).head(_MOST_TRACED)
-        for analyse in (anomalies, api.trends)
+        for analyse in (find_anomalies, api.trends)
     )
     span_of = span_names(evidence.recording)
     for stream, start, end in anomalies["stream", "start", "end"].iter_rows():
