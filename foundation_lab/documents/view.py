@@ -127,7 +127,7 @@ class View(Graphic):
 
     def page(self) -> str:
         """Return the page that `save` writes."""
-        return page(self.title, page_body(self), "foundation-lab view", self.scripts)
+        return page(self.title, page_body(self), "foundation-lab view", ("chart.js", *self.scripts))
 
     def _whole_height(self) -> int:
         return self.height + (0 if self.opening is None else self.opening.height)

@@ -63,7 +63,7 @@ def view_of(grid: Grid, runs: Runs, page_period: tuple[float, float] | None = No
         "timeline": runs.period == page_period,
         "ticks": _TIME_TICKS,
     }
-    return View("Overview", body, chart.height, data)
+    return View("Overview", body, chart.height, data, ("chart.js",))
 
 
 def _least_width(ticks: Sequence[Tick]) -> int:

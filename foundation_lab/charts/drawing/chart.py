@@ -16,11 +16,20 @@ if TYPE_CHECKING:
     from collections.abc import Sequence
 
     from foundation_lab.charts.drawing.marks import Guide, Mark, Value
+    from foundation_lab.units.clock import Clock
     from foundation_lab.units.formatting import Unit
 
 ScaleName: TypeAlias = Literal["linear", "log", "date", "category"]
 Arrangement: TypeAlias = Literal["stack", "group", "overlay"]
 """Bars at the same place stand on each other, side by side, or in front of each other."""
+
+
+class RunTime(NamedTuple):
+    """The seconds of a run at the two ends of an axis, and the clock that writes them."""
+
+    clock: Clock
+    start: float
+    end: float
 
 
 @dataclass(frozen=True)
@@ -42,7 +51,8 @@ class Axis:
         is_visible: Whether the axis has a grid and labels.
         is_labelled: Whether its ticks have labels.
         is_fixed: Whether zooming leaves the axis as it is.
-        is_timeline: Whether it spans the time of a recording, which a report labels by its clock.
+        time: The part of a run that `range` spans. A page labels such axes by the run's clock,
+            and links their zoom.
         drawn_in: The unit of time in the title of a horizontal axis, if its values are still
             seconds. `Canvas.finish` converts them.
         dated_by: For an axis of time, whether work is drawn at its ``start`` or at its ``end``.
@@ -63,7 +73,7 @@ class Axis:
     is_visible: bool = True
     is_labelled: bool = True
     is_fixed: bool = False
-    is_timeline: bool = False
+    time: RunTime | None = None
     drawn_in: Unit | None = None
     dated_by: str = ""
 
@@ -76,10 +86,11 @@ class Axis:
 
 @dataclass(frozen=True)
 class Panel:
-    """A pair of axes.
+    """A pair of axes. On a page, panels with the same `upward` form a row, which can wrap.
 
     Attributes:
         heading: The text above the panel.
+        row: The name of the panels that stand side by side, written once above their headings.
         across: Its left and right edge, as shares of the area of all panels.
         upward: Likewise, its lower and upper edge.
         follows: The panel whose horizontal range this panel shares.
@@ -90,6 +101,7 @@ class Panel:
     y: Axis
     heading: str = ""
     _: KW_ONLY
+    row: str = ""
     across: tuple[float, float] = (0, 1)
     upward: tuple[float, float] = (0, 1)
     follows: int | None = None

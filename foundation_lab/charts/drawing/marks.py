@@ -51,6 +51,13 @@ class Intervals(NamedTuple):
     high: Values
 
 
+class Request(NamedTuple):
+    """The request behind a point: its id, and a line of code that draws its trace."""
+
+    id: str
+    code: str
+
+
 # -- Marks -----------------------------------------------------------------------------------------
 
 
@@ -65,6 +72,8 @@ class _Mark:
         group: Marks of one group are hidden together by a click in the legend; by default, those
             with the same name.
         texts: A text for the tooltip of each point or bar.
+        requests: The `Request` or None behind each point or bar; for a heat map, a list for each
+            row. On a page, a click pins its code, and sends its id in the event ``fl-request``.
         shows_values: Whether tooltips show the values, too.
         unit: The unit of the vertical values in tooltips.
     """
@@ -75,6 +84,7 @@ class _Mark:
     in_legend: bool = True
     group: str = ""
     texts: Sequence[str] = ()
+    requests: Sequence[Any] = ()
     shows_values: bool = True
     unit: str = ""
 

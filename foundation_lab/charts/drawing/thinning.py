@@ -154,6 +154,7 @@ def _selected(mark: LineOrPoints, kept: Indices) -> LineOrPoints:
         x=_pick(mark.x, kept),
         y=_pick(mark.y, kept),
         texts=_pick(mark.texts, kept),
+        requests=_pick(mark.requests, kept),
         x_intervals=ends(mark.x_intervals),
         y_intervals=ends(mark.y_intervals),
     )
@@ -169,14 +170,15 @@ def _longest(bars: Bars, most: int) -> Bars:
         starts=_pick(bars.starts, kept),
         width=_pick(bars.width, kept),
         texts=_pick(bars.texts, kept),
+        requests=_pick(bars.requests, kept),
         labels=_pick(bars.labels, kept),
     )
 
 
 def _pick(field: Any, kept: Indices) -> Any:
     """Return the kept entries of a field, unless it is empty or holds one value for all points."""
+    if isinstance(field, list | tuple):
+        return field and [field[index] for index in kept]
     if np.ndim(field) == 0 or not len(field):
         return field
-    if isinstance(field, list | tuple):
-        return [field[index] for index in kept]
     return np.asarray(field)[kept]

@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING, Any
 import numpy as np
 import polars as pl
 
-from foundation_lab.charts.drawing.chart import Axis
+from foundation_lab.charts.drawing.chart import Axis, RunTime
 from foundation_lab.charts.drawing.scales import round_step
 from foundation_lab.recording.dataframes import Backdrop, backdrop_of, unit_in
 from foundation_lab.recording.dates import dates
@@ -47,6 +47,7 @@ class Timeline:
         self._start = _instant(recording.facts.start) if wall_clock else None
         if wall_clock is None:
             self._start = recording.clock.start
+        self._clock = clock_in(unit_in(self.backdrop), self._start, self.span)
 
     @property
     def span(self) -> float:
@@ -62,10 +63,11 @@ class Timeline:
     def axis(self) -> Axis:
         """The axis, which spans the whole recording."""
         first, last = self.at([self.begin, self.begin + self.span])
+        time = RunTime(self._clock, self.begin, self.begin + self.span)
         if self._start is None:
-            return replace(time_axis(self.backdrop), range=(first, last), is_timeline=True)
+            return replace(time_axis(self.backdrop), range=(first, last), time=time)
         title = f"wall clock ({self._start.tzname()})" if self._start.tzinfo else "wall clock"
-        return Axis(title, "date", range=(first, last), is_timeline=True)
+        return Axis(title, "date", range=(first, last), time=time)
 
     def at(self, seconds: Values | pl.Series) -> Any:
         """Return the positions of virtual times on the axis."""
@@ -81,7 +83,7 @@ class Timeline:
 
     def text(self, seconds: float) -> str:
         """Return a time as it is found on the axis."""
-        return clock_in(unit_in(self.backdrop), self._start, self.span).text(seconds)
+        return self._clock.text(seconds)
 
     def length(self, seconds: Values | pl.Series) -> Any:
         """Return the lengths of durations on the axis."""
@@ -141,7 +143,12 @@ class TimeColumn:
         has_place = not in_model_time and (start is not None or not has_dates)
         self.backdrop = backdrop if has_place and times.count() else None
         if self.backdrop is not None:
-            self.axis = replace(self.axis, range=self._range(times, self.backdrop.horizon))
+            first, last = self._range(times, self.backdrop.horizon)
+            self.axis = replace(self.axis, range=(first, last))
+            if first is not None:
+                clock = clock_in(self.axis.drawn_in, self._clock.start, self.backdrop.horizon[1])
+                time = RunTime(clock, self._seconds(first), self._seconds(last))
+                self.axis = replace(self.axis, time=time)
 
     @classmethod
     def of_period(cls, clock: Clock, start: float, end: float) -> TimeColumn:
@@ -149,7 +156,9 @@ class TimeColumn:
         edges = pl.Series([start, max(end, start + 1)], dtype=pl.Float64)
         origin = None if clock.start is None else clock.start.isoformat()
         column = cls(edges if origin is None else dates(edges, clock), start=origin)
-        column.axis = replace(column.axis, range=tuple(column.of_seconds(edges)))
+        column.axis = replace(
+            column.axis, range=tuple(column.of_seconds(edges)), time=RunTime(clock, *edges)
+        )
         return column
 
     def of_seconds(self, seconds: pl.Series) -> Any:
@@ -169,6 +178,11 @@ class TimeColumn:
         if times.dtype.is_temporal():
             return times.to_numpy()
         return times.cast(pl.Float64).to_numpy()
+
+    def _seconds(self, position: Any) -> float:
+        if self._clock.start is None:
+            return float(position)
+        return float((position - self.of_seconds(pl.Series([0.0]))[0]) / np.timedelta64(1, "s"))
 
     def _range(self, times: pl.Series, horizon: tuple[float, float]) -> tuple[Any, Any]:
         """Return the whole run, as in its other charts, unless the times are of a small part."""

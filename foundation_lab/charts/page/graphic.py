@@ -23,6 +23,7 @@ MESSAGE_HEIGHT: Final = 50
 PLOTLY: Final = ("plotly.min.js", "plotly_figures.js")
 """The scripts of a page with figures that only plotly can draw."""
 
+_ASSETS: Final = files("foundation_lab.charts.page") / "assets"
 _SVG: Final = '<svg xmlns="http://www.w3.org/2000/svg" '
 
 
@@ -35,7 +36,8 @@ class Graphic:
         body: Its HTML, which is also valid XML and can be read without the script.
         height: The height of its picture in pixels.
         data: What the script needs.
-        scripts: The names of further scripts, which run after that of all views.
+        scripts: The names of its own scripts in ``assets``, which run after ``view.js``. Each
+            brings the style sheet of the same name, if there is one.
     """
 
     title: str
@@ -55,7 +57,7 @@ class Graphic:
             f'{_SVG}{size} viewBox="0 0 {PICTURE_WIDTH} {height}">'
             f"<foreignObject {size}>"
             '<div xmlns="http://www.w3.org/1999/xhtml" class="fl picture">'
-            f"<style>{asset('view.css')}</style>{body}</div>"
+            f"<style>{style_of(self.scripts)}</style>{body}</div>"
             "</foreignObject></svg>"
         )
 
@@ -102,7 +104,7 @@ def graphic_of(figure: Chart | Graphic) -> Graphic:
 @cache
 def asset(name: str) -> str:
     """Return a style sheet or script, with the line ends that browsers use when they hash it."""
-    file = files("foundation_lab.charts.page") / "assets" / name
+    file = _ASSETS / name
     if name == PLOTLY[0]:
         file = files("plotly") / "package_data" / name
     return file.read_text(encoding="utf-8")
@@ -128,8 +130,16 @@ def output_bytes(body: str, data: object) -> int:
 
 
 def script_of(further: tuple[str, ...]) -> str:
-    """Return the script of all graphics, followed by some further ones."""
-    return "".join(map(asset, ("view.js", *further)))
+    """Return the script of all graphics and some further ones, in a scope of their own."""
+    library = asset(PLOTLY[0]) if PLOTLY[0] in further else ""
+    own = "".join(asset(name) for name in dict.fromkeys(("view.js", *further)) if name != PLOTLY[0])
+    return f'{library};(function () {{\n"use strict";\n{own}}})();\n'
+
+
+def style_of(scripts: tuple[str, ...]) -> str:
+    """Return the style sheet of all graphics, followed by those that belong to some scripts."""
+    names = (name.removesuffix(".js") + ".css" for name in ("view.js", *scripts))
+    return "".join(asset(name) for name in names if (_ASSETS / name).is_file())
 
 
 def _json(data: object) -> str:

@@ -98,20 +98,20 @@ def inline(
         if panel.follows is None:
             rows.append(f"<span></span>{ruler.html}")
             # The ticks of a timeline have units, so it needs a title only to say how work is dated.
-            x = replace(panel.x, title="time") if panel.x.is_timeline else panel.x
-            if x.dated_by or not x.is_timeline:
+            x = replace(panel.x, title="time") if panel.x.time else panel.x
+            if x.dated_by or not x.time:
                 rows.append(f'<span></span><small class="x-title">{safe(x.full_title)}</small>')
     legend = legend_of(chart, has_incidents=bool(bands))
     body = f'<div class="chart themed"{_fit_to_page(chart, plots)}>{"".join(rows)}</div>{legend}'
     if any(plot.x is not plots[0].x for plot in plots):  # the script zooms a single axis
         return Graphic(chart.title, body, chart.height)
-    is_timeline = plots[0].x.axis.is_timeline
+    is_timeline = plots[0].x.axis.time is not None
     data = {"values": values, "clock": ruler.texts, "share": ruler.share, "timeline": is_timeline}
-    return Graphic(chart.title, ZOOM_CONTROL + body, chart.height, data)
+    return Graphic(chart.title, ZOOM_CONTROL + body, chart.height, data, ("chart.js",))
 
 
 def _ruler(scale: Scale, windows: Windows) -> _Ruler:
-    if scale.axis.is_timeline:
+    if scale.axis.time:
         times = [windows.text(edge) for edge in windows.edges[:-1]]
         return _Ruler(windows.axis(), times, windows.width / windows.span)
     texts = [scale.text_at(window / _WINDOWS) for window in range(_WINDOWS)]
@@ -124,7 +124,7 @@ def _with_periods(plot: Plot, windows: Windows) -> Plot:
     for placed in plot.marks:
         mark = placed.mark
         is_span = isinstance(mark, Bars) and mark.is_horizontal and mark.starts is not None
-        if is_span and plot.x.axis.is_timeline:
+        if is_span and plot.x.axis.time:
             starts, ends = (windows.begin + windows.span * plot.x.shares(placed.xs)).round(9)
             periods = map(windows.clock.period, starts.tolist(), ends.tolist())
             mark = replace(mark, texts=[f"{mark.name}: {period}" for period in periods])
@@ -143,7 +143,7 @@ def _panel(chart: Chart, number: int, plot: Plot, bands: str) -> str:
     frame = Frame(plot, _WIDTH, height)
     guides = [guide for guide in chart.guides if guide.panel in {number, None}]
     drawn = frame.grid((), ticks) + frame.content(guides) + frame.remarks(guides)
-    incidents = bands + _incidents(chart, plot.x) if panel.x.is_timeline else ""
+    incidents = bands + _incidents(chart, plot.x) if panel.x.time else ""
     heading = ", ".join(filter(None, [panel.heading, panel.y.title]))
     return (
         (f"<span></span><small>{safe(heading)}</small>" if heading else "")

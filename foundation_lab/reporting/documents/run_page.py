@@ -159,7 +159,9 @@ def render(
         versions=recording.versions,
         summary_json=in_script(_embedded(summary)),
     )
-    return page(title, body, REPORT_AUTHOR, () if sections is None else tuple(sections.scripts))
+    scripts = ("chart.js", "incidents.js", "playback.js", "explore.js")
+    scripts += () if sections is None else tuple(sections.scripts)
+    return page(title, body, REPORT_AUTHOR, scripts)
 
 
 def _breakdown(evidence: Evidence, clock: Clock) -> tuple[list[Section], list[Section]]:

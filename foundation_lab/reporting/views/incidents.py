@@ -1,7 +1,7 @@
 """The incidents that a search found, in the report of an import and at the top of `explore`.
 
-Each band and row knows its period as shares of the time axis. On a click, ``view.js`` sends these
-to the charts and to the list of requests.
+Each band and row knows its period as shares of the time axis. On a click, ``incidents.js`` sends
+these to the charts and to the list of requests.
 """
 
 # ruff: noqa: PLC0415  (only an import needs the root cause analysis)
@@ -26,7 +26,7 @@ _MOST_ROWS: Final = 40
 
 _HEADINGS: Final = ("start", "duration", "symptom", "affected", "routes", "cause")
 _STYLES: Final = {"high": "sure", "low": "unsure", None: "harmless"}
-"""The class of a band in ``view.css``, by the confidence that it is an incident."""
+"""The class of a band in ``incidents.css``, by the confidence that it is an incident."""
 
 _KEYS: Final = {
     "sure": ("var(--fault)", "incident"),
@@ -34,7 +34,7 @@ _KEYS: Final = {
     "harmless": ("var(--soft)", "no incident"),
 }
 
-# Heights in a picture, in pixels, which follow from ``view.css``; a longer list scrolls.
+# Heights in a picture, in pixels, which follow from ``incidents.css``; a longer list scrolls.
 _STRIP_HEIGHT: Final = 90
 _HEADING_HEIGHT: Final = 55
 _ROW_HEIGHT: Final = 44
@@ -65,7 +65,13 @@ def timeline(evidence: Evidence, clock: Clock, *, has_strip: bool = False) -> Vi
         parts.append(_list((*_HEADINGS[:2], "what changed"), rows, len(others)))
     lists = [min(_ROW_HEIGHT * len(each), _LIST_HEIGHT) for each in (serious, harmless) if each]
     height = _STRIP_HEIGHT + _HEADING_HEIGHT * len(lists) + sum(lists)
-    return View("Unusual periods", f'<div class="timeline">{"".join(parts)}</div>', height)
+    return View(
+        "Unusual periods",
+        f'<div class="timeline">{"".join(parts)}</div>',
+        height,
+        {},
+        ("incidents.js",),
+    )
 
 
 def _draw_strip(changes: list[Row], windows: Windows) -> str:

@@ -208,7 +208,7 @@ def explore_of(
         f"The list is drawn from {len(listed):,} slow or failed examples. {filters.note}"
         f"{f' Counts are those of {sample}.' if sample else ''}</p>"
     )
-    return View(title, body, rows.height + height, data | rows.data)
+    return View(title, body, rows.height + height, data | rows.data, ("incidents.js", "explore.js"))
 
 
 def _code_for_starts(requests: pl.DataFrame, windows: Windows) -> str:

@@ -1,6 +1,6 @@
 """The playback: a map of the services at one time, and a line over time for each.
 
-Python draws the first window; ``playback`` in ``view.js`` draws the others from the same numbers.
+Python draws the first window; ``playback.js`` draws the others from the same numbers.
 A change must keep both alike: `_load` and `_box` have their counterparts there.
 """
 
@@ -102,7 +102,7 @@ _LONGEST_CALLEE: Final = 40
 _LONGEST_LANE_NAME: Final = 60
 _LONGEST_TOOLTIP: Final = 80
 
-# Pixels, which follow from ``view.css``.
+# Pixels, which follow from ``playback.css``.
 _LANE_HEIGHT: Final = 27
 _FRAME_HEIGHT: Final = 165  # the slider, the axis, the legend and the note
 _PADDING: Final = 20
@@ -210,7 +210,7 @@ def playback_of(
         "arrows": list(arrows.values()),
         "bar": _BAR,
     }
-    return View(title, body, height, data)
+    return View(title, body, height, data, ("playback.js",))
 
 
 # -- What is shown ---------------------------------------------------------------------------------

@@ -1,7 +1,7 @@
 """Request waterfalls, which show each call as a bar below the call that made it.
 
 Rendered as HTML, the calls of all examples would make the page too large. The page therefore stores
-them as numbers, and ``waterfall`` in ``view.js`` draws a request when it is opened.
+them as numbers, and ``explore.js`` draws a request when it is opened.
 `Waterfalls.html` draws the same thing for static images and for readers without scripts, so keep
 the two in sync. The chart in `recording_charts.waterfall` also draws the rows from `rows_of`.
 """
