@@ -6,7 +6,7 @@ It ranks, tests and reruns nothing, and its sentences only count. Start with `ap
 - `tracks`: the resources and the details of one run. `limits` adds its objectives, and `faults` its
   faults.
 - `pooling`: pools the seeds, and adds the metrics of the streams.
-- `tables`: the headline and the tables.
+- `wording`: the headline, the cautions and the footer. `tables` has the tables.
 - `grid`: the rows of panels. `figure` lays them out for plotly, and `view` for a page.
 - `result`: the object that users get.
 """

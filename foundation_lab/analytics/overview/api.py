@@ -12,15 +12,19 @@ from foundation_lab.analytics.explore.dispatch import survey_of
 from foundation_lab.analytics.explore.query import Query, as_names
 from foundation_lab.analytics.explore.survey import Survey
 from foundation_lab.analytics.explore.windows import Windows
-from foundation_lab.analytics.overview import tables
+from foundation_lab.analytics.named_series.table import holds_series
+from foundation_lab.analytics.objectives.display import card_of as objectives_card
 from foundation_lab.analytics.overview.faults import lanes_of
 from foundation_lab.analytics.overview.observing import observe_run, run_of
 from foundation_lab.analytics.overview.result import Overview
 from foundation_lab.analytics.overview.runs import Runs
+from foundation_lab.analytics.overview.wording import card_of
 from foundation_lab.analytics.runs import RUN, Sweep
+from foundation_lab.analytics.streams.end_to_end import explored_streams
 from foundation_lab.charts.drawing.scales import round_step
 from foundation_lab.recording.inputs import opens_paths
 from foundation_lab.recording.recording import Recording
+from foundation_lab.recording.time_units import has_unknown_unit
 from foundation_lab.recording.work.kinds import LEADERLESS
 
 if TYPE_CHECKING:
@@ -97,6 +101,18 @@ def overview(
     return overview_of(data, query)
 
 
+def overview_of_run(run: Recording, clock: Clock | None = None) -> Overview | None:
+    """Return the overview for a run's report, or ``None`` if the run has no work."""
+    return overview_of(run, Query(), for_report=True, clock=clock) if _has_work(run) else None
+
+
+def overview_of_runs(runs: Mapping[Any, Any]) -> Overview | None:
+    """Return the overview for a report on some runs, if all have work and can share a time axis."""
+    if all(map(_has_work, runs.values())) and len(set(map(has_unknown_unit, runs.values()))) == 1:
+        return overview_of(runs, Query(), for_report=True)
+    return None
+
+
 def overview_of(
     data: Any, query: Query, *, for_report: bool = False, clock: Clock | None = None
 ) -> Overview:
@@ -133,9 +149,15 @@ def overview_of(
             for label, seen in zip(_labels(data, survey), each, strict=True)
         ]
     lanes = lanes_of([(run.label, run.lanes) for run in every])
-    runs = Runs(every, lanes, origin, windows, is_sweep)
-    cards = tables.cards_of(runs, survey, data._objectives if is_sweep else None)
-    return Overview._of(runs, cards, tables.details_of(runs))
+    runs = Runs(every, lanes, origin, windows, is_sweep, for_report)
+    objectives = None
+    if is_sweep and data._objectives is not None and data._objectives.targets:
+        objectives = objectives_card(data._objectives)
+    return Overview._of(runs, card_of(runs, survey, objectives), objectives)
+
+
+def _has_work(run: object) -> bool:
+    return isinstance(run, Recording) and not holds_series(run) and bool(explored_streams(run))
 
 
 class _Checked(NamedTuple):

@@ -11,12 +11,12 @@ from foundation_lab.analytics.explore.query import Scope
 from foundation_lab.analytics.explore.replicates import small_enough
 from foundation_lab.analytics.explore.windows import Windows
 from foundation_lab.analytics.objectives.slos.table import verdict_table
-from foundation_lab.analytics.overview import tables
 from foundation_lab.analytics.overview.faults import lanes_in
 from foundation_lab.analytics.overview.limits import Limits
 from foundation_lab.analytics.overview.pooling import summed_processes, tracks_of
 from foundation_lab.analytics.overview.runs import Run
 from foundation_lab.analytics.overview.tracks import resource_tracks, stream_tracks
+from foundation_lab.analytics.overview.wording import problems_of
 from foundation_lab.analytics.usage.reading import is_too_large
 from foundation_lab.measures.periods import windows_between
 from foundation_lab.measures.study import Replicate, Study
@@ -43,7 +43,7 @@ def observe_run(
     tracks = list(stream_tracks(source, edges, limits))
     run = Run(None, source.scope, number, edges, tracks, limits.verdicts, [], {}, [], [])
     if isinstance(recording := source.data, Recording):
-        problems, verdicts = tables.problems_of(recording.facts), verdict_table(recording)
+        problems, verdicts = problems_of(recording.facts), verdict_table(recording)
         if for_report and is_too_large(recording):
             problems.append("resources are left out of the overview of so large a run")
         else:

@@ -9,16 +9,15 @@ from typing import TYPE_CHECKING, Any, Final
 import polars as pl
 
 from foundation_lab.analytics.objectives.display import for_stdout
+from foundation_lab.analytics.overview import tables
 from foundation_lab.analytics.overview.figure import chart_of
 from foundation_lab.analytics.overview.grid import grid_of
-from foundation_lab.analytics.overview.tables import STREAM_COLUMNS
 from foundation_lab.analytics.overview.tracks import OF_RESOURCES, OF_STORES, RESOURCE, STREAM
 from foundation_lab.analytics.overview.view import view_of
 from foundation_lab.analytics.runs import RUN
-from foundation_lab.analytics.tabular import Tabular
-from foundation_lab.documents.card import html_of
+from foundation_lab.documents.blocks import Figure, Section
+from foundation_lab.documents.result import Result
 from foundation_lab.measures.open_figures import bound_columns, without_open
-from foundation_lab.prose import sentence
 from foundation_lab.units.values import COUNT
 
 if TYPE_CHECKING:
@@ -26,6 +25,7 @@ if TYPE_CHECKING:
 
     from foundation_lab.analytics.overview.runs import Runs
     from foundation_lab.charts.drawing.chart import Chart
+    from foundation_lab.documents.blocks import Block
     from foundation_lab.documents.card import Card
     from foundation_lab.documents.view import View
 
@@ -36,7 +36,7 @@ _SERIES: Final[dict[str, Any]] = {
 
 
 @dataclass(frozen=True, eq=False, repr=False)
-class Overview(Tabular):
+class Overview(Result):
     """Every objective, stream and resource of some runs. See `lab.overview` for the columns.
 
     A notebook shows the headline, the tables and the grid. `print` shows the headline and the
@@ -52,45 +52,36 @@ class Overview(Tabular):
     resources: pl.DataFrame
     series: pl.DataFrame
     _runs: Runs = field(kw_only=True)
-    _cards: Sequence[Card] = field(kw_only=True)
-    _details: Sequence[Card] = field(kw_only=True)
+    _card: Card = field(kw_only=True)
+    _objectives: Card | None = field(kw_only=True)
+    _title = "Overview"
 
     @classmethod
-    def _of(cls, runs: Runs, cards: Sequence[Card], details: Sequence[Card]) -> Overview:
+    def _of(cls, runs: Runs, card: Card, objectives: Card | None) -> Overview:
         of_streams = {
             name: pl.Int64 if unit == COUNT else pl.Float64
-            for name, (_, unit) in STREAM_COLUMNS.items()
+            for name, (_, unit) in tables.STREAM_COLUMNS.items()
         }
         of_resources = dict.fromkeys([*OF_RESOURCES, *OF_STORES], pl.Float64)
         frames = _totals(runs, STREAM, of_streams), _totals(runs, RESOURCE, of_resources)
-        return cls(*frames, _series(runs), _runs=runs, _cards=cards, _details=details)
-
-    @property
-    def headline(self) -> str:
-        """One sentence for each run, which lists every objective that it did not meet."""
-        return self._card.headline
-
-    @property
-    def cautions(self) -> tuple[str, ...]:
-        """Caveats that apply to this result, one sentence each."""
-        return tuple(map(sentence, self._card.cautions))
+        return cls(*frames, _series(runs), _runs=runs, _card=card, _objectives=objectives)
 
     def __repr__(self) -> str:
-        return for_stdout("\n\n".join(card.text() for card in (*self._cards, *self._details)))
+        return for_stdout(super().__repr__())
 
-    def _repr_html_(self) -> str:
-        return self._around(self._grid().output())
+    def _blocks(self) -> list[Block]:
+        """Return the verdicts, the grid, and then the tables that explain it."""
+        if self._objectives is None:
+            objectives = Section("Other objectives", [tables.other_objectives(self._runs)])
+        else:  # the overview's headline begins with theirs
+            objectives = Section("Objectives", replace(self._objectives, headline="").blocks())
+        return [*self._card.blocks(), objectives, Figure(self._grid), *tables.details(self._runs)]
+
+    def _report(self) -> list[Section]:
+        return [Section("", self._blocks(), anchor="overview")]
 
     def _grid(self, page_period: tuple[float, float] | None = None) -> View:
         return view_of(grid_of(self._runs), self._runs, page_period)
-
-    def _around(self, grid: str) -> str:
-        """Return the verdicts, the HTML of the grid, and then the tables that explain it."""
-        return html_of(self._cards) + grid + html_of(self._details)
-
-    @property
-    def _card(self) -> Card:
-        return self._cards[0]
 
     def _chart(self, *, title: str | None = None) -> Chart:
         """Return the chart that `lab.plot` draws."""

@@ -56,6 +56,7 @@ class Runs(NamedTuple):
     origin: float
     windows: Windows
     is_sweep: bool = False
+    for_report: bool = False
 
     @property
     def are_several(self) -> bool:

@@ -1,41 +1,31 @@
-"""The headline and the tables of an overview."""
+"""The tables of an overview."""
 
 from __future__ import annotations
 
 import math
-from dataclasses import replace
-from functools import partial
+from dataclasses import dataclass, replace
 from typing import TYPE_CHECKING, Any, Final
 
 import numpy as np
 
-from foundation_lab.analytics.explore.wording.phrases import on_durations, with_variant
-from foundation_lab.analytics.objectives.display import card_of
-from foundation_lab.analytics.objectives.slos.table import label_of, period_of, subject_of
+from foundation_lab.analytics.objectives.slos.table import label_of
 from foundation_lab.analytics.overview.faults import period_text
 from foundation_lab.analytics.overview.tracks import RESOURCE, STREAM
-from foundation_lab.documents.card import Card
-from foundation_lab.documents.cells import Phrase, Strong
-from foundation_lab.documents.layout import TextTable
-from foundation_lab.documents.titled_tables import Table
+from foundation_lab.documents.blocks import Section
+from foundation_lab.documents.cells import Cell, Phrase, Remarked, Strong
+from foundation_lab.documents.table import Column, Table
 from foundation_lab.measures.metrics import COLUMNS, METRICS
-from foundation_lab.measures.open_figures import bounds_of, text_of
-from foundation_lab.prose import Note, code, plain, sentence
-from foundation_lab.recording.missing_data import IN_BRIEF, gaps_in
-from foundation_lab.recording.work.declared.entities import HOW_TO_DECLARE
-from foundation_lab.recording.work.kinds import OBSERVED
-from foundation_lab.units.formatting import count_text, first_few
-from foundation_lab.units.values import COUNT, MISSING, NUMBER, SECONDS, SHARE
+from foundation_lab.prose import plain
+from foundation_lab.units.formatting import first_few
+from foundation_lab.units.values import COUNT, NUMBER, SECONDS, SHARE, TEXT
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Iterator, Mapping, Sequence
+    from collections.abc import Iterator, Sequence
 
-    from foundation_lab.analytics.explore.survey import Survey
-    from foundation_lab.analytics.objectives.table import ObjectiveTable
     from foundation_lab.analytics.overview.limits import Limit
     from foundation_lab.analytics.overview.runs import Run, Runs
     from foundation_lab.analytics.overview.tracks import Track
-    from foundation_lab.recording.schema import Facts
+    from foundation_lab.units.values import Formatter
 
 STREAM_COLUMNS: Final = {
     "count": ("count", COUNT),
@@ -48,7 +38,7 @@ RESOURCE_COLUMNS: Final = {
     "utilisation": ("utilisation", SHARE),
     "mean_wait": ("mean wait", SECONDS),
     "mean_queue": ("mean queue", NUMBER),
-    "level": ("mean level", NUMBER),
+    "mean_level": ("mean level", NUMBER),
     "mean_item_wait": ("time in store", SECONDS),
     "capacity": ("capacity", NUMBER),
     "requests": ("requests", COUNT),
@@ -58,230 +48,206 @@ RESOURCE_COLUMNS: Final = {
 }
 """The heading and the unit of each column."""
 
-_PROCESS_COLUMNS: Final = {"exceptions": "exceptions", "timer_wins": "timer wins"}
-
-_NUMERIC: Final = {
-    "observed",
-    *_PROCESS_COLUMNS.values(),
-    *(each for each, _ in (STREAM_COLUMNS | RESOURCE_COLUMNS).values()),
-}
-_ON_PROCESSES: Final = "a timer wins if a timeout ends a wait such as `request | env.timeout(1)`"
-_IN_TIME: Final = "succeeded"
+_COLUMNS: Final = {STREAM: STREAM_COLUMNS, RESOURCE: RESOURCE_COLUMNS}
 _MARKS: Final = {True: "✓", False: "✗"}
 
-_DEFECTS: Final = {"violation": "an invariant was violated"}
+_MOST_IN_REPORT: Final = 200
+"""The rows of a table that a report displays. Its workbook has all."""
+
 _MOST_ERRORS: Final = 6
 """An application can give each failure its own text. The rarer ones are not listed."""
 
 
-def problems_of(facts: Facts) -> list[str]:
-    """Return a clause on each reason why the numbers of a run are not the whole story."""
-    clauses = [_DEFECTS.get(defect.kind, "the model has a bug") for defect in facts.defects]
-    clauses += ["the run ended with an error"] * (facts.status == "failed")
-    clauses += map(IN_BRIEF.__getitem__, gaps_in(facts))
-    return list(dict.fromkeys(clauses))
+def of_streams(runs: Runs) -> Table:
+    """Return the metrics of each stream, and the share that met each of its latency limits."""
+    shares = [_in_time(run, track) for run, track in runs.rows(STREAM)]
+    columns = _totals(runs, STREAM)
+    if any(shares):
+        columns.append(Column("succeeded", shares, TEXT))
+    return _of_tracks(runs, STREAM, columns, "overview")
 
 
-def cards_of(runs: Runs, survey: Survey[Any], of_sweep: ObjectiveTable | None) -> list[Card]:
-    """Return the headline with the table of streams, and the objectives that have no cell there."""
-    clauses = _clauses(runs)
-    others = Card("Other objectives", _other_objectives(runs))
-    if of_sweep is not None and of_sweep.targets:
-        others = card_of(of_sweep)
-        clauses, others = [others.headline, *clauses], replace(others, headline="Objectives")
-    # The analyses decide the scope, and the cautions on the runs and their unfinished work.
-    card = survey.result("overview", " ".join(clauses), {}, [], footer=list(_footer(runs)))._card
-    card = replace(
-        card,
-        table=_table(runs, STREAM, partial(_totals, columns=STREAM_COLUMNS)),
-        findings=[f"faults: {'; '.join(lane.name for lane in runs.lanes)}"] if runs.lanes else [],
-        cautions=list(dict.fromkeys([*card.cautions, *_on_runs(runs, survey)])),
-    )
-    return [card, others] if others.table.rows else [card]
-
-
-def details_of(runs: Runs) -> list[Card]:
-    """Return the exact peaks and the failures of the streams, and any resources and processes."""
-    peaks = _table(runs, STREAM, partial(_peaks, decimals=runs.windows.decimals))
-    resources = _table(runs, RESOURCE, partial(_totals, columns=RESOURCE_COLUMNS))
-    dating = "failures are dated by their end, but p99 and stuck work by the start"
-    cards = [
-        Card("Peaks and failures", peaks, [dating]),
-        Card("Resources", resources, list(_on_resources(runs))),
-        Card("Processes", _processes(runs), [_ON_PROCESSES]),
-    ]
-    return [each for each in cards if each.table.rows]
-
-
-def _clauses(runs: Runs) -> list[str]:
-    """Return a sentence for each run. The settings of a sweep share those that are the same."""
-    if not runs.are_several:
-        return [sentence(_clause(runs.every[0]))]
-    if not runs.is_sweep:
-        return [sentence(f"{code(run.label)}: {_clause(run)}") for run in runs.every]
-    names: dict[str, list[str]] = {}
+def other_objectives(runs: Runs) -> Table:
+    """Return the objectives whose values are in no other table."""
+    owners, names, observed, verdicts = [], [], [], []
     for run in runs.every:
-        names.setdefault(_clause(run), []).append(code(run.label))
-    if len(names) == 1:
-        return [sentence(f"every setting: {text}") for text in names]
-    return [sentence(f"{first_few(own, 3)}: {text}") for text, own in names.items()]
+        shown = [limit.verdict for track in run.tracks for limit in _in_cells(track)]
+        for verdict in run.verdicts:
+            if verdict not in shown:
+                owners.append(run)
+                names.append(Phrase(plain(label_of(verdict, run.scope.write.clock))))
+                observed.append(verdict.cell)
+                verdicts.append(verdict.verdict if verdict.met else Strong(verdict.verdict))
+    columns = [Column("observed", observed, NUMBER), Column("verdict", verdicts, TEXT)]
+    return _table(runs, owners, Column("objective", names, TEXT), columns, "overview objectives")
 
 
-def _clause(run: Run) -> str:
-    """Count a run's objectives, or else its streams, and list all that are in trouble."""
-    clock, streams = run.scope.write.clock, [each for each in run.tracks if each.kind == STREAM]
-    if run.verdicts:
-        met = sum(verdict.met for verdict in run.verdicts)
-        counts = [f"{met} of {count_text(len(run.verdicts), 'objective')} met"]
-        for word in ("missed", "no verdict"):
-            own = (each for each in run.verdicts if each.verdict == word)
-            if subjects := dict.fromkeys(subject_of(each) + period_of(each, clock) for each in own):
-                counts.append(f"{word}: {', '.join(subjects)}")
-    else:
-        counts = [count_text(len(streams), "stream")]
-        if failing := [code(track.name) for track in streams if track.totals["failed"] > 0]:
-            counts.append(f"failures in {', '.join(failing)}")
-        elif all(bounds_of(track.totals["failed"]).high == 0 for track in streams):
-            counts.append("no failures")
-    return "; ".join([*run.problems, *counts])
+def details(runs: Runs) -> list[Section]:
+    """Return the exact peaks and the failures of the streams, and the tables of all else."""
+    tables = {
+        "Peaks and failures": _peaks(runs),
+        "Resources": _resources(runs),
+        "Processes": _processes(runs),
+    }
+    return [Section(title, [table]) for title, table in tables.items() if len(table)]
 
 
-def _footer(runs: Runs) -> Iterator[str]:
-    tracks = [track for _, track in runs.rows(STREAM)]
-    yield from on_durations(runs.labels)
-    has_outcomes = any(label.has_outcomes for label in runs.labels)
-    if any(label.quantity in OBSERVED.values() for label in runs.labels):
-        yield Note(
-            "only a declared entity has an error rate", "" if has_outcomes else HOW_TO_DECLARE
-        )
-    if runs.is_sweep:
-        yield "seeds are pooled, so counts are sums"
-    if any(track.totals["in_flight"] > 0 for track in tracks):
-        yield "“in flight” is the work that was unfinished at the end"
-    if any(each.in_time is not None for track in tracks for each in track.limits):
-        yield f"the column “{_IN_TIME}” is a share of all work, including failures"
-    if runs.lanes and not runs.is_sweep:
-        yield Note("", "`lab.impact` measures what each fault caused")
-    if runs.are_several:
-        yield Note("", "`lab.compare` tests whether a difference is significant")
+def _table(
+    runs: Runs, owners: Sequence[Run], names: Column, columns: Sequence[Column], sheet: str
+) -> Table:
+    """Return a table that names the run of each row, if there are several."""
+    labels = [str(run.label) for run in owners]
+    heading = "setting" if runs.is_sweep else "run"
+    of_runs = Column("run", labels, TEXT, heading, is_displayed=runs.are_several)
+    write = [run.scope.write for run in owners]
+    table = Table([names, of_runs, *columns], write, name=sheet)
+    return table.head(_MOST_IN_REPORT) if runs.for_report else table
 
 
-def _on_runs(runs: Runs, survey: Survey[Any]) -> Iterator[str]:
-    for variant, run in zip(survey.variants, runs.every, strict=True):
-        yield from (with_variant(variant.phrase, text) for text in run.cautions)
+def _of_tracks(runs: Runs, kind: str, columns: Sequence[Column], sheet: str) -> Table:
+    pairs = runs.rows(kind)
+    names = Column(kind, [track.name for _, track in pairs], TEXT)
+    return _table(runs, [run for run, _ in pairs], names, columns, sheet)
+
+
+# -- Totals ----------------------------------------------------------------------------------------
+
+
+class _Unknown(Cell):
+    """A count that the data cannot give. A dash might be read as zero."""
+
+    def text(self, write: Formatter, unit: str) -> str:  # noqa: ARG002
+        return "unknown"
+
+    def parts(self) -> dict[str, Any]:
+        return {"": None}
+
+
+def _totals(runs: Runs, kind: str) -> list[Column]:
+    """Return a column for each figure. One that applies to none of the rows is not displayed."""
+    columns = []
+    for name, (heading, unit) in _COLUMNS[kind].items():
+        cells = [_total(run, track, name, unit) for run, track in runs.rows(kind)]
+        applies = any(name not in track.inapplicable for _, track in runs.rows(kind))
+        columns.append(Column(name, cells, unit, heading, is_displayed=applies))
+    return columns
+
+
+def _total(run: Run, track: Track, name: str, unit: str) -> object:
+    """Return a figure with its limits, such as ``1.2 s ✗ ≤ 1 s``."""
+    if name in track.inapplicable:
+        return None
+    value = track.totals[name]
+    if name == "in_flight" and math.isnan(value):
+        return _Unknown()
+    limits = [limit for limit in _in_cells(track) if limit.metric == name]
+    if not limits:
+        return value
+    remarks = (f" {_MARKS[each.verdict.met]} {each.text(unit, run.scope.write)}" for each in limits)
+    return Remarked(value, "".join(remarks), is_strong=not all(each.verdict.met for each in limits))
+
+
+def _in_cells(track: Track) -> list[Limit]:
+    shown = {name: track.totals[name] for name in _COLUMNS[track.kind]}
+    return [limit for limit in track.limits if limit.is_about(shown)]
+
+
+def _in_time(run: Run, track: Track) -> str:
+    write = run.scope.write
+    shares = (
+        f"{write.value(limit.in_time, SHARE)} within {write.value(limit.at_most, SECONDS)}"
+        for limit in track.limits
+        if limit.in_time is not None
+    )
+    return Phrase(", ".join(dict.fromkeys(shares)))
+
+
+def _resources(runs: Runs) -> Table:
+    table = _of_tracks(runs, RESOURCE, _totals(runs, RESOURCE), "overview resources")
+    return replace(table, notes=list(_on_resources(runs)))
 
 
 def _on_resources(runs: Runs) -> Iterator[str]:
-    tracks = [track for _, track in runs.rows(RESOURCE)]
+    kinds = {track.totals["kind"] for _, track in runs.rows(RESOURCE)}
     if runs.is_sweep:
         yield "counts are sums over the seeds, and the other figures are means"
     yield "capacity is taken at the end"
     yield "requests include retries and redeliveries"
     yield "waits exclude requests that were never served"
-    if any(track.totals["kind"] == "consumers" for track in tracks):
+    if "consumers" in kinds:
         yield "a message that is delayed or awaits redelivery is in flight, but is not queued"
-    if any(track.totals["kind"] == "store" for track in tracks):
+    if "store" in kinds:
         yield "a store's wait, queue and requests are those of its gets"
 
 
-def _table(runs: Runs, kind: str, cells: Callable[[Run, Track], Mapping[str, str]]) -> TextTable:
-    pairs = runs.rows(kind)
-    return _laid_out(
-        [{kind: one.name, **_run_cell(runs, run), **cells(run, one)} for run, one in pairs]
-    )
-
-
-def _processes(runs: Runs) -> TextTable:
+def _processes(runs: Runs) -> Table:
     """Return the plain counts of each process function; a dash if one is unknown."""
-    rows = [
-        {
-            "process": name,
-            **_run_cell(runs, run),
-            **{
-                heading: run.scope.write.value(counts[key], COUNT)
-                for key, heading in _PROCESS_COLUMNS.items()
-            },
-        }
-        for run in runs.every
-        for name, counts in run.processes.items()
+    rows = [(run, name, counts) for run in runs.every for name, counts in run.processes.items()]
+    names = Column("process", [name for _, name, _ in rows], TEXT)
+    columns = [
+        Column(key, [counts[key] for _, _, counts in rows], COUNT, key.replace("_", " "))
+        for key in ("exceptions", "timer_wins")
     ]
-    return _laid_out(rows)
+    table = _table(runs, [run for run, _, _ in rows], names, columns, "overview processes")
+    note = "a timer wins if a timeout ends a wait such as `request | env.timeout(1)`"
+    return replace(table, notes=[note])
 
 
-def _run_cell(runs: Runs, run: Run) -> dict[str, str]:
-    heading = "setting" if runs.is_sweep else "run"
-    return {heading: str(run.label)} if runs.are_several else {}
+# -- Peaks -----------------------------------------------------------------------------------------
 
 
-def _laid_out(rows: Sequence[dict[str, str]]) -> TextTable:
-    """Return a table without its empty columns."""
-    table = Table.of("", rows)
-    return TextTable(table.headings, [list(row.values()) for row in table.rows], _NUMERIC)
+@dataclass(frozen=True)
+class _Peak(Cell):
+    """The highest value, and its window or its instant."""
+
+    value: float
+    start: float
+    end: float | None = None
+
+    def text(self, write: Formatter, unit: str) -> str:
+        value = write.value(self.value, unit)
+        if self.end is None:
+            return Phrase(f"{value} at {write.time(self.start)}")
+        return Phrase(f"{value} in {write.span(self.start, self.end)}")
+
+    def parts(self) -> dict[str, Any]:
+        return {"": self.value}
 
 
-def _in_cells(track: Track) -> list[Limit]:
-    columns = STREAM_COLUMNS if track.kind == STREAM else RESOURCE_COLUMNS
-    shown = {name: track.totals[name] for name in columns}
-    return [limit for limit in track.limits if limit.is_about(shown)]
+def _peaks(runs: Runs) -> Table:
+    pairs, decimals = runs.rows(STREAM), runs.windows.decimals
+    write = [replace(run.scope.write, decimals=decimals) for run, _ in pairs]
+    failures = [_failures(track, own) for (_, track), own in zip(pairs, write, strict=True)]
+    columns = [
+        Column("highest p99", [_highest_p99(*pair) for pair in pairs], SECONDS),
+        Column("most in flight", [_most_in_flight(track) for _, track in pairs], COUNT),
+        Column("failures", failures, TEXT),
+    ]
+    note = "failures are dated by their end, but p99 and stuck work by the start"
+    return replace(_of_tracks(runs, STREAM, columns, "overview peaks"), write=write, notes=[note])
 
 
-def _totals(run: Run, track: Track, columns: Mapping[str, tuple[str, str]]) -> dict[str, str]:
-    """Return cells such as ``1.2 s ✗ ≤ 1 s``, and then the share that met each latency limit."""
-    cells, write, limits = {}, run.scope.write, _in_cells(track)
-    for name, (heading, unit) in columns.items():
-        own = [limit for limit in limits if limit.metric == name]
-        verdicts = (f"{_MARKS[each.verdict.met]} {each.text(unit, write)}" for each in own)
-        text = " ".join([text_of(track.totals[name], unit, write), *verdicts])
-        cells[heading] = text if all(limit.verdict.met for limit in own) else Strong(text)
-    for name in {"level", "mean_item_wait", "preempted"} & columns.keys():
-        if track.totals[name] is None:  # only SimPy has these, so the columns may be left out
-            cells[columns[name][0]] = ""
-    if math.isnan(track.totals.get("in_flight", 0)):
-        cells[columns["in_flight"][0]] = "unknown"
-    shares = (
-        f"{text_of(limit.in_time, SHARE, write)} within {write.value(limit.at_most, SECONDS)}"
-        for limit in track.limits
-        if limit.in_time is not None
-    )
-    return cells | {_IN_TIME: Phrase(", ".join(dict.fromkeys(shares)))}
+def _highest_p99(run: Run, track: Track) -> _Peak | None:
+    tail = track.windows["p99"]
+    if np.isnan(tail).all():
+        return None
+    at = int(np.nanargmax(tail))
+    return _Peak(tail[at], run.edges[at], run.edges[at + 1])
 
 
-def _other_objectives(runs: Runs) -> TextTable:
-    """List the objectives whose values are in no other table."""
-    rows: list[dict[str, str]] = []
-    for run in runs.every:
-        shown = [limit.verdict for track in run.tracks for limit in _in_cells(track)]
-        rows += (
-            {
-                "objective": Phrase(plain(label_of(verdict, run.scope.write.clock))),
-                **_run_cell(runs, run),
-                "observed": verdict.cell,
-                "verdict": verdict.verdict if verdict.met else Strong(verdict.verdict),
-            }
-            for verdict in run.verdicts
-            if verdict not in shown
-        )
-    return _laid_out(rows)
+def _most_in_flight(track: Track) -> Cell | int:
+    if track.details is None or track.details.peak is None:
+        return _Unknown()
+    most, time = track.details.peak
+    return _Peak(most, time) if most else 0
 
 
-def _peaks(run: Run, track: Track, decimals: int) -> dict[str, str]:
-    assert track.details is not None  # noqa: S101  (only resources have none)
-    write, tail, worst = replace(run.scope.write, decimals=decimals), track.windows["p99"], MISSING
-    if not np.isnan(tail).all():
-        at = int(np.nanargmax(tail))
-        worst = f"{text_of(tail[at], SECONDS, write)} in {write.span(*run.edges[at : at + 2])}"
-    in_flight = "unknown"
-    if track.details.peak is not None:
-        most, time = track.details.peak
-        in_flight = f"{most:,} at {write.time(time)}" if most else "0"
-    failures = [
+def _failures(track: Track, write: Formatter) -> str | None:
+    if track.details is None or not track.details.failures:
+        return None
+    by_count = sorted(track.details.failures, key=lambda each: (-each.total, each.error))
+    texts = [
         f"{total:,} {error} ({period_text(first, last, write)})"
-        for error, total, first, last in sorted(
-            track.details.failures, key=lambda each: (-each.total, each.error)
-        )
+        for error, total, first, last in by_count
     ]
-    return {
-        "highest p99": Phrase(worst),
-        "most in flight": Phrase(in_flight),
-        "failures": Phrase(first_few(failures, _MOST_ERRORS) if failures else MISSING),
-    }
+    return Phrase(first_few(texts, _MOST_ERRORS))

@@ -21,7 +21,7 @@ from foundation_lab.recording.recording import Recording
 from foundation_lab.recording.texts.redaction import shown_error, shown_errors
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Iterator, Mapping, Sequence
+    from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
 
     from foundation_lab.analytics.explore.source import Source
     from foundation_lab.analytics.explore.subjects import Label, Subject
@@ -35,6 +35,13 @@ RESOURCE: Final = "resource"
 OF_RESOURCES: Final = ("utilisation", "mean_wait", "mean_queue")
 OF_STORES: Final = ("mean_item_wait", "mean_level")
 """The further metrics of a SimPy store."""
+
+_ONLY_FOR: Final = {
+    "mean_level": WITHOUT_SLOTS,
+    "mean_item_wait": ("store",),
+    "preempted": ("resource",),
+}
+"""The figures that only SimPy has, and the kinds of resource that have them."""
 
 _AFTER_THE_RUN: Final = {
     State.STUCK: "stuck",
@@ -81,6 +88,7 @@ class Track(NamedTuple):
         limits: Its objectives.
         details: What else is known of a stream.
         unfinished: The number of each window's items that have no known outcome.
+        inapplicable: The totals that mean nothing for its kind, such as the level of a backend.
     """
 
     kind: str
@@ -90,6 +98,7 @@ class Track(NamedTuple):
     limits: Sequence[Limit]
     details: Details | None = None
     unfinished: Sequence[int] = ()
+    inapplicable: Collection[str] = ()
 
 
 def stream_tracks(source: Source, edges: Numbers, limits: Limits) -> Iterator[Track]:
@@ -118,14 +127,12 @@ def resource_tracks(run: Recording, edges: Numbers, limits: Limits) -> Iterator[
     over_time = between_edges(usage, edges).iter_slices(len(edges) - 1)
     for totals, rows, exists in zip(usage.rows, over_time, existing(usage), strict=True):
         if exists:
-            name, metrics, shown = totals["resource"], [*OF_RESOURCES], dict(totals)
-            if totals["kind"] == "store":
-                metrics += OF_STORES
-            shown["level"] = totals["mean_level"] if totals["kind"] in WITHOUT_SLOTS else None
-            if totals["kind"] != "resource":
-                shown["preempted"] = None
+            name, kind = totals["resource"], totals["kind"]
+            metrics = OF_RESOURCES + OF_STORES if kind == "store" else OF_RESOURCES
             windows = {metric: rows[metric].to_numpy().tolist() for metric in metrics}
-            yield Track(RESOURCE, name, shown, windows, limits.of_resource(name))
+            others = [figure for figure, kinds in _ONLY_FOR.items() if kind not in kinds]
+            own = limits.of_resource(name)
+            yield Track(RESOURCE, name, totals, windows, own, inapplicable=others)
 
 
 def _mean_in_flight(work: Items, edges: Numbers) -> Numbers:

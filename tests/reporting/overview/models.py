@@ -6,6 +6,8 @@ from functools import cache
 import foundation_lab as fl
 from foundation_lab import lab
 from foundation_lab.agents import AgentRegistry, Coordinator, MajorityVote, Network
+from foundation_lab.documents.blocks import Section
+from foundation_lab.documents.table import Table
 
 
 def kiosk(seed=1, seconds=0.5, at_most=None, at_least=None):
@@ -93,7 +95,19 @@ def values(overview, name, metric, run=None):
     return (rows if run is None else rows.filter(run=run))["value"].to_list()
 
 
-def rows_of(card):
+def tables_of(overview):
+    """Return the tables that have rows, by the title of their section."""
+    tables = {}
+    for block in overview._blocks():
+        title, blocks = (block.title, block.blocks) if isinstance(block, Section) else ("", [block])
+        for each in blocks:
+            if isinstance(each, Table) and len(each):
+                tables[title] = each
+    return tables
+
+
+def rows_of(overview, title=""):
     """Return the displayed rows of a table, as dicts of text with ordinary spaces."""
-    rows = ([cell.replace("\xa0", " ") for cell in row] for row in card.table.rows)
-    return [dict(zip(card.table.headings, row, strict=True)) for row in rows]
+    grid = tables_of(overview)[title].layout()
+    rows = ([cell.replace("\xa0", " ") for cell in row] for row in grid.rows)
+    return [dict(zip(grid.headings, row, strict=True)) for row in rows]

@@ -8,9 +8,8 @@ from bs4 import BeautifulSoup
 from foundation_lab import lab
 from foundation_lab.analytics.usage import reading
 from foundation_lab.reporting.documents import overviews
-from foundation_lab.reporting.documents.subjects import view_of
 from tests.analytics import kinds
-from tests.reporting.overview.models import depot_run, kiosk, kiosk_run, rows_of
+from tests.reporting.overview.models import depot_run, kiosk, kiosk_run, rows_of, tables_of
 from tests.reporting.pages import rendered, sheets, table_rows
 
 
@@ -20,8 +19,8 @@ def page_of(subject, path, **options):
 
 
 def has_tables(page, overview):
-    cards = [*overview._cards, *overview._details]
-    return all(list(row.values()) in table_rows(page) for card in cards for row in rows_of(card))
+    rows = [row for title in tables_of(overview) for row in rows_of(overview, title)]
+    return all(list(row.values()) in table_rows(page) for row in rows)
 
 
 def test_a_run_has_objectives_faults_and_then_the_overview(tmp_path):
@@ -87,11 +86,6 @@ def test_the_report_on_a_very_large_run_says_that_it_omits_the_resources(monkeyp
     assert overviews.of_run(run).resources.is_empty()
     assert overviews.of_run(run).headline.startswith("Resources")
     assert lab.overview(run).resources["resource"].to_list() == ["till"]
-
-
-def test_the_grid_of_a_comparison_has_its_tooltips():
-    runs = {"a": kiosk_run(), "b": kiosk_run(seconds=0.1)}
-    assert view_of(lab.compare(runs)).data == lab.overview(runs)._grid().data
 
 
 def test_the_workbook_of_an_overview_has_its_headline(tmp_path):

@@ -45,9 +45,11 @@ def test_counts_are_sums_and_resources_are_means(found, seeds):
     counts = ["count", "failed", "in_flight"]
     assert found.frame[counts].row(1) == seeds.frame[counts].sum().row(0)
     assert found.resources["utilisation"][1] == pytest.approx(seeds.resources["utilisation"].mean())
-    assert rows_of(found._details[0])[1]["failures"].startswith(f"{seeds.frame['failed'].sum()} ")
-    requests = [int(row["requests"]) for row in rows_of(seeds._details[1])]
-    assert int(rows_of(found._details[1])[1]["requests"]) == sum(requests)
+    assert rows_of(found, "Peaks and failures")[1]["failures"].startswith(
+        f"{seeds.frame['failed'].sum()} "
+    )
+    requests = [int(row["requests"]) for row in rows_of(seeds, "Resources")]
+    assert int(rows_of(found, "Resources")[1]["requests"]) == sum(requests)
 
 
 @pytest.mark.parametrize("metric", ["arrivals", "throughput", "in_flight", "utilisation"])

@@ -17,6 +17,7 @@ from tests.reporting.overview.models import (
     kiosk_run,
     of_durations,
     rows_of,
+    tables_of,
     values,
 )
 
@@ -79,25 +80,27 @@ def test_a_defect_or_missing_data_comes_first(facts, start):
 def test_each_limit_and_its_verdict_are_in_the_cell_that_it_limits():
     at_most = {"web.p99": 0.4, "web.p50": 1, "till.utilisation": 0.1}
     found = lab.overview(kiosk_run(at_most=at_most, at_least={"web.success": 0.75}))
-    (stream,), (resource,) = rows_of(found._card), rows_of(found._details[1])
+    (stream,), (resource,) = rows_of(found), rows_of(found, "Resources")
     assert (stream["p99"], stream["p50"]) == ("500 ms ✗ ≤ 400 ms", "500 ms ✓ ≤ 1 s")
     assert (stream["error rate"], stream["p95"]) == ("20 % ✓ ≤ 25 %", "500 ms")
     assert resource["utilisation"] == "20 % ✗ ≤ 10 %"
-    assert [cell[:3] for cell in found._card.table.rows[0] if isinstance(cell, Strong)] == ["500"]
-    assert len(found._cards) == 1
+    assert [
+        cell[:3] for cell in tables_of(found)[""].layout().rows[0] if isinstance(cell, Strong)
+    ] == ["500"]
+    assert "Other objectives" not in tables_of(found)
 
 
 def test_failing_fast_does_not_count_as_succeeding_in_time():
-    (row,) = rows_of(lab.overview(kiosk_run(at_most={"web.p99": 0.5}))._card)
+    (row,) = rows_of(lab.overview(kiosk_run(at_most={"web.p99": 0.5})))
     assert (row["p99"], row["succeeded"]) == ("500 ms ✓ ≤ 500 ms", "80 % within 500 ms")
 
 
 def test_a_verdict_on_another_value_is_never_put_beside_the_shown_one():
     run = kiosk_run(at_most={"web.error_rate": 0.1, "web.mean": 1})
     whole, excerpt = lab.overview(run), lab.overview(run, end=8)
-    assert [row["observed"] for row in rows_of(whole._cards[1])] == ["500 ms"]
-    assert rows_of(excerpt._card)[0]["error rate"] == "0 %"
-    assert [(row["observed"], row["verdict"]) for row in rows_of(excerpt._cards[1])] == [
+    assert [row["observed"] for row in rows_of(whole, "Other objectives")] == ["500 ms"]
+    assert rows_of(excerpt)[0]["error rate"] == "0 %"
+    assert [(row["observed"], row["verdict"]) for row in rows_of(excerpt, "Other objectives")] == [
         ("20 %", "missed"),
         ("500 ms", "met"),
     ]
@@ -105,10 +108,11 @@ def test_a_verdict_on_another_value_is_never_put_beside_the_shown_one():
 
 def test_failures_are_counted_by_error_with_their_first_and_last_time():
     run = of_durations([0.5, "Rare", "Usual", 0.5, "Usual", "Usual", 0.5], until=8)
-    (row,) = rows_of(lab.overview(run)._details[0])
+    (row,) = rows_of(lab.overview(run), "Peaks and failures")
     assert row["failures"] == "3 Usual (2–5 s), 1 Rare (1 s)"
     assert (
-        rows_of(lab.overview(run, start=2, end=5)._details[0])[0]["failures"] == "2 Usual (2–4 s)"
+        rows_of(lab.overview(run, start=2, end=5), "Peaks and failures")[0]["failures"]
+        == "2 Usual (2–4 s)"
     )
 
 
@@ -119,23 +123,25 @@ def test_work_that_looks_stuck_bounds_the_failures():
         "failed", "failed_at_least", "failed_at_most", "in_flight"
     )
     assert frame.rows() == [(None, 0, 1, 1)]
-    assert rows_of(lab.overview(run)._details[0])[0]["failures"] == "1 possibly stuck (1 s)"
+    assert (
+        rows_of(lab.overview(run), "Peaks and failures")[0]["failures"] == "1 possibly stuck (1 s)"
+    )
     assert "no failures" not in lab.overview(run).headline
 
 
 def test_peaks_are_exact_and_dated():
     run = of_durations([1, 1, 2.5, 1.5, 0.25, 1], until=8)
-    (row,) = rows_of(lab.overview(run, window=2)._details[0])
+    (row,) = rows_of(lab.overview(run, window=2), "Peaks and failures")
     assert (row["highest p99"], row["most in flight"]) == ("2.49 s in 2–4 s", "3 at 4 s")
     back_to_back = lab.overview(of_durations([0.1] * 9, until=2, gap=0.1))
-    assert rows_of(back_to_back._details[0])[0]["most in flight"] == "1 at 0 s"
+    assert rows_of(back_to_back, "Peaks and failures")[0]["most in flight"] == "1 at 0 s"
 
 
 def test_work_in_flight_is_unknown_without_durations():
     log = formats.read_calls(pl.DataFrame({"time": [1.0, 9.0], "status": 200}), duration="none")
     found = lab.overview(log)
     assert set(values(found, found.frame["stream"][0], "in_flight")) == {None}
-    assert not numbers_in(rows_of(found._details[0])[0]["most in flight"])
+    assert not numbers_in(rows_of(found, "Peaks and failures")[0]["most in flight"])
 
 
 def test_a_secret_in_an_error_reaches_no_output():
@@ -151,22 +157,22 @@ def test_a_limit_on_several_streams_together_is_in_none_of_their_cells():
         fl.Workload(sim, name, fl.constant_rate(1), lambda: sim.sleep(0.5))
     sim.add_objectives(at_most={"p99": 0.1})
     found = lab.overview(lab.run(sim, until=10))
-    assert [row["p99"] for row in rows_of(found._card)] == ["500 ms"] * 2
-    assert [row["verdict"] for row in rows_of(found._cards[1])] == ["missed"]
+    assert [row["p99"] for row in rows_of(found)] == ["500 ms"] * 2
+    assert [row["verdict"] for row in rows_of(found, "Other objectives")] == ["missed"]
 
 
 def test_a_slow_failure_is_dated_by_when_it_failed():
     log = pl.DataFrame({"time": [1.0, 30.0], "duration": [0.5, 20], "outcome": ["ok", "timeout"]})
-    assert rows_of(lab.overview(log)._details[0])[0]["failures"] == "1 timeout (30 s)"
+    assert rows_of(lab.overview(log), "Peaks and failures")[0]["failures"] == "1 timeout (30 s)"
 
 
 def test_an_objective_with_its_own_period_has_a_row_and_a_line_but_no_cell():
     sim = kiosk()
     sim.add_objectives(at_most={"web.p99": 1}, start=15)
     found = lab.overview(lab.run(sim, until=20))
-    (row,) = rows_of(found._card)
+    (row,) = rows_of(found)
     assert (row["p99"], "succeeded" in row) == ("500 ms", False)
-    assert [row["verdict"] for row in rows_of(found._cards[1])] == ["met"]
+    assert [row["verdict"] for row in rows_of(found, "Other objectives")] == ["met"]
     assert [list(mark.x) for mark in found._chart().marks if mark.name == "limit"] == [[15, 20]]
 
 
@@ -185,7 +191,7 @@ def test_resources_count_retries_redeliveries_and_callers_who_gave_up():
     )
     fl.Workload(sim, "cron", fl.timestamps([0, 1]), lambda: jobs.publish("job"))
     fl.Consumer(sim, "worker", jobs, fail)
-    rows = rows_of(lab.overview(lab.run(sim, until=20))._details[1])
+    rows = rows_of(lab.overview(lab.run(sim, until=20)), "Resources")
     counts = {row["resource"]: (row["requests"], row["left the queue"]) for row in rows}
     assert counts == {"db": ("4", "3"), "jobs": ("8", "0")}
 
@@ -193,10 +199,10 @@ def test_resources_count_retries_redeliveries_and_callers_who_gave_up():
 def test_tables_name_the_runs_only_if_there_are_several():
     runs = {"slow": kiosk_run(at_most={"web.mean": 1}), "fast": kiosk_run(seconds=0.1)}
     found = lab.overview(runs)
-    for card in (found._card, *found._details):
-        assert [row["run"] for row in rows_of(card)] == ["slow", "fast"]
-    assert [row["run"] for row in rows_of(found._cards[1])] == ["slow"]
-    assert "run" not in lab.overview(kiosk_run())._card.table.headings
+    for title in ("", "Peaks and failures", "Resources"):
+        assert [row["run"] for row in rows_of(found, title)] == ["slow", "fast"]
+    assert [row["run"] for row in rows_of(found, "Other objectives")] == ["slow"]
+    assert "run" not in rows_of(lab.overview(kiosk_run()))[0]
 
 
 def test_the_footer_refers_to_impact_for_faults_and_to_compare_for_several_runs():
@@ -208,7 +214,7 @@ def test_the_footer_refers_to_impact_for_faults_and_to_compare_for_several_runs(
 
 def test_times_are_as_precise_as_the_windows():
     run = of_durations([0.01] * 1002 + [0.05], until=201, gap=0.2)
-    (row,) = rows_of(lab.overview(run, start=200, window=0.2)._details[0])
+    (row,) = rows_of(lab.overview(run, start=200, window=0.2), "Peaks and failures")
     assert row["highest p99"] == "50 ms in 200.4–200.6 s"
 
 
@@ -217,5 +223,5 @@ def test_a_log_does_not_claim_that_nothing_was_in_flight_at_its_end():
     with lab.record() as runs, telemetry.span("shop.pay"):
         pass
     subjects = rows, formats.read_calls(rows, unit="s"), runs[0], kiosk_run(until=19.5)
-    shown = [rows_of(lab.overview(each)._card)[0]["in flight"] for each in subjects]
+    shown = [rows_of(lab.overview(each))[0]["in flight"] for each in subjects]
     assert shown == ["unknown", "unknown", "0", "1"]
