@@ -13,8 +13,8 @@ from itertools import count
 from typing import Any, NamedTuple
 
 from foundation_lab import lab, reporting
-from foundation_lab.reporting.key_findings import Answer, answer
-from foundation_lab.reporting.views.evidence import Evidence
+from foundation_lab.reporting.findings.evidence import Evidence
+from foundation_lab.reporting.findings.opening import Answer, answer
 from foundation_lab.scenario.model import Scenario
 
 Keys = dict[str, Any]

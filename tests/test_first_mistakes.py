@@ -19,8 +19,8 @@ from foundation_lab import (
 )
 from foundation_lab.errors import ModelDefect, SimulationFailed, UnknownName
 from foundation_lab.reporting import charts, summarise
-from foundation_lab.reporting.key_findings import answer
-from foundation_lab.reporting.views.evidence import Evidence
+from foundation_lab.reporting.findings.evidence import Evidence
+from foundation_lab.reporting.findings.opening import answer
 from foundation_lab.testing import assert_event, refute_event
 
 

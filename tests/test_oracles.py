@@ -86,7 +86,7 @@ def test_oracles_use_only_public_names():
     "source",
     [
         "from foundation_lab.simulation.engine import Simulation",
-        "from foundation_lab.reporting import key_findings",
+        "from foundation_lab.reporting import findings",
         "import foundation_lab.units.formatting",
         "lab.impact(run)._card",
     ],

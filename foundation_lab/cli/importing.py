@@ -168,11 +168,11 @@ def import_files(
 
 def report_and_answer(recording: Recording, path: Path) -> None:
     """Write the report of imported telemetry, and print its answer; a change with its clues."""
+    from foundation_lab.investigation.request_totals import totals_of
     from foundation_lab.reporting import summarise, write_report
-    from foundation_lab.reporting.key_findings import answer
-    from foundation_lab.reporting.key_findings.totals import totals_of
-    from foundation_lab.reporting.key_findings.wording import as_sentence
-    from foundation_lab.reporting.views.evidence import Evidence
+    from foundation_lab.reporting.findings.evidence import Evidence
+    from foundation_lab.reporting.findings.opening import answer
+    from foundation_lab.reporting.findings.wording import as_sentence
 
     evidence, summary = Evidence(recording), summarise(recording)
     try:

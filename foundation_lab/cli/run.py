@@ -50,7 +50,7 @@ if TYPE_CHECKING:
     from foundation_lab.recording.recording import Recording
     from foundation_lab.recording.schema import Facts
     from foundation_lab.reporting import Summary
-    from foundation_lab.reporting.views.evidence import Evidence
+    from foundation_lab.reporting.findings.evidence import Evidence
     from foundation_lab.scenario.model import Scenario
     from foundation_lab.units.model_time import TimeUnit
 
@@ -401,8 +401,8 @@ def _conclude(
     from foundation_lab.analytics.objectives.verdicts import objectives
     from foundation_lab.output.progress import Progress
     from foundation_lab.reporting import summarise
-    from foundation_lab.reporting.key_findings import answer, answer_below_verdicts
-    from foundation_lab.reporting.views.evidence import Evidence
+    from foundation_lab.reporting.findings.evidence import Evidence
+    from foundation_lab.reporting.findings.opening import answer, answer_below_verdicts
 
     as_json, quiet = saving.as_json, saving.quiet
     if quiet and not as_json:  # otherwise the summary has them

@@ -11,6 +11,7 @@ from typing import TYPE_CHECKING, Any, Final
 from weakref import WeakKeyDictionary
 
 from foundation_lab.analytics.analyses.api import percentiles
+from foundation_lab.analytics.calls.agent_findings import key_figures
 from foundation_lab.analytics.objectives.slos.table import MeasuredFaults, verdict_table
 from foundation_lab.analytics.run_tables.description import Bounded, Column, Kind, cell_text
 from foundation_lab.analytics.run_tables.frames import (
@@ -29,11 +30,10 @@ from foundation_lab.recording import overview
 from foundation_lab.recording.failures.cautions import cautions_on_failures
 from foundation_lab.recording.missing_data import gaps_in
 from foundation_lab.recording.time_units import has_unknown_unit
-from foundation_lab.reporting.agent_sections.findings import key_figures
+from foundation_lab.reporting.findings.evidence import Evidence
+from foundation_lab.reporting.findings.opening import answer_below_verdicts
 from foundation_lab.reporting.imported_tables import has_outcomes, with_known_outcomes
-from foundation_lab.reporting.key_findings import answer_below_verdicts
 from foundation_lab.reporting.tables import Table, chosen_tables, tables
-from foundation_lab.reporting.views.evidence import Evidence
 from foundation_lab.reporting.views.resources import resources_of
 from foundation_lab.telemetry.event import event_text
 from foundation_lab.telemetry.events.simpy import is_simpy_model

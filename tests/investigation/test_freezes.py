@@ -13,8 +13,8 @@ import pytest
 from foundation_lab import lab
 from foundation_lab.investigation.period import Period
 from foundation_lab.investigation.sources.freezes import find_freeze
-from foundation_lab.reporting.key_findings.imported_requests import reasons
-from foundation_lab.reporting.views.evidence import Evidence
+from foundation_lab.reporting.findings.evidence import Evidence
+from foundation_lab.reporting.findings.imports import reasons
 from tests.formats.span_writers import Spans
 from tests.investigation import stoppable_server
 from tests.platforms import needs

@@ -11,8 +11,8 @@ import pytest
 from foundation_lab import formats
 from foundation_lab.lab import investigate
 from foundation_lab.reporting import charts, summarise
-from foundation_lab.reporting.key_findings import answer
-from foundation_lab.reporting.views.evidence import Evidence
+from foundation_lab.reporting.findings.evidence import Evidence
+from foundation_lab.reporting.findings.opening import answer
 
 INTERNAL, SERVER, CLIENT, PRODUCER, CONSUMER = 1, 2, 3, 4, 5
 PERIOD = {"start": 60, "end": 100}

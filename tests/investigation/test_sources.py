@@ -14,9 +14,9 @@ from foundation_lab.analytics.named_series.counters import levels
 from foundation_lab.investigation.clues import Clue, is_conclusive, scores
 from foundation_lab.lab import investigate
 from foundation_lab.reporting import summarise
-from foundation_lab.reporting.key_findings import answer, reasons
+from foundation_lab.reporting.findings.evidence import Evidence
+from foundation_lab.reporting.findings.opening import answer, reasons
 from foundation_lab.reporting.recording_charts.investigation_chart import investigation
-from foundation_lab.reporting.views.evidence import Evidence
 
 PERIOD = {"start": 450, "end": 600}
 

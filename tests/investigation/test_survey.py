@@ -13,7 +13,7 @@ from foundation_lab.learning import model
 from foundation_lab.recording.recording import Recording
 from foundation_lab.reporting import report
 from foundation_lab.reporting.documents import run_parts
-from foundation_lab.reporting.views import evidence
+from foundation_lab.reporting.findings import evidence
 from tests.reporting.pages import read_table
 
 TRACES, PER_SECOND = 12_000, 2

@@ -8,9 +8,9 @@ import simpy
 from foundation_lab import analytics, lab
 from foundation_lab.analytics.run_tables.bottleneck import finding
 from foundation_lab.reporting import charts, summarise, tables
-from foundation_lab.reporting.key_findings import answer, reasons
+from foundation_lab.reporting.findings.evidence import Evidence
+from foundation_lab.reporting.findings.opening import answer, reasons
 from foundation_lab.reporting.report import render
-from foundation_lab.reporting.views.evidence import Evidence
 from foundation_lab.reporting.views.resources import resources_of
 from tests.simulation.simpy_models import stores
 

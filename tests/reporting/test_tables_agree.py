@@ -11,10 +11,10 @@ import foundation_lab as fl
 from foundation_lab import formats, lab
 from foundation_lab.analytics.run_tables.streams import streams_table
 from foundation_lab.reporting import summarise
-from foundation_lab.reporting.key_findings import reasons
+from foundation_lab.reporting.findings.evidence import Evidence
+from foundation_lab.reporting.findings.opening import reasons
 from foundation_lab.reporting.report import render
 from foundation_lab.reporting.tables import chosen_tables
-from foundation_lab.reporting.views.evidence import Evidence
 from foundation_lab.telemetry import emit
 from tests.analytics import kinds
 from tests.reporting.pages import read_table

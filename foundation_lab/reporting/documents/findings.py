@@ -18,17 +18,17 @@ from foundation_lab.documents.layout import TextTable
 from foundation_lab.experiments.anomalies import anomalies
 from foundation_lab.recording.failures.cautions import cautions_on_failures
 from foundation_lab.reporting.documents.patterns import patterns
-from foundation_lab.reporting.key_findings import reasons
-from foundation_lab.reporting.key_findings.wording import LISTED
-from foundation_lab.reporting.key_findings.work import rise
+from foundation_lab.reporting.findings.opening import reasons
+from foundation_lab.reporting.findings.requests import rise
+from foundation_lab.reporting.findings.wording import LISTED
 from foundation_lab.units.values import MISSING
 
 if TYPE_CHECKING:
     from collections.abc import Mapping, Sequence
 
     from foundation_lab.analytics.run_tables.summary import Summary
-    from foundation_lab.reporting.key_findings.wording import Answer, Line
-    from foundation_lab.reporting.views.evidence import Evidence
+    from foundation_lab.reporting.findings.evidence import Evidence
+    from foundation_lab.reporting.findings.wording import Answer, Line
 
 _ON_THE_METHOD: Final = {"Sources", "Reach", "Basis"}
 """The headings of those reasons that describe the method, and not what was found."""

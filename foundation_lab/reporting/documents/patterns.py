@@ -25,7 +25,7 @@ if TYPE_CHECKING:
     from foundation_lab.analytics.explore.result import Analysis
     from foundation_lab.documents.card import Card
     from foundation_lab.recording.recording import Recording
-    from foundation_lab.reporting.views.evidence import Evidence
+    from foundation_lab.reporting.findings.evidence import Evidence
 
 
 def patterns(evidence: Evidence) -> list[tuple[str, Card]]:

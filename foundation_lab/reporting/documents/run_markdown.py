@@ -14,15 +14,15 @@ from foundation_lab.reporting.documents import overviews, run_parts
 from foundation_lab.reporting.documents.cards import first_rows
 from foundation_lab.reporting.documents.findings import above_overview, findings_of
 from foundation_lab.reporting.documents.labels import labelled
-from foundation_lab.reporting.key_findings import answer_below_verdicts
+from foundation_lab.reporting.findings.opening import answer_below_verdicts
 
 if TYPE_CHECKING:
     from foundation_lab.analytics.run_tables.summary import Summary
     from foundation_lab.recording.recording import Recording
     from foundation_lab.reporting.documents.findings import Findings
     from foundation_lab.reporting.documents.sections import Sections
+    from foundation_lab.reporting.findings.evidence import Evidence
     from foundation_lab.reporting.tables import Table
-    from foundation_lab.reporting.views.evidence import Evidence
     from foundation_lab.units.clock import Clock
 
 

@@ -35,7 +35,7 @@ from foundation_lab.reporting.documents.run_parts import (
     tables_of,
     unquoted,
 )
-from foundation_lab.reporting.key_findings import answer_below_verdicts
+from foundation_lab.reporting.findings.opening import answer_below_verdicts
 from foundation_lab.reporting.tables import MAX_ROWS
 from foundation_lab.telemetry.event import event_text
 from foundation_lab.units.clock import Clock
@@ -47,7 +47,7 @@ if TYPE_CHECKING:
     from foundation_lab.analytics.run_tables.summary import Summary
     from foundation_lab.charts.drawing.chart import Chart
     from foundation_lab.reporting.documents.sections import Sections
-    from foundation_lab.reporting.views.evidence import Evidence
+    from foundation_lab.reporting.findings.evidence import Evidence
     from foundation_lab.telemetry.metrics import Metric
 
 MAX_EMBEDDED = 1_000

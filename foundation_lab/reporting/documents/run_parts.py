@@ -25,9 +25,9 @@ if TYPE_CHECKING:
 
     from foundation_lab.analytics.run_tables.description import Kind
     from foundation_lab.analytics.run_tables.summary import Summary
-    from foundation_lab.reporting.key_findings.wording import Answer
+    from foundation_lab.reporting.findings.evidence import Evidence
+    from foundation_lab.reporting.findings.wording import Answer
     from foundation_lab.reporting.tables import Table
-    from foundation_lab.reporting.views.evidence import Evidence
 
 _MOST_BYTES = 2e9
 """The most memory that the report of a large import may take, even if more is free."""
@@ -46,7 +46,7 @@ def basis(
     recording: Recording, summary: Summary | None, evidence: Evidence | None
 ) -> tuple[Summary, Evidence]:
     """Return the summary and the evidence; those that the caller lacks are computed."""
-    from foundation_lab.reporting.views.evidence import Evidence
+    from foundation_lab.reporting.findings.evidence import Evidence
 
     if summary is None and evidence is None:
         recording = _within_memory(recording)

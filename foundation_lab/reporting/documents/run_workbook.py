@@ -25,14 +25,14 @@ from foundation_lab.reporting.documents.run_parts import (
     period_of,
     tables_of,
 )
-from foundation_lab.reporting.key_findings import answer, reasons
+from foundation_lab.reporting.findings.opening import answer, reasons
 from foundation_lab.reporting.workbook import workbook
 
 if TYPE_CHECKING:
     from foundation_lab.analytics.run_tables.summary import Summary
     from foundation_lab.recording.recording import Recording
     from foundation_lab.reporting.documents.sections import Sections
-    from foundation_lab.reporting.views.evidence import Evidence
+    from foundation_lab.reporting.findings.evidence import Evidence
 
 
 def run_workbook(

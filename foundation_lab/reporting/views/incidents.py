@@ -18,7 +18,7 @@ from foundation_lab.units.formatting import window_text
 
 if TYPE_CHECKING:
     from foundation_lab.charts.svg.time_axis import Row
-    from foundation_lab.reporting.views.evidence import Evidence
+    from foundation_lab.reporting.findings.evidence import Evidence
     from foundation_lab.units.clock import Clock
 
 _MOST_ROWS: Final = 40

@@ -26,7 +26,7 @@ from foundation_lab.recording.inputs import opened
 from foundation_lab.recording.overview import sample_text
 from foundation_lab.recording.recording import Recording
 from foundation_lab.recording.work.kinds import REQUESTS, work_named
-from foundation_lab.reporting.views.evidence import Evidence
+from foundation_lab.reporting.findings.evidence import Evidence
 from foundation_lab.reporting.views.examples import (
     EXAMPLES,
     SHOWN,

@@ -5,7 +5,7 @@ import pytest
 from foundation_lab import lab
 from foundation_lab.analytics.fault_effects.end_to_end import Account, additions
 from foundation_lab.recording.work.kinds import JOURNEYS, MESSAGES, PROCESSES, REQUESTS
-from foundation_lab.reporting.fault_data import faults_of
+from foundation_lab.reporting.findings.faults import faults_of
 from tests.analytics.replays.models import archive, archive_run, surgery
 
 JOURNEY = "upload (end to end)"

@@ -6,8 +6,8 @@ import simpy
 from foundation_lab import Queue, Simulation, Workload, lab, poisson
 from foundation_lab.experiments.cautions import run_length
 from foundation_lab.reporting import summarise
-from foundation_lab.reporting.key_findings import answer
-from foundation_lab.reporting.views.evidence import Evidence
+from foundation_lab.reporting.findings.evidence import Evidence
+from foundation_lab.reporting.findings.opening import answer
 
 SIZES = pytest.mark.parametrize(("size", "falls_behind"), [(1000, False), (20, True)])
 

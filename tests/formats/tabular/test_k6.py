@@ -7,8 +7,8 @@ import pytest
 
 from foundation_lab import Recording, formats, lab
 from foundation_lab.reporting import summarise
-from foundation_lab.reporting.key_findings import answer
-from foundation_lab.reporting.views.evidence import Evidence
+from foundation_lab.reporting.findings.evidence import Evidence
+from foundation_lab.reporting.findings.opening import answer
 
 pytestmark = pytest.mark.filterwarnings("ignore:The gate passed")
 

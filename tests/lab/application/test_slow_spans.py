@@ -12,8 +12,8 @@ from functools import cache
 import pytest
 
 from foundation_lab import lab, telemetry
-from foundation_lab.reporting.key_findings.slow_spans import slowdowns, span_lines
-from foundation_lab.reporting.views.evidence import Evidence
+from foundation_lab.analytics.analyses.slow_spans import slowdowns, span_lines
+from foundation_lab.reporting.findings.evidence import Evidence
 from tests.lab.application.traced import call, recorded
 
 

@@ -15,8 +15,8 @@ from foundation_lab import Simulation, lab, telemetry, testing
 from foundation_lab.analytics.run_tables.summary import summarise
 from foundation_lab.errors import InvalidRecording
 from foundation_lab.recording.texts.redaction import is_shown
-from foundation_lab.reporting.key_findings.problems import problems_of
-from foundation_lab.reporting.views.evidence import Evidence
+from foundation_lab.reporting.findings.evidence import Evidence
+from foundation_lab.reporting.findings.problems import problems_of
 
 FIRST_ID = 2**63 + 1
 PASSWORD = "correct-horse-42"

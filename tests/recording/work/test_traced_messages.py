@@ -8,8 +8,8 @@ from foundation_lab import formats
 from foundation_lab.recording.calls import finished_requests
 from foundation_lab.recording.work.kinds import work_named
 from foundation_lab.reporting import summarise
-from foundation_lab.reporting.key_findings import answer
-from foundation_lab.reporting.views.evidence import Evidence
+from foundation_lab.reporting.findings.evidence import Evidence
+from foundation_lab.reporting.findings.opening import answer
 from tests.formats.samples import TRACE, of_service, parent, span, write_lines
 from tests.formats.span_writers import Spans
 

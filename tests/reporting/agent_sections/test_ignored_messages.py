@@ -6,7 +6,7 @@ import pytest
 
 from foundation_lab import Simulation, TimedOut
 from foundation_lab.agents import AgentRegistry, Auction, Network
-from foundation_lab.reporting.agent_sections.idle_agents import stalls
+from foundation_lab.analytics.calls.idle_agents import stalls
 
 
 def ask_twice(agent):

@@ -9,9 +9,9 @@ from foundation_lab import Crash, Latency, Simulation, constant, inject, lab
 from foundation_lab.agents import Coordinator, MajorityVote, ModelError, ModelServer, Network
 from foundation_lab.reporting import charts, summarise, tables
 from foundation_lab.reporting.agent_sections.tables import for_agents
-from foundation_lab.reporting.key_findings import answer
+from foundation_lab.reporting.findings.evidence import Evidence
+from foundation_lab.reporting.findings.opening import answer
 from foundation_lab.reporting.report import render
-from foundation_lab.reporting.views.evidence import Evidence
 from tests.recording.sessions import teams
 from tests.reporting.pages import read_table
 

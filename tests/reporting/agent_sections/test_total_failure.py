@@ -19,10 +19,10 @@ from foundation_lab.agents.protocols import (
     MajorityVote,
     TwoPhaseCommit,
 )
+from foundation_lab.analytics.calls.agent_findings import trouble
 from foundation_lab.reporting import summarise
-from foundation_lab.reporting.agent_sections.findings import trouble
-from foundation_lab.reporting.key_findings import answer
-from foundation_lab.reporting.views.evidence import Evidence
+from foundation_lab.reporting.findings.evidence import Evidence
+from foundation_lab.reporting.findings.opening import answer
 from foundation_lab.scenario.build import build as build_scenario
 from foundation_lab.scenario.model import Scenario
 from foundation_lab.scenario.sections.agents import PROTOCOLS

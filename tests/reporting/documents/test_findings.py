@@ -18,8 +18,8 @@ from foundation_lab import (
 )
 from foundation_lab.reporting import summarise
 from foundation_lab.reporting.documents.findings import Incident, findings_of, is_restated
-from foundation_lab.reporting.key_findings import answer
-from foundation_lab.reporting.views.evidence import Evidence
+from foundation_lab.reporting.findings.evidence import Evidence
+from foundation_lab.reporting.findings.opening import answer
 from tests.reporting.pages import sheets
 
 

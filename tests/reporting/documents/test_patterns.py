@@ -26,9 +26,9 @@ from foundation_lab.analytics.analyses.trends.latency_drift import drift_of
 from foundation_lab.prose import plain
 from foundation_lab.reporting import summarise
 from foundation_lab.reporting.documents.patterns import patterns
-from foundation_lab.reporting.key_findings import answer
+from foundation_lab.reporting.findings.evidence import Evidence
+from foundation_lab.reporting.findings.opening import answer
 from foundation_lab.reporting.report import render
-from foundation_lab.reporting.views.evidence import Evidence
 
 ANALYSES = (lab.percentiles, lab.trends, lab.correlations, lab.anomalies)
 

@@ -4,7 +4,7 @@ import pytest
 
 import foundation_lab as fl
 from foundation_lab import lab
-from foundation_lab.reporting import fault_data as report_data
+from foundation_lab.reporting.findings import faults as report_data
 from tests.reporting.pages import sheets
 
 BUILDS = []

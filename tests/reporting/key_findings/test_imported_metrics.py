@@ -6,8 +6,8 @@ import pytest
 
 from foundation_lab import formats
 from foundation_lab.reporting import summarise
-from foundation_lab.reporting.key_findings import answer
-from foundation_lab.reporting.views.evidence import Evidence
+from foundation_lab.reporting.findings.evidence import Evidence
+from foundation_lab.reporting.findings.opening import answer
 
 NOISE = np.random.default_rng(1).uniform(-0.01, 0.01, 200)
 STEP = np.repeat([20, 45], 100) + NOISE

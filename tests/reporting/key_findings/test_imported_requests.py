@@ -9,8 +9,8 @@ import pytest
 from foundation_lab import Backend, Simulation, Workload, exponential, lab, poisson
 from foundation_lab.faults import Once, SlowDown, inject
 from foundation_lab.reporting import summarise
-from foundation_lab.reporting.key_findings import answer, reasons
-from foundation_lab.reporting.views.evidence import Evidence
+from foundation_lab.reporting.findings.evidence import Evidence
+from foundation_lab.reporting.findings.opening import answer, reasons
 from foundation_lab.services import ReplicaSet
 from tests.reporting.worlds import imported, imported_incident
 

@@ -15,9 +15,9 @@ from foundation_lab.charts.palette import GREEN
 from foundation_lab.errors import BackendError
 from foundation_lab.recording.schema import Defect
 from foundation_lab.reporting import summarise
-from foundation_lab.reporting.key_findings import answer, reasons
+from foundation_lab.reporting.findings.evidence import Evidence
+from foundation_lab.reporting.findings.opening import answer, reasons
 from foundation_lab.reporting.report import render
-from foundation_lab.reporting.views.evidence import Evidence
 from tests.reporting.pages import read_table, sheets
 
 RATE = 2

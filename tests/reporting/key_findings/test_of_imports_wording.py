@@ -8,8 +8,8 @@ import pytest
 
 from foundation_lab.analytics.analyses.trends.latency_drift import Drift
 from foundation_lab.reporting import summarise
-from foundation_lab.reporting.key_findings import answer, reasons
-from foundation_lab.reporting.views.evidence import Evidence
+from foundation_lab.reporting.findings.evidence import Evidence
+from foundation_lab.reporting.findings.opening import answer, reasons
 from foundation_lab.units.formatting import duration_text
 from tests.reporting.worlds import imported_incident
 

@@ -4,8 +4,8 @@ import pytest
 
 from foundation_lab import Backend, Outage, Simulation, Window, Workload, constant_rate, inject, lab
 from foundation_lab.reporting import summarise
-from foundation_lab.reporting.key_findings.problems import problems_of
-from foundation_lab.reporting.views.evidence import Evidence
+from foundation_lab.reporting.findings.evidence import Evidence
+from foundation_lab.reporting.findings.problems import problems_of
 from foundation_lab.telemetry import events as e
 from tests.reporting.worlds import play
 

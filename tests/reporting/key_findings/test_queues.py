@@ -18,7 +18,7 @@ from foundation_lab import (
     poisson,
 )
 from foundation_lab.analytics.analyses.breakdown import stages
-from foundation_lab.reporting.key_findings.component_issues import lost_messages
+from foundation_lab.reporting.findings.components import lost_messages
 
 
 def post(seed=1, *, deliveries=1, keeps=True, delay=0, workers=20, slow=False, outage=True):

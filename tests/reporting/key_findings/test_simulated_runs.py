@@ -24,13 +24,13 @@ from foundation_lab import (
 from foundation_lab.recording.excerpt import excerpt
 from foundation_lab.recording.recording import Recording
 from foundation_lab.recording.work.kinds import REQUESTS
-from foundation_lab.reporting import fault_data as report_data, summarise
-from foundation_lab.reporting.key_findings import answer, reasons
-from foundation_lab.reporting.key_findings.component_issues import other_trouble
-from foundation_lab.reporting.key_findings.problems import problems_of
+from foundation_lab.reporting import summarise
+from foundation_lab.reporting.findings import evidence, faults as report_data
+from foundation_lab.reporting.findings.components import other_trouble
+from foundation_lab.reporting.findings.evidence import Evidence
+from foundation_lab.reporting.findings.opening import answer, reasons
+from foundation_lab.reporting.findings.problems import problems_of
 from foundation_lab.reporting.report import render
-from foundation_lab.reporting.views import evidence
-from foundation_lab.reporting.views.evidence import Evidence
 from foundation_lab.telemetry import events as e
 from tests.reporting.pages import read_table
 from tests.reporting.worlds import incident, play

@@ -11,8 +11,8 @@ from foundation_lab import analytics, lab
 from foundation_lab.agents import Network
 from foundation_lab.errors import UnknownName
 from foundation_lab.reporting import summarise
-from foundation_lab.reporting.key_findings import answer, reasons
-from foundation_lab.reporting.views.evidence import Evidence
+from foundation_lab.reporting.findings.evidence import Evidence
+from foundation_lab.reporting.findings.opening import answer, reasons
 from tests.food_delivery import food_delivery
 
 WINDOW = fl.Window(start=20, duration=10)

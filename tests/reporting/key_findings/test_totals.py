@@ -7,11 +7,11 @@ import pytest
 from bs4 import BeautifulSoup
 
 from foundation_lab import formats, lab
+from foundation_lab.investigation.request_totals import totals_of
 from foundation_lab.reporting import summarise
-from foundation_lab.reporting.key_findings import answer
-from foundation_lab.reporting.key_findings.totals import totals_of
+from foundation_lab.reporting.findings.evidence import Evidence
+from foundation_lab.reporting.findings.opening import answer
 from foundation_lab.reporting.report import render
-from foundation_lab.reporting.views.evidence import Evidence
 from foundation_lab.reporting.views.latencies import explore
 
 

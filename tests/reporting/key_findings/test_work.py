@@ -7,14 +7,14 @@ import pytest
 
 from foundation_lab import formats
 from foundation_lab.recording.work.kinds import REQUESTS
-from foundation_lab.reporting.key_findings.wording import listed
-from foundation_lab.reporting.key_findings.work import (
+from foundation_lab.reporting.findings.evidence import Evidence
+from foundation_lab.reporting.findings.requests import (
     errors,
     failing_route,
     overall,
     slowest_within,
 )
-from foundation_lab.reporting.views.evidence import Evidence
+from foundation_lab.reporting.findings.wording import listed
 from tests.reporting.worlds import play
 
 

@@ -6,10 +6,10 @@ from itertools import groupby
 
 from foundation_lab.prose import plain
 from foundation_lab.reporting import summarise
-from foundation_lab.reporting.key_findings import reasons
-from foundation_lab.reporting.key_findings.component_issues import other_trouble
-from foundation_lab.reporting.key_findings.problems import problems_of
-from foundation_lab.reporting.views.evidence import Evidence
+from foundation_lab.reporting.findings.components import other_trouble
+from foundation_lab.reporting.findings.evidence import Evidence
+from foundation_lab.reporting.findings.opening import reasons
+from foundation_lab.reporting.findings.problems import problems_of
 from tests.reporting.random_systems.problems import check_problem
 from tests.reporting.random_systems.reactions import check_reaction
 from tests.verdicts.case import Case, Run

@@ -6,7 +6,7 @@ from dataclasses import replace
 import pytest
 
 from foundation_lab.reporting import summarise
-from foundation_lab.reporting.views.evidence import Evidence
+from foundation_lab.reporting.findings.evidence import Evidence
 from tests.reporting.random_systems.reading import as_row, findings_of, injected
 from tests.verdicts.case import Case
 from tests.verdicts.fault_rows import Episode, check_no_stream_is_left_out, check_row

@@ -4,8 +4,8 @@ import pytest
 
 from foundation_lab.cli.printing import run_tables, terminal
 from foundation_lab.reporting import summarise
-from foundation_lab.reporting.key_findings import answer
-from foundation_lab.reporting.views.evidence import Evidence
+from foundation_lab.reporting.findings.evidence import Evidence
+from foundation_lab.reporting.findings.opening import answer
 from tests.verdicts.case import Case
 from tests.verdicts.numbers import FEW_OF_EACH_FAMILY
 from tests.verdicts.periods import assert_shows, metrics_of_periods

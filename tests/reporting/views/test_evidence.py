@@ -5,10 +5,10 @@ import pytest
 
 from foundation_lab import Simulation
 from foundation_lab.reporting import summarise
-from foundation_lab.reporting.key_findings import answer, reasons
+from foundation_lab.reporting.findings import evidence
+from foundation_lab.reporting.findings.evidence import Evidence
+from foundation_lab.reporting.findings.opening import answer, reasons
 from foundation_lab.reporting.report import render
-from foundation_lab.reporting.views import evidence
-from foundation_lab.reporting.views.evidence import Evidence
 from foundation_lab.telemetry import events as e
 from tests.analytics import kinds
 from tests.reporting.worlds import play

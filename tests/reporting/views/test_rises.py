@@ -6,7 +6,7 @@ import polars as pl
 import pytest
 
 from foundation_lab.analytics.analyses.trends.latency_drift import Drift
-from foundation_lab.reporting.views.evidence import Evidence
+from foundation_lab.reporting.findings.evidence import Evidence
 from tests.reporting.worlds import play
 
 RISE = Drift(pl.DataFrame({"time": [0, 1999]}), 1, 2, has_trend=True, is_steady=True)

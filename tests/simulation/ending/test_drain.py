@@ -10,8 +10,8 @@ from foundation_lab import lab, reporting
 from foundation_lab.errors import ModelDefect
 from foundation_lab.recording.aggregates.aggregates import Aggregates
 from foundation_lab.recording.work.kinds import work_named
-from foundation_lab.reporting.key_findings import answer
-from foundation_lab.reporting.views.evidence import Evidence
+from foundation_lab.reporting.findings.evidence import Evidence
+from foundation_lab.reporting.findings.opening import answer
 from foundation_lab.simulation.ending.drain import drained
 
 END = 100

@@ -16,7 +16,7 @@ from foundation_lab import (
 from foundation_lab.analytics.objectives.slos.budget_table import budget_table
 from foundation_lab.analytics.objectives.slos.table import verdict_table
 from foundation_lab.errors import ServiceError
-from foundation_lab.reporting.views.evidence import Evidence
+from foundation_lab.reporting.findings.evidence import Evidence
 
 UNTIL, REQUESTS = 200.9, 200
 

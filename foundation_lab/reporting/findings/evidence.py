@@ -41,7 +41,7 @@ from foundation_lab.recording.work.kinds import (
     work_named,
     work_of,
 )
-from foundation_lab.reporting.fault_data import Faults, faults_of
+from foundation_lab.reporting.findings.faults import Faults, faults_of
 from foundation_lab.reporting.views.examples import EXAMPLES, Example, chosen, examples, windows_of
 from foundation_lab.telemetry.events.simpy import is_simpy_model
 from foundation_lab.telemetry.pattern import StoredName

@@ -16,7 +16,7 @@ from foundation_lab.analytics.analyses.trends.templates import Shape
 from foundation_lab.analytics.named_series.table import series_of
 from foundation_lab.analytics.outcomes import is_large_change
 from foundation_lab.recording.schema import SAMPLE
-from foundation_lab.reporting.key_findings.wording import LISTED
+from foundation_lab.reporting.findings.wording import LISTED
 from foundation_lab.units.formatting import nice_width, number_text
 from foundation_lab.units.values import PER_SECOND
 

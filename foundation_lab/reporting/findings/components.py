@@ -5,10 +5,10 @@ from __future__ import annotations
 from collections import Counter
 from typing import TYPE_CHECKING, Final
 
+from foundation_lab.analytics.calls import agent_findings as of_agents
 from foundation_lab.prose import code
 from foundation_lab.recording.work.kinds import MESSAGES
-from foundation_lab.reporting.agent_sections import findings as of_agents
-from foundation_lab.reporting.key_findings.wording import Line, listed
+from foundation_lab.reporting.findings.wording import Line, listed
 from foundation_lab.reporting.phrases import when
 from foundation_lab.telemetry.events import queue
 from foundation_lab.units.formatting import count_text
@@ -18,7 +18,7 @@ if TYPE_CHECKING:
 
     from foundation_lab.analytics.run_tables.summary import Summary
     from foundation_lab.recording.recording import Recording
-    from foundation_lab.reporting.views.evidence import Evidence
+    from foundation_lab.reporting.findings.evidence import Evidence
 
 _LOSSES: Final = (
     ("Dead letters", "dead-lettered", queue.DeadLettered),

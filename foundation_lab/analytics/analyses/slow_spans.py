@@ -20,7 +20,7 @@ from foundation_lab.experiments.anomalies import anomalies as find_anomalies
 from foundation_lab.prose import code
 from foundation_lab.recording.work.custom_events import own_work_of
 from foundation_lab.recording.work.declared.span_tree import span_tree
-from foundation_lab.reporting.key_findings.wording import LISTED
+from foundation_lab.reporting.findings.wording import LISTED
 from foundation_lab.units.formatting import duration_text, joined
 from foundation_lab.units.values import Formatter
 
@@ -28,7 +28,7 @@ if TYPE_CHECKING:
     from collections.abc import Iterator
 
     from foundation_lab.recording.work.declared.span_tree import SpanTree
-    from foundation_lab.reporting.views.evidence import Evidence
+    from foundation_lab.reporting.findings.evidence import Evidence
 
 _MOST_TRACED: Final = 20
 """Only the largest anomalies and trends are traced, since each is compared with every caller."""

@@ -31,7 +31,7 @@ from foundation_lab.recording.work.kinds import (
     work_of,
 )
 from foundation_lab.recording.work.rows import unread_queues
-from foundation_lab.reporting.key_findings.work import USUAL_FAILURES
+from foundation_lab.reporting.findings.requests import USUAL_FAILURES
 
 if TYPE_CHECKING:
     from collections.abc import Container, Iterator
@@ -40,7 +40,7 @@ if TYPE_CHECKING:
     from foundation_lab.analytics.streams.streams import Stream
     from foundation_lab.recording.recording import Recording
     from foundation_lab.recording.work.kinds import Work
-    from foundation_lab.reporting.views.evidence import Evidence
+    from foundation_lab.reporting.findings.evidence import Evidence
 
 Symptom: TypeAlias = Literal["stalled", "stuck", "failed", "too long", "late", "backlog"]
 Scope: TypeAlias = Literal["run", "outside the faults", "rerun"]

@@ -12,7 +12,7 @@ if TYPE_CHECKING:
 
     from foundation_lab.analytics.run_tables.summary import Summary
     from foundation_lab.recording.recording import Recording
-    from foundation_lab.reporting.key_findings.problems import Problem
+    from foundation_lab.reporting.findings.problems import Problem
 
 
 def causes_of_stalls(run: Recording, summary: Summary, problems: list[Problem]) -> Iterator[str]:

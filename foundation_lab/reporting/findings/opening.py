@@ -11,6 +11,7 @@ from __future__ import annotations
 from dataclasses import replace
 from typing import TYPE_CHECKING, Final
 
+from foundation_lab.analytics.calls import agent_findings as of_agents
 from foundation_lab.analytics.objectives.indicators.doubts import doubt_on
 from foundation_lab.analytics.run_tables.summary import without_objectives
 from foundation_lab.prose import statement_of, statements_of
@@ -18,13 +19,12 @@ from foundation_lab.recording.advisories import advisories_on
 from foundation_lab.recording.failures.cautions import cautions_on_failures
 from foundation_lab.recording.missing_data import gaps_in
 from foundation_lab.recording.objectives.stored import objectives_in
-from foundation_lab.reporting.agent_sections import findings as of_agents
-from foundation_lab.reporting.key_findings import simulated_runs
-from foundation_lab.reporting.key_findings.wording import LISTED, Answer, Line, listed
+from foundation_lab.reporting.findings import simulations as simulated_runs
+from foundation_lab.reporting.findings.wording import LISTED, Answer, Line, listed
 
 if TYPE_CHECKING:
     from foundation_lab.analytics.run_tables.summary import Summary
-    from foundation_lab.reporting.views.evidence import Evidence
+    from foundation_lab.reporting.findings.evidence import Evidence
 
 __all__ = ["Answer", "answer", "reasons"]
 
@@ -52,7 +52,7 @@ def reasons(evidence: Evidence, summary: Summary) -> list[Line]:
     """Return the evidence for the answer, as headings and sentences."""
     recording = evidence.recording
     if evidence.is_searched:
-        from foundation_lab.reporting.key_findings import imported_requests
+        from foundation_lab.reporting.findings import imports as imported_requests
 
         lines = imported_requests.reasons(evidence)
     else:
@@ -79,7 +79,7 @@ def _with_cautions_on_data(evidence: Evidence, summary: Summary, shown: list[str
 
 def _answer(evidence: Evidence, summary: Summary) -> Answer:
     if evidence.is_searched:
-        from foundation_lab.reporting.key_findings import imported_requests
+        from foundation_lab.reporting.findings import imports as imported_requests
 
         return imported_requests.answer(evidence, summary)
     return simulated_runs.answer(evidence, summary)

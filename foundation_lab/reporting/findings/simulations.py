@@ -11,6 +11,9 @@ from dataclasses import replace
 from typing import TYPE_CHECKING, Final
 
 from foundation_lab.analytics.analyses import api
+from foundation_lab.analytics.analyses.slow_spans import slowdowns, span_lines
+from foundation_lab.analytics.calls.agent_findings import ended_twice, unannounced
+from foundation_lab.analytics.calls.idle_agents import silence
 from foundation_lab.analytics.explore.journey_cautions import cautions_on_journeys
 from foundation_lab.analytics.objectives.judge import TOO_LONG
 from foundation_lab.analytics.run_tables import bottleneck
@@ -24,24 +27,21 @@ from foundation_lab.measures.measure import measure_stream
 from foundation_lab.prose import code, sentence, statement_of, statements_of
 from foundation_lab.recording.schema import COUNTEREXAMPLE
 from foundation_lab.recording.work.kinds import REQUESTS
-from foundation_lab.reporting.agent_sections.findings import ended_twice, unannounced
-from foundation_lab.reporting.agent_sections.idle_agents import silence
-from foundation_lab.reporting.key_findings.component_issues import lost_messages, other_trouble
-from foundation_lab.reporting.key_findings.problems import (
+from foundation_lab.reporting.findings.components import lost_messages, other_trouble
+from foundation_lab.reporting.findings.problems import (
     Problem,
     batch_queues,
     kinds_in_fault_table,
     problems_of,
 )
-from foundation_lab.reporting.key_findings.slow_spans import slowdowns, span_lines
-from foundation_lab.reporting.key_findings.stalls import causes_of_stalls
-from foundation_lab.reporting.key_findings.wording import LISTED, Answer, Line
-from foundation_lab.reporting.key_findings.work import described, errors
+from foundation_lab.reporting.findings.requests import described, errors
+from foundation_lab.reporting.findings.stalls import causes_of_stalls
+from foundation_lab.reporting.findings.wording import LISTED, Answer, Line
 from foundation_lab.units.formatting import count_text, duration_text, share_text
 
 if TYPE_CHECKING:
     from foundation_lab.analytics.run_tables.summary import Summary
-    from foundation_lab.reporting.views.evidence import Evidence
+    from foundation_lab.reporting.findings.evidence import Evidence
     from foundation_lab.units.clock import Clock
 
 _MOST_DEFECTS: Final = 2

@@ -9,6 +9,7 @@ from typing import Final
 
 import polars as pl
 
+from foundation_lab.analytics.calls import idle_agents
 from foundation_lab.analytics.calls.session_causes import (
     lost_results,
 )
@@ -27,7 +28,6 @@ from foundation_lab.recording.sessions.labels import ending_text, noun_for
 from foundation_lab.recording.sessions.table import TOO_LATE, later_ends, open_sessions, sessions_of
 from foundation_lab.recording.texts.secrets import without_secrets
 from foundation_lab.recording.work.kinds import SESSIONS, work_named
-from foundation_lab.reporting.agent_sections import idle_agents
 from foundation_lab.reporting.agent_sections.models import failed_calls
 from foundation_lab.reporting.phrases import when
 from foundation_lab.telemetry.events import agent, coordination, fault

@@ -11,6 +11,8 @@ from typing import TYPE_CHECKING, Final
 import polars as pl
 
 from foundation_lab.documents.card import Card
+from foundation_lab.investigation.metric_levels import course_of_metrics
+from foundation_lab.investigation.request_totals import totals_of
 from foundation_lab.investigation.result import (
     UNKNOWN_OUTCOMES,
     basis,
@@ -24,11 +26,8 @@ from foundation_lab.prose import plain
 from foundation_lab.recording.schema import SAMPLE
 from foundation_lab.recording.work import checks
 from foundation_lab.recording.work.kinds import MESSAGES, REQUESTS, kind_named
-from foundation_lab.reporting.key_findings.component_issues import other_trouble
-from foundation_lab.reporting.key_findings.imported_metrics import course_of_metrics
-from foundation_lab.reporting.key_findings.totals import totals_of
-from foundation_lab.reporting.key_findings.wording import Answer, Line, as_sentence, listed
-from foundation_lab.reporting.key_findings.work import (
+from foundation_lab.reporting.findings.components import other_trouble
+from foundation_lab.reporting.findings.requests import (
     USUAL_FAILURES,
     described,
     errors,
@@ -38,12 +37,13 @@ from foundation_lab.reporting.key_findings.work import (
     rise,
     slowest_within,
 )
+from foundation_lab.reporting.findings.wording import Answer, Line, as_sentence, listed
 from foundation_lab.units.formatting import count_text, share_text
 
 if TYPE_CHECKING:
     from foundation_lab.analytics.run_tables.summary import Summary
     from foundation_lab.investigation import Investigation
-    from foundation_lab.reporting.views.evidence import Evidence
+    from foundation_lab.reporting.findings.evidence import Evidence
 
 _MOST_LATE_REQUESTS: Final = 3
 """A period lasts to the end of the recording if at most this many sampled requests end after it. So

@@ -14,13 +14,13 @@ from foundation_lab.recording.texts.redaction import shown_errors
 from foundation_lab.recording.traces.attributes import with_routes
 from foundation_lab.recording.traces.failures import with_root_errors
 from foundation_lab.recording.work.kinds import REQUESTS
-from foundation_lab.reporting.key_findings.wording import Line, drift_text, listed
+from foundation_lab.reporting.findings.wording import Line, drift_text, listed
 from foundation_lab.reporting.phrases import when
 from foundation_lab.units.formatting import duration_text, joined, share_text
 
 if TYPE_CHECKING:
     from foundation_lab.recording.work.kinds import Kind
-    from foundation_lab.reporting.views.evidence import Evidence
+    from foundation_lab.reporting.findings.evidence import Evidence
     from foundation_lab.reporting.views.examples import Example
     from foundation_lab.units.clock import Clock
 

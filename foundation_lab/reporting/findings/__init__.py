@@ -1,0 +1,1 @@
+"""What a report says about a run in sentences. Start with `opening`."""
