@@ -74,11 +74,11 @@ class Result:
         """Return `frame` as a pandas dataframe, in the same units."""
         return self.frame.to_pandas()
 
-    def plot(self, *args: Any, **options: Any) -> go.Figure:
+    def plot(self, *args: Any, title: str | None = None, **options: Any) -> go.Figure:
         """Return a plotly figure of the result. See `lab.plot` for options such as `title`."""
         from foundation_lab.charts.plotly.figure import figure_of
 
-        return figure_of(self._chart(*args, **options))
+        return figure_of(self._chart(*args, **options).retitled(title))
 
     @explains_keywords
     def report(

@@ -157,6 +157,15 @@ class Table:
         numeric = {column.heading for column in columns if self._is_numeric(column)}
         return TextTable([column.heading for column in columns], rows, numeric, self.is_grouped)
 
+    @property
+    def rows(self) -> Sequence[Sequence[str]]:
+        """The displayed cells, for the former report. To be removed with it."""
+        return self.layout().rows
+
+    def html(self) -> str:
+        """Render the table for the former report. To be removed with it."""
+        return self.layout().html()
+
     def _is_numeric(self, column: Column) -> bool:
         if column.unit is None:
             return any(is_number(column.values[row]) for row in self.displayed_rows)

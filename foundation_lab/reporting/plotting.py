@@ -52,7 +52,6 @@ from foundation_lab.analytics.subjects import TAKE_RUNS, in_model_time, refuse_s
 from foundation_lab.charts.drawing.canvas import empty_chart
 from foundation_lab.charts.drawing.chart import Chart
 from foundation_lab.charts.drawing.marks import Points
-from foundation_lab.charts.drawing.texts import LONGEST_TOOLTIP, shortened
 from foundation_lab.errors import warn
 from foundation_lab.experiments.impact.chart import impact_chart
 from foundation_lab.experiments.impact.result import Impact
@@ -162,11 +161,7 @@ def plot(
         chart = objective_chart(table, is_whole=is_whole)
     else:
         chart = _of_anything(result, series, column, by, time)
-    if title is None:
-        return chart
-    # Some titles are the finding itself, which a title of the user's must not hide.
-    notes = (chart.finding or chart.title, *chart.notes)
-    return replace(chart, title=shortened(str(title), LONGEST_TOOLTIP), finding="", notes=notes)
+    return chart.retitled(title)
 
 
 def _of_request(recording: object, request: Any, *, journey: bool) -> Chart:

@@ -6,14 +6,14 @@ from collections.abc import Sequence
 from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, NamedTuple
 
-from foundation_lab.analytics.tabular import Tabular
-from foundation_lab.prose import sentence
+from foundation_lab.documents.result import Result
 
 if TYPE_CHECKING:
     import polars as pl
 
     from foundation_lab.analytics.explore.query import Scope
     from foundation_lab.analytics.stats.floats import Numbers
+    from foundation_lab.charts.drawing.chart import Chart
     from foundation_lab.documents.card import Card
 
 
@@ -55,8 +55,6 @@ class PlotData(NamedTuple):
     units: Sequence[str]
     quantity: str
     columns: Sequence[tuple[str, str]] = ()
-    truncation: str = ""
-    """The footer clause on the rows that the table omits. It does not apply to the plot."""
 
     @property
     def title(self) -> str:
@@ -65,7 +63,7 @@ class PlotData(NamedTuple):
 
 
 @dataclass(frozen=True, eq=False, repr=False)
-class Analysis(Tabular):
+class Analysis(Result):
     """The result of an analysis such as `lab.percentiles`, `lab.trends` or `lab.breakdown`.
 
     It displays as a headline and a table, both in a notebook and with `print`. Use `frame` or
@@ -86,22 +84,11 @@ class Analysis(Tabular):
     _plot: PlotData = field(kw_only=True)
 
     @property
-    def headline(self) -> str:
-        """A one-sentence summary of the most important row."""
-        return self._card.headline
+    def _title(self) -> str:
+        return self._plot.title
 
-    @property
-    def cautions(self) -> tuple[str, ...]:
-        """Caveats that apply to this result, one sentence each."""
-        return tuple(map(sentence, self._card.cautions))
+    def _chart(self, series: str | Sequence[str] = (), column: str | None = None) -> Chart:
+        from foundation_lab.analytics.plots.analysis_plots import analysis_chart  # noqa: PLC0415
 
-    @property
-    def footer(self) -> str:
-        """A one-line description of the data that was analysed."""
-        return self._card.footer_line
-
-    def __repr__(self) -> str:
-        return self._card.text()
-
-    def _repr_html_(self) -> str:
-        return self._card.html()
+        names = [series] if isinstance(series, str) else list(series or ())
+        return analysis_chart(self, names if column is None else [*names, column])

@@ -4,25 +4,25 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
-from datetime import UTC, timedelta
+from datetime import UTC, datetime, timedelta
 from functools import cached_property
 from typing import TYPE_CHECKING, Any, Final, Generic, NamedTuple, TypeVar
 
 import polars as pl
 
 from foundation_lab.analytics.explore.result import Analysis, Curve, PlotData
-from foundation_lab.analytics.explore.subjects import key_text
 from foundation_lab.analytics.explore.wording import unfinished as wording
 from foundation_lab.analytics.explore.wording.phrases import column_label, with_variant
 from foundation_lab.analytics.explore.wording.scope import scope_notes
 from foundation_lab.analytics.outcomes import Outcome
 from foundation_lab.analytics.streams.unfinished import Unfinished
 from foundation_lab.documents.card import Card
-from foundation_lab.documents.layout import TextTable
-from foundation_lab.measures.open_figures import bound_columns, text_of, without_open
-from foundation_lab.prose import Note, sentence
+from foundation_lab.documents.cells import Cell
+from foundation_lab.documents.table import Column, Table
+from foundation_lab.measures.open_figures import bound_columns, without_open
+from foundation_lab.prose import sentence
 from foundation_lab.recording.work.kinds import DURATIONS
-from foundation_lab.units.values import COUNT, MISSING, TEXT, TIME
+from foundation_lab.units.values import COUNT, TEXT, TIME, Formatter
 
 if TYPE_CHECKING:
     from foundation_lab.analytics.explore.query import Query, Scope
@@ -32,8 +32,7 @@ Summary = TypeVar("Summary")
 Part = TypeVar("Part")
 
 ROW_UNIT: Final = "row unit"
-ROW_SLOPE: Final = "row unit per second"
-"""Placeholder units for columns whose metric varies from row to row; see `Row.unit`."""
+"""A placeholder unit for columns whose metric varies from row to row; see `Row.unit`."""
 
 MOST_ROWS: Final = 20
 """The maximum number of rows to display. The dataframe always contains all of them."""
@@ -78,12 +77,9 @@ class Row(NamedTuple):
     values: Mapping[str, Any]
     unit: str
 
-    def text(self, name: str, unit: str = ROW_UNIT) -> str:
-        """Return a value or its bounds in words, given the unit of its column."""
-        write, value = self.variant.scope.write, self.values.get(name)
-        if unit == ROW_SLOPE and value is not None:
-            return write.slope(value, self.unit)
-        return text_of(value, self.unit if unit == ROW_UNIT else unit, write)
+    def text(self, name: str, unit: str | None = None) -> str:
+        """Return a value or its bounds in words, by default in the unit of the row."""
+        return self.variant.scope.write.value(self.values.get(name), unit or self.unit)
 
 
 class Excerpt(NamedTuple):
@@ -163,14 +159,10 @@ class Survey(Generic[Summary]):
                 units[column.name] = unit
         notes, caveats = self._on_unfinished_work()
         footer = [*scope_notes(self), *footer, *notes]
-        places = list(excerpt.places if excerpt else range(min(len(rows), MOST_ROWS)))
-        truncation = ""
-        if len(places) < len(rows):
-            count = f"{len(places)} of {len(rows):,} rows"
-            truncation = f"{count}, {excerpt.description}" if excerpt else f"first {count}"
-            footer.append(Note(truncation, "`.frame` has all"))
+        table = self._table(analysis, frame, columns, rows).head(MOST_ROWS)
+        if excerpt and len(excerpt.places) < len(rows):
+            table = replace(table, excerpt=excerpt.places, selection=excerpt.description)
         cautions = [*self.cautions, *self._cautions_of_variants(), *caveats, *cautions]
-        table = _table(frame[places] if excerpt else frame, columns, [rows[at] for at in places])
         advisories = [text for variant in self.variants for text in variant.scope.advisories]
         plot = self._plot_data(analysis, units, rows, curves)
         return Analysis(
@@ -184,7 +176,7 @@ class Survey(Generic[Summary]):
                 findings=findings,
                 advisories=advisories,
             ),
-            _plot=plot._replace(truncation=truncation),
+            _plot=plot,
         )
 
     def _on_unfinished_work(self) -> tuple[list[str], list[str]]:
@@ -248,6 +240,28 @@ class Survey(Generic[Summary]):
             frame.insert_column(0, key.alias(name))
         return frame
 
+    def _table(
+        self, name: str, frame: pl.DataFrame, columns: Mapping[str, str], rows: Sequence[Row]
+    ) -> Table:
+        """Return the frame with its units, and with the bounds of the figures that it lacks."""
+        keys = frame.drop(list(columns)).columns
+        settings, groups = keys[: self.settings.width], keys[self.settings.width :]
+        shown = [Column(setting, frame[setting], TEXT) for setting in settings]
+        for place, group in enumerate(groups):
+            shown.append(Column(group, [_key(row.label.key[place]) for row in rows], TEXT))
+        by_row = [row.unit for row in rows]
+        # A table of metrics keeps its layout even if all of its rows happen to share a unit.
+        is_uniform = len(set(by_row)) == 1 and "metric" not in columns
+        of_rows = by_row[0] if is_uniform else by_row
+        for column, unit in columns.items():
+            values = [row.values.get(column) for row in rows]
+            if frame[column].dtype == pl.Datetime:
+                values = list(map(_Dated, values, frame[column]))
+            units = of_rows if unit == ROW_UNIT else unit
+            shown.append(Column(column, values, units, column_label(column)))
+        writers = [row.variant.scope.write for row in rows] or self.variants[0].scope.write
+        return Table(shown, writers, name=name.replace("_", " "))
+
 
 def _column(name: str, unit: str, rows: Sequence[Row], scope: Scope) -> pl.Series:
     """Build one column of the result, converting times to dates if the input had dates."""
@@ -264,22 +278,23 @@ def _column(name: str, unit: str, rows: Sequence[Row], scope: Scope) -> pl.Serie
     return pl.Series(name, dates, pl.Series([scope.origin]).dtype)
 
 
-def _table(frame: pl.DataFrame, columns: Mapping[str, str], rows: Sequence[Row]) -> TextTable:
-    keys = frame.drop(list(columns))
-    headings = {name: column_label(name) for name in columns}
-    cells = [
-        [
-            *(
-                MISSING if value is None else str(value)
-                for value in key[: len(key) - len(row.variant.scope.keys)]
-            ),
-            *(MISSING if value is None else key_text(value) for value in row.label.key),
-            *(row.text(name, unit) for name, unit in columns.items()),
-        ]
-        for key, row in zip(keys.iter_rows(), rows, strict=False)
-    ]
-    numeric = {headings[name] for name, unit in columns.items() if unit != TEXT}
-    return TextTable([*keys.columns, *headings.values()], cells, numeric)
+@dataclass(frozen=True)
+class _Dated(Cell):
+    """A time that is displayed on the clock of its run, and that a workbook has as a date."""
+
+    seconds: float | None
+    date: datetime | None
+
+    def text(self, write: Formatter, unit: str) -> str:
+        return write.value(self.seconds, unit)
+
+    def parts(self) -> dict[str, Any]:
+        return {"": self.date}
+
+
+def _key(value: Any) -> Any:
+    """Return a group key as it is shown; see `key_text`."""
+    return int(value) if isinstance(value, float) and value.is_integer() else value
 
 
 def _shared_quantity(rows: Sequence[Row]) -> str:

@@ -62,7 +62,7 @@ def analysis_chart(result: Analysis, names: Sequence[str] = ()) -> Chart:
         chart = empty_chart(data.title, "There are no values to plot.")
     if data.curves and data.quantity:  # a series has no quantity, and its samples no duration
         chart = chart.dated_by("start")
-    scope = [clause for clause in card.footer if clause != data.truncation]
+    scope = card.footer
     notes = tuple(filter(None, map(plain, [*card.cautions, *scope, *chart.notes, *_notes(result)])))
     return replace(chart, title=data.title, finding=finding, notes=notes)
 

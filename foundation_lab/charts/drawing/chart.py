@@ -9,6 +9,7 @@ from __future__ import annotations
 from dataclasses import KW_ONLY, dataclass, replace
 from typing import TYPE_CHECKING, Final, Literal, NamedTuple, TypeAlias
 
+from foundation_lab.charts.drawing.texts import LONGEST_TOOLTIP, shortened
 from foundation_lab.charts.palette import GRID
 from foundation_lab.prose import plain, statement_of, statements_of
 
@@ -177,6 +178,13 @@ class Chart:
         """Drop the markup and the advice of sentences, since a picture shows neither."""
         object.__setattr__(self, "finding", plain(statement_of(self.finding)))
         object.__setattr__(self, "notes", tuple(map(plain, statements_of(self.notes))))
+
+    def retitled(self, title: str | None) -> Chart:
+        """Return the chart with the user's title, if any. It must not hide the finding."""
+        if title is None:
+            return self
+        notes = (self.finding or self.title, *self.notes)
+        return replace(self, title=shortened(str(title), LONGEST_TOOLTIP), finding="", notes=notes)
 
     def dated_by(self, moment: str) -> Chart:
         """Return the chart with time axes that say whether work is drawn at its start or end."""

@@ -151,7 +151,7 @@ def _changes_over_time(
             restated.append(heading)
         # The headline describes the first row. Further incidents are shown as rows.
         rows = [row for place, row in enumerate(card.table.rows) if place and place in new]
-        table = replace(card.table, rows=rows[:LISTED])
+        table = replace(card.table.layout(), rows=rows[:LISTED])
         footer = [f"the {LISTED} largest are listed"] if rows[LISTED:] else []
         if 0 in new and not has_headline:
             notable[heading] = replace(card, table=table, footer=footer)
@@ -184,7 +184,7 @@ def _is_stated_rise(row: Mapping[str, Any], evidence: Evidence) -> bool:
 
 def _explains(correlations: Card, lines: Sequence[Line]) -> bool:
     """Return whether there is a correlation, other than the error sources that `lines` list."""
-    table = correlations.table
+    table = correlations.table.layout()
     first = dict(zip(table.headings, table.rows[0], strict=True)) if table.rows else {}
     counts_failures = first.get("failures", MISSING) not in {MISSING, ""}
     lists_failures = any(heading.startswith(("Errors", "Failed ")) for heading, _ in lines)

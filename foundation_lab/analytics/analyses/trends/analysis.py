@@ -9,12 +9,12 @@ from foundation_lab.analytics.analyses.trends.findings import Finding, Trends, f
 from foundation_lab.analytics.analyses.trends.history import History, Topic, history_of, replicates
 from foundation_lab.analytics.explore.query import STREAM
 from foundation_lab.analytics.explore.result import Curve
-from foundation_lab.analytics.explore.survey import ROW_SLOPE, ROW_UNIT, Row
+from foundation_lab.analytics.explore.survey import ROW_UNIT, Row
 from foundation_lab.analytics.explore.wording.phrases import on_durations
 from foundation_lab.analytics.explore.wording.unfinished import growing_backlog, where_it_grows
 from foundation_lab.analytics.outcomes import Outcome
 from foundation_lab.analytics.streams.unfinished import Unfinished
-from foundation_lab.units.values import SECONDS, TEXT, TIME
+from foundation_lab.units.values import SECONDS, SLOPE, TEXT, TIME
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -34,7 +34,7 @@ _COLUMNS: Final = {
     "end": TIME,
     "baseline": ROW_UNIT,
     "value": ROW_UNIT,
-    "slope": ROW_SLOPE,
+    "slope": SLOPE,
     "outcome": TEXT,
 }
 

@@ -233,7 +233,7 @@ def test_a_long_table_is_cut_only_for_display():
     result = lab.percentiles(pl.DataFrame({"duration": range(25), "host": range(25)}), by="host")
     assert result.frame["host"].to_list() == list(reversed(range(25)))
     assert result._repr_html_().count("<tr>") == 21
-    assert "20 of 25" in result.footer
+    assert "20 of 25" in str(result)
 
 
 def test_the_plot_shows_the_frame(run):
