@@ -20,8 +20,8 @@ from foundation_lab.analytics.objectives.judge import (
     judge,
     objection,
 )
-from foundation_lab.analytics.run_tables.measures import known_figures
 from foundation_lab.analytics.run_tables.requests import Client
+from foundation_lab.analytics.streams.latency import known_figures
 from foundation_lab.analytics.streams.significance import (
     SMALLEST_CHANGE,
     change_size,

@@ -10,8 +10,8 @@ rather than in it, and so reach neither pickles nor saved files.
 
 from __future__ import annotations
 
-from functools import partial, wraps
-from typing import TYPE_CHECKING, Any, Final, TypeVar
+from functools import wraps
+from typing import TYPE_CHECKING, Any, Final, TypeVar, TypeVarTuple
 from weakref import WeakKeyDictionary
 
 if TYPE_CHECKING:
@@ -21,6 +21,7 @@ if TYPE_CHECKING:
     from foundation_lab.recording.schema import Facts
 
 _Value = TypeVar("_Value")
+_Names = TypeVarTuple("_Names")
 
 MOST_VALUES: Final = 32
 """A limit on memory, which changes no result. A loop over intervals or streams would fill it."""
@@ -42,12 +43,20 @@ def remembered(run: Recording, key: Hashable, compute: Callable[[], _Value]) -> 
     return value
 
 
-def once_per_run(function: Callable[[Recording], _Value]) -> Callable[[Recording], _Value]:
-    """Decorate a function of a whole run, so that its result is `remembered`."""
+def once_per_run(
+    function: Callable[[Recording, *_Names], _Value],
+) -> Callable[[Recording, *_Names], _Value]:
+    """Decorate a function of a whole run, so that its result is `remembered`.
+
+    Further arguments must come from a small fixed set, because all these results count as one.
+    """
 
     @wraps(function)
-    def once(run: Recording) -> _Value:
-        return remembered(run, function, partial(function, run))
+    def once(run: Recording, *names: *_Names) -> _Value:
+        known: dict[Hashable, _Value] = remembered(run, once_per_run, dict)
+        if (function, names) not in known:
+            known[function, names] = function(run, *names)
+        return known[function, names]
 
     return once
 

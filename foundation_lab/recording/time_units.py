@@ -22,6 +22,7 @@ from foundation_lab.telemetry.events.simpy import (
 )
 from foundation_lab.telemetry.store_facts import STAY_FIELDS
 from foundation_lab.units.model_time import SECONDS_IN, TimeUnit, is_scaled, to_seconds
+from foundation_lab.units.values import Formatter
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
@@ -55,6 +56,11 @@ class _Run(Protocol):
 def unit_of_clock(run: _Run) -> TimeUnit | None:
     """Return the unit in which a run's model counted, or ``None`` if it is unknown."""
     return known_unit(run.counts, run.facts.time_unit)
+
+
+def formatter_of(run: Recording) -> Formatter:
+    """Return the formatter for the values and times of a run."""
+    return Formatter(run.clock, has_unknown_unit(run))
 
 
 def has_unknown_unit(run: _Run) -> bool:

@@ -27,7 +27,6 @@ import polars as pl
 
 from foundation_lab._interface.suggestions import explains_keywords
 from foundation_lab.analytics.run_tables.summary import summarise
-from foundation_lab.experiments.impact.table import formatter_of
 from foundation_lab.output.file_names import table_stems
 from foundation_lab.output.ownership import export_of, mark_unchanged
 from foundation_lab.output.reservation import reserved
@@ -35,6 +34,7 @@ from foundation_lab.recording.exports.files import write_chrome, write_otlp
 from foundation_lab.recording.inputs import opened
 from foundation_lab.recording.recording import Recording
 from foundation_lab.recording.storage.batches import written
+from foundation_lab.recording.time_units import formatter_of
 from foundation_lab.reporting.documents.result_sheets import summary_sheet
 from foundation_lab.reporting.tables import tables
 from foundation_lab.reporting.workbook import workbook

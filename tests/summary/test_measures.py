@@ -6,7 +6,7 @@ import numpy as np
 import polars as pl
 import pytest
 
-from foundation_lab.analytics.run_tables.measures import Latency, latencies
+from foundation_lab.analytics.streams.latency import Latency, latencies
 
 
 @pytest.mark.parametrize("count", [0, 1, 2, 17, 1000])

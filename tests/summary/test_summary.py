@@ -9,7 +9,6 @@ import polars as pl
 import pytest
 
 from foundation_lab import formats
-from foundation_lab.analytics.run_tables.failures import failures
 from foundation_lab.analytics.run_tables.incidents import fault_plans
 from foundation_lab.recording.recording import Recording
 from foundation_lab.reporting import Summary, summarise
@@ -321,7 +320,6 @@ def test_errors_beyond_the_most_frequent_groups_are_counted_together() -> None:
     found = summarise(recording).failures
     assert (len(found.groups), found.other_groups, found.other_count) == (50, 10, 10)
     assert (found.groups[0].error, found.groups[0].count) == ("Error59", 2)
-    assert failures(recording, most=60).other_groups == 0
 
 
 def test_user_defined_events_and_their_errors_are_counted() -> None:

@@ -20,6 +20,7 @@ from foundation_lab.recording.objectives import names
 from foundation_lab.recording.objectives.declaring import Objective
 from foundation_lab.recording.objectives.stored import objectives_in
 from foundation_lab.recording.recording import Recording
+from foundation_lab.recording.remembered import once_per_run
 from foundation_lab.recording.schema import Facts
 from foundation_lab.recording.time_units import has_unknown_unit
 from foundation_lab.recording.work.kinds import OBSERVED
@@ -134,6 +135,7 @@ class Verdict(msgspec.Struct, frozen=True):
         return rate_text(value) if is_converted else f"{number_text(value)}/s"
 
 
+@once_per_run
 def objectives(recording: Recording) -> tuple[Verdict, ...]:
     """Return the verdict on each objective of a recording."""
     meter, (begin, end) = Meter(recording), recording.horizon

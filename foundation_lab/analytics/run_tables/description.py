@@ -19,8 +19,9 @@ from typing import (
     get_type_hints as hints_of,
 )
 
+from foundation_lab.documents import table
 from foundation_lab.units.formatting import duration_text, moment_text, number_text, share_text
-from foundation_lab.units.values import range_text
+from foundation_lab.units.values import Formatter, OpenFigure, range_text
 
 Kind = Literal["text", "count", "number", "seconds", "time", "share"]
 """The type of a value: text, integer, number, duration or point in time in virtual seconds, or
@@ -119,6 +120,32 @@ def table_of_entries(
     columns = columns_of(entry_type, about.columns)
     rows = tuple(tuple(get(entry) for _, get in columns) for entry in entries)
     return Table(name, about.title, tuple(column for column, _ in columns), rows, about.note)
+
+
+def tabulate(
+    entry_type: Any, entries: Sequence[Any], write: Formatter, about: Description | None = None
+) -> table.Table:
+    """Return entries as a table, by default as their type describes it."""
+    about = about or entry_type.about
+    units = {"seconds": "s", "number": ""}
+    columns = []
+    for (name, kind), get in columns_of(entry_type, about.columns):
+        values = [
+            OpenFigure.between(*each.bounds) if isinstance(each, Bounded) else each
+            for each in map(get, entries)
+        ]
+        unit = "1/s" if name == "throughput" else units.get(kind, kind)
+        columns.append(table.Column(name, values, unit))
+    return table.Table(columns, write, notes=[about.note] if about.note else [])
+
+
+def empty_columns(shown: table.Table) -> set[str]:
+    """Return the names of the columns that hold only zeros and missing values."""
+    return {
+        column.name
+        for column in shown.columns
+        if not any(value or isinstance(value, OpenFigure) for value in column.values)
+    }
 
 
 def columns_of(entry: type, columns: str) -> list[tuple[Column, Callable[[Any], Any]]]:

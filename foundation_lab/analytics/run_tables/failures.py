@@ -9,9 +9,12 @@ import polars as pl
 
 from foundation_lab.analytics.run_tables.description import Description, Time
 from foundation_lab.recording.recording import Recording
+from foundation_lab.recording.remembered import once_per_run
 from foundation_lab.recording.spans import with_service
 from foundation_lab.recording.texts.redaction import shown_errors
 from foundation_lab.telemetry.pattern import StoredName
+
+_MOST_GROUPS = 50
 
 ERROR_FIELDS = ("error", "final_error")
 """The fields of events that contain the name of an error."""
@@ -31,7 +34,7 @@ class Failure(msgspec.Struct, frozen=True):
 
     about: ClassVar = Description(
         "Errors",
-        "error, emitter = service, event, count, first, last",
+        "error, service, event, count, first, last",
         note="An error that passes through several services counts once in each.",
     )
 
@@ -63,8 +66,9 @@ class Failures(msgspec.Struct, frozen=True):
     types: dict[str, int] = {}
 
 
-def failures(recording: Recording, most: int = 50) -> Failures:
-    """Return the errors of a recording in at most `most` groups, by event, emitter and name.
+@once_per_run
+def failures(recording: Recording) -> Failures:
+    """Return the errors of a recording, grouped by event, emitter and name.
 
     Errors are events whose text field ``error`` or ``final_error`` is not null. Imported calls
     that count as ``ok``, such as a server's 404, are not errors, although they keep their status.
@@ -84,8 +88,8 @@ def failures(recording: Recording, most: int = 50) -> Failures:
         .sort("count", "sequence", descending=[True, False])
         .drop("sequence")
     )
-    rest = grouped.slice(most)
-    groups = tuple(Failure(**row) for row in grouped.head(most).iter_rows(named=True))
+    rest = grouped.slice(_MOST_GROUPS)
+    groups = tuple(Failure(**row) for row in grouped.head(_MOST_GROUPS).iter_rows(named=True))
     types = (
         grouped.group_by("error", "event")
         .agg(pl.col("count").sum())

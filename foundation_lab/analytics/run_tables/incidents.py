@@ -10,10 +10,11 @@ import msgspec
 import polars as pl
 
 from foundation_lab.analytics.run_tables.description import Description, Seconds, Time
-from foundation_lab.analytics.run_tables.measures import FAMILIES
+from foundation_lab.analytics.run_tables.measures import FAMILIES, tally_of
 from foundation_lab.recording.fault_spans import fault_spans
 from foundation_lab.recording.recording import Recording
-from foundation_lab.recording.spans import Tally, alert_spans, down_spans, merge_spans
+from foundation_lab.recording.remembered import once_per_run
+from foundation_lab.recording.spans import alert_spans, down_spans, merge_spans
 from foundation_lab.telemetry import events
 from foundation_lab.telemetry.event import Event
 
@@ -35,7 +36,7 @@ class Service(msgspec.Struct, frozen=True):
 
     about: ClassVar = Description(
         "Services",
-        "service = name, kind, pid, status, health, restarts, down for = down_seconds, "
+        "service = name, kind, pid, status, health, restarts, downtime = down_seconds, "
         "events = emitted",
         note="A service is down while it is stopped or has an outage.",
     )
@@ -55,9 +56,10 @@ class Service(msgspec.Struct, frozen=True):
         return sum(self.events.values())
 
 
-def services(recording: Recording, tally: Tally) -> tuple[Service, ...]:
+@once_per_run
+def services(recording: Recording) -> tuple[Service, ...]:
     """Return all services that emitted a start event, in order of their start."""
-    key = ["service", "kind"]
+    key, tally = ["service", "kind"], tally_of(recording)
 
     def last(event: type[Event], column: str) -> dict[tuple[str, str], str]:
         rows = recording.frame(event, [*key, column])
@@ -155,7 +157,7 @@ class FaultPlan(msgspec.Struct, frozen=True):
 
     about: ClassVar = Description(
         "Faults",
-        "fault = kind, service, from = start, to = end, times, on for = duration, cleared, "
+        "fault = kind, service, from = start, to = end, occurrences = times, duration, cleared, "
         "parameters, id = plan",
     )
 
@@ -243,6 +245,7 @@ class Notifier(msgspec.Struct, frozen=True):
     error: str | None
 
 
+@once_per_run
 def faults(recording: Recording) -> tuple[Fault, ...]:
     """Return all occurrences of faults in order of injection."""
     spans = fault_spans(recording).select(*Fault.__struct_fields__)
@@ -279,6 +282,7 @@ def _covered(found: list[Fault]) -> float:
     return total
 
 
+@once_per_run
 def alerts(recording: Recording) -> tuple[Alert, ...]:
     """Return all alerts that fired, in order."""
     if events.alert.Firing.event_name not in recording.counts:
@@ -307,6 +311,7 @@ def alerts(recording: Recording) -> tuple[Alert, ...]:
     return tuple(Alert(**row) for row in rows.iter_rows(named=True))
 
 
+@once_per_run
 def notifiers(recording: Recording) -> tuple[Notifier, ...]:
     """Return the notifiers in the order of their names."""
     accepted = (

@@ -3,29 +3,32 @@
 from __future__ import annotations
 
 from itertools import cycle, pairwise
+from operator import attrgetter
 from typing import TYPE_CHECKING, ClassVar, Final, NamedTuple
 
 import msgspec
 import polars as pl
 
 from foundation_lab.analytics.run_tables.description import Description, Time
-from foundation_lab.analytics.run_tables.incidents import fault_plans, faults as fault_occurrences
-from foundation_lab.analytics.run_tables.measures import known_figures, metric_columns, with_metrics
+from foundation_lab.analytics.run_tables.incidents import fault_plans, faults
 from foundation_lab.analytics.run_tables.requests import SUCCESSES_ONLY
+from foundation_lab.analytics.streams.latency import known_figures, metric_columns, with_metrics
 from foundation_lab.analytics.streams.streams import study_of_run
 from foundation_lab.measures.measure import measure
 from foundation_lab.measures.metrics import COLUMNS, METRICS
 from foundation_lab.prose import plain
 from foundation_lab.recording.calls import finished_requests
 from foundation_lab.recording.fault_names import fault_labels, name_faults
+from foundation_lab.recording.objectives.stored import objectives_in
+from foundation_lab.recording.remembered import once_per_run
 from foundation_lab.units.instants import passed
 from foundation_lab.units.values import Bounds
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator, Sequence
 
-    from foundation_lab.analytics.objectives.verdicts import Verdict
-    from foundation_lab.analytics.run_tables.incidents import Fault, FaultPlan
+    from foundation_lab.analytics.run_tables.incidents import FaultPlan
+    from foundation_lab.recording.objectives.declaring import Objective
     from foundation_lab.recording.recording import Recording
 
 MOST_SPANS: Final = 4
@@ -67,14 +70,23 @@ class Period(msgspec.Struct, frozen=True):
     bounds: dict[str, Bounds]
 
 
-def periods(
-    recording: Recording, faults: Sequence[Fault], objectives: Sequence[Verdict]
-) -> tuple[Period, ...]:
+@once_per_run
+def periods(recording: Recording) -> tuple[Period, ...]:
     """Return the work by stream and period; nothing if the whole run is one period."""
-    parts = parts_by_fault(recording) if faults else _parts_by_workload(recording, objectives)
+    parts = parts_by_fault(recording) if faults(recording) else _parts_by_workload(recording)
     if len(parts) <= 1:
         return ()
     return measured(recording, parts, lambda part: plain(part.fault_names) or None)
+
+
+def periods_by_fault(recording: Recording) -> tuple[Period, ...]:
+    """Return the rows of `Recording.periods`, which only faults divide."""
+    return measured(recording, parts_by_fault(recording), attrgetter("label"))
+
+
+def totals(recording: Recording) -> tuple[Period, ...]:
+    """Return the work of each stream over the whole run."""
+    return measured(recording, [Part("all", *recording.horizon)], attrgetter("label"))
 
 
 def measured(
@@ -119,13 +131,13 @@ class Part(NamedTuple):
         same: dict[tuple[str, int], list[tuple[str, str]]] = {}
         for plan in self.faults:
             same.setdefault((plan.kind, plan.times), []).append((plan.kind, plan.service))
-        labels = (fault_labels(faults)[0] + _repeats(times) for (_, times), faults in same.items())
+        labels = (fault_labels(own)[0] + _repeats(times) for (_, times), own in same.items())
         return ", ".join(labels) or None
 
 
 def parts_by_fault(recording: Recording) -> list[Part]:
     """Return the parts into which the faults divide a run."""
-    plans = fault_plans(fault_occurrences(recording))
+    plans = fault_plans(faults(recording))
     parts = []
     for name, start, end in _parts([*map(_of_fault, plans)], *recording.horizon):
         if name in _WITHOUT_FAULTS:
@@ -136,10 +148,10 @@ def parts_by_fault(recording: Recording) -> list[Part]:
     return parts or [Part("during" if plans else "all", *recording.horizon, plans)]
 
 
-def _parts_by_workload(recording: Recording, objectives: Sequence[Verdict]) -> list[Part]:
+def _parts_by_workload(recording: Recording) -> list[Part]:
     """Return the parts into which short workloads and objectives divide a run, if they do."""
     spans = _short_workloads(recording)
-    spans += _of_objectives(objectives, spans, *recording.horizon)
+    spans += _of_objectives(objectives_in(recording.facts), spans, *recording.horizon)
     return [Part(*span) for span in _parts(spans, *recording.horizon)]
 
 
@@ -158,7 +170,7 @@ def _repeats(times: int) -> str:
 
 
 def _of_objectives(
-    objectives: Sequence[Verdict], others: Sequence[_Span], begin: float, end: float
+    objectives: Sequence[Objective], others: Sequence[_Span], begin: float, end: float
 ) -> list[_Span]:
     """Return the periods of objectives that differ from the whole run and from other spans."""
     known = {(span.start, span.end) for span in others} | {(begin, end)}

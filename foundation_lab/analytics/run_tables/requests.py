@@ -14,7 +14,7 @@ from msgspec import UNSET, UnsetType
 from msgspec.structs import force_setattr
 
 from foundation_lab.analytics.run_tables.description import Description, Share, Time
-from foundation_lab.analytics.run_tables.measures import (
+from foundation_lab.analytics.streams.latency import (
     Latency,
     known_figures,
     percentile_columns,
@@ -29,6 +29,7 @@ from foundation_lab.measures.periods import is_inside, started_in
 from foundation_lab.measures.study import Study
 from foundation_lab.measures.tally import Tally
 from foundation_lab.recording.aggregates.sketch import Sample
+from foundation_lab.recording.remembered import once_per_run
 from foundation_lab.recording.work.kinds import REQUESTS, Work, has_clients
 from foundation_lab.telemetry import events
 from foundation_lab.telemetry.call_parts import OUTCOMES
@@ -90,7 +91,7 @@ class Client(msgspec.Struct, frozen=True):
         "Requests by client",
         "client = name, started, finished, in_flight, ok, error, timeout, rejected, cancelled, "
         "success, throughput, mean = latency.mean, "
-        f"{percentile_columns('latency')}, max = latency.max, overdue = stuck"
+        f"{percentile_columns('latency')}, max = latency.max, stuck"
         + "".join(f", {name}" for name in _OTHER_METRICS),
         note=SUCCESSES_ONLY,
     )
@@ -356,6 +357,7 @@ class Account:
         return [name for name in in_order if name in self._rows]
 
 
+@once_per_run
 def requests_in(recording: Recording) -> tuple[Client, tuple[Client, ...]]:
     """Return the requests of all clients together, and those of each."""
     if not has_clients(recording):

@@ -10,12 +10,13 @@ import polars as pl
 
 from foundation_lab.analytics.calls.overlaps import latest_earlier_end
 from foundation_lab.analytics.run_tables.description import Description, Share
-from foundation_lab.analytics.run_tables.measures import Latency, percentile_columns
+from foundation_lab.analytics.streams.latency import Latency, percentile_columns
 from foundation_lab.measures.items import Items
 from foundation_lab.measures.measure import measure
 from foundation_lab.measures.metrics import LATENCIES
 from foundation_lab.measures.study import Study
 from foundation_lab.recording.recording import Recording
+from foundation_lab.recording.remembered import once_per_run
 from foundation_lab.recording.traces.attributes import imported_requests
 from foundation_lab.telemetry import events
 
@@ -41,7 +42,7 @@ class Route(msgspec.Struct, frozen=True):
     about: ClassVar = Description(
         "Routes",
         "route, service, requests, errors = failed, error rate = failed_share, "
-        f"{percentile_columns('latency')}, share of all time = time_share",
+        f"{percentile_columns('latency')}, time_share",
         note=(
             "Routes that account for the most time or errors are listed first. A route's time "
             "includes the routes that it calls. Percentiles exclude failed requests."
@@ -57,6 +58,7 @@ class Route(msgspec.Struct, frozen=True):
     time_share: Share | None
 
 
+@once_per_run
 def routes(recording: Recording) -> tuple[Route, ...]:
     """Return the routes, the one with the largest share of all time or of all failures first."""
     rows = _requests(recording)

@@ -11,6 +11,7 @@ from msgspec.structs import astuple
 
 from foundation_lab.analytics.run_tables.description import (
     Description,
+    Seconds,
     Share,
     Table,
     table_of_entries,
@@ -22,6 +23,7 @@ from foundation_lab.recording.entities.processes import is_recursive_call
 from foundation_lab.recording.entities.tables import processes_of
 from foundation_lab.recording.excerpt import whole_run
 from foundation_lab.recording.recording import Recording
+from foundation_lab.recording.remembered import once_per_run
 from foundation_lab.telemetry.events.simpy import ProcessChanged, ProcessWaited, ResourceChanged
 from foundation_lab.telemetry.store_facts import POOL, QUEUE
 
@@ -31,10 +33,6 @@ if TYPE_CHECKING:
     from foundation_lab.analytics.run_tables.summary import Run
 
 OWN_UNIT: Final = "Times are in the model's own unit."
-
-
-_DURATIONS: Final = ("wait", "hold", "lifetime")
-"""The heading suffixes of duration columns."""
 
 
 class Waiters(NamedTuple):
@@ -57,7 +55,7 @@ class ModelResource(msgspec.Struct, frozen=True):
     """
 
     about: ClassVar = Description(
-        "Resources of the model",
+        "Resources",
         "resource, kind, capacity, requests, utilisation, mean_level, mean_queue, max_queue, "
         "mean_wait, p95_wait, mean_hold, withdrawn, preempted, still_waiting",
         note=("Wait times cover granted requests, or get() calls on a store or container."),
@@ -71,11 +69,11 @@ class ModelResource(msgspec.Struct, frozen=True):
     mean_level: float | None
     mean_queue: float | None
     max_queue: int
-    mean_wait: float | None
-    p95_wait: float | None
-    max_wait: float | None
-    mean_put_wait: float | None
-    mean_hold: float | None
+    mean_wait: Seconds | None
+    p95_wait: Seconds | None
+    max_wait: Seconds | None
+    mean_put_wait: Seconds | None
+    mean_hold: Seconds | None
     withdrawn: int
     preempted: int
     still_waiting: int
@@ -83,8 +81,8 @@ class ModelResource(msgspec.Struct, frozen=True):
     role: str | None = None
     pool_size: int | None = None
     items: int | None = None
-    mean_item_wait: float | None = None
-    p95_item_wait: float | None = None
+    mean_item_wait: Seconds | None = None
+    p95_item_wait: Seconds | None = None
     items_removed: int | None = None
     items_left: int | None = None
     taken_share: Share | None = None
@@ -112,7 +110,7 @@ class ModelStore(ModelResource, frozen=True):
     """A store, for a table of the figures of its items."""
 
     about: ClassVar = Description(
-        "Stores of the model",
+        "Stores",
         "store = resource, role, pool_size, utilisation, mean_level, items, mean_item_wait, "
         "p95_item_wait, items_left",
         note="Item waits are the time in store. A store has a utilisation only if the model "
@@ -129,7 +127,7 @@ class ModelProcess(msgspec.Struct, frozen=True):
     """
 
     about: ClassVar = Description(
-        "Processes of the model",
+        "Processes",
         "process, started, ended, exceptions = failed, timer_wins, running, mean_lifetime, "
         "p95_lifetime",
         note="Processes that started during a warm-up count only as running.",
@@ -140,9 +138,9 @@ class ModelProcess(msgspec.Struct, frozen=True):
     ended: int
     failed: int
     running: int
-    mean_lifetime: float | None
-    p95_lifetime: float | None
-    mean_event_wait: float | None = None
+    mean_lifetime: Seconds | None
+    p95_lifetime: Seconds | None
+    mean_event_wait: Seconds | None = None
     mean_event_queue: float | None = None
     timer_wins: int | None = None
 
@@ -152,17 +150,14 @@ def table_on_clock(name: str, entry_type: Any, entries: Sequence[Any], run: Run)
     table = table_of_entries(name, entry_type, entries)
     if not issubclass(entry_type, ModelResource | ModelProcess):
         return table
-    if run.declares_time_unit is not True:
-        return (
-            table if entry_type is ModelStore else table._replace(note=f"{OWN_UNIT} {table.note}")
-        )
-    columns = (
-        each._replace(kind="seconds") if each.name.endswith(_DURATIONS) else each
-        for each in table.columns
-    )
-    return table._replace(columns=tuple(columns))
+    if run.declares_time_unit is True:
+        return table
+    columns = (c._replace(kind="number") if c.kind == "seconds" else c for c in table.columns)
+    table = table._replace(columns=tuple(columns))
+    return table if entry_type is ModelStore else table._replace(note=f"{OWN_UNIT} {table.note}")
 
 
+@once_per_run
 def model_resources(recording: Recording) -> tuple[ModelResource, ...]:
     """Return the resources, the one with the longest mean queue first.
 
@@ -178,6 +173,11 @@ def model_resources(recording: Recording) -> tuple[ModelResource, ...]:
     return msgspec.convert(rows, tuple[ModelResource, ...])
 
 
+def stores(recording: Recording) -> tuple[ModelStore, ...]:
+    """Return the stores whose items were followed."""
+    return model_stores(model_resources(recording))
+
+
 def model_stores(resources: tuple[ModelResource, ...]) -> tuple[ModelStore, ...]:
     """Return those of some resources that are stores whose items were followed."""
     return tuple(
@@ -185,6 +185,7 @@ def model_stores(resources: tuple[ModelResource, ...]) -> tuple[ModelStore, ...]
     )
 
 
+@once_per_run
 def model_processes(recording: Recording) -> tuple[ModelProcess, ...]:
     """Return the processes by name, in order of their first start, without recursive calls."""
     if ProcessChanged.event_name not in recording.counts:

@@ -6,28 +6,18 @@ from operator import attrgetter
 from typing import TYPE_CHECKING, Final
 
 from foundation_lab.analytics.run_tables.description import Description, Table, table_of_entries
-from foundation_lab.analytics.run_tables.measures import metric_columns
-from foundation_lab.analytics.run_tables.periods import Part, Period, measured, parts_by_fault
+from foundation_lab.analytics.run_tables.periods import Part, Period, measured
 from foundation_lab.analytics.run_tables.requests import SUCCESSES_ONLY
-from foundation_lab.measures.metrics import ADDED, COLUMNS, QUANTILES
+from foundation_lab.analytics.streams.latency import metric_columns
+from foundation_lab.measures.metrics import COLUMNS
 
 if TYPE_CHECKING:
     from foundation_lab.analytics.run_tables.summary import Summary
     from foundation_lab.recording.recording import Recording
 
-_FRAME: Final = Period.about._replace(
-    columns="stream, period, fault, start, end, count, failed, overdue = stuck, success, "
-    + metric_columns(("throughput", "mean", *QUANTILES, *ADDED))
-)
 _STREAMS: Final = Description(
     "Streams", f"stream, {metric_columns(('count', *COLUMNS, 'in_flight'))}", note=SUCCESSES_ONLY
 )
-
-
-def periods_for_frame(recording: Recording) -> Table:
-    """Return the table behind `Recording.periods`, which only faults divide."""
-    periods = measured(recording, parts_by_fault(recording), attrgetter("label"))
-    return table_of_entries("periods", Period, periods, _FRAME)
 
 
 def periods_table(summary: Summary) -> Table:

@@ -2,16 +2,13 @@
 
 from __future__ import annotations
 
-from collections import Counter
 from functools import cache
 from pathlib import Path
-from typing import TYPE_CHECKING, Any, ClassVar, cast, get_args
+from typing import TYPE_CHECKING, Any, cast, get_args
 
 import msgspec
-import polars as pl
 
 from foundation_lab.analytics.objectives.verdicts import Verdict, objectives
-from foundation_lab.analytics.run_tables.description import Description
 from foundation_lab.analytics.run_tables.failures import Failures, failures
 from foundation_lab.analytics.run_tables.incidents import (
     Alert,
@@ -24,14 +21,12 @@ from foundation_lab.analytics.run_tables.incidents import (
     services,
 )
 from foundation_lab.analytics.run_tables.measures import (
-    Latency,
     ServiceSummary,
-    latencies,
-    percentile_columns,
     summaries,
 )
 from foundation_lab.analytics.run_tables.periods import Period, periods
-from foundation_lab.analytics.run_tables.requests import Account, Client, requests_in
+from foundation_lab.analytics.run_tables.protocols import Protocol, protocols
+from foundation_lab.analytics.run_tables.requests import Client, requests_in
 from foundation_lab.analytics.run_tables.routes import Route, routes
 from foundation_lab.analytics.run_tables.services.hosts import (
     Autoscaler,
@@ -41,6 +36,7 @@ from foundation_lab.analytics.run_tables.services.hosts import (
     Server,
     Supervisor,
 )
+from foundation_lab.analytics.run_tables.services.kinds import SERVICE_KINDS
 from foundation_lab.analytics.run_tables.services.limits import (
     AdaptiveLimit,
     Bulkhead,
@@ -64,24 +60,15 @@ from foundation_lab.analytics.run_tables.simpy_models import (
     model_processes,
     model_resources,
 )
+from foundation_lab.analytics.run_tables.timings import Timing, timings
 from foundation_lab.analytics.run_tables.usage import ServiceUsage, service_usage
 from foundation_lab.analytics.subjects import refuse_several
 from foundation_lab.analytics.usage.bottleneck import Bottleneck
 from foundation_lab.analytics.usage.reading import overview
-from foundation_lab.recording.calls import finished_requests, imported_calls
 from foundation_lab.recording.inputs import opened
 from foundation_lab.recording.overview import understood
 from foundation_lab.recording.remembered import remembered
-from foundation_lab.recording.sessions.table import (
-    NO_PROTOCOL,
-    TOO_LATE,
-    has_peer_sessions,
-    sessions_of,
-)
-from foundation_lab.recording.spans import Tally, with_service
-from foundation_lab.recording.work.custom_events import outcomes_by_word
 from foundation_lab.recording.work.estimates import caution_on, estimates_in
-from foundation_lab.recording.work.kinds import SESSIONS, work_named
 from foundation_lab.telemetry import events
 from foundation_lab.units.formatting import length_text
 
@@ -90,26 +77,6 @@ if TYPE_CHECKING:
 
     from foundation_lab.recording.aggregates.aggregates import Aggregates
     from foundation_lab.recording.recording import Recording
-    from foundation_lab.telemetry.event import Event
-
-
-class Timing(msgspec.Struct, frozen=True):
-    """The durations of the successes in one event of one service, such as a backend's `served`.
-
-    Faults, alerts and the requests of simulated clients have tables of their own. Imported
-    requests count for the service that received them, as its `request.finished`.
-    """
-
-    about: ClassVar = Description(
-        "Durations by service",
-        "service, event, count = duration.count, mean = duration.mean, "
-        f"{percentile_columns('duration')}, max = duration.max",
-        note="Events with an error or a failed outcome are excluded.",
-    )
-
-    service: str
-    event: str
-    duration: Latency
 
 
 class Summary(msgspec.Struct, frozen=True):
@@ -254,21 +221,20 @@ class _LazySummary:
     def _compute(self, name: str) -> Any:
         recording = self._recording
         if name in service_kinds():
-            return summaries(service_kinds()[name], recording, self.tally)
+            return summaries(recording, SERVICE_KINDS[name])
         ways: dict[str, Callable[[], Any]] = {
-            "tally": lambda: Tally(recording),
             "run": lambda: run_of(recording, *recording.horizon, digest=""),
             "all_requests": lambda: requests_in(recording),
             "requests": lambda: self.all_requests[0],
             "clients": lambda: self.all_requests[1],
-            "services": lambda: services(recording, self.tally),
-            "timings": lambda: _timings(recording),
+            "services": lambda: services(recording),
+            "timings": lambda: timings(recording),
             "faults": lambda: faults(recording),
             "alerts": lambda: alerts(recording),
             "notifiers": lambda: notifiers(recording),
             "protocols": lambda: protocols(recording),
             "objectives": lambda: objectives(recording),
-            "periods": lambda: periods(recording, self.faults, self.objectives),
+            "periods": lambda: periods(recording),
             "routes": lambda: routes(recording),
             "model_resources": lambda: model_resources(recording),
             "model_processes": lambda: model_processes(recording),
@@ -318,46 +284,6 @@ def run_of(
         estimate=caution_on(estimates_in(source)) or None,
         declares_time_unit=True if facts.time_unit else msgspec.UNSET,
     )
-
-
-def _timings(recording: Recording) -> tuple[Timing, ...]:
-    """Return the durations by service and event, read one event at a time to save memory."""
-    # An imported request is the span of the service that received it, not that of a client.
-    received = events.request.Finished.event_name if recording.facts.files else None
-    found = [
-        Timing(service, event, duration)
-        for event in recording.counts
-        if (event == received or not event.startswith(WITH_OWN_TABLES))
-        and recording.schema(event).get("duration") == pl.Float64
-        for service, duration in latencies(_durations(recording, event), "service").items()
-    ]
-    return tuple(sorted(found, key=lambda timing: (timing.service, timing.event)))
-
-
-def _durations(recording: Recording, event: str) -> pl.DataFrame:
-    """Return the service and the duration of the events that state no failure."""
-    schema = recording.schema(event)
-    signs = [name for name in ("outcome", "error") if schema.get(name) == pl.String][:1]
-    if event == events.request.Finished.event_name and imported_calls(recording):
-        rows = finished_requests(recording, ["service", "duration", *signs], by="service")
-    else:
-        rows = with_service(recording, event, ["duration", *signs])
-    if "outcome" in signs:
-        meanings = outcomes_by_word(rows["outcome"].drop_nulls().unique().to_list())
-        failures = [word for word, meaning in meanings.items() if meaning != "ok"]
-        rows = rows.filter(~pl.col("outcome").is_in(failures).fill_null(value=False))
-    elif signs:
-        rows = rows.filter(pl.col("error").fill_null("") == "")
-    return rows.select("service", "duration").drop_nulls()
-
-
-WITH_OWN_TABLES = (
-    "foundation.request.",
-    "foundation.fault.",
-    "foundation.alert.",
-    events.simpy.PREFIX,
-)
-"""Prefixes of the events whose durations are in other tables."""
 
 
 # -- The run ---------------------------------------------------------------------------------------
@@ -413,145 +339,3 @@ class Run(msgspec.Struct, frozen=True):
     def length(self) -> str:
         """The virtual time that it covers, as text."""
         return length_text(self.end - self.begin, is_simpy_model=self.in_model_time)
-
-
-# -- Sessions of agents, per protocol --------------------------------------------------------------
-
-
-class Protocol(msgspec.Struct, frozen=True):
-    """All sessions of one protocol.
-
-    Attributes:
-        protocol: The protocol.
-        started: Started sessions.
-        completed: Sessions that ended with a result.
-        failed: Sessions that ended without a result, or are stuck.
-        running: Sessions still running at the end of the recording.
-        timeouts: Sessions that timed out.
-        sent: Messages sent.
-        received: Messages received.
-        dropped: Messages that were not handled.
-        late: Those of them that came after the end of their session.
-        votes: Votes counted.
-        results: Number of sessions by result.
-        duration: Duration of successful sessions.
-        message: Delivery time of received messages.
-        lost: The dropped messages that were not late.
-    """
-
-    about: ClassVar = Description(
-        "Coordination of agents",
-        "protocol, started, completed, failed, running, timeouts, duration.mean, duration.p95, "
-        "duration.max, sent, received, dropped, late, votes, message.mean, results, lost",
-    )
-
-    protocol: str
-    started: int
-    completed: int
-    failed: int
-    running: int
-    timeouts: int
-    sent: int
-    received: int
-    dropped: int
-    late: int
-    votes: int
-    results: dict[str, int]
-    duration: Latency
-    message: Latency
-    lost: int = 0
-
-
-def protocols(recording: Recording) -> tuple[Protocol, ...]:
-    """Return the sessions of each protocol, in order of the first session."""
-    signs: tuple[type[Event], ...] = (*_EVENTS, _C.PeerStarted)
-    if not any(event.event_name in recording.counts for event in signs):
-        return ()
-    names = _names(recording)
-    of = {event: _with_protocol(recording, event, names) for event in _EVENTS}
-    of = _with_uncoordinated(recording, of)
-    counts = {
-        event: dict(frame.group_by("protocol").len().iter_rows()) for event, frame in of.items()
-    }
-    late = Counter(of[_C.MessageDropped].filter(reason=TOO_LATE)["protocol"])
-    sessions = Account(work_named(recording, SESSIONS.name))
-    messages = latencies(of[_C.MessageReceived], "protocol")
-    known = dict.fromkeys(name for frame in of.values() for name in frame["protocol"].to_list())
-
-    def protocol(name: str) -> Protocol:
-        def count(event: type[Event]) -> int:
-            return int(counts[event].get(name, 0))
-
-        measured = sessions.client(name)
-        results = of[_C.Completed].filter(pl.col("protocol") == name)
-        return Protocol(
-            protocol=name,
-            started=count(_C.Started),
-            completed=count(_C.Completed),
-            failed=measured.failed or 0,
-            running=max(0, count(_C.Started) - count(_C.Completed) - count(_C.Failed)),
-            timeouts=count(_C.Timeout),
-            sent=count(_C.MessageSent),
-            received=count(_C.MessageReceived),
-            dropped=count(_C.MessageDropped),
-            late=late.get(name, 0),
-            votes=count(_C.Vote),
-            results=dict(sorted(results.group_by("result").len().iter_rows())),
-            duration=measured.latency,
-            message=messages.get(name, Latency()),
-            lost=count(_C.MessageDropped) - late.get(name, 0),
-        )
-
-    return tuple(protocol(name) for name in known)
-
-
-_C = events.coordination
-_EVENTS: tuple[type[Event], ...] = (
-    _C.Started,
-    _C.Completed,
-    _C.Failed,
-    _C.Timeout,
-    _C.MessageSent,
-    _C.MessageReceived,
-    _C.MessageDropped,
-    _C.Vote,
-)
-
-
-def _with_uncoordinated(
-    recording: Recording, of: dict[type[Event], pl.DataFrame]
-) -> dict[type[Event], pl.DataFrame]:
-    """Return the events with the sessions that have no coordinator, and with their messages."""
-    if not has_peer_sessions(recording):
-        return of
-    found = sessions_of(recording)
-    own = found.all.filter(~pl.col("has_coordinator"))
-    sessions: dict[type[Event], pl.DataFrame] = {
-        _C.Started: own,
-        _C.Completed: own.filter(outcome="ok"),
-        _C.Failed: own.filter(pl.col("outcome") != "ok"),
-        _C.Timeout: own.filter(outcome="timeout"),
-    }
-    added = {
-        event: pl.concat([of[event], rows.select("protocol", "duration", "result")], how="diagonal")
-        for event, rows in sessions.items()
-    }
-    messages = found.messages.join(own, on="number").select("message_id", own="protocol")
-    for event in (_C.MessageSent, _C.MessageReceived, _C.MessageDropped):
-        rows = of[event].join(messages, on="message_id", how="left", maintain_order="left")
-        added[event] = rows.with_columns(protocol=pl.coalesce("own", "protocol"))
-    return of | added
-
-
-def _names(recording: Recording) -> pl.DataFrame:
-    started = recording.frame(_C.Started, ["session_id", "protocol"])
-    return started.unique("session_id", keep="first", maintain_order=True)
-
-
-def _with_protocol(recording: Recording, event: type[Event], names: pl.DataFrame) -> pl.DataFrame:
-    frame = recording.frame(event)
-    if "protocol" in frame.columns:
-        return frame
-    return frame.join(names, on="session_id", how="left", maintain_order="left").with_columns(
-        pl.col("protocol").fill_null(NO_PROTOCOL)
-    )

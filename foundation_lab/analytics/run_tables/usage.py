@@ -12,6 +12,7 @@ from foundation_lab.analytics.usage.history import OF_SIMPY
 from foundation_lab.analytics.usage.reading import usage_rows
 from foundation_lab.analytics.usage.service_slots import most_open_requests
 from foundation_lab.recording.recording import Recording
+from foundation_lab.recording.remembered import once_per_run
 from foundation_lab.telemetry.store_facts import QUEUE
 
 
@@ -42,6 +43,7 @@ class ServiceUsage(msgspec.Struct, frozen=True):
     rejected: int | None = None
 
 
+@once_per_run
 def service_usage(recording: Recording) -> tuple[ServiceUsage, ...]:
     """Return the services that got a request, the one with the longest mean queue first."""
     rows = [row for row in by_queue(recording) if row["kind"] not in OF_SIMPY and row["requests"]]

@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING
 from foundation_lab.analytics.changes.changed_metrics import Move, Row
 from foundation_lab.analytics.changes.ranking import Concern, concern_of, most_work_affected
 from foundation_lab.analytics.objectives.slos.error_budget import budget_of, overspending
-from foundation_lab.analytics.run_tables.summary import lazy_summary
+from foundation_lab.analytics.objectives.verdicts import objectives
 from foundation_lab.analytics.streams.end_to_end import is_derived
 from foundation_lab.recording.objectives import names
 from foundation_lab.recording.objectives.declaring import OF_JOURNEYS
@@ -37,7 +37,7 @@ def leading_row(run: Recording, rows: Sequence[FaultRow]) -> FaultRow:
     ]
     if not harms:
         return rows[0]
-    verdicts = [each for each in lazy_summary(run).objectives if each.verdict == "missed"]
+    verdicts = [each for each in objectives(run) if each.verdict == "missed"]
 
     def concern(row: FaultRow) -> tuple[bool, bool, float, bool]:
         own = (each for each in verdicts if _is_measured_by(run, row, each))

@@ -15,20 +15,15 @@ from foundation_lab.analytics.fault_effects.fault_table import (
     fault_rows,
     with_recovery_of,
 )
-from foundation_lab.analytics.objectives.slos.budget_table import budget_table
 from foundation_lab.analytics.objectives.slos.error_budget import Split
+from foundation_lab.analytics.objectives.slos.numbers import budget_table
 from foundation_lab.analytics.objectives.verdicts import Verdict
 from foundation_lab.analytics.run_tables.frames import frame_of_table
 from foundation_lab.analytics.tabular import Tabular
 from foundation_lab.documents.card import Card
 from foundation_lab.experiments.impact.culprits import Culprits
 from foundation_lab.experiments.impact.effect import Effect
-from foundation_lab.experiments.impact.table import (
-    fault_card,
-    fault_frame,
-    formatter_of,
-    reaction_lines,
-)
+from foundation_lab.experiments.impact.table import fault_card, fault_frame, reaction_lines
 from foundation_lab.experiments.impact.violations import (
     Violation,
     rules_violated_by,
@@ -39,6 +34,7 @@ from foundation_lab.recording.advisories import advisories_on
 from foundation_lab.recording.failures.cautions import cautions_on_failures
 from foundation_lab.recording.overview import cautions_on_run
 from foundation_lab.recording.recording import Recording
+from foundation_lab.recording.time_units import formatter_of
 
 _COLUMNS: Final = {
     "fault": pl.String,
@@ -154,8 +150,9 @@ class Impact(Tabular):
         - `budget_used`: their ratio, which is above 1 if the objective was missed.
         """
         table = budget_table(self.recording, self._splits)
-        table = table._replace(note=" ".join(filter(None, [self.caution, table.note])))
-        return frame_of_table(self.recording, "error_budget", table)
+        table = replace(table, notes=list(filter(None, [self.caution, *table.notes])))
+        title = "Error budget used by each fault" if self._splits else "Error budget"
+        return frame_of_table(self.recording, "error_budget", title, table)
 
     @cached_property
     def _joint_faults(self) -> set[tuple[Occurrence, ...]]:

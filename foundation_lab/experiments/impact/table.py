@@ -26,7 +26,7 @@ from foundation_lab.measures.open_figures import (
     without_open,
 )
 from foundation_lab.prose import plain, sentence
-from foundation_lab.recording.time_units import has_unknown_unit
+from foundation_lab.recording.time_units import formatter_of
 from foundation_lab.units.values import COUNT, Formatter
 
 if TYPE_CHECKING:
@@ -60,11 +60,6 @@ _SCHEMA: Final[dict[str, Any]] = {
     "recovered_at": pl.Float64,
     **dict.fromkeys(("outcome", "violates", "compared_with"), pl.String),
 }
-
-
-def formatter_of(run: Recording) -> Formatter:
-    """Return the formatter for the values and times of a run."""
-    return Formatter(run.clock, has_unknown_unit(run))
 
 
 def fault_card(

@@ -8,7 +8,7 @@ from foundation_lab.analytics.objectives.frame import frame_of
 from foundation_lab.analytics.objectives.slos.error_budget import budget_of
 from foundation_lab.analytics.objectives.slos.table import period_of, subject_of
 from foundation_lab.analytics.objectives.table import Check, ObjectiveTable, Setting, Target, Unit
-from foundation_lab.analytics.run_tables.summary import lazy_summary
+from foundation_lab.analytics.objectives.verdicts import objectives
 from foundation_lab.recording.objectives import names
 from foundation_lab.units.clock import Clock
 
@@ -28,7 +28,7 @@ def objective_table(run: Recording) -> pl.DataFrame:
 
 def checks_of(run: Recording) -> list[Check]:
     """Return the verdict of a run on each of its objectives."""
-    return [check_of(verdict, run.clock) for verdict in lazy_summary(run).objectives]
+    return [check_of(verdict, run.clock) for verdict in objectives(run)]
 
 
 def check_of(verdict: Verdict, clock: Clock | None = None) -> Check:

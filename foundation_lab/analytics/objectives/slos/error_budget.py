@@ -20,7 +20,7 @@ from typing import TYPE_CHECKING, Final, NamedTuple
 
 from foundation_lab.analytics.objectives.indicators.items import graded_work
 from foundation_lab.analytics.objectives.indicators.subjects import Unmeasurable
-from foundation_lab.analytics.run_tables.summary import lazy_summary
+from foundation_lab.analytics.objectives.verdicts import objectives
 from foundation_lab.errors import UnknownName
 from foundation_lab.recording.fault_names import name_faults
 from foundation_lab.recording.objectives import names
@@ -138,8 +138,6 @@ def _rounded(share: float) -> float:
 
 
 def _used_budgets(run: Recording) -> Iterator[tuple[Objective, Verdict, Budget]]:
-    for objective, verdict in zip(
-        objectives_in(run.facts), lazy_summary(run).objectives, strict=True
-    ):
+    for objective, verdict in zip(objectives_in(run.facts), objectives(run), strict=True):
         if (budget := budget_of(verdict)) and budget.bad:
             yield objective, verdict, budget

@@ -17,7 +17,7 @@ from foundation_lab.analytics.objectives.slos.error_budget import (
     overspending,
     used_text,
 )
-from foundation_lab.analytics.run_tables.summary import lazy_summary
+from foundation_lab.analytics.objectives.verdicts import objectives
 from foundation_lab.documents.card import Card
 from foundation_lab.documents.cells import Phrase, Strong
 from foundation_lab.documents.layout import TextTable
@@ -59,13 +59,13 @@ class VerdictTable(NamedTuple):
 
 def verdict_table(run: Recording, faults: MeasuredFaults | None = None) -> VerdictTable | None:
     """Return the verdicts of a run, if it has objectives. `faults` splits the error budgets."""
-    objectives = objectives_in(run.facts)
-    if not objectives:
+    declared = objectives_in(run.facts)
+    if not declared:
         return None
-    verdicts = lazy_summary(run).objectives
+    verdicts = objectives(run)
     splits = {} if faults is None else faults.splits
-    doubts = dict.fromkeys(filter(None, (doubt_on(run, objective) for objective in objectives)))
-    others = [*on_limits_beyond_the_run(run, objectives), *on_unnamed_work(run, objectives)]
+    doubts = dict.fromkeys(filter(None, (doubt_on(run, objective) for objective in declared)))
+    others = [*on_limits_beyond_the_run(run, declared), *on_unnamed_work(run, declared)]
     return table_of(verdicts, run.clock, splits, [*doubts, *others])
 
 

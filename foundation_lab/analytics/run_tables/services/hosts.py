@@ -9,7 +9,6 @@ import polars as pl
 
 from foundation_lab.analytics.run_tables.description import Description, Seconds, Share, shares_text
 from foundation_lab.analytics.run_tables.measures import (
-    Latency,
     Others,
     ServiceSummary,
     count,
@@ -21,6 +20,7 @@ from foundation_lab.analytics.run_tables.measures import (
 )
 from foundation_lab.analytics.run_tables.services.abandoned import inferred_busy_seconds
 from foundation_lab.analytics.run_tables.usage import usage_by_name
+from foundation_lab.analytics.streams.latency import Latency
 from foundation_lab.analytics.usage.reading import period_of
 from foundation_lab.recording.recording import Recording
 from foundation_lab.telemetry import events as e
@@ -148,15 +148,16 @@ class Server(ServiceSummary, frozen=True):
 
     about: ClassVar = Description(
         "Servers",
-        "server = name, requests, failed, workers, utilisation, all busy for = all_busy, "
-        "wait.mean, wait.p99, duration.p99, own_work, waiting, waiting for = waits_for",
+        "server = name, requests, failed, workers, utilisation, time saturated = all_busy, "
+        "wait.mean, wait.p99, duration.p99, self time = own_work, waiting, "
+        "waiting for = waits_for",
         "{requests} requests, {failed} failed, utilisation {utilisation}, wait p99 {wait.p99}, "
         "duration p99 {duration.p99}, [all workers busy for {all_busy}], "
         "[{waiting} waiting for {waits_for}]",
         kind="server",
         note=(
-            "Own work and waiting are fractions of the time when all workers were busy or, if that "
-            "never happened, of total busy time."
+            "Self time and waiting are fractions of the time when all workers were busy or, if "
+            "that never happened, of total busy time."
         ),
     )
 
@@ -240,7 +241,8 @@ class Autoscaler(ServiceSummary, frozen=True):
 
     about: ClassVar = Description(
         "Autoscalers",
-        "autoscaler = name, decisions, scaled_up, scaled_down, fewest, mean, most, last, metric",
+        "autoscaler = name, decisions, scaled_up, scaled_down, min replicas = fewest, mean, "
+        "max replicas = most, last, metric",
         "{fewest} to {most} replicas, {mean} on average, up {scaled_up:times}, "
         "down {scaled_down:times}",
         state="{last} desired",

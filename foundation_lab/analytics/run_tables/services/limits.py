@@ -9,19 +9,18 @@ import polars as pl
 
 from foundation_lab.analytics.run_tables.description import Description, Share, Time
 from foundation_lab.analytics.run_tables.measures import (
-    Latency,
     Others,
     ServiceSummary,
     count,
     counts,
     derived,
-    latencies,
     latency,
     of,
     other,
     ratio,
 )
 from foundation_lab.analytics.run_tables.usage import usage_by_name
+from foundation_lab.analytics.streams.latency import Latency, latencies
 from foundation_lab.recording.recording import Recording
 from foundation_lab.recording.spans import (
     active_connections,

@@ -8,7 +8,6 @@ import polars as pl
 
 from foundation_lab.analytics.run_tables.description import Description, Seconds, Share
 from foundation_lab.analytics.run_tables.measures import (
-    Latency,
     Others,
     ServiceSummary,
     count,
@@ -18,6 +17,7 @@ from foundation_lab.analytics.run_tables.measures import (
     other,
     ratio,
 )
+from foundation_lab.analytics.streams.latency import Latency
 from foundation_lab.recording.excerpt import whole_run
 from foundation_lab.recording.recording import Recording
 from foundation_lab.recording.spans import breaker_spans
@@ -44,8 +44,8 @@ class Breaker(ServiceSummary, frozen=True):
     about: ClassVar = Description(
         "Circuit breakers",
         "breaker = name, state = hyphenated_state, opened, calls, succeeded, failed, timeouts, "
-        "ignored, rejected, closed for = seconds.closed, open for = seconds.open, "
-        "half-open for = seconds.half_open, down for = seconds.down",
+        "ignored, rejected, time closed = seconds.closed, time open = seconds.open, "
+        "time half-open = seconds.half_open, downtime = seconds.down",
         "{calls} calls, {failed} failed, {rejected} rejected, opened {opened:times}, "
         "open for {seconds.open}",
         state="{state}",
@@ -140,7 +140,7 @@ class Hedge(ServiceSummary, frozen=True):
     about: ClassVar = Description(
         "Hedges",
         "hedge = name, calls, attempts, hedged, hedged_share, won, won_by_hedge, win_share, "
-        "failed, cancelled, cancelled for = cancelled_seconds, exhausted, duration.mean, "
+        "failed, cancelled, cancelled time = cancelled_seconds, exhausted, duration.mean, "
         "duration.p99",
         "{calls} calls, {hedged} hedged ({hedged_share}), {won_by_hedge} won by a hedge, "
         "{cancelled} attempts cancelled",
@@ -174,8 +174,8 @@ class Timeout(ServiceSummary, frozen=True):
 
     about: ClassVar = Description(
         "Timeouts",
-        "timeout = name, calls, timed_out, timed_out_share, ghosts, duration.mean, duration.p95, "
-        "duration.p99, duration.max",
+        "timeout = name, calls, timed_out, timed_out_share, orphaned calls = ghosts, "
+        "duration.mean, duration.p95, duration.p99, duration.max",
         "{calls} calls, {timed_out} timed out ({timed_out_share}), [{ghosts} of them kept "
         "running], p99 {duration.p99} without timeouts",
         kind="timeout",
@@ -229,8 +229,8 @@ class Cache(ServiceSummary, frozen=True):
 
     about: ClassVar = Description(
         "Caches",
-        "cache = name, hits, misses, hit_ratio, negative_hits, loads, joined, puts, peak_size, "
-        "evicted, age.mean, age.max",
+        "cache = name, hits, misses, hit_ratio, negative_hits, loads, coalesced = joined, puts, "
+        "peak_size, evicted, age.mean, age.max",
         "{hits} hits, {misses} misses, hit ratio {hit_ratio}, "
         "{joined} waited for a load in progress, {evictions} evicted",
         kind="cache",

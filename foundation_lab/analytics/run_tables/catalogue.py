@@ -1,0 +1,190 @@
+"""The tables of a run by name, as reports, notebooks and the terminal show them.
+
+Each is computed on its own, and only once. `frames` has most of them as dataframes.
+"""
+
+from __future__ import annotations
+
+from dataclasses import replace
+from typing import TYPE_CHECKING, Any, Final, NamedTuple
+
+from foundation_lab.analytics.objectives.slos.numbers import budget_table, limits_table
+from foundation_lab.analytics.run_tables import agents, imports, incidents, periods, simpy_models
+from foundation_lab.analytics.run_tables.description import Description, tabulate
+from foundation_lab.analytics.run_tables.failures import Failure, failures
+from foundation_lab.analytics.run_tables.measures import summaries
+from foundation_lab.analytics.run_tables.origins import failures_by_origin
+from foundation_lab.analytics.run_tables.requests import SUCCESSES_ONLY, Client, requests_in
+from foundation_lab.analytics.run_tables.routes import Route, routes
+from foundation_lab.analytics.run_tables.services.kinds import SERVICE_KINDS
+from foundation_lab.analytics.run_tables.timings import Timing, timings
+from foundation_lab.analytics.run_tables.tokens import tokens_table
+from foundation_lab.analytics.run_tables.usage import ServiceUsage, service_usage
+from foundation_lab.analytics.streams.latency import metric_columns
+from foundation_lab.documents.blocks import Section
+from foundation_lab.documents.table import Table
+from foundation_lab.measures.metrics import COLUMNS
+from foundation_lab.recording.remembered import once_per_run
+from foundation_lab.recording.time_units import formatter_of, has_unknown_unit
+from foundation_lab.units.formatting import count_text
+from foundation_lab.units.values import COUNT, SECONDS, TEXT
+
+if TYPE_CHECKING:
+    from collections.abc import Callable, Sequence
+
+    from foundation_lab.recording.recording import Recording
+
+MAIN_TABLES: Final = (
+    *("objectives", "clients", "routes", "model_resources", "model_stores", "model_processes"),
+    *("periods", "usage", "timings", "failures", "faults", "alerts", "protocols", "agents"),
+    "tokens",
+)
+COMPONENT_TABLES: Final = ("services", *SERVICE_KINDS, "notifiers", "events")
+"""The tables of a report, in order. Others are `streams`, `errors` and `error_budget`."""
+
+_SHEETS: Final = {
+    "timings": "durations",
+    "failures": "errors",
+    "protocols": "sessions",
+    "error_budget": "error budget",
+}
+"""The tables whose sheet in a workbook has another name."""
+
+_STREAMS: Final = Description(
+    "Streams", f"stream, {metric_columns(('count', *COLUMNS, 'in_flight'))}", note=SUCCESSES_ONLY
+)
+
+
+class Source(NamedTuple):
+    """The title of a table, and the function that computes it."""
+
+    title: str
+    compute: Callable[[Recording], Table]
+
+
+@once_per_run
+def table_named(recording: Recording, name: str) -> Table:
+    """Return a table on the run's clock. It has no rows if the run has nothing of the kind.
+
+    Examples:
+        >>> from foundation_lab import lab
+        >>> table_named(lab.run("shop", until=1), "clients").columns[0].values
+        ['buyers', 'visitors', 'all']
+    """
+    table = _SOURCES[name].compute(recording)
+    if recording.facts.files and not imports.has_outcomes(recording):
+        table = imports.without_outcomes(table)
+    if has_unknown_unit(recording) and any(each.unit == SECONDS for each in table.columns):
+        table = replace(table, notes=[simpy_models.OWN_UNIT, *table.notes])
+    return replace(table, name=_SHEETS.get(name, name))
+
+
+def title_of(recording: Recording, name: str) -> str:
+    """Return the title of a table."""
+    if name == "clients" and imports.lists_receivers(recording):
+        return "Requests by service"
+    return _SOURCES[name].title
+
+
+def sections_named(recording: Recording, names: Sequence[str]) -> list[Section]:
+    """Return a section for each of some tables that has rows."""
+    return [
+        Section(title_of(recording, name), [table], anchor=table.name)
+        for name in names
+        if (table := table_named(recording, name))
+    ]
+
+
+def expression_of(recording: Recording, name: str) -> str:
+    """Return how a user gets a table as a frame, such as ``run.retries``."""
+    return f"run.{name}" if hasattr(type(recording), name) else f"run.frame({name!r})"
+
+
+def source_of(
+    entry_type: Any, entries: Callable[[Recording], Sequence[Any]], about: Description | None = None
+) -> Source:
+    """Return the source of a table with a row for each entry, by default as its type describes."""
+    title = (about or entry_type.about).title
+    return Source(title, lambda run: tabulate(entry_type, entries(run), formatter_of(run), about))
+
+
+def _of_services(kind: Any) -> Source:
+    return source_of(kind, lambda run: summaries(run, kind))
+
+
+PLAIN_SOURCES: Final = {
+    "errors": Source("Failures by origin", failures_by_origin),
+    "error_budget": Source("Error budget", budget_table),
+    "faults": source_of(
+        incidents.FaultPlan, lambda run: incidents.fault_plans(incidents.faults(run))
+    ),
+    "services": source_of(incidents.Service, incidents.services),
+    **{name: _of_services(kind) for name, kind in SERVICE_KINDS.items()},
+    "alerts": source_of(incidents.Alert, incidents.alerts),
+    "notifiers": source_of(incidents.Notifier, incidents.notifiers),
+    "routes": source_of(Route, routes),
+    "model_resources": source_of(simpy_models.ModelResource, simpy_models.model_resources),
+    "model_processes": source_of(simpy_models.ModelProcess, simpy_models.model_processes),
+    "usage": source_of(ServiceUsage, service_usage),
+}
+"""The tables whose dataframes have the same rows and columns."""
+
+
+def _clients(recording: Recording) -> Table:
+    total, clients = requests_in(recording)
+    rows = (*clients, total) if len(clients) > 1 else clients
+    table = tabulate(Client, rows, formatter_of(recording))
+    if total.in_flight is None:
+        table = table.without({"started", "in flight"})
+    if not imports.lists_receivers(recording):
+        return table
+    names = {"client": "received by", "finished": "requests"}
+    columns = [replace(each, name=names.get(each.name, each.name)) for each in table.columns]
+    return replace(table, columns=columns)
+
+
+def _periods(recording: Recording) -> Table:
+    table = tabulate(periods.Period, periods.periods(recording), formatter_of(recording))
+    return table if incidents.faults(recording) else table.without({"fault"})
+
+
+def _timings(recording: Recording) -> Table:
+    found, write = timings(recording), formatter_of(recording)
+    if not recording.facts.files:
+        return tabulate(Timing, found, write)
+    table = tabulate(Timing, imports.with_models_once(found), write)
+    return imports.with_events_in_words(table, recording)
+
+
+def _failures(recording: Recording) -> Table:
+    found = failures(recording)
+    table = tabulate(Failure, found.groups, formatter_of(recording))
+    if recording.facts.files:
+        table = imports.with_events_in_words(table, recording)
+    if not found.other_groups:
+        return table
+    rest = {"error": count_text(found.other_groups, "other group"), "count": found.other_count}
+    columns = [replace(each, values=[*each.values, rest.get(each.name)]) for each in table.columns]
+    return replace(table, columns=columns)
+
+
+def _events(recording: Recording) -> Table:
+    counts = recording.counts
+    if recording.facts.files and counts.keys() <= imports.IMPORTED_EVENTS:
+        counts = {}
+    return Table.of({"event": TEXT, "count": COUNT}, counts.items())
+
+
+_SOURCES: Final = PLAIN_SOURCES | {
+    "objectives": Source("Objectives", limits_table),
+    "clients": Source(Client.about.title, _clients),
+    "streams": source_of(periods.Period, periods.totals, _STREAMS),
+    "periods": Source(periods.Period.about.title, _periods),
+    "model_stores": source_of(simpy_models.ModelStore, simpy_models.stores),
+    "timings": Source(Timing.about.title, _timings),
+    "failures": Source(Failure.about.title, _failures),
+    "protocols": Source(agents.SESSIONS.title, agents.sessions_table),
+    "agents": Source("Messages by agent", agents.agents_table),
+    "tokens": Source("Tokens by agent and model", tokens_table),
+    "events": Source("Events", _events),
+}
