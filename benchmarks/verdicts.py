@@ -10,7 +10,7 @@ from collections import Counter
 
 import foundation_lab as fl
 from foundation_lab.analytics.run_tables.aggregate_summary import requests_of
-from foundation_lab.analytics.run_tables.requests import requests_in
+from foundation_lab.analytics.streams.account import requests_in
 from foundation_lab.recording.aggregates.aggregates import Aggregates
 
 RATE = 10

@@ -13,7 +13,7 @@ import numpy as np
 from msgspec.structs import replace
 
 from foundation_lab.analytics.run_tables.aggregate_summary import counted_stream
-from foundation_lab.analytics.run_tables.requests import Account, Client, client_of
+from foundation_lab.analytics.streams.account import Account, Client, client_of
 from foundation_lab.measures.items import Items
 from foundation_lab.measures.measure import measure
 from foundation_lab.measures.periods import started_in

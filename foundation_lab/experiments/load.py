@@ -24,7 +24,7 @@ from foundation_lab.units.instants import passed
 if TYPE_CHECKING:
     from collections.abc import Iterator
 
-    from foundation_lab.analytics.run_tables.requests import Account
+    from foundation_lab.analytics.streams.account import Account
     from foundation_lab.experiments.layout import Layout
     from foundation_lab.measures.items import Items
     from foundation_lab.recording.aggregates.sketch import Floats

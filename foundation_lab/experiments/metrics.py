@@ -20,7 +20,7 @@ from foundation_lab.analytics.objectives.judge import (
     judge,
     objection,
 )
-from foundation_lab.analytics.run_tables.requests import Client
+from foundation_lab.analytics.streams.account import Client
 from foundation_lab.analytics.streams.latency import known_figures
 from foundation_lab.analytics.streams.significance import (
     SMALLEST_CHANGE,

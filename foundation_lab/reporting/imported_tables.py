@@ -7,7 +7,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Final
 
-from foundation_lab.analytics.run_tables.description import Column
+from foundation_lab.analytics.description import Column
 from foundation_lab.recording.schema import NO_STATUSES, SAMPLE
 from foundation_lab.telemetry.event import event_text
 from foundation_lab.telemetry.events import model

@@ -12,15 +12,15 @@ from weakref import WeakKeyDictionary
 
 from foundation_lab.analytics.analyses.api import percentiles
 from foundation_lab.analytics.calls.agent_findings import key_figures
+from foundation_lab.analytics.description import Bounded, Column, Kind, cell_text
 from foundation_lab.analytics.objectives.slos.table import MeasuredFaults, verdict_table
-from foundation_lab.analytics.run_tables.description import Bounded, Column, Kind, cell_text
 from foundation_lab.analytics.run_tables.frames import (
     expression_of,
     table_named,
 )
-from foundation_lab.analytics.run_tables.requests import ONLY_SUCCESSFUL
 from foundation_lab.analytics.run_tables.streams import periods_table
 from foundation_lab.analytics.run_tables.summary import lazy_summary, service_kinds
+from foundation_lab.analytics.streams.account import ONLY_SUCCESSFUL
 from foundation_lab.charts.palette import GREEN, GREY, RED
 from foundation_lab.documents import markup
 from foundation_lab.documents.card import Card

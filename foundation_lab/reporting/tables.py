@@ -6,12 +6,12 @@ from collections.abc import Callable
 from operator import attrgetter
 from typing import Any
 
-from foundation_lab.analytics.run_tables.description import Column, Table, cell_text, figures
+from foundation_lab.analytics.description import Column, Table, cell_text, figures
 from foundation_lab.analytics.run_tables.incidents import fault_plans
-from foundation_lab.analytics.run_tables.requests import Client
 from foundation_lab.analytics.run_tables.simpy_models import model_stores, table_on_clock
 from foundation_lab.analytics.run_tables.streams import periods_table
 from foundation_lab.analytics.run_tables.summary import Summary, service_kinds
+from foundation_lab.analytics.streams.account import Client
 from foundation_lab.recording.dataframes import is_pandas
 
 __all__ = ["Column", "Table", "cell_text", "descriptions", "table_of", "tables"]

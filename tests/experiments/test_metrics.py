@@ -5,7 +5,7 @@ import math
 import numpy as np
 import pytest
 
-from foundation_lab.analytics.run_tables.requests import Client
+from foundation_lab.analytics.streams.account import Client
 from foundation_lab.analytics.streams.latency import Latency
 from foundation_lab.errors import UnknownName
 from foundation_lab.experiments.metrics import (

@@ -9,7 +9,7 @@ from decimal import Decimal
 import pytest
 from python_calamine import CalamineWorkbook
 
-from foundation_lab.analytics.run_tables.description import Column
+from foundation_lab.analytics.description import Column
 from foundation_lab.reporting.sheet import Sheet
 from foundation_lab.reporting.tables import Table
 from foundation_lab.reporting.workbook import workbook

@@ -8,7 +8,7 @@ import pytest
 
 import foundation_lab as fl
 from foundation_lab import formats, lab
-from foundation_lab.analytics.run_tables.requests import Account, Client
+from foundation_lab.analytics.streams.account import Account, Client
 from foundation_lab.measures.measure import measure_tally
 from foundation_lab.recording.aggregates.sketch import Sample
 from foundation_lab.recording.work.kinds import REQUESTS, Work

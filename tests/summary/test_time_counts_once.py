@@ -4,8 +4,8 @@ import pytest
 from msgspec.structs import replace
 
 from foundation_lab import Backend, Server, Simulation, Timeout, Workload, constant, poisson
-from foundation_lab.analytics.run_tables.requests import Account
 from foundation_lab.analytics.run_tables.services.abandoned import wasted_seconds
+from foundation_lab.analytics.streams.account import Account
 from foundation_lab.recording.work.kinds import work_named
 from foundation_lab.reporting import summarise
 from foundation_lab.telemetry import events as e

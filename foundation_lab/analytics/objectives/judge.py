@@ -11,7 +11,7 @@ import math
 from collections.abc import Sequence
 from typing import Final, NamedTuple
 
-from foundation_lab.analytics.run_tables.requests import Client
+from foundation_lab.analytics.streams.account import Client
 from foundation_lab.analytics.streams.backlog import estimate_backlog
 from foundation_lab.measures.items import DECIMALS
 from foundation_lab.recording.schema import Defect

@@ -10,11 +10,11 @@ from typing import ClassVar
 import msgspec
 from msgspec.structs import replace
 
+from foundation_lab.analytics.description import Description
 from foundation_lab.analytics.objectives.indicators.readings import Meter, reading_of_aggregates
 from foundation_lab.analytics.objectives.indicators.subjects import Unmeasurable, stream_of
 from foundation_lab.analytics.objectives.judge import Reading, judge
-from foundation_lab.analytics.run_tables.description import Description
-from foundation_lab.analytics.run_tables.requests import ONLY_SUCCESSFUL, Client
+from foundation_lab.analytics.streams.account import ONLY_SUCCESSFUL, Client
 from foundation_lab.errors import UnknownName
 from foundation_lab.recording.objectives import names
 from foundation_lab.recording.objectives.declaring import Objective

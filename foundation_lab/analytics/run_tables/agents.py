@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING, Final
 import msgspec
 import polars as pl
 
-from foundation_lab.analytics.run_tables.description import Description, tabulate
+from foundation_lab.analytics.description import Description, tabulate
 from foundation_lab.analytics.run_tables.protocols import Protocol, protocols
 from foundation_lab.analytics.streams.latency import percentile_columns
 from foundation_lab.documents.table import Table

@@ -16,9 +16,9 @@ import polars as pl
 from foundation_lab.analytics.objectives.verdicts import Verdict, objectives_of_totals
 from foundation_lab.analytics.run_tables.failures import ERROR_FIELDS
 from foundation_lab.analytics.run_tables.incidents import of_kind
-from foundation_lab.analytics.run_tables.requests import TOTAL, Client, client_of, idle
 from foundation_lab.analytics.run_tables.summary import Run, run_of
 from foundation_lab.analytics.run_tables.timings import WITH_OWN_TABLES
+from foundation_lab.analytics.streams.account import TOTAL, Client, client_of, idle
 from foundation_lab.analytics.streams.latency import Latency, latency_of
 from foundation_lab.measures.measure import measure
 from foundation_lab.measures.study import Study

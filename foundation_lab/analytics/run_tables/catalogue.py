@@ -8,18 +8,18 @@ from __future__ import annotations
 from dataclasses import replace
 from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
+from foundation_lab.analytics.description import Description, tabulate
 from foundation_lab.analytics.objectives.slos.numbers import budget_table, limits_table
 from foundation_lab.analytics.run_tables import agents, imports, incidents, periods, simpy_models
-from foundation_lab.analytics.run_tables.description import Description, tabulate
 from foundation_lab.analytics.run_tables.failures import Failure, failures
 from foundation_lab.analytics.run_tables.measures import summaries
 from foundation_lab.analytics.run_tables.origins import failures_by_origin
-from foundation_lab.analytics.run_tables.requests import SUCCESSES_ONLY, Client, requests_in
 from foundation_lab.analytics.run_tables.routes import Route, routes
 from foundation_lab.analytics.run_tables.services.kinds import SERVICE_KINDS
 from foundation_lab.analytics.run_tables.timings import Timing, timings
 from foundation_lab.analytics.run_tables.tokens import tokens_table
 from foundation_lab.analytics.run_tables.usage import ServiceUsage, service_usage
+from foundation_lab.analytics.streams.account import SUCCESSES_ONLY, Client, requests_in
 from foundation_lab.analytics.streams.latency import metric_columns
 from foundation_lab.documents.blocks import Section
 from foundation_lab.documents.table import Table

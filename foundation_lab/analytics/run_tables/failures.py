@@ -7,7 +7,7 @@ from typing import ClassVar
 import msgspec
 import polars as pl
 
-from foundation_lab.analytics.run_tables.description import Description, Time
+from foundation_lab.analytics.description import Description, Time
 from foundation_lab.recording.recording import Recording
 from foundation_lab.recording.remembered import once_per_run
 from foundation_lab.recording.spans import with_service

@@ -13,8 +13,8 @@ from foundation_lab.analytics.run_tables import description
 from foundation_lab.analytics.run_tables.catalogue import PLAIN_SOURCES, source_of
 from foundation_lab.analytics.run_tables.periods import Period, periods_by_fault
 from foundation_lab.analytics.run_tables.protocols import Protocol, protocols
-from foundation_lab.analytics.run_tables.requests import Client, requests_in
 from foundation_lab.analytics.run_tables.timings import Timing, timings
+from foundation_lab.analytics.streams.account import Client, requests_in
 from foundation_lab.analytics.streams.latency import metric_columns
 from foundation_lab.measures.metrics import ADDED, QUANTILES
 from foundation_lab.recording.dataframes import with_facts_of

@@ -8,8 +8,8 @@ from __future__ import annotations
 from dataclasses import replace
 from typing import TYPE_CHECKING, Final
 
-from foundation_lab.analytics.run_tables.description import empty_columns
-from foundation_lab.analytics.run_tables.requests import requests_in
+from foundation_lab.analytics.description import empty_columns
+from foundation_lab.analytics.streams.account import requests_in
 from foundation_lab.recording.overview import understood
 from foundation_lab.recording.schema import NO_STATUSES, SAMPLE
 from foundation_lab.telemetry.event import event_text

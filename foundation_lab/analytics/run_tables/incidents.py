@@ -9,7 +9,7 @@ from typing import ClassVar
 import msgspec
 import polars as pl
 
-from foundation_lab.analytics.run_tables.description import Description, Seconds, Time
+from foundation_lab.analytics.description import Description, Seconds, Time
 from foundation_lab.analytics.run_tables.measures import FAMILIES, tally_of
 from foundation_lab.recording.fault_spans import fault_spans
 from foundation_lab.recording.recording import Recording

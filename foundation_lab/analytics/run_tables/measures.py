@@ -17,7 +17,7 @@ from typing import TYPE_CHECKING, Any, ClassVar, Final, NamedTuple, TypeVar, cas
 import msgspec
 import polars as pl
 
-from foundation_lab.analytics.run_tables.description import Description
+from foundation_lab.analytics.description import Description
 from foundation_lab.analytics.streams.latency import Latency, latencies
 from foundation_lab.recording.remembered import once_per_run
 from foundation_lab.recording.spans import Tally

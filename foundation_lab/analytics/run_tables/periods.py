@@ -9,9 +9,9 @@ from typing import TYPE_CHECKING, ClassVar, Final, NamedTuple
 import msgspec
 import polars as pl
 
-from foundation_lab.analytics.run_tables.description import Description, Time
+from foundation_lab.analytics.description import Description, Time
 from foundation_lab.analytics.run_tables.incidents import fault_plans, faults
-from foundation_lab.analytics.run_tables.requests import SUCCESSES_ONLY
+from foundation_lab.analytics.streams.account import SUCCESSES_ONLY
 from foundation_lab.analytics.streams.latency import known_figures, metric_columns, with_metrics
 from foundation_lab.analytics.streams.streams import study_of_run
 from foundation_lab.measures.measure import measure

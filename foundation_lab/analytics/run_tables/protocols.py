@@ -8,8 +8,8 @@ from typing import TYPE_CHECKING, ClassVar
 import msgspec
 import polars as pl
 
-from foundation_lab.analytics.run_tables.description import Description
-from foundation_lab.analytics.run_tables.requests import Account
+from foundation_lab.analytics.description import Description
+from foundation_lab.analytics.streams.account import Account
 from foundation_lab.analytics.streams.latency import Latency, latencies
 from foundation_lab.recording.remembered import once_per_run
 from foundation_lab.recording.sessions.table import (

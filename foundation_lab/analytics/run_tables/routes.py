@@ -9,7 +9,7 @@ import numpy as np
 import polars as pl
 
 from foundation_lab.analytics.calls.overlaps import latest_earlier_end
-from foundation_lab.analytics.run_tables.description import Description, Share
+from foundation_lab.analytics.description import Description, Share
 from foundation_lab.analytics.streams.latency import Latency, percentile_columns
 from foundation_lab.measures.items import Items
 from foundation_lab.measures.measure import measure

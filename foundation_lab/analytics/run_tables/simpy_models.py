@@ -9,7 +9,7 @@ import numpy as np
 import polars as pl
 from msgspec.structs import astuple
 
-from foundation_lab.analytics.run_tables.description import (
+from foundation_lab.analytics.description import (
     Description,
     Seconds,
     Share,

@@ -5,9 +5,9 @@ from __future__ import annotations
 from operator import attrgetter
 from typing import TYPE_CHECKING, Final
 
-from foundation_lab.analytics.run_tables.description import Description, Table, table_of_entries
+from foundation_lab.analytics.description import Description, Table, table_of_entries
 from foundation_lab.analytics.run_tables.periods import Part, Period, measured
-from foundation_lab.analytics.run_tables.requests import SUCCESSES_ONLY
+from foundation_lab.analytics.streams.account import SUCCESSES_ONLY
 from foundation_lab.analytics.streams.latency import metric_columns
 from foundation_lab.measures.metrics import COLUMNS
 

@@ -26,7 +26,6 @@ from foundation_lab.analytics.run_tables.measures import (
 )
 from foundation_lab.analytics.run_tables.periods import Period, periods
 from foundation_lab.analytics.run_tables.protocols import Protocol, protocols
-from foundation_lab.analytics.run_tables.requests import Client, requests_in
 from foundation_lab.analytics.run_tables.routes import Route, routes
 from foundation_lab.analytics.run_tables.services.hosts import (
     Autoscaler,
@@ -62,6 +61,7 @@ from foundation_lab.analytics.run_tables.simpy_models import (
 )
 from foundation_lab.analytics.run_tables.timings import Timing, timings
 from foundation_lab.analytics.run_tables.usage import ServiceUsage, service_usage
+from foundation_lab.analytics.streams.account import Client, requests_in
 from foundation_lab.analytics.subjects import refuse_several
 from foundation_lab.analytics.usage.bottleneck import Bottleneck
 from foundation_lab.analytics.usage.reading import overview

@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING, ClassVar
 import msgspec
 import polars as pl
 
-from foundation_lab.analytics.run_tables.description import Description
+from foundation_lab.analytics.description import Description
 from foundation_lab.analytics.streams.latency import Latency, latencies, percentile_columns
 from foundation_lab.recording.calls import finished_requests, imported_calls
 from foundation_lab.recording.remembered import once_per_run

@@ -6,7 +6,7 @@ from typing import Any, ClassVar
 
 import msgspec
 
-from foundation_lab.analytics.run_tables.description import Description, Seconds, Share
+from foundation_lab.analytics.description import Description, Seconds, Share
 from foundation_lab.analytics.streams.backlog import is_backlog_in_queue
 from foundation_lab.analytics.usage.history import OF_SIMPY
 from foundation_lab.analytics.usage.reading import usage_rows

@@ -4,6 +4,7 @@ Start with `streams`.
 
 - `ledger`: builds the table of each kind of work.
 - `streams`: splits that work by client, queue and protocol.
+- `account`, `latency`: the figures of a stream, as summaries and sweeps store them.
 - `stream_names`: finds the stream that a name refers to.
 - `end_to_end`: adds whole journeys to the streams.
 - `unfinished`, `backlog`: decide whether work in flight distorts the metrics.

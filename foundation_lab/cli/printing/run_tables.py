@@ -4,9 +4,9 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
-from foundation_lab.analytics.run_tables.description import Description, table_of_entries, times
-from foundation_lab.analytics.run_tables.requests import SUCCESSES_ONLY, Client
+from foundation_lab.analytics.description import Description, table_of_entries, times
 from foundation_lab.analytics.run_tables.streams import periods_table, streams_table
+from foundation_lab.analytics.streams.account import SUCCESSES_ONLY, Client
 from foundation_lab.analytics.streams.latency import metric_columns, percentile_columns
 from foundation_lab.documents.layout import TextTable
 from foundation_lab.measures.metrics import LATENCY_COLUMNS, METRICS
@@ -18,8 +18,8 @@ from foundation_lab.units.formatting import count_text, duration_text, number_te
 if TYPE_CHECKING:
     from collections.abc import Iterator, Sequence
 
+    from foundation_lab.analytics.description import Kind, Table
     from foundation_lab.analytics.run_tables.aggregate_summary import AggregateSummary, CountedError
-    from foundation_lab.analytics.run_tables.description import Kind, Table
     from foundation_lab.analytics.run_tables.failures import Failure
     from foundation_lab.analytics.run_tables.summary import Summary
     from foundation_lab.analytics.streams.latency import Latency

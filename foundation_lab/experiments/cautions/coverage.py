@@ -19,7 +19,7 @@ from typing import Final, NamedTuple, TypeGuard
 
 from foundation_lab.analytics.objectives.judge import NOTABLE_SHARE, is_more_than, is_within
 from foundation_lab.analytics.objectives.verdicts import Verdict
-from foundation_lab.analytics.run_tables.requests import Client
+from foundation_lab.analytics.streams.account import Client
 from foundation_lab.analytics.streams.backlog import Backlog, is_backlog_in_queue
 from foundation_lab.experiments.cautions.failed_runs import on_unserved_requests
 from foundation_lab.experiments.consumers import consumer_name

@@ -9,7 +9,7 @@ from typing import Final
 
 from foundation_lab.analytics.objectives.indicators.waiters import ITEMS, REQUESTS, granted_share
 from foundation_lab.analytics.objectives.judge import NOTABLE_SHARE, TOO_LONG, is_more_than
-from foundation_lab.analytics.run_tables.requests import Client
+from foundation_lab.analytics.streams.account import Client
 from foundation_lab.experiments.cautions.listing import (
     Settings,
     by_work,

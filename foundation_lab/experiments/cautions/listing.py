@@ -6,7 +6,7 @@ from collections import defaultdict
 from collections.abc import Mapping, Sequence
 from typing import Final, TypeAlias
 
-from foundation_lab.analytics.run_tables.requests import Client
+from foundation_lab.analytics.streams.account import Client
 from foundation_lab.experiments.outcome import Outcome
 from foundation_lab.prose import code
 from foundation_lab.recording.work.kinds import JOURNEYS, MESSAGES, words_for

@@ -12,7 +12,7 @@ from foundation_lab.units.formatting import first_few, share_text
 if TYPE_CHECKING:
     from collections.abc import Mapping, Sequence
 
-    from foundation_lab.analytics.run_tables.requests import Client
+    from foundation_lab.analytics.streams.account import Client
     from foundation_lab.experiments.forecasts.basis import Basis, Caution
     from foundation_lab.experiments.outcome import Outcome
 

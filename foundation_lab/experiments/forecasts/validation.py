@@ -13,7 +13,7 @@ from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
 import polars as pl
 
-from foundation_lab.analytics.run_tables.requests import ONLY_SUCCESSFUL
+from foundation_lab.analytics.streams.account import ONLY_SUCCESSFUL
 from foundation_lab.documents.titled_tables import Table, Tables
 from foundation_lab.experiments.forecasts.ranges import meaning, range_of
 from foundation_lab.experiments.settings import printable

@@ -18,7 +18,7 @@ from foundation_lab._interface.suggestions import explains_options
 from foundation_lab.analytics.display import Redirecting
 from foundation_lab.analytics.objectives.judge import TOO_LONG, Reading, objection
 from foundation_lab.analytics.objectives.slos.table import label_of
-from foundation_lab.analytics.run_tables.requests import ONLY_SUCCESSFUL
+from foundation_lab.analytics.streams.account import ONLY_SUCCESSFUL
 from foundation_lab.documents.card import Card, advisory_lines
 from foundation_lab.documents.former_result import Result
 from foundation_lab.documents.layout import TextTable

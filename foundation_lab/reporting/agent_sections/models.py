@@ -7,7 +7,7 @@ from typing import Final
 import polars as pl
 
 from foundation_lab.analytics.calls.model_calls import model_calls_of, usage_of
-from foundation_lab.analytics.run_tables.description import Column
+from foundation_lab.analytics.description import Column
 from foundation_lab.recording.recording import Recording
 from foundation_lab.reporting.tables import Table
 from foundation_lab.telemetry.events import model

@@ -7,7 +7,7 @@ from typing import Final
 
 import polars as pl
 
-from foundation_lab.analytics.run_tables.description import Column, Kind, columns_of
+from foundation_lab.analytics.description import Column, Kind, columns_of
 from foundation_lab.analytics.run_tables.summary import Protocol, Summary
 from foundation_lab.analytics.streams.latency import percentile_columns
 from foundation_lab.measures.metrics import KEY_PERCENTILES

@@ -23,7 +23,7 @@ from foundation_lab.units.clock import Clock
 if TYPE_CHECKING:
     from collections.abc import Iterable
 
-    from foundation_lab.analytics.run_tables.description import Kind
+    from foundation_lab.analytics.description import Kind
     from foundation_lab.analytics.run_tables.summary import Summary
     from foundation_lab.reporting.findings.evidence import Evidence
     from foundation_lab.reporting.findings.wording import Answer

@@ -3,7 +3,7 @@
 import numpy as np
 import pytest
 
-from foundation_lab.analytics.run_tables.requests import idle
+from foundation_lab.analytics.streams.account import idle
 from foundation_lab.experiments.comparison.verdicts import (
     TimeSeries,
     final_success,

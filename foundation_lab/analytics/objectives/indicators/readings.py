@@ -24,7 +24,7 @@ from foundation_lab.analytics.objectives.indicators.subjects import (
 )
 from foundation_lab.analytics.objectives.indicators.waiters import NOT_GRANTED, too_few_granted
 from foundation_lab.analytics.objectives.judge import Reading, is_within
-from foundation_lab.analytics.run_tables.requests import Account, Client, idle
+from foundation_lab.analytics.streams.account import Account, Client, idle
 from foundation_lab.analytics.streams.latency import Latency, known_figures
 from foundation_lab.analytics.streams.ledger import items_of
 from foundation_lab.analytics.usage.statistics import OF_POOLS

@@ -4,9 +4,9 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Final
 
+from foundation_lab.analytics.description import Column, Table
 from foundation_lab.analytics.objectives.slos.error_budget import budget_of
 from foundation_lab.analytics.objectives.slos.table import notes_on_splits
-from foundation_lab.analytics.run_tables.description import Column, Table
 from foundation_lab.analytics.run_tables.summary import lazy_summary
 from foundation_lab.prose import plain, sentences
 

@@ -6,7 +6,7 @@ from typing import ClassVar
 
 import polars as pl
 
-from foundation_lab.analytics.run_tables.description import Description, Seconds, Share
+from foundation_lab.analytics.description import Description, Seconds, Share
 from foundation_lab.analytics.run_tables.measures import (
     Others,
     ServiceSummary,

@@ -13,7 +13,7 @@ import numpy as np
 from msgspec import UNSET, UnsetType
 from msgspec.structs import force_setattr
 
-from foundation_lab.analytics.run_tables.description import Description, Share, Time
+from foundation_lab.analytics.description import Description, Share, Time
 from foundation_lab.analytics.streams.latency import (
     Latency,
     known_figures,
