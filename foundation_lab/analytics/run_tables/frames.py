@@ -7,9 +7,9 @@ from typing import TYPE_CHECKING, Any, Final, cast
 
 import polars as pl
 
+from foundation_lab.analytics import description
 from foundation_lab.analytics.display import About, described
 from foundation_lab.analytics.objectives.verdicts import Verdict, objectives
-from foundation_lab.analytics.run_tables import description
 from foundation_lab.analytics.run_tables.catalogue import PLAIN_SOURCES, source_of
 from foundation_lab.analytics.run_tables.periods import Period, periods_by_fault
 from foundation_lab.analytics.run_tables.protocols import Protocol, protocols
