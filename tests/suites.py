@@ -34,7 +34,7 @@ SUITES = {
     "analysis": (
         "tests/alerting",
         "tests/analytics",
-        "tests/presentation",
+        "tests/documents",
         "tests/recording",
         "tests/reporting",
         "tests/tables",
