@@ -17,10 +17,10 @@ from foundation_lab.recording.calls import callers_of
 from foundation_lab.telemetry.events import model, retry
 
 if TYPE_CHECKING:
-    from foundation_lab.recording.recording import Recording
+    from foundation_lab.recording.events import Events
 
 
-def of_retries(recording: Recording) -> pl.DataFrame:
+def of_retries(recording: Events) -> pl.DataFrame:
     """Return the `event`, `stage`, `start` and end `time` of each backoff of a `Retry`.
 
     The column `call` has the `sequence` of an attempt beside it.
@@ -37,7 +37,7 @@ def of_retries(recording: Recording) -> pl.DataFrame:
     )
 
 
-def of_model_calls(recording: Recording) -> pl.DataFrame:
+def of_model_calls(recording: Events) -> pl.DataFrame:
     """Return the backoffs of a language model's client, unless they are those of a `Retry`."""
     caller = ["correlation_id", "service_id", "agent_id"]
     columns = ["sequence", "time", "duration", "attempt", *caller]
@@ -57,7 +57,7 @@ def of_model_calls(recording: Recording) -> pl.DataFrame:
     )
 
 
-def backoffs_within(recording: Recording, calls: pl.DataFrame) -> pl.DataFrame:
+def backoffs_within(recording: Events, calls: pl.DataFrame) -> pl.DataFrame:
     """Return the backoffs within some calls as further calls, with negative `sequence` numbers.
 
     A backoff ends with its `parent` at the latest, since a timeout may cut it short.

@@ -15,7 +15,7 @@ from foundation_lab.telemetry import events
 from foundation_lab.telemetry.event import catalogue, missing_field
 
 if TYPE_CHECKING:
-    from foundation_lab.recording.recording import Recording
+    from foundation_lab.recording.events import Events
     from foundation_lab.telemetry.call_parts import CallPart, Role
 
 _FORMER_PARTS: Final = {
@@ -29,7 +29,7 @@ _FORMER_PARTS: Final = {
 """The parts that events had in an earlier revision only, by that revision."""
 
 
-def call_parts(recording: Recording) -> dict[str, CallPart]:
+def call_parts(recording: Events) -> dict[str, CallPart]:
     """Return the part of each event that occurs in a simulated recording and has one.
 
     Raises:
@@ -45,20 +45,20 @@ def call_parts(recording: Recording) -> dict[str, CallPart]:
     return parts
 
 
-def kinds_with_role(recording: Recording | None, *roles: Role) -> list[str]:
+def kinds_with_role(recording: Events | None, *roles: Role) -> list[str]:
     """Return the kinds of calls with one of the roles, in a recording or in the catalogue."""
     parts = catalogue.call_parts() if recording is None else _declared(recording)
     role_of = {part.kind.name: part.kind.role for part in parts.values()}
     return sorted(kind for kind, role in role_of.items() if role in roles)
 
 
-def has_role(role: Role, recording: Recording | None = None) -> pl.Expr:
+def has_role(role: Role, recording: Events | None = None) -> pl.Expr:
     """Return whether the kind of a call has a role, in a recording or in the catalogue."""
     kinds = kinds_with_role(recording, role)
     return pl.col("kind").cast(pl.String).is_in(kinds).fill_null(value=False)
 
 
-def ends_of_waits(recording: Recording) -> list[str]:
+def ends_of_waits(recording: Events) -> list[str]:
     """Return the recorded events whose field `wait` has the time of a call in a limiter's queue."""
     parts = catalogue.call_parts() | _declared(recording)
     return [
@@ -71,7 +71,7 @@ def ends_of_waits(recording: Recording) -> list[str]:
     ]
 
 
-def _declared(recording: Recording) -> dict[str, CallPart]:
+def _declared(recording: Events) -> dict[str, CallPart]:
     """Return the parts of events at the revision of a recording; its own come last."""
     revision, tables = recording.facts.events_revision, recording.tables
     stored = {name: each.call_part for name, each in tables.items() if each.call_part is not None}

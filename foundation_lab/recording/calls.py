@@ -26,7 +26,7 @@ from foundation_lab.telemetry.pattern import StoredName
 if TYPE_CHECKING:
     from collections.abc import Iterator, Mapping, Sequence
 
-    from foundation_lab.recording.recording import Recording
+    from foundation_lab.recording.events import Events
     from foundation_lab.telemetry.call_parts import CallPart
 
 
@@ -56,7 +56,7 @@ _FROM_EVENT: Final = {name: SCHEMA[name] for name in SCHEMA if name not in {"cli
 _NUMBERS: Final = ("sequence", "start", "time", "duration")
 _LABELS: Final = ("service", "kind", "outcome")
 _COMPACT: Final = [*_NUMBERS, *_LABELS, "correlation_id", "parent"]
-_COMPACT_CALLS: Final[WeakKeyDictionary[Recording, pl.DataFrame]] = WeakKeyDictionary()
+_COMPACT_CALLS: Final[WeakKeyDictionary[Events, pl.DataFrame]] = WeakKeyDictionary()
 
 _OUTCOME_OF_ERROR: Final = {
     name: each.outcome
@@ -83,7 +83,7 @@ _ALWAYS_FREE: Final = 100e6
 """For fewer bytes, the system is not asked."""
 
 
-def calls_of(recording: Recording, all_of: dict[str, CallPart] | None = None) -> pl.DataFrame:
+def calls_of(recording: Events, all_of: dict[str, CallPart] | None = None) -> pl.DataFrame:
     """Return the calls of a recording; see `Recording.calls`.
 
     Given `all_of` some events, return their calls, including those that passed a gate at once.
@@ -108,19 +108,19 @@ def calls_of(recording: Recording, all_of: dict[str, CallPart] | None = None) ->
     return calls.hstack([clients_of(recording, calls)])[[*SCHEMA]]
 
 
-def has_calls(recording: Recording) -> bool:
+def has_calls(recording: Events) -> bool:
     """Return whether `Recording.calls` has a row. A finished request shows that at no cost."""
     return _FINISHED in recording.counts or not recording.calls.is_empty()
 
 
-def may_have_operations(recording: Recording) -> bool:
+def may_have_operations(recording: Events) -> bool:
     """Return False if no call has an `operation`, without building `Recording.calls`."""
     return bool(_imported(recording)) or any(
         rows["operation"].count() for rows in _stated_operations(recording)
     )
 
 
-def operations_of(recording: Recording) -> pl.DataFrame:
+def operations_of(recording: Events) -> pl.DataFrame:
     """Return `sequence` and `operation` of the calls that have one, without building all calls.
 
     It may include calls that passed a gate at once, which `Recording.calls` leaves out.
@@ -131,7 +131,7 @@ def operations_of(recording: Recording) -> pl.DataFrame:
     return pl.concat([none, *_stated_operations(recording)], rechunk=True).drop_nulls()
 
 
-def compact_calls(recording: Recording, *, keep: bool = True) -> pl.DataFrame:
+def compact_calls(recording: Events, *, keep: bool = True) -> pl.DataFrame:
     """Return the rows of `Recording.calls` in a third of the memory, for statistics.
 
     There is no client, operation, attempt or error. The labels may be categorical, and
@@ -153,12 +153,12 @@ def compact_calls(recording: Recording, *, keep: bool = True) -> pl.DataFrame:
     return calls
 
 
-def forget_compact_calls(recording: Recording) -> None:
+def forget_compact_calls(recording: Events) -> None:
     """Free the `compact_calls`, before `Recording.calls` replaces them."""
     _COMPACT_CALLS.pop(recording, None)
 
 
-def clients_of(recording: Recording, calls: pl.DataFrame, dtype: Any = pl.String) -> pl.Series:
+def clients_of(recording: Events, calls: pl.DataFrame, dtype: Any = pl.String) -> pl.Series:
     """Return the client of the request that each simulated call belongs to, or null."""
     started = recording.frame(
         StoredName(_STARTED), ["sequence", "correlation_id", "client"]
@@ -166,7 +166,7 @@ def clients_of(recording: Recording, calls: pl.DataFrame, dtype: Any = pl.String
     return started["client"].cast(dtype)[first_with_same_id(recording, calls, started)]
 
 
-def first_with_same_id(recording: Recording, rows: pl.DataFrame, others: pl.DataFrame) -> pl.Series:
+def first_with_same_id(recording: Events, rows: pl.DataFrame, others: pl.DataFrame) -> pl.Series:
     """Return for each row the index of the first of `others` with its correlation id, or null.
 
     Both frames have the `sequence` and the `correlation_id` of events of the recording.
@@ -180,7 +180,7 @@ def first_with_same_id(recording: Recording, rows: pl.DataFrame, others: pl.Data
     return rows.select(key).join(firsts, on=key, how="left", maintain_order="left")["index"]
 
 
-def calls_without_clients(recording: Recording) -> pl.DataFrame:
+def calls_without_clients(recording: Events) -> pl.DataFrame:
     """Return the `compact_calls` of services; only a `parent` that is among them is reliable.
 
     If no service can contain a call of another, this skips the costly search for parents.
@@ -195,7 +195,7 @@ def calls_without_clients(recording: Recording) -> pl.DataFrame:
     return calls.with_columns(parent=pl.lit(None, pl.Int64))
 
 
-def callers_of(recording: Recording, work: pl.DataFrame, calls: pl.DataFrame) -> pl.DataFrame:
+def callers_of(recording: Events, work: pl.DataFrame, calls: pl.DataFrame) -> pl.DataFrame:
     """Return the `parent` of work that is no call: the innermost one of its request at the time.
 
     `work` has a `sequence`, a `correlation_id`, a `start`, and the event that `opened` it.
@@ -214,7 +214,7 @@ def callers_of(recording: Recording, work: pl.DataFrame, calls: pl.DataFrame) ->
     return innermost_first.unique("sequence", keep="first").select("sequence", "parent")
 
 
-def lazy_calls_of(recording: Recording) -> pl.LazyFrame:
+def lazy_calls_of(recording: Events) -> pl.LazyFrame:
     """Return the calls of a recording; see `Recording.lazy_calls`."""
     frames = []
     untraced = {name: pl.lit(None, dtype) for name, dtype in ROOT_COLUMNS.items()}
@@ -229,7 +229,7 @@ def lazy_calls_of(recording: Recording) -> pl.LazyFrame:
     return frames[0] if len(frames) == 1 else frames[0].merge_sorted(frames[1], "sequence")
 
 
-def requests_of(recording: Recording) -> pl.DataFrame:
+def requests_of(recording: Events) -> pl.DataFrame:
     """Return the requests of a recording; see `Recording.requests`."""
     if (requests := _outermost_requests(recording)) is not None:
         return requests
@@ -277,7 +277,7 @@ def incoming_among(rows: pl.DataFrame) -> pl.DataFrame:
 
 
 def finished_requests(
-    recording: Recording, columns: Sequence[str], by: str | None = None
+    recording: Events, columns: Sequence[str], by: str | None = None
 ) -> pl.DataFrame:
     """Return columns of the events that end requests, without loading the calls.
 
@@ -295,7 +295,7 @@ def finished_requests(
     return rows.filter(is_kept).select(columns)
 
 
-def work_on_messages(recording: Recording) -> pl.Expr | None:
+def work_on_messages(recording: Events) -> pl.Expr | None:
     """Return which events ``request.finished`` are the work of consumers; ``None`` if none is.
 
     An import gives that name to every outermost span. The result reads `service` and `kind`.
@@ -320,7 +320,7 @@ def has_consumers(calls: pl.DataFrame) -> bool:
     return calls.schema.get("kind") == pl.String and "consumer" in calls["kind"]
 
 
-def imported_calls(recording: Recording) -> int:
+def imported_calls(recording: Events) -> int:
     """Return the number of calls that were imported."""
     return sum(recording.counts[name] for name in _imported(recording))
 
@@ -328,7 +328,7 @@ def imported_calls(recording: Recording) -> int:
 # -- Private ---------------------------------------------------------------------------------------
 
 
-def _stated_operations(recording: Recording) -> Iterator[pl.DataFrame]:
+def _stated_operations(recording: Events) -> Iterator[pl.DataFrame]:
     """Yield `sequence` and `operation` for each kind of event that completes calls and has both."""
     for name, part in call_parts(recording).items():
         field = part.fields.get("operation", "operation")
@@ -359,7 +359,7 @@ def _is_work_on_messages(calls: pl.DataFrame) -> pl.Expr:
     return (is_work & has_requests).fill_null(value=False)
 
 
-def _outermost_requests(recording: Recording) -> pl.DataFrame | None:
+def _outermost_requests(recording: Events) -> pl.DataFrame | None:
     """Return the rows of `calls` for the requests of clients, from their own two events alone.
 
     Following the causes of all events takes ten times as long. That is not needed if each request
@@ -393,7 +393,7 @@ def _outermost_requests(recording: Recording) -> pl.DataFrame | None:
     ).select(*SCHEMA)
 
 
-def _begin_their_ids(events: pl.DataFrame, recording: Recording) -> bool:
+def _begin_their_ids(events: pl.DataFrame, recording: Events) -> bool:
     """Return whether each event has a correlation id that neither its cause nor another has."""
     firsts = first_with_same_id(recording, events, events)
     if not firsts.eq_missing(pl.int_range(len(events), eager=True)).all():
@@ -409,9 +409,7 @@ def _begin_their_ids(events: pl.DataFrame, recording: Recording) -> bool:
     )
 
 
-def _with_spans(
-    recording: Recording, calls: pl.DataFrame, parts: dict[str, CallPart]
-) -> pl.DataFrame:
+def _with_spans(recording: Events, calls: pl.DataFrame, parts: dict[str, CallPart]) -> pl.DataFrame:
     """Add each call's `parent`, and extend it back to its start event and any wait before that."""
     parents, opened, waited = spans_of(recording, calls, parts)
     wait = waited.fill_null(0)
@@ -420,7 +418,7 @@ def _with_spans(
     return calls.with_columns(start=start, duration=duration, parent=parents)
 
 
-def _compact_batches(recording: Recording, parts: dict[str, CallPart]) -> Iterator[pl.DataFrame]:
+def _compact_batches(recording: Events, parts: dict[str, CallPart]) -> Iterator[pl.DataFrame]:
     """Yield the `compact_calls` of each event in batches, without parents."""
     label = pl.Categorical(pl.Categories(__name__))  # leaves the user's global categories alone
     schema: dict[str, Any] = {name: SCHEMA[name] for name in _NUMBERS}
@@ -437,7 +435,7 @@ def _compact_batches(recording: Recording, parts: dict[str, CallPart]) -> Iterat
 
 
 def _completed_by(
-    recording: Recording, event: str, part: CallPart, schema: Mapping[str, Any] = _FROM_EVENT
+    recording: Events, event: str, part: CallPart, schema: Mapping[str, Any] = _FROM_EVENT
 ) -> Iterator[pl.DataFrame]:
     """Yield the calls that the events of one name completed, in batches."""
     known = {"time", "correlation_id", *recording.schema(event)}
@@ -505,7 +503,7 @@ def _traced(calls: pl.DataFrame, part: CallPart) -> pl.DataFrame:
     return calls
 
 
-def _imported(recording: Recording) -> list[str]:
+def _imported(recording: Events) -> list[str]:
     """Return the events that are imported calls; they know their start and their parent."""
     names = (name for name in IMPORTED if name in recording.counts)
     return [name for name in names if recording.schema(name).keys() >= {"start", "kind", "parent"}]
@@ -529,7 +527,7 @@ def _typed() -> list[pl.Expr]:
 # -- Requests that are still open ------------------------------------------------------------------
 
 
-def open_requests(recording: Recording) -> pl.DataFrame:
+def open_requests(recording: Events) -> pl.DataFrame:
     """Return the open requests; see `Recording.open_requests`."""
     ended = recording.lazy_frame(StoredName("foundation.request.finished")).select("correlation_id")
     started = (

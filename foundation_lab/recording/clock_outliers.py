@@ -13,7 +13,7 @@ import polars as pl
 from foundation_lab.recording.calls import IMPORTED
 
 if TYPE_CHECKING:
-    from foundation_lab.recording.recording import Recording
+    from foundation_lab.recording.events import Events
 
 _MOST: Final = 0.02
 """The largest share of outliers on each side; more calls are a period of their own."""
@@ -39,7 +39,7 @@ class ClockOutliers(NamedTuple):
     start: float
     end: float
 
-    def text(self, recording: Recording) -> str:
+    def text(self, recording: Events) -> str:
         """Return a sentence without its full stop."""
         clock = recording.clock
         period = f"{clock.text(self.start, date=True)} to {clock.text(self.end, date=True)}"
@@ -47,7 +47,7 @@ class ClockOutliers(NamedTuple):
         return f"{lie} far outside the time of all others, {period} {clock.zone}".rstrip()
 
 
-def clock_outliers_of(recording: Recording) -> ClockOutliers | None:
+def clock_outliers_of(recording: Events) -> ClockOutliers | None:
     """Return the outliers of an import, if it has any; no column is loaded whole."""
     first, last = recording._extent
     if not recording.facts.files or last - first < _SHORTEST:

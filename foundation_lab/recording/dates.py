@@ -15,7 +15,7 @@ if TYPE_CHECKING:
 
     import pandas as pd
 
-    from foundation_lab.recording.recording import Recording
+    from foundation_lab.recording.events import Events
     from foundation_lab.units.clock import Clock
 
 Frame = TypeVar("Frame")
@@ -45,7 +45,7 @@ def dated(given: Frame, clock: Clock, columns: Sequence[str]) -> Frame:
     return result
 
 
-def indexed(calls: pl.DataFrame, recording: Recording) -> pd.DataFrame:
+def indexed(calls: pl.DataFrame, recording: Events) -> pd.DataFrame:
     """Return calls for pandas, with dates or else timedeltas; see `Recording.to_pandas`."""
     clock, (since, until) = recording.clock, recording._extent
     year = 1970 if clock.start is None else clock.start.year

@@ -11,7 +11,7 @@ from foundation_lab.telemetry.event import catalogue
 from foundation_lab.telemetry.pattern import StoredName
 
 if TYPE_CHECKING:
-    from foundation_lab.recording.recording import Recording
+    from foundation_lab.recording.events import Events
 
 _DROPPED: Final = "mabeam.coordination.message_dropped"
 _IS_UNREAD: Final = pl.col("reason") == "session_over"
@@ -67,7 +67,7 @@ class Difference(msgspec.Struct, frozen=True):
         return "\n".join(lines)
 
 
-def first_difference(left: Recording, right: Recording) -> Difference | None:
+def first_difference(left: Events, right: Events) -> Difference | None:
     """Return the first event that differs between two recordings, or ``None``.
 
     The own fields of events with wall-clock data are not compared. If an earlier version made one
@@ -82,7 +82,7 @@ def first_difference(left: Recording, right: Recording) -> Difference | None:
     return _first_difference(left, right, tolerance=0)
 
 
-def _first_difference(left: Recording, right: Recording, tolerance: float) -> Difference | None:
+def _first_difference(left: Events, right: Events, tolerance: float) -> Difference | None:
     if left.digest == right.digest:
         return None
     one, two = _Compared(left, right), _Compared(right, left)
@@ -102,7 +102,7 @@ def _first_difference(left: Recording, right: Recording, tolerance: float) -> Di
     return Difference((a or b)["sequence"], first, second, tuple(differing))
 
 
-def is_repeat(recorded: Recording, fresh: Recording) -> bool:
+def is_repeat(recorded: Events, fresh: Events) -> bool:
     """Return whether a new run has all events of a recorded one, apart from rounding."""
     if recorded.digest == fresh.digest:
         return True
@@ -110,7 +110,7 @@ def is_repeat(recorded: Recording, fresh: Recording) -> bool:
     return difference is None or (difference.left is None and recorded.facts.status != "complete")
 
 
-def note_on(recorded: Recording, fresh: Recording, difference: Difference | None) -> str | None:
+def note_on(recorded: Events, fresh: Events, difference: Difference | None) -> str | None:
     """Return what rounding and versions mean for the comparison of a run with its repetition."""
     of_versions = version_note(recorded, fresh, difference)
     larger = None if difference is None else _first_difference(recorded, fresh, _ROUNDING)
@@ -125,9 +125,7 @@ def note_on(recorded: Recording, fresh: Recording, difference: Difference | None
     return note if of_versions is None else f"{note}; {of_versions}"
 
 
-def version_note(
-    recorded: Recording, fresh: Recording, difference: Difference | None
-) -> str | None:
+def version_note(recorded: Events, fresh: Events, difference: Difference | None) -> str | None:
     """Return what a change of version means for the comparison of a run with its repetition."""
     if _is_earlier(recorded, fresh) and recorded.digest != fresh.digest:
         if difference is not None:
@@ -148,13 +146,13 @@ def version_note(
     )
 
 
-def _is_earlier(recording: Recording, than: Recording) -> bool:
+def _is_earlier(recording: Events, than: Events) -> bool:
     """Return whether a run was recorded by a version that emitted fewer events than another's."""
     facts = recording.facts
     return facts.events_revision < than.facts.events_revision and not facts.files
 
 
-def _added_events(recorded: Recording, fresh: Recording) -> dict[str, int]:
+def _added_events(recorded: Events, fresh: Events) -> dict[str, int]:
     """Return the events of a run that the version of `recorded` did not emit, with revisions."""
     classes = {name: catalogue.get(name) for name in fresh.counts if name not in recorded.counts}
     return {
@@ -164,7 +162,7 @@ def _added_events(recorded: Recording, fresh: Recording) -> dict[str, int]:
     }
 
 
-def _without_additions(recorded: Recording, fresh: Recording) -> pl.DataFrame:
+def _without_additions(recorded: Events, fresh: Events) -> pl.DataFrame:
     """Return the `events` of a run without those that the version of `recorded` did not emit."""
     is_added = pl.col("event").is_in(list(_added_events(recorded, fresh)))
     if recorded.facts.events_revision == 0:
@@ -176,7 +174,7 @@ def _without_additions(recorded: Recording, fresh: Recording) -> pl.DataFrame:
     return fresh.events.filter(~is_added)
 
 
-def _left_out(recorded: Recording, fresh: Recording) -> str:
+def _left_out(recorded: Events, fresh: Events) -> str:
     """Return in words what is not compared, with the added events by revision."""
     by_revision: dict[int, list[str]] = {}
     for name, revision in _added_events(recorded, fresh).items():
@@ -187,7 +185,7 @@ def _left_out(recorded: Recording, fresh: Recording) -> str:
     return text + "".join(f", nor were the events of a later release{each}" for each in later)
 
 
-def _changed_counts(recorded: Recording, fresh: Recording) -> str:
+def _changed_counts(recorded: Events, fresh: Events) -> str:
     """Return in words which compared events a complete run emits more or less often today."""
     if recorded.facts.status != "complete":
         return ""
@@ -206,7 +204,7 @@ def _changed_counts(recorded: Recording, fresh: Recording) -> str:
 class _Compared:
     """What is compared of a recording; the column `_PLACE` numbers these events from 0."""
 
-    def __init__(self, recording: Recording, other: Recording) -> None:
+    def __init__(self, recording: Events, other: Events) -> None:
         self._recording, self._other = recording, other
         self._is_later = _is_earlier(other, recording)
         self._of_two_versions = self._is_later or _is_earlier(recording, other)

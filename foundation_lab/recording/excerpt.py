@@ -19,7 +19,7 @@ from foundation_lab.telemetry.pattern import StoredName
 if TYPE_CHECKING:
     from collections.abc import Sequence
 
-    from foundation_lab.recording.recording import Recording
+    from foundation_lab.recording.events import AnyRun, Events
     from foundation_lab.recording.traces.trees import Numbers
 
 _REPLICA: Final = "foundation.replica.started"
@@ -32,12 +32,12 @@ LONGEST_TRACE: Final = 300
 _GOLDEN: Final = 0.6180339887498949
 """Its multiples spread evenly, so a sample is in step with no periodic pattern of requests."""
 
-_WHOLE_RUNS: Final[WeakKeyDictionary[Recording, Recording]] = WeakKeyDictionary()
+_WHOLE_RUNS: Final[WeakKeyDictionary[Events, Events]] = WeakKeyDictionary()
 
 
 def excerpt(
-    recording: Recording, correlation_ids: pl.Series, sequences: pl.Series | None = None
-) -> Recording:
+    recording: AnyRun, correlation_ids: pl.Series, sequences: pl.Series | None = None
+) -> AnyRun:
     """Return the events with these correlation ids, numbered from 0; other causes become null.
 
     The starts of replicas are kept, too: they say which service a replica belongs to. So
@@ -55,7 +55,7 @@ def excerpt(
     return type(recording)([_Excerpt(recording, spine)], _of_a_part(recording.facts, spine))
 
 
-def of_events(recording: Recording, sequences: Numbers) -> Recording:
+def of_events(recording: AnyRun, sequences: Numbers) -> AnyRun:
     """Return some events as `excerpt` does, given their numbers in ascending order."""
     if (rows := recording._in_memory) is not None:
         spine = rows.spine(rows=sequences)
@@ -65,7 +65,7 @@ def of_events(recording: Recording, sequences: Numbers) -> Recording:
     return type(recording)([_Excerpt(recording, spine)], _of_a_part(recording.facts, spine))
 
 
-def sequences_in_whole(part: Recording) -> pl.Series:
+def sequences_in_whole(part: Events) -> pl.Series:
     """Return the `sequence` that each event of an `excerpt` has in the whole recording."""
     (rows,) = part._parts
     return cast("_Excerpt", rows)._kept
@@ -76,7 +76,7 @@ def is_in_sample(number: pl.Expr, share: float) -> pl.Expr:
     return number * _GOLDEN % 1 < share
 
 
-def between(recording: Recording, start: float, end: float, share: float = 1) -> Recording:
+def between(recording: AnyRun, start: float, end: float, share: float = 1) -> AnyRun:
     """Return the events of a period of an import, with a share of its requests."""
     time, trace, event = pl.col("time"), pl.col("correlation_id"), pl.col("event")
     sequence = pl.col("sequence")
@@ -106,8 +106,8 @@ def between(recording: Recording, start: float, end: float, share: float = 1) ->
 
 
 def with_events(
-    recording: Recording, spine: pl.DataFrame, start: float, end: float, share: float = 1
-) -> Recording:
+    recording: AnyRun, spine: pl.DataFrame, start: float, end: float, share: float = 1
+) -> AnyRun:
     """Return some rows of `Recording.events` as the recording of a period."""
     if _REPLICA in recording.counts:
         earlier = recording.lazy().filter(pl.col("time") < start, event=_REPLICA)
@@ -132,12 +132,12 @@ def with_events(
     return part
 
 
-def whole_run(recording: Recording) -> Recording:
+def whole_run(recording: Events) -> Events:
     """Return the simulated run of which a recording is a period; otherwise the recording."""
     return _WHOLE_RUNS.get(recording, recording)
 
 
-def copy_of(recording: Recording) -> Recording:
+def copy_of(recording: AnyRun) -> AnyRun:
     """Return a shallow copy, which is a period of the same run if the original is one."""
     duplicate = copy(recording)
     if recording in _WHOLE_RUNS:
@@ -154,7 +154,7 @@ def _of_a_part(facts: Facts, spine: pl.DataFrame) -> Facts:
 class _Excerpt:
     """A `Part` with some rows of a recording; each table is read on its first use."""
 
-    def __init__(self, whole: Recording, spine: pl.DataFrame) -> None:
+    def __init__(self, whole: Events, spine: pl.DataFrame) -> None:
         self._whole = whole
         self._kept = spine["sequence"]
         self._spine = spine.with_columns(self._new(spine["cause"]), sequence=pl.int_range(pl.len()))

@@ -14,7 +14,7 @@ from foundation_lab.recording.storage.columnwise import empty
 if TYPE_CHECKING:
     from collections.abc import Sequence
 
-    from foundation_lab.recording.recording import Recording
+    from foundation_lab.recording.events import Events
 
 _SPAN = {"start": pl.Float64, "end": pl.Float64, "duration": pl.Float64, "open": pl.Boolean}
 
@@ -50,7 +50,7 @@ def paired(
     )
 
 
-def fault_spans(run: Recording | Backdrop) -> pl.DataFrame:
+def fault_spans(run: Events | Backdrop) -> pl.DataFrame:
     """Return the spans of active faults, one row per occurrence.
 
     Returns:

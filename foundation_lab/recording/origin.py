@@ -17,6 +17,7 @@ if TYPE_CHECKING:
 
     import polars as pl
 
+    from foundation_lab.recording.events import AnyRun, Events
     from foundation_lab.recording.recording import Recording
 
 
@@ -62,21 +63,21 @@ class Redeclaring(Protocol):
         """Return the model with a further condition."""
 
 
-_MODELS: Final[WeakKeyDictionary[Recording, Repeatable]] = WeakKeyDictionary()
+_MODELS: Final[WeakKeyDictionary[Events, Repeatable]] = WeakKeyDictionary()
 
 
-def model_of(recording: Recording) -> Repeatable | None:
+def model_of(recording: Events) -> Repeatable | None:
     """Return the model that made a recording in this process, if it can be run again."""
     return _MODELS.get(recording)
 
 
-def made_by(model: Repeatable, recording: Recording) -> Recording:
+def made_by(model: Repeatable, recording: AnyRun) -> AnyRun:
     """Note the model of a recording, and return the recording."""
     _MODELS[recording] = model
     return recording
 
 
-def obstacle_to_other_seeds(recording: Recording) -> str | None:
+def obstacle_to_other_seeds(recording: Events) -> str | None:
     """Return why a run cannot be rerun with other seeds and what to do, or ``None`` if it can.
 
     The text continues a sentence that begins with "the recording".
@@ -98,7 +99,7 @@ def obstacle_to_other_seeds(recording: Recording) -> str | None:
     return obstacle_to_redeclaring(recording)
 
 
-def obstacle_to_redeclaring(recording: Recording) -> str | None:
+def obstacle_to_redeclaring(recording: Events) -> str | None:
     """Return why a rerun would lack the declared failures, in the form of the function above."""
     declared, model = recording.facts.failures, model_of(recording)
     if declared is None or not declared.is_applied:

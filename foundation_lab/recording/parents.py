@@ -40,7 +40,7 @@ from foundation_lab.units.instants import passed
 if TYPE_CHECKING:
     from collections.abc import Iterator
 
-    from foundation_lab.recording.recording import Recording
+    from foundation_lab.recording.events import Events
     from foundation_lab.telemetry.call_parts import CallPart
 
     Numbers = np.ndarray[Any, Any]
@@ -54,7 +54,7 @@ Smaller waves are left to the loop in `_matched`. The value affects only speed, 
 """
 
 
-def spans_of(recording: Recording, calls: pl.DataFrame, parts: dict[str, CallPart]) -> pl.DataFrame:
+def spans_of(recording: Events, calls: pl.DataFrame, parts: dict[str, CallPart]) -> pl.DataFrame:
     """Return the `parent` of each call, when its start event `opened` it, and how long it `waited`.
 
     The parent is a `sequence`; null if there is none or it has not ended. The other two are null
@@ -89,7 +89,7 @@ def spans_of(recording: Recording, calls: pl.DataFrame, parts: dict[str, CallPar
 
 
 def enclosing_brackets(
-    recording: Recording, events: pl.Series, parts: dict[str, CallPart]
+    recording: Events, events: pl.Series, parts: dict[str, CallPart]
 ) -> pl.DataFrame:
     """Return the calls around some events and around all starts, even calls that have not ended.
 
@@ -114,7 +114,7 @@ def enclosing_brackets(
     return pl.DataFrame(columns)
 
 
-def causes_of(recording: Recording) -> Numbers:
+def causes_of(recording: Events) -> Numbers:
     """Return the cause of each event, or -1. An extra last entry makes -1 its own cause."""
     size = len(recording) + 1
     causes: Numbers = np.full(size, _NONE, dtype=np.int32 if size < 2**31 else np.int64)
@@ -162,7 +162,7 @@ def enclosing_calls(calls: pl.DataFrame) -> pl.Series:
 # -- Private ---------------------------------------------------------------------------------------
 
 
-def _marks(recording: Recording, calls: pl.Series, parts: dict[str, CallPart]) -> pl.DataFrame:
+def _marks(recording: Events, calls: pl.Series, parts: dict[str, CallPart]) -> pl.DataFrame:
     """Return the events that have a part in a call.
 
     `part` is the position of the event in `parts`, and `before` the row of the nearest such event
@@ -188,15 +188,13 @@ def _marks(recording: Recording, calls: pl.Series, parts: dict[str, CallPart]) -
     return pl.DataFrame({"sequence": or_null(marks), **columns})
 
 
-def _times(recording: Recording) -> pl.Series:
+def _times(recording: Events) -> pl.Series:
     if (rows := recording._in_memory) is not None:
         return pl.Series(rows.times)
     return pl.concat(recording.batches(columns=["time"])).to_series()
 
 
-def _field_of_marks(
-    recording: Recording, marks: pl.DataFrame, fields: dict[str, str]
-) -> pl.DataFrame:
+def _field_of_marks(recording: Events, marks: pl.DataFrame, fields: dict[str, str]) -> pl.DataFrame:
     """Return the `row` in `marks` and the `value` of a field, for each event named in `fields`."""
     found = [empty({"row": pl.Int64, "value": pl.Float64})]
     for name, field in fields.items():
@@ -211,7 +209,7 @@ def _field_of_marks(
 
 
 def _matched(
-    recording: Recording, marks: pl.DataFrame, parts: dict[str, CallPart]
+    recording: Events, marks: pl.DataFrame, parts: dict[str, CallPart]
 ) -> tuple[Numbers, ...]:
     """Return for each row the innermost open span after it, that around its own, its start and end.
 

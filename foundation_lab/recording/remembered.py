@@ -17,7 +17,7 @@ from weakref import WeakKeyDictionary
 if TYPE_CHECKING:
     from collections.abc import Callable, Hashable
 
-    from foundation_lab.recording.recording import Recording
+    from foundation_lab.recording.events import AnyRun, Events
     from foundation_lab.recording.schema import Facts
 
 _Value = TypeVar("_Value")
@@ -26,10 +26,10 @@ _Names = TypeVarTuple("_Names")
 MOST_VALUES: Final = 32
 """A limit on memory, which changes no result. A loop over intervals or streams would fill it."""
 
-_KNOWN: Final[WeakKeyDictionary[Recording, tuple[Facts, dict[Hashable, Any]]]] = WeakKeyDictionary()
+_KNOWN: Final[WeakKeyDictionary[Events, tuple[Facts, dict[Hashable, Any]]]] = WeakKeyDictionary()
 
 
-def remembered(run: Recording, key: Hashable, compute: Callable[[], _Value]) -> _Value:
+def remembered(run: Events, key: Hashable, compute: Callable[[], _Value]) -> _Value:
     """Return the value of a key, computing it unless it is among the most recently used.
 
     The value must not refer to the run, which would then never be freed. It is shared, so never
@@ -44,15 +44,15 @@ def remembered(run: Recording, key: Hashable, compute: Callable[[], _Value]) -> 
 
 
 def once_per_run(
-    function: Callable[[Recording, *_Names], _Value],
-) -> Callable[[Recording, *_Names], _Value]:
+    function: Callable[[AnyRun, *_Names], _Value],
+) -> Callable[[AnyRun, *_Names], _Value]:
     """Decorate a function of a whole run, so that its result is `remembered`.
 
     Further arguments must come from a small fixed set, because all these results count as one.
     """
 
     @wraps(function)
-    def once(run: Recording, *names: *_Names) -> _Value:
+    def once(run: AnyRun, *names: *_Names) -> _Value:
         known: dict[Hashable, _Value] = remembered(run, once_per_run, dict)
         if (function, names) not in known:
             known[function, names] = function(run, *names)
@@ -61,6 +61,6 @@ def once_per_run(
     return once
 
 
-def _known_of(run: Recording) -> dict[Hashable, Any]:
+def _known_of(run: Events) -> dict[Hashable, Any]:
     facts, known = _KNOWN.get(run, (None, {}))
     return known if facts is run.facts else {}

@@ -26,7 +26,7 @@ if TYPE_CHECKING:
 
     import polars as pl
 
-    from foundation_lab.recording.recording import Recording
+    from foundation_lab.recording.events import Events
 
 
 class ReplayClock:
@@ -41,7 +41,7 @@ class ReplayClock:
 class Player:
     """Delivers the events of a recording to the handlers attached to its `telemetry`."""
 
-    def __init__(self, recording: Recording) -> None:
+    def __init__(self, recording: Events) -> None:
         self.clock = ReplayClock()
         self.telemetry = Telemetry(self.clock, sink=None, ids=None)
         self._recording = recording
@@ -68,7 +68,7 @@ class Player:
 
 
 def records(
-    recording: Recording,
+    recording: Events,
     names: Iterable[str] | None = None,
     *,
     since: int = 0,
@@ -99,7 +99,7 @@ def records(
 
 
 def _of(
-    recording: Recording, name: str, since: int, before: int | None, most: int | None
+    recording: Events, name: str, since: int, before: int | None, most: int | None
 ) -> Iterator[Record]:
     rows = _between(recording.frame(StoredName(name)), since, before, most)
     if rows.is_empty():
@@ -143,7 +143,7 @@ def event_factory(
     return lambda values: _typed(cls, zip(attributes, _read(is_json, values), strict=True))
 
 
-def _require_fields(recording: Recording, cls: type[Event], fields: list[str]) -> None:
+def _require_fields(recording: Events, cls: type[Event], fields: list[str]) -> None:
     missing = [
         repr(field.encode_name)
         for field in msgspec.structs.fields(cls)

@@ -17,7 +17,7 @@ from foundation_lab.telemetry.pattern import StoredName
 if TYPE_CHECKING:
     from collections.abc import Sequence
 
-    from foundation_lab.recording.recording import Recording
+    from foundation_lab.recording.events import Events
     from foundation_lab.telemetry.event import Event
 
 
@@ -45,7 +45,7 @@ def merge_spans(spans: pl.DataFrame, by: Sequence[str], gap: float = 0.0) -> pl.
     )
 
 
-def alert_spans(recording: Recording) -> pl.DataFrame:
+def alert_spans(recording: Events) -> pl.DataFrame:
     """Return the spans of firing alerts.
 
     Returns:
@@ -61,7 +61,7 @@ def alert_spans(recording: Recording) -> pl.DataFrame:
     )
 
 
-def down_spans(recording: Recording) -> pl.DataFrame:
+def down_spans(recording: Events) -> pl.DataFrame:
     """Return the spans in which services were stopped or had an outage; spans may overlap.
 
     Returns:
@@ -83,7 +83,7 @@ def down_spans(recording: Recording) -> pl.DataFrame:
     return pl.concat([stopped, outages.select(stopped.columns)])
 
 
-def breaker_spans(recording: Recording) -> pl.DataFrame:
+def breaker_spans(recording: Events) -> pl.DataFrame:
     """Return the states of circuit breakers: service, state, start, end, duration.
 
     A breaker's first span starts with its start event, or with the recording if there is none. Its
@@ -130,18 +130,18 @@ def breaker_spans(recording: Recording) -> pl.DataFrame:
     )
 
 
-def _of_breakers(recording: Recording, event: type) -> pl.DataFrame:
+def _of_breakers(recording: Events, event: type) -> pl.DataFrame:
     rows = recording.frame(event, ["sequence", "time", "service", "kind"])
     return rows.filter(pl.col("kind") == "circuit_breaker")
 
 
-def _state_changes(recording: Recording, event: type, state: str) -> pl.DataFrame:
+def _state_changes(recording: Events, event: type, state: str) -> pl.DataFrame:
     return _of_breakers(recording, event).select(
         "sequence", "time", "service", pl.lit(state).alias("state")
     )
 
 
-def with_service(recording: Recording, event: str, columns: list[str]) -> pl.DataFrame:
+def with_service(recording: Events, event: str, columns: list[str]) -> pl.DataFrame:
     """Return `service`, which names the emitter, and some columns of an event."""
     schema = recording.schema(event)
     subject = next((name for name in SUBJECT_FIELDS if name in schema), None)
@@ -158,7 +158,7 @@ def with_service(recording: Recording, event: str, columns: list[str]) -> pl.Dat
 class Tally:
     """The number of events of a recording by emitter and event name."""
 
-    def __init__(self, recording: Recording) -> None:
+    def __init__(self, recording: Events) -> None:
         self._counts: dict[str, dict[str, int]] = {}
         self._emitters: dict[str, set[str]] = {}
         for service, event, count in recording._tally():
@@ -186,7 +186,7 @@ class Tally:
 # -- Step functions over time ----------------------------------------------------------------------
 
 
-def active_connections(recording: Recording) -> pl.DataFrame:
+def active_connections(recording: Events) -> pl.DataFrame:
     """Return the number of connections in use of each pool, after each change.
 
     It is reset to 0 when a pool stops or is created again.
@@ -217,7 +217,7 @@ def active_connections(recording: Recording) -> pl.DataFrame:
     )
 
 
-def waiting_owners(recording: Recording) -> pl.DataFrame:
+def waiting_owners(recording: Events) -> pl.DataFrame:
     """Return the number of owners that wait for a connection of each pool, after each change.
 
     Waits are recorded when they end, so waits that last until the end of the recording are missing.
@@ -243,7 +243,7 @@ def waiting_owners(recording: Recording) -> pl.DataFrame:
     )
 
 
-def capacities(recording: Recording) -> dict[str, int]:
+def capacities(recording: Events) -> dict[str, int]:
     """Return the largest number of connections of each pool: `size` + `max_overflow`."""
     columns = ["pool_id", "size", "max_overflow"]
     created = recording.frame(events.connection.PoolCreated, columns)

@@ -27,7 +27,7 @@ from foundation_lab.units.values import Formatter
 if TYPE_CHECKING:
     from collections.abc import Sequence
 
-    from foundation_lab.recording.recording import Recording
+    from foundation_lab.recording.events import AnyRun, Events
     from foundation_lab.recording.schema import Facts, TableFacts
     from foundation_lab.recording.storage.parts import Part
 
@@ -58,7 +58,7 @@ def unit_of_clock(run: _Run) -> TimeUnit | None:
     return known_unit(run.counts, run.facts.time_unit)
 
 
-def formatter_of(run: Recording) -> Formatter:
+def formatter_of(run: Events) -> Formatter:
     """Return the formatter for the values and times of a run."""
     return Formatter(run.clock, has_unknown_unit(run))
 
@@ -80,7 +80,7 @@ def has_own_clock(run: _Run) -> bool:
     return run.facts.is_simulated and all(name.startswith(PREFIX) for name in built_in)
 
 
-def with_time_unit(run: Recording, unit: TimeUnit | None) -> Recording:
+def with_time_unit(run: AnyRun, unit: TimeUnit | None) -> AnyRun:
     """Return a recording in seconds. One that is in seconds already is returned as it is."""
     if unit is None or run.facts.time_unit is not None or not has_own_clock(run):
         return run
@@ -99,7 +99,7 @@ def require_time_unit(run: _Run, unit: TimeUnit | None, model: str) -> None:
 class _InSeconds:
     """A `Part` whose times are converted as they are read, so that they are stored only once."""
 
-    def __init__(self, part: Part, unit: TimeUnit, owner: Recording) -> None:
+    def __init__(self, part: Part, unit: TimeUnit, owner: Events) -> None:
         self._part, self._unit, self._owner = part, unit, owner
         self._fields = {name: _durations_in(part, name) for name in part.tables}
         self.tables: dict[str, TableFacts] = {

@@ -19,7 +19,7 @@ from foundation_lab.recording.parents import enclosing_brackets
 from foundation_lab.telemetry.resource_facts import NO_EVENT, SPAN_FIELDS
 
 if TYPE_CHECKING:
-    from foundation_lab.recording.recording import Recording
+    from foundation_lab.recording.events import Events
     from foundation_lab.telemetry.call_parts import CallPart
 
 _OPEN_REQUESTS: Final = {
@@ -31,7 +31,7 @@ _OPEN_REQUESTS: Final = {
 
 
 def with_unfinished_calls(
-    recording: Recording, calls: pl.DataFrame, correlation_ids: pl.Series
+    recording: Events, calls: pl.DataFrame, correlation_ids: pl.Series
 ) -> pl.DataFrame:
     """Add the unfinished calls of some requests to `calls`, as the parents of those within them.
 
@@ -71,7 +71,7 @@ def with_unfinished_calls(
     return pl.concat([finished, unfinished], how="diagonal_relaxed")
 
 
-def _open_at_backends(recording: Recording) -> pl.DataFrame:
+def _open_at_backends(recording: Events) -> pl.DataFrame:
     """Return the requests that backends still had, each with the last event before it."""
     found = [pl.DataFrame(schema=_OPEN_REQUESTS)]
     for facts in recording.facts.resources:

@@ -230,7 +230,7 @@ def test_requests_of_workloads_do_not_need_the_other_calls(send, monkeypatch, tm
     send(sim, Backend(sim, "db", service_time=0.1).request)
     sim.run(until=7)
     loaded = Recording.load(sim.recording.save(tmp_path / "run"))
-    monkeypatch.delattr(Recording, "calls")
+    monkeypatch.setattr(Recording, "calls", None)
     for run in (sim.recording, loaded):
         assert run.requests.height == run.frame(Finished).height
 

@@ -29,7 +29,7 @@ if TYPE_CHECKING:
 
     from foundation_lab.output.reservation import Output
     from foundation_lab.recording.aggregates.summaries import EventSummary, Measured, ServiceSummary
-    from foundation_lab.recording.recording import Recording
+    from foundation_lab.recording.events import Events
     from foundation_lab.recording.schema import Facts, TableFacts
     from foundation_lab.telemetry.event import Event
     from foundation_lab.telemetry.pattern import EventName
@@ -97,7 +97,7 @@ class Aggregates:
         self._digest: str | None = None
 
     @classmethod
-    def of(cls, recording: Recording) -> Aggregates:
+    def of(cls, recording: Events) -> Aggregates:
         """Return the aggregates of a recording."""
         tally = recount(recording)
         events = summaries.summarise(tally)
@@ -378,7 +378,7 @@ AT_ONCE: Final = 2**18
 """The number of events counted at once."""
 
 
-def recount(recording: Recording) -> Tally:
+def recount(recording: Events) -> Tally:
     """Return the tally of a recording."""
     tally = Tally()
     spine = pl.concat(recording.batches(columns=["event", "service"]))
@@ -393,7 +393,7 @@ def recount(recording: Recording) -> Tally:
 
 
 def partial_aggregates(
-    recording: Recording, fields: Mapping[type[Event], Sequence[str]]
+    recording: Events, fields: Mapping[type[Event], Sequence[str]]
 ) -> Aggregates:
     """Aggregate only some fields of some built-in service events."""
     tally, tables, subject = Tally(), recording.tables, "service_id"

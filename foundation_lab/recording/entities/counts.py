@@ -16,11 +16,11 @@ from foundation_lab.telemetry.events.simpy import ProcessChanged
 
 if TYPE_CHECKING:
     from foundation_lab.recording.entities.arrays import Array
-    from foundation_lab.recording.recording import Recording
+    from foundation_lab.recording.events import Events
 
 
 def process_counts(
-    recording: Recording, start: float | None = None, end: float | None = None
+    recording: Events, start: float | None = None, end: float | None = None
 ) -> dict[str, dict[str, int | None]]:
     """Return the `exceptions` and `timer_wins` of each process function in a period.
 

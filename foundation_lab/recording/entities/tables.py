@@ -20,7 +20,7 @@ from foundation_lab.telemetry.events import simpy
 from foundation_lab.telemetry.store_facts import POOL, STAY_FIELDS
 
 if TYPE_CHECKING:
-    from foundation_lab.recording.recording import Recording
+    from foundation_lab.recording.events import AnyRun, Events
 
 T = TypeVar("T")
 
@@ -34,12 +34,12 @@ _CHANGES: Final = (
 )  # fmt: skip
 
 
-def once_per_recording(find: Callable[[Recording], T]) -> Callable[[Recording], T]:
+def once_per_recording(find: Callable[[AnyRun], T]) -> Callable[[AnyRun], T]:
     """Cache a function's result for the lifetime of a recording, which it must not reference."""
-    found: WeakKeyDictionary[Recording, T] = WeakKeyDictionary()
+    found: WeakKeyDictionary[AnyRun, T] = WeakKeyDictionary()
 
     @wraps(find)
-    def cached(recording: Recording) -> T:
+    def cached(recording: AnyRun) -> T:
         if recording not in found:
             found[recording] = find(recording)
         return found[recording]
@@ -47,7 +47,7 @@ def once_per_recording(find: Callable[[Recording], T]) -> Callable[[Recording], 
     return cached
 
 
-def relations_of(recording: Recording) -> EntityFacts:
+def relations_of(recording: Events) -> EntityFacts:
     """Return the `EntityFacts` of a recording, or empty ones if it has none."""
     return recording.facts.entities or EntityFacts()
 
@@ -88,7 +88,7 @@ class Processes(NamedTuple):
 
 
 @once_per_recording
-def processes_of(recording: Recording) -> Processes:
+def processes_of(recording: Events) -> Processes:
     """Return the processes of a recording."""
     columns = ["sequence", "time", "name", "change", "number"]
     events = recording.frame(simpy.ProcessChanged, columns)
@@ -140,7 +140,7 @@ class Requests(NamedTuple):
 
 
 @once_per_recording
-def requests_of(recording: Recording) -> Requests:
+def requests_of(recording: Events) -> Requests:
     """Return the slot requests, gets and puts in a recording."""
     columns = ["time", "resource", "change", "action", "request"]
     events, facts = recording.frame(simpy.ResourceChanged, columns), recording.facts
@@ -200,7 +200,7 @@ class Sleeps(NamedTuple):
     has_occurred: Array
 
 
-def sleeps_of(recording: Recording) -> Sleeps:
+def sleeps_of(recording: Events) -> Sleeps:
     """Return the waits for plain events in a recording."""
     packed = np.frombuffer(relations_of(recording).sleeps).reshape(-1, 5)
     process, start, end, _, has_occurred = packed.T

@@ -17,7 +17,7 @@ from foundation_lab.units.instants import reached
 if TYPE_CHECKING:
     from collections.abc import Iterator
 
-    from foundation_lab.recording.recording import Recording
+    from foundation_lab.recording.events import Events
 
 _MARKED: Final = [
     f"foundation.{name}"
@@ -38,7 +38,7 @@ KEPT: Final = (
 """The columns of calls that a trace keeps as arguments of its events."""
 
 
-def chrome_lines(recording: Recording) -> Iterator[bytes]:
+def chrome_lines(recording: Events) -> Iterator[bytes]:
     """Yield the lines of a file with the calls of a recording."""
     head = msgspec.json.encode({START: recording.facts.start})
     yield b'{"displayTimeUnit":"ms","otherData":%s,"traceEvents":[' % head
@@ -47,7 +47,7 @@ def chrome_lines(recording: Recording) -> Iterator[bytes]:
     yield b"]}"
 
 
-def _events(recording: Recording) -> Iterator[dict[str, Any]]:
+def _events(recording: Events) -> Iterator[dict[str, Any]]:
     """Yield the names of the clients, the calls, and what is marked across all tracks."""
     # A viewer takes the first of several equal events as the outermost one.
     order = pl.col("start"), pl.col("sequence")

@@ -17,7 +17,7 @@ if TYPE_CHECKING:
     from collections.abc import Callable, Iterator
     from pathlib import Path
 
-    from foundation_lab.recording.recording import Recording
+    from foundation_lab.recording.events import Events
     from foundation_lab.units.clock import Moment
 
 MARK: Final = b"foundation_lab."
@@ -27,7 +27,7 @@ MARK: Final = b"foundation_lab."
 @explains_keywords
 @opens_paths
 def write_otlp(
-    recording: Recording,
+    recording: Events,
     path: str | Path,
     *,
     force: bool = False,
@@ -71,7 +71,7 @@ def write_otlp(
 
 @explains_keywords
 @opens_paths
-def write_chrome(recording: Recording, path: str | Path, *, force: bool = False) -> Path:
+def write_chrome(recording: Events, path: str | Path, *, force: bool = False) -> Path:
     """Write the calls of a recording as a Chrome trace, for Perfetto and ``chrome://tracing``.
 
     Open the file at <https://ui.perfetto.dev>. Each client is a process whose tracks hold one
@@ -106,8 +106,8 @@ def origin_of(start: Moment) -> int:
 
 
 def _write(
-    lines: Callable[[Recording], Iterator[bytes]],
-    recording: Recording,
+    lines: Callable[[Events], Iterator[bytes]],
+    recording: Events,
     path: str | Path,
     *,
     force: bool,

@@ -15,7 +15,7 @@ from foundation_lab.units.clock import nanoseconds
 if TYPE_CHECKING:
     from collections.abc import Iterator
 
-    from foundation_lab.recording.recording import Recording
+    from foundation_lab.recording.events import Events
 
 OWN: Final = "foundation_lab."
 """The prefix of the attributes in which exports keep what spans have no field for."""
@@ -43,7 +43,7 @@ _OF_PROCESS: Final = re.compile(r"(service|deployment|k8s|cloud)\.").match
 """Matches the attributes that OpenTelemetry's conventions give to a resource."""
 
 
-def otlp_lines(recording: Recording, origin: int | None = None) -> Iterator[bytes]:
+def otlp_lines(recording: Events, origin: int | None = None) -> Iterator[bytes]:
     """Yield the lines of a file with the calls of a recording that begins at this nanosecond."""
     facts = recording.facts
     keeps_traces = bool(facts.files) and origin is None
@@ -72,7 +72,7 @@ def trace_state_of(rate: float) -> str:
     return "ot=th:" + (f"{threshold:0{THRESHOLD_DIGITS}x}".rstrip("0") or "0")
 
 
-def _with_attributes(recording: Recording) -> pl.DataFrame:
+def _with_attributes(recording: Events) -> pl.DataFrame:
     """Return the calls with their `attributes` as JSON and, if they were imported, their `host`."""
     host = pl.col("node") if recording.facts.files else pl.lit(None, pl.String)
     hosts = recording.lazy().select("sequence", host=host).drop_nulls().collect()

@@ -28,13 +28,13 @@ if TYPE_CHECKING:
     from collections.abc import Iterable, Mapping
 
     from foundation_lab.recording.aggregates.aggregates import Aggregates
-    from foundation_lab.recording.recording import Recording
+    from foundation_lab.recording.events import Events
 
 _LISTED: Final = 3
 """The streams that the caution names, so that it stays one readable sentence."""
 
 
-def cautions_on_failures(run: Recording, kinds: Iterable[str] | None = None) -> list[Note]:
+def cautions_on_failures(run: Events, kinds: Iterable[str] | None = None) -> list[Note]:
     """Return the run's caution, if it has one that concerns any of the named kinds of work."""
     disputed, caution = _caution(run)
     return [caution] if disputed.intersection(disputed if kinds is None else kinds) else []
@@ -64,7 +64,7 @@ def caution_on_totals(run: Aggregates, kind: str, failed: int) -> Note | None:
 
 
 @once_per_recording
-def _caution(run: Recording) -> tuple[frozenset[str], Note]:
+def _caution(run: Events) -> tuple[frozenset[str], Note]:
     """Return the kinds of work that are disputed, and the caution on all of them."""
     disputes = disputes_in(run)
     if not disputes:

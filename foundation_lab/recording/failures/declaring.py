@@ -27,8 +27,8 @@ from foundation_lab.tables.roles.statuses import BOOLEANS
 if TYPE_CHECKING:
     from collections.abc import Iterable
 
+    from foundation_lab.recording.events import AnyRun, Events
     from foundation_lab.recording.followed_work import FollowedWork
-    from foundation_lab.recording.recording import Recording
 
 _SHARED: Final = {*CORE, "work"}
 """The columns that every kind of work has."""
@@ -36,7 +36,7 @@ _SHARED: Final = {*CORE, "work"}
 _EXAMPLE: Final = 'such as pl.col("status") >= 500'
 
 
-def with_failures(run: Recording, failed: object) -> Recording:
+def with_failures(run: AnyRun, failed: object) -> AnyRun:
     """Implement `Recording.with_failures`."""
     condition = pl.col(failed) if isinstance(failed, str) else failed
     if not isinstance(condition, pl.Expr):
@@ -53,21 +53,21 @@ def with_failures(run: Recording, failed: object) -> Recording:
     return declared if model is None else made_by(model, declared)
 
 
-def redeclared(rerun: Recording, conditions: Iterable[pl.Expr]) -> Recording:
+def redeclared(rerun: AnyRun, conditions: Iterable[pl.Expr]) -> AnyRun:
     """Apply the conditions of a run to its rerun, in which a field may never have been set."""
     for condition in conditions:
         rerun = _declared(rerun, _tables(rerun, set(condition.meta.root_names())), condition)
     return rerun
 
 
-def _tables(run: Recording, fields: set[str]) -> list[pl.DataFrame]:
+def _tables(run: Events, fields: set[str]) -> list[pl.DataFrame]:
     """Return the finished work of each kind whose outcomes can be declared."""
     ends = {name: own_ends(run, work) for name, work in own_work_of(run).items()}
     tables = [rows.with_columns(work=pl.lit(name)) for name, rows in ends.items() if len(rows)]
     return [*tables, imported.calls_with(run, fields)] if imported_calls(run) else tables
 
 
-def _require_fields(run: Recording, tables: list[pl.DataFrame], fields: set[str]) -> None:
+def _require_fields(run: Events, tables: list[pl.DataFrame], fields: set[str]) -> None:
     main = main_work(run)
     is_built_in = main is not None and not main.kind.is_own and not imported_calls(run)
     if not tables or (is_built_in and fields <= CORE.keys()):
@@ -85,7 +85,7 @@ def _require_fields(run: Recording, tables: list[pl.DataFrame], fields: set[str]
         raise UnknownName.among("field", unknown[0], [name for name in known if name[:2] != "__"])
 
 
-def _declared(run: Recording, tables: list[pl.DataFrame], condition: pl.Expr) -> Recording:
+def _declared(run: AnyRun, tables: list[pl.DataFrame], condition: pl.Expr) -> AnyRun:
     fields = set(condition.meta.root_names()) - _SHARED
     dtypes = {name: dtype for rows in tables for name, dtype in rows.schema.items()}
     # A test for a missing status must not fail the spans that never have one.

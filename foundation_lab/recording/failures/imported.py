@@ -26,14 +26,14 @@ from foundation_lab.units.formatting import share_text
 if TYPE_CHECKING:
     from collections.abc import Callable
 
-    from foundation_lab.recording.recording import Recording
+    from foundation_lab.recording.events import AnyRun, Events
     from foundation_lab.recording.schema import Facts
 
 _RESTORED: Final = "__restored"
 """The column that names the restored status column, if there is one."""
 
 
-def calls_with(run: Recording, fields: set[str]) -> pl.DataFrame:
+def calls_with(run: Events, fields: set[str]) -> pl.DataFrame:
     """Return the calls with their attributes, and with an HTTP status if `fields` asks for it.
 
     An import consumes the status column, but codes from 400 on survive as errors: ``HTTP 404``.
@@ -81,7 +81,7 @@ def for_any_status(
     )
 
 
-def with_declared_calls(run: Recording, facts: Facts) -> Recording:
+def with_declared_calls(run: AnyRun, facts: Facts) -> AnyRun:
     """Return an import whose calls have the outcomes of `facts.failures`."""
     tables = {name: run.lazy_table(StoredName(name)).collect() for name in run.counts}
     calls = {

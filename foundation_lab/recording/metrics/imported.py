@@ -16,7 +16,7 @@ from foundation_lab.telemetry.metrics.series import Series
 if TYPE_CHECKING:
     from collections.abc import Iterator
 
-    from foundation_lab.recording.recording import Recording
+    from foundation_lab.recording.events import Events
 
 _STALE: float = struct.unpack(">d", bytes.fromhex("7ff0000000000002"))[0]
 """The NaN with which Prometheus marks a series as stale."""
@@ -69,7 +69,7 @@ class ImportedSeries:
         [[3.0, 8.0]]
     """
 
-    def __init__(self, recording: Recording) -> None:
+    def __init__(self, recording: Events) -> None:
         empty = pl.DataFrame(schema={"time": pl.Float64(), **SAMPLE_COLUMNS})
         found = [recording.frame(SAMPLE)] if SAMPLE in recording.counts else []
         samples = pl.concat([empty, *found], how="diagonal")

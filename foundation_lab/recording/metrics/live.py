@@ -22,9 +22,9 @@ from foundation_lab.units.instants import tick_number
 if TYPE_CHECKING:
     from collections.abc import Callable, Collection, Sequence
 
+    from foundation_lab.recording.events import Events
     from foundation_lab.recording.metrics.sampling import Track
     from foundation_lab.recording.recorder import Recorder
-    from foundation_lab.recording.recording import Recording
     from foundation_lab.telemetry.event import Field
     from foundation_lab.telemetry.metrics.expression import Expression
     from foundation_lab.telemetry.metrics.metric import Metric
@@ -45,7 +45,7 @@ class LiveSamples(Samples):
     def __init__(
         self,
         recorder: Recorder,
-        history: Callable[[], Recording] | None,
+        history: Callable[[], Events] | None,
         every: float,
         keep: int | None,
         *,

@@ -20,8 +20,8 @@ from foundation_lab.units.instants import reached, tick_number, window_number
 if TYPE_CHECKING:
     from collections.abc import Collection, Sequence
 
+    from foundation_lab.recording.events import Events
     from foundation_lab.recording.metrics.sampling import Track
-    from foundation_lab.recording.recording import Recording
     from foundation_lab.telemetry.unmatched import FieldsOf
 
 
@@ -32,7 +32,7 @@ class RecordedSamples(Samples):
     instant.
     """
 
-    def __init__(self, recording: Recording, every: float) -> None:
+    def __init__(self, recording: Events, every: float) -> None:
         super().__init__(every, in_model=not recording.facts.is_of_application)
         self._recording = recording
         self._first = first_tick(recording, every)
@@ -88,13 +88,13 @@ class RecordedSamples(Samples):
         return fields_without_class(self._recording)
 
 
-def first_tick(recording: Recording, every: float) -> int | None:
+def first_tick(recording: Events, every: float) -> int | None:
     """Return the tick of the first event; ``None`` if there is none."""
     first = recording.lazy().select("time").head(1).collect()
     return tick_number(first.item(), every) if len(first) else None
 
 
-def feed(track: Track[Any], recording: Recording) -> None:
+def feed(track: Track[Any], recording: Events) -> None:
     """Add the recorded events to a track."""
     metric = track.metric
     wanted = Wanted(set(metric.fields), set() if metric.value is None else {metric.value})
@@ -103,7 +103,7 @@ def feed(track: Track[Any], recording: Recording) -> None:
         track.feed(rows)
 
 
-def fields_without_class(recording: Recording) -> dict[str, Sequence[Field]]:
+def fields_without_class(recording: Events) -> dict[str, Sequence[Field]]:
     """Return the fields of the recorded events that have no class, by event name."""
     found: dict[str, Sequence[Field]] = {}
     for name, facts in recording.tables.items():

@@ -19,7 +19,7 @@ if TYPE_CHECKING:
     from numpy.typing import NDArray
 
     from foundation_lab.recording.aggregates.sketch import Floats
-    from foundation_lab.recording.recording import Recording
+    from foundation_lab.recording.events import Events
 
 
 class Rows(NamedTuple):
@@ -45,7 +45,7 @@ class Wanted(NamedTuple):
     numbers: set[str]
 
 
-def recorded_rows(recording: Recording, event: str, wanted: Wanted) -> Rows | None:
+def recorded_rows(recording: Events, event: str, wanted: Wanted) -> Rows | None:
     """Return the recorded events of one name, or ``None`` if there are none."""
     tables, parts, sequences = recording.tables, [], []
     for name in stored_names(event, tables):

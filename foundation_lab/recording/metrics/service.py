@@ -273,7 +273,8 @@ class TelemetryService:
 
     def open_requests(self) -> pl.DataFrame:
         """Return the requests or spans that are in flight; see `Recording.open_requests`."""
-        return self._sim.recording.open_requests()
+        requests: pl.DataFrame = self._sim.recording.open_requests()
+        return requests
 
     # -- Called by the simulation --------------------------------------------------------------
 

@@ -20,20 +20,20 @@ from foundation_lab.errors import DeadlinePassed
 from foundation_lab.telemetry.events import cache
 
 if TYPE_CHECKING:
-    from foundation_lab.recording.recording import Recording
+    from foundation_lab.recording.events import Events
 
 _NEVER: Final = 2**62
 _SAME_CALL: Final = ("service_id", "correlation_id")
 
 
-def has_shared_loads(recording: Recording) -> bool:
+def has_shared_loads(recording: Events) -> bool:
     """Return whether any call of a cache waited for the load of another."""
     names = (cache.Miss.event_name, cache.Loaded.event_name)
     has_events = all(name in recording.counts for name in names)
     return has_events and recording.frame(cache.Miss, ["joined"])["joined"].any()
 
 
-def joined_loads(recording: Recording) -> pl.DataFrame:
+def joined_loads(recording: Events) -> pl.DataFrame:
     """Return the finished calls that joined a load.
 
     Returns:
@@ -76,7 +76,7 @@ def joined_loads(recording: Recording) -> pl.DataFrame:
     )
 
 
-def _with_ends(recording: Recording, misses: pl.DataFrame) -> pl.DataFrame:
+def _with_ends(recording: Events, misses: pl.DataFrame) -> pl.DataFrame:
     """Add to each miss the `sequence`, `time`, `outcome` and `error` of the end of its call."""
     columns = ["sequence", "time", "cause", "duration", "outcome", "error", *_SAME_CALL]
     ends = recording.frame(cache.Loaded, columns)

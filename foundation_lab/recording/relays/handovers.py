@@ -17,7 +17,7 @@ from foundation_lab.telemetry.fault_kinds import traits_of
 from foundation_lab.telemetry.pattern import StoredName
 
 if TYPE_CHECKING:
-    from foundation_lab.recording.recording import Recording
+    from foundation_lab.recording.events import Events
 
 FAILED: Final = ("error", "timeout", "rejected")
 """A cancelled call is the effect of its caller's decision, so it explains nothing."""
@@ -31,7 +31,7 @@ _ERRORS_OF_BACKENDS: Final = ("BackendError", "ServiceDown", "ConnectionReset")
 _HAS_FAILED = pl.col("outcome").is_in(FAILED)
 
 
-def may_have_handovers(recording: Recording, calls: pl.DataFrame) -> bool:
+def may_have_handovers(recording: Events, calls: pl.DataFrame) -> bool:
     """Return whether the failures of some calls may stem from other requests or from none."""
     kinds = set(calls.filter(_HAS_FAILED)["kind"].unique())
     if e.cache.CALLS.name in kinds and (
@@ -52,7 +52,7 @@ def may_have_handovers(recording: Recording, calls: pl.DataFrame) -> bool:
     return bool(ends.select(pl.col("correlation_id").has_nulls() | ends_with_another).item())
 
 
-def handovers(recording: Recording, calls: pl.DataFrame, links: pl.DataFrame) -> pl.DataFrame:
+def handovers(recording: Events, calls: pl.DataFrame, links: pl.DataFrame) -> pl.DataFrame:
     """Return the failures that caches and custom services got from other processes.
 
     Args:
@@ -73,7 +73,7 @@ def handovers(recording: Recording, calls: pl.DataFrame, links: pl.DataFrame) ->
     return pl.concat(found).sort("inner", nulls_last=True).unique("sequence", keep="first")
 
 
-def of_sessions(recording: Recording, calls: pl.DataFrame, sessions: pl.DataFrame) -> pl.DataFrame:
+def of_sessions(recording: Events, calls: pl.DataFrame, sessions: pl.DataFrame) -> pl.DataFrame:
     """Return the sessions that failed after a call did, such as that of a handler to a backend.
 
     That call is the nearest one among the causes of the session's last event.
@@ -99,14 +99,14 @@ def of_sessions(recording: Recording, calls: pl.DataFrame, sessions: pl.DataFram
 # -- Caches ----------------------------------------------------------------------------------------
 
 
-def _shared_loads(recording: Recording) -> pl.DataFrame:
+def _shared_loads(recording: Events) -> pl.DataFrame:
     if not has_shared_loads(recording):
         return pl.DataFrame(schema=_LINKS)
     waiters = joined_loads(recording).filter(pl.col("took_over").is_null())
     return waiters.select("sequence", inner="loader")
 
 
-def _cached_errors(recording: Recording) -> pl.DataFrame:
+def _cached_errors(recording: Events) -> pl.DataFrame:
     """Return the hits on a cached error, each with the load that stored it."""
     key = ["service_id", "key"]
     hits, puts = (
@@ -123,12 +123,12 @@ def _cached_errors(recording: Recording) -> pl.DataFrame:
 # -- Custom services -------------------------------------------------------------------------------
 
 
-def _custom_kinds(recording: Recording) -> list[str]:
+def _custom_kinds(recording: Events) -> list[str]:
     built_in = {*_BACKENDS, e.server.CALLS.name}
     return [kind for kind in kinds_with_role(recording, "server") if kind not in built_in]
 
 
-def _jobs(recording: Recording, unexplained: pl.DataFrame) -> pl.DataFrame:
+def _jobs(recording: Events, unexplained: pl.DataFrame) -> pl.DataFrame:
     """Return the failed calls of custom services, without those that a fault of theirs ended."""
     jobs = unexplained.filter(pl.col("kind").is_in(_custom_kinds(recording)))
     if jobs.is_empty() or e.fault.Struck.event_name not in recording.counts:
@@ -142,7 +142,7 @@ def _jobs(recording: Recording, unexplained: pl.DataFrame) -> pl.DataFrame:
     return jobs.join(struck, on="sequence", how="anti")
 
 
-def _from_workers(recording: Recording, calls: pl.DataFrame, jobs: pl.DataFrame) -> pl.DataFrame:
+def _from_workers(recording: Events, calls: pl.DataFrame, jobs: pl.DataFrame) -> pl.DataFrame:
     """Return the jobs that failed because a call of the service's own processes did.
 
     Such a call belongs to no request. A process that fails a job does so right after the call, so

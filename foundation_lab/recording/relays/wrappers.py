@@ -14,7 +14,7 @@ from foundation_lab import errors
 from foundation_lab.telemetry import events as e
 
 if TYPE_CHECKING:
-    from foundation_lab.recording.recording import Recording
+    from foundation_lab.recording.events import Events
     from foundation_lab.telemetry.event import Event
 
 RELAYS: Final = ("client", "retry", "hedge", "timeout", "circuit_breaker")
@@ -34,7 +34,7 @@ _UNLESS: Final[dict[type[Event], list[str]]] = {
 """These events also report the service's own failures, which have the listed errors."""
 
 
-def is_relayed(recording: Recording) -> pl.Expr:
+def is_relayed(recording: Events) -> pl.Expr:
     """Return whether the failure of a simulated call, if any, is not that of its own service."""
     counts, error = recording.counts, pl.col("error")
     found = [pl.DataFrame(schema={"sequence": pl.Int64})]
@@ -55,7 +55,7 @@ def is_relayed(recording: Recording) -> pl.Expr:
     return pl.col("sequence").is_in(pl.concat(found)["sequence"].implode()) | was_cut_short
 
 
-def runs_code_of_caller(recording: Recording) -> pl.Expr:
+def runs_code_of_caller(recording: Events) -> pl.Expr:
     """Return whether a simulated call is that of a policy which no longer holds anything up.
 
     A rate limiter does so until it grants a permit, and a link or a cache may at any time.
@@ -87,9 +87,7 @@ def responsible_callers(calls: pl.DataFrame, relays: pl.Series) -> pl.DataFrame:
     return pl.concat(found)
 
 
-def _unless_at(
-    recording: Recording, end: type[Event], error: str, own: type[Event]
-) -> pl.DataFrame:
+def _unless_at(recording: Events, end: type[Event], error: str, own: type[Event]) -> pl.DataFrame:
     """Return the calls that an event ended, without those with an error that `own` explains."""
     key = ["service_id", "time"]
     subject = "service" if own is e.service.Stopped else "service_id"
@@ -100,7 +98,7 @@ def _unless_at(
     return calls.join(explained, on=[*key, "error"], how="anti").select("sequence")
 
 
-def _with_permits(recording: Recording) -> pl.DataFrame:
+def _with_permits(recording: Events) -> pl.DataFrame:
     """Return the calls of rate limiters that got their permits."""
     before_permit = pl.concat(
         recording.frame(event, ["sequence"])["sequence"]

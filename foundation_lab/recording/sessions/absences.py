@@ -9,13 +9,13 @@ import polars as pl
 from foundation_lab.telemetry import events
 
 if TYPE_CHECKING:
-    from foundation_lab.recording.recording import Recording
+    from foundation_lab.recording.events import Events
 
 ABSENT: Final = ("failed", "stopped", "paused", "suspended", "unregistered")
 """The states in which an agent does not answer."""
 
 
-def absences(recording: Recording) -> pl.DataFrame:
+def absences(recording: Events) -> pl.DataFrame:
     """Return the periods in which agents were in a state of `ABSENT`.
 
     Returns:

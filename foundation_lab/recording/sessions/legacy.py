@@ -17,7 +17,7 @@ from foundation_lab.telemetry.events.coordination import PeerStarted
 from foundation_lab.telemetry.pattern import StoredName
 
 if TYPE_CHECKING:
-    from foundation_lab.recording.recording import Recording
+    from foundation_lab.recording.events import Events
 
 NO_RESULT: Final = "no_result"
 """The error of a session that fell silent without an event for its end."""
@@ -101,7 +101,7 @@ RIVAL_CANDIDACY: Final = _ELECTION.opening
 """The only message that reaches the leader of a session and does not answer it."""
 
 
-def shapes_in(recording: Recording) -> list[Shape]:
+def shapes_in(recording: Events) -> list[Shape]:
     """Return the protocols that have had a result in a recording of an earlier revision."""
     if recording.facts.events_revision >= PeerStarted.added_in_revision:
         return []
@@ -122,7 +122,7 @@ def with_session_ids(sent: pl.DataFrame, shapes: list[Shape]) -> pl.DataFrame:
     return sent
 
 
-def openings(recording: Recording, sent: pl.DataFrame, shape: Shape) -> pl.DataFrame:
+def openings(recording: Events, sent: pl.DataFrame, shape: Shape) -> pl.DataFrame:
     """Return the first event of each session, with its `session_id` and the `service` that led it.
 
     Args:
@@ -139,7 +139,7 @@ def openings(recording: Recording, sent: pl.DataFrame, shape: Shape) -> pl.DataF
     return first.unique(key, keep="first", maintain_order=True)
 
 
-def endings(recording: Recording, sent: pl.DataFrame, shape: Shape) -> pl.DataFrame:
+def endings(recording: Events, sent: pl.DataFrame, shape: Shape) -> pl.DataFrame:
     """Return the events that ended sessions, with `session_id`, `result` and `error`."""
     results = _results(recording, shape).with_columns(
         result=pl.col(shape.result), error=pl.lit(None, pl.String)
@@ -181,7 +181,7 @@ def with_silent_ends(rows: pl.DataFrame, end: float) -> pl.DataFrame:
     )
 
 
-def _results(recording: Recording, shape: Shape) -> pl.DataFrame:
+def _results(recording: Events, shape: Shape) -> pl.DataFrame:
     return recording.frame(StoredName(shape.event)).with_columns(
         session_id=shape.session_id(pl.col(shape.subject))
     )

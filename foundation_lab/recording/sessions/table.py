@@ -19,7 +19,7 @@ from foundation_lab.telemetry.events import coordination
 from foundation_lab.telemetry.pattern import StoredName
 
 if TYPE_CHECKING:
-    from foundation_lab.recording.recording import Recording
+    from foundation_lab.recording.events import Events
 
 SCHEMA: Final = {
     "session_id": pl.String,
@@ -114,11 +114,11 @@ class Sessions(NamedTuple):
         return in_time.with_columns(wait=pl.col("arrived") - pl.col("start"))
 
 
-_FOUND: Final[WeakKeyDictionary[Recording, Sessions]] = WeakKeyDictionary()
-_TIMELINES: Final[WeakKeyDictionary[Recording, pl.DataFrame]] = WeakKeyDictionary()
+_FOUND: Final[WeakKeyDictionary[Events, Sessions]] = WeakKeyDictionary()
+_TIMELINES: Final[WeakKeyDictionary[Events, pl.DataFrame]] = WeakKeyDictionary()
 
 
-def timeline_of(recording: Recording) -> pl.DataFrame:
+def timeline_of(recording: Events) -> pl.DataFrame:
     """Return when each session began and how it ended, if possible without reading any messages.
 
     These are the rows of `Sessions.all`, but do not rely on `service`, `agents`, `result` or the
@@ -127,14 +127,14 @@ def timeline_of(recording: Recording) -> pl.DataFrame:
     return sessions_of(recording).all if guessed.shapes_in(recording) else _timeline(recording)
 
 
-def sessions_of(recording: Recording) -> Sessions:
+def sessions_of(recording: Events) -> Sessions:
     """Return the sessions and messages of a recording."""
     if recording not in _FOUND:
         _FOUND[recording] = _find(recording)
     return _FOUND[recording]
 
 
-def ended_sessions(recording: Recording) -> pl.DataFrame:
+def ended_sessions(recording: Events) -> pl.DataFrame:
     """Return `Recording.sessions`; this is quick for a recording without agents."""
     ends = (event.event_name for event in _ENDS)
     if not guessed.shapes_in(recording) and recording.counts.keys().isdisjoint(ends):
@@ -142,7 +142,7 @@ def ended_sessions(recording: Recording) -> pl.DataFrame:
     return sessions_of(recording).ended.select(*SCHEMA)
 
 
-def unfinished_sessions(recording: Recording) -> pl.DataFrame:
+def unfinished_sessions(recording: Events) -> pl.DataFrame:
     """Return the sessions without an outcome; this is quick for a recording without agents."""
     starts = (coordination.Started.event_name, coordination.PeerStarted.event_name)
     if not guessed.shapes_in(recording) and recording.counts.keys().isdisjoint(starts):
@@ -152,7 +152,7 @@ def unfinished_sessions(recording: Recording) -> pl.DataFrame:
     return sessions_of(recording).open.select(*SCHEMA)
 
 
-def open_sessions(recording: Recording) -> pl.DataFrame:
+def open_sessions(recording: Events) -> pl.DataFrame:
     """Return `Recording.open_sessions`."""
     rows = unfinished_sessions(recording)
     age = (recording.horizon[1] - pl.col("start")).alias("age")
@@ -160,7 +160,7 @@ def open_sessions(recording: Recording) -> pl.DataFrame:
     return rows.select("session_id", "protocol", "start", age, "result", *traffic, "service")
 
 
-def with_ids_of_requests(recording: Recording, sessions: pl.DataFrame) -> pl.DataFrame:
+def with_ids_of_requests(recording: Events, sessions: pl.DataFrame) -> pl.DataFrame:
     """Return rows of `Sessions.all` with the `correlation_id` of the request that began each.
 
     A coordinator gives a session an id of its own, so only the cause of its first event names the
@@ -179,19 +179,19 @@ def with_ids_of_requests(recording: Recording, sessions: pl.DataFrame) -> pl.Dat
     )
 
 
-def failed_sessions(recording: Recording) -> pl.DataFrame:
+def failed_sessions(recording: Events) -> pl.DataFrame:
     """Return the failed rows of `Sessions.ended`, `with_ids_of_requests`."""
     failed = sessions_of(recording).ended.filter(pl.col("outcome") != "ok")
     return with_ids_of_requests(recording, failed)
 
 
-def has_peer_sessions(recording: Recording) -> bool:
+def has_peer_sessions(recording: Events) -> bool:
     """Return whether a recording has the start of a session without a coordinator."""
     is_stated = coordination.PeerStarted.event_name in recording.counts
     return is_stated or bool(guessed.shapes_in(recording))
 
 
-def later_ends(recording: Recording) -> pl.DataFrame:
+def later_ends(recording: Events) -> pl.DataFrame:
     """Return the ends that contradict the first end of a session, with the session's `number`."""
     events = recording.frame(coordination.PeerEndedAgain)
     if events.is_empty():
@@ -204,7 +204,7 @@ def later_ends(recording: Recording) -> pl.DataFrame:
     ).sort("sequence")
 
 
-def starts_of_sessions(recording: Recording) -> pl.DataFrame:
+def starts_of_sessions(recording: Events) -> pl.DataFrame:
     """Return the `sequence` of each event of a session, and the `start` of that session."""
     events = [
         recording.frame(StoredName(name), ["sequence", "session_id"])
@@ -228,7 +228,7 @@ def are_sessions(rows: pl.DataFrame) -> bool:
 # -- Private ---------------------------------------------------------------------------------------
 
 
-def _find(recording: Recording) -> Sessions:
+def _find(recording: Events) -> Sessions:
     shapes, rows = guessed.shapes_in(recording), _timeline(recording)
     messages = _with_deliveries(recording, _with_numbers(_sent(recording, shapes), rows))
     rows = rows.join(_traffic(messages), on="number", how="left", maintain_order="left")
@@ -247,7 +247,7 @@ def _find(recording: Recording) -> Sessions:
     return Sessions(rows[[*SCHEMA, *further]], messages)
 
 
-def _timeline(recording: Recording) -> pl.DataFrame:
+def _timeline(recording: Events) -> pl.DataFrame:
     """Return the numbered `_OPENING` of each session, with its first `_ENDING` and `outcome`."""
     if recording not in _TIMELINES:
         shapes = guessed.shapes_in(recording)
@@ -265,20 +265,18 @@ def _timeline(recording: Recording) -> pl.DataFrame:
     return _TIMELINES[recording]
 
 
-def _sent(recording: Recording, shapes: list[guessed.Shape]) -> pl.DataFrame:
+def _sent(recording: Events, shapes: list[guessed.Shape]) -> pl.DataFrame:
     return guessed.with_session_ids(recording.frame(coordination.MessageSent), shapes)
 
 
-def _endings(recording: Recording, sent: pl.DataFrame, shapes: list[guessed.Shape]) -> pl.DataFrame:
+def _endings(recording: Events, sent: pl.DataFrame, shapes: list[guessed.Shape]) -> pl.DataFrame:
     frames = [recording.frame(event) for event in _ENDS if event.event_name in recording.counts]
     frames += [guessed.endings(recording, sent, shape) for shape in shapes]
     typed = [conformed(frame, _ENDING) for frame in frames]
     return pl.concat([empty(_ENDING), *typed]).sort("sequence")
 
 
-def _openings(
-    recording: Recording, sent: pl.DataFrame, shapes: list[guessed.Shape]
-) -> pl.DataFrame:
+def _openings(recording: Events, sent: pl.DataFrame, shapes: list[guessed.Shape]) -> pl.DataFrame:
     """Return the beginning of each session that began within the recording."""
 
     def typed(rows: pl.DataFrame, **given: Any) -> pl.DataFrame:
@@ -315,7 +313,7 @@ def _with_numbers(events: pl.DataFrame, opened: pl.DataFrame) -> pl.DataFrame:
     )
 
 
-def _with_deliveries(recording: Recording, sent: pl.DataFrame) -> pl.DataFrame:
+def _with_deliveries(recording: Events, sent: pl.DataFrame) -> pl.DataFrame:
     """Add to each sent message when it `arrived`, and how many copies were `lost` and `late`."""
     is_late = pl.col("reason") == TOO_LATE
     drops = (
@@ -344,7 +342,7 @@ def _traffic(messages: pl.DataFrame) -> pl.DataFrame:
     )
 
 
-def _with_progress(recording: Recording, rows: pl.DataFrame) -> pl.DataFrame:
+def _with_progress(recording: Events, rows: pl.DataFrame) -> pl.DataFrame:
     """Give the sessions without a result the last progress that they stated, as their `result`."""
     if coordination.PeerProgressed.event_name not in recording.counts:
         return rows

@@ -42,7 +42,7 @@ if TYPE_CHECKING:
     from collections.abc import Iterator
     from pathlib import Path
 
-    from foundation_lab.recording.recording import Recording
+    from foundation_lab.recording.events import Events
     from foundation_lab.recording.storage.parts import Part
 
 TABLES: Final = "tables.json"
@@ -77,7 +77,7 @@ class CheckpointFolder:
         """Let the next checkpoint replace the saved events instead of extending them."""
         self._parts = {}
 
-    def checkpoint(self, recording: Recording) -> None:
+    def checkpoint(self, recording: Events) -> None:
         """Save the facts and the new events. After an `OSError`, the last checkpoint is intact."""
         parts = self._parts_to_keep(len(recording))
         saved = sum(parts.values(), Counter[str]())
@@ -103,7 +103,7 @@ class CheckpointFolder:
             if entry.name not in listed:  # on Windows, a reader may delay this until next time
                 shutil.rmtree(entry, ignore_errors=True)
 
-    def consolidate(self, recording: Recording) -> None:
+    def consolidate(self, recording: Events) -> None:
         """Replace the parts with the files that `Recording.save` writes."""
         with self._new_folder("final") as folder:
             write_files(recording, folder)
@@ -137,7 +137,7 @@ class CheckpointFolder:
             raise
 
 
-def _write_part(recording: Recording, saved: Counter[str], folder: Path) -> None:
+def _write_part(recording: Events, saved: Counter[str], folder: Path) -> None:
     """Write the rows of each table that follow its `saved` ones."""
     tables = {
         name: msgspec.structs.replace(facts, rows=facts.rows - saved[name])

@@ -9,10 +9,10 @@ import polars as pl
 if TYPE_CHECKING:
     from collections.abc import Sequence
 
-    from foundation_lab.recording.recording import Recording
+    from foundation_lab.recording.events import Events
 
 
-def events_with_ids(recording: Recording, correlation_ids: pl.Series) -> pl.DataFrame:
+def events_with_ids(recording: Events, correlation_ids: pl.Series) -> pl.DataFrame:
     """Return the rows of `Recording.events` with these ids, without loading the others."""
     if (rows := recording._in_memory) is not None:
         return rows.events_of(correlation_ids)
@@ -20,7 +20,7 @@ def events_with_ids(recording: Recording, correlation_ids: pl.Series) -> pl.Data
     return recording.lazy().filter(is_wanted).collect()
 
 
-def columns_at(recording: Recording, sequences: pl.Series, columns: Sequence[str]) -> pl.DataFrame:
+def columns_at(recording: Events, sequences: pl.Series, columns: Sequence[str]) -> pl.DataFrame:
     """Return `sequence` and other columns of some events, once each and in ascending order."""
     columns = ["sequence", *columns]
     if (rows := recording._in_memory) is not None:

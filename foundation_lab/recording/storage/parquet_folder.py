@@ -54,7 +54,7 @@ if TYPE_CHECKING:
     from pathlib import Path
 
     from foundation_lab.output.reservation import Output
-    from foundation_lab.recording.recording import Recording
+    from foundation_lab.recording.events import Events
 
 
 PACKAGES = ("foundation-lab", "simpy", "polars", "msgspec")
@@ -72,7 +72,7 @@ MAX_CACHED_FILE_BYTES = 2**20
 """Larger files are never cached; even a short table can hold long texts."""
 
 
-def write_folder(recording: Recording, output: Output) -> Path:
+def write_folder(recording: Events, output: Output) -> Path:
     """Write a recording to a folder reserved for it; see `Recording.save`."""
     recording._require_intact(*recording.counts)
     with output.written() as folder:
@@ -80,7 +80,7 @@ def write_folder(recording: Recording, output: Output) -> Path:
     return output.path
 
 
-def write_files(recording: Recording, folder: Path) -> None:
+def write_files(recording: Events, folder: Path) -> None:
     """Write the Parquet files and the manifest of a recording to a new or empty folder."""
     is_large_import = recording.facts.files and len(recording) >= WITH_THREAD
     with ExitStack() as files:
@@ -181,7 +181,7 @@ def require_version(path: Path, text: bytes, newest: int) -> None:
         )
 
 
-def format_of(recording: Recording, usual: int) -> int:
+def format_of(recording: Events, usual: int) -> int:
     """Return the lowest `format_version` for a recording, so that older releases can read it."""
     if recording.facts.followed:
         return FOLLOWED_FORMAT
@@ -241,7 +241,7 @@ class _Version(msgspec.Struct):
     format_version: int
 
 
-def _manifest_json(recording: Recording, folder: Path) -> bytes:
+def _manifest_json(recording: Events, folder: Path) -> bytes:
     manifest = Manifest(
         format_version=format_of(recording, FORMAT_VERSION),
         digest=recording.digest,

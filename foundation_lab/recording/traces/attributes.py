@@ -30,7 +30,7 @@ from foundation_lab.telemetry.pattern import StoredName
 if TYPE_CHECKING:
     from collections.abc import Collection
 
-    from foundation_lab.recording.recording import Recording
+    from foundation_lab.recording.events import Events
 
 MAX_COLUMNS: Final = 100
 """Only the most frequent attributes become columns; some tracers number their keys without end."""
@@ -50,11 +50,11 @@ _TYPES: Final[dict[frozenset[type], pl.DataType]] = {
 }
 """The type of a column by the types of its values; all others are text."""
 
-_ROUTES: Final[WeakKeyDictionary[Recording, pl.Series]] = WeakKeyDictionary()
+_ROUTES: Final[WeakKeyDictionary[Events, pl.Series]] = WeakKeyDictionary()
 """The routes of the calls of recordings; several parts of a report need them."""
 
 
-def with_attributes(recording: Recording, calls: pl.DataFrame | None = None) -> pl.DataFrame:
+def with_attributes(recording: Events, calls: pl.DataFrame | None = None) -> pl.DataFrame:
     """Return calls with `route`, `node` and their attributes; see `Recording.with_attributes`."""
     if calls is None:
         calls = requests_of(recording)
@@ -64,7 +64,7 @@ def with_attributes(recording: Recording, calls: pl.DataFrame | None = None) -> 
     return _with_columns(recording, add_by_sequence(calls.drop("route", strict=False), known))
 
 
-def with_attribute_columns(recording: Recording, calls: pl.DataFrame) -> pl.DataFrame:
+def with_attribute_columns(recording: Events, calls: pl.DataFrame) -> pl.DataFrame:
     """Return calls with `node`, their attributes, and the operation that gives their route."""
     if not may_have_operations(recording):
         return _with_columns(recording, calls.select(pl.exclude("operation"), "operation"))
@@ -72,14 +72,14 @@ def with_attribute_columns(recording: Recording, calls: pl.DataFrame) -> pl.Data
     return _with_columns(recording, calls.drop("operation").hstack([operations]))
 
 
-def with_routes(recording: Recording) -> pl.DataFrame:
+def with_routes(recording: Events) -> pl.DataFrame:
     """Return `Recording.calls` with the column `route`."""
     if recording not in _ROUTES:
         _keep_routes(recording, attribute_values(recording, routes.ATTRIBUTES))
     return recording.calls.with_columns(_ROUTES[recording])
 
 
-def with_nodes(recording: Recording, calls: pl.DataFrame) -> pl.DataFrame:
+def with_nodes(recording: Events, calls: pl.DataFrame) -> pl.DataFrame:
     """Return some of `Recording.calls` with the column `node`."""
     rows = calls.drop("node", strict=False)
     is_of_user = rows["sequence"].dtype != pl.Int64 or rows["sequence"].has_nulls()
@@ -99,7 +99,7 @@ def add_by_sequence(rows: pl.DataFrame, more: pl.DataFrame) -> pl.DataFrame:
     return rows.join(more, on="sequence", how="left", maintain_order="left")
 
 
-def shown_calls(recording: Recording, calls: pl.DataFrame) -> pl.DataFrame:
+def shown_calls(recording: Events, calls: pl.DataFrame) -> pl.DataFrame:
     """Return some imported calls as pages show them: paths as routes, and texts without values."""
     if not recording.facts.files:
         return calls
@@ -113,7 +113,7 @@ def shown_calls(recording: Recording, calls: pl.DataFrame) -> pl.DataFrame:
     return calls.with_columns(shown_errors(calls["error"], recording.facts), operation=operations)
 
 
-def imported_requests(recording: Recording) -> pl.DataFrame:
+def imported_requests(recording: Events) -> pl.DataFrame:
     """Return `route`, `service`, `outcome` and `duration`; few attributes are in memory at once."""
     own = ("service", "outcome", "duration")
     if _REQUEST not in recording.counts:
@@ -132,7 +132,7 @@ def imported_requests(recording: Recording) -> pl.DataFrame:
     return rows.select(routes.routes_of(rows), *own)
 
 
-def read_with_routes(recording: Recording, keys: Collection[str]) -> pl.DataFrame:
+def read_with_routes(recording: Events, keys: Collection[str]) -> pl.DataFrame:
     """Return `attribute_values`, and prepare `with_routes` in the same costly pass."""
     if recording in _ROUTES:
         return attribute_values(recording, keys)
@@ -142,14 +142,14 @@ def read_with_routes(recording: Recording, keys: Collection[str]) -> pl.DataFram
     return values.select("sequence", *keys)
 
 
-def attribute_values(recording: Recording, keys: Collection[str]) -> pl.DataFrame:
+def attribute_values(recording: Events, keys: Collection[str]) -> pl.DataFrame:
     """Return `sequence` and some attributes, as text, of the calls that may have any of them."""
     may_have_one = pl.col("attributes").str.contains_any([f'"{key}"' for key in keys])
     own = _lazy_texts(recording).filter(may_have_one).collect(engine="streaming")
     return own.select("sequence").hstack(_decoded(own["attributes"], keys))
 
 
-def keys_matching(recording: Recording, pattern: str) -> list[str]:
+def keys_matching(recording: Events, pattern: str) -> list[str]:
     """Return the attribute keys that match a pattern, without decoding any. Some may be nested."""
     texts, key = pl.col("attributes"), f'"(?:{pattern})":'
     having = _lazy_texts(recording).filter(texts.str.contains(key))
@@ -158,12 +158,12 @@ def keys_matching(recording: Recording, pattern: str) -> list[str]:
     return sorted({each.removeprefix('"') for each in joined.split('":') if each})
 
 
-def attribute_texts(recording: Recording) -> pl.DataFrame:
+def attribute_texts(recording: Events) -> pl.DataFrame:
     """Return `sequence` and `attributes`, as JSON text, of the calls that have attributes."""
     return _lazy_texts(recording).collect()
 
 
-def _lazy_texts(recording: Recording) -> pl.LazyFrame:
+def _lazy_texts(recording: Events) -> pl.LazyFrame:
     frames = [
         recording.lazy_table(name).select("sequence", pl.col("attributes").cast(pl.String))
         for name in IMPORTED
@@ -207,7 +207,7 @@ def columns_of(texts: pl.Series) -> pl.DataFrame:
 # -- Private ---------------------------------------------------------------------------------------
 
 
-def _keep_routes(recording: Recording, values: pl.DataFrame) -> None:
+def _keep_routes(recording: Events, values: pl.DataFrame) -> None:
     """Derive the routes of all calls, given the `attribute_values` that `routes_of` reads."""
     calls = recording.calls
     sources = calls.select(
@@ -218,7 +218,7 @@ def _keep_routes(recording: Recording, values: pl.DataFrame) -> None:
     _ROUTES[recording] = routes.routes_of(sources)
 
 
-def _with_columns(recording: Recording, calls: pl.DataFrame) -> pl.DataFrame:
+def _with_columns(recording: Events, calls: pl.DataFrame) -> pl.DataFrame:
     rows = with_nodes(recording, calls)
     attributes = columns_of(
         add_by_sequence(rows.select("sequence"), attribute_texts(recording))["attributes"]
@@ -229,7 +229,7 @@ def _with_columns(recording: Recording, calls: pl.DataFrame) -> pl.DataFrame:
     return rows.with_columns(attributes.drop(copied).rename(names, strict=False).get_columns())
 
 
-def _operations(recording: Recording, sequences: pl.Series) -> pl.Series:
+def _operations(recording: Events, sequences: pl.Series) -> pl.Series:
     """Return the operations of some calls; a simulated client takes the first that it calls.
 
     Gates do not count, because only the requests that they delay or refuse have a call there.

@@ -9,10 +9,10 @@ import polars as pl
 from foundation_lab.telemetry.events import load_balancer
 
 if TYPE_CHECKING:
-    from foundation_lab.recording.recording import Recording
+    from foundation_lab.recording.events import Events
 
 
-def replicas_of(recording: Recording) -> dict[str, list[str]]:
+def replicas_of(recording: Events) -> dict[str, list[str]]:
     """Return the `balanced_hosts` of each balancer, in alphabetical order."""
     if load_balancer.Picked.event_name not in recording.counts:
         return {}
@@ -20,7 +20,7 @@ def replicas_of(recording: Recording) -> dict[str, list[str]]:
     return dict(hosts.group_by("service_id", maintain_order=True).agg("host").iter_rows())
 
 
-def balanced_hosts(recording: Recording) -> pl.DataFrame:
+def balanced_hosts(recording: Events) -> pl.DataFrame:
     """Return each `host` that was picked, with the `service_id` of its balancer.
 
     A host of several balancers belongs to none, because its calls do not say which one sent them.

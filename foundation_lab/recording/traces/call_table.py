@@ -25,7 +25,7 @@ from foundation_lab.recording.traces.span_order import correct_ticks
 from foundation_lab.recording.traces.trees import NO_ROW, Trees, find_parents, or_null
 
 if TYPE_CHECKING:
-    from foundation_lab.recording.recording import Recording
+    from foundation_lab.recording.events import Events
 
 RECEIVING: Final = ["server", "consumer"]
 SENDING: Final = ["client", "producer"]
@@ -41,10 +41,10 @@ _USUALLY: Final = 0.9
 """The share of answers that one service must give to count as the callee of unanswered calls. The
 rest allows for spans that a collector has lost in between."""
 
-_PLACED: Final[WeakKeyDictionary[Recording, pl.DataFrame]] = WeakKeyDictionary()
+_PLACED: Final[WeakKeyDictionary[Events, pl.DataFrame]] = WeakKeyDictionary()
 
 
-def placed_calls(recording: Recording) -> pl.DataFrame:
+def placed_calls(recording: Events) -> pl.DataFrame:
     """Return `Recording.calls`, row by row, with what the whole recording says about each.
 
     - `service`, `instance`, `process`, `peer`: see `services.identify_services`
@@ -76,7 +76,7 @@ def place_frame(calls: pl.DataFrame) -> pl.DataFrame:
     return _add_times(remove_skew(add_callees(calls)), None)
 
 
-def served_calls(recording: Recording) -> pl.DataFrame:
+def served_calls(recording: Events) -> pl.DataFrame:
     """Return `placed_calls`, in which a request's call of a peer counts as a span of that peer.
 
     A wait for a pool stays with the service that has the pool, since the peer does nothing in it.
@@ -89,7 +89,7 @@ def served_calls(recording: Recording) -> pl.DataFrame:
     )
 
 
-def working_calls(recording: Recording) -> pl.DataFrame:
+def working_calls(recording: Events) -> pl.DataFrame:
     """Return `served_calls` without the polls of consumers that succeeded and contain nothing.
 
     A poll lasts until a message comes, so it is longest when its consumer has nothing to do. It is
@@ -171,7 +171,7 @@ def _repair_spans(calls: pl.DataFrame) -> pl.DataFrame:
     return adopt_orphans(remove_skew(calls, trees), trees)
 
 
-def _add_times(calls: pl.DataFrame, recording: Recording | None) -> pl.DataFrame:
+def _add_times(calls: pl.DataFrame, recording: Events | None) -> pl.DataFrame:
     parents = find_parents(calls)
     is_part_of_call = calls["is_setup"].to_numpy() & (parents != NO_ROW)
     own_times = measure_own_times(calls, np.where(is_part_of_call, NO_ROW, parents))

@@ -29,7 +29,7 @@ from foundation_lab.telemetry.events import coordination, queue
 from foundation_lab.units.instants import latest
 
 if TYPE_CHECKING:
-    from foundation_lab.recording.recording import Recording
+    from foundation_lab.recording.events import Events
 
 FAILED: Final = handovers.FAILED
 
@@ -39,7 +39,7 @@ failure."""
 
 
 def with_root_errors(
-    recording: Recording, rows: pl.DataFrame, calls: pl.DataFrame | None = None
+    recording: Events, rows: pl.DataFrame, calls: pl.DataFrame | None = None
 ) -> pl.DataFrame:
     """Return some calls of a recording with the `ROOT_COLUMNS`; pass all `calls` if at hand."""
     if recording._calls is not None and not recording.facts.files and "kind" in rows.columns:
@@ -51,12 +51,12 @@ def with_root_errors(
     return _with_roots_from(roots, rows)
 
 
-def with_roots_of_requests(recording: Recording, requests: pl.DataFrame) -> pl.DataFrame:
+def with_roots_of_requests(recording: Events, requests: pl.DataFrame) -> pl.DataFrame:
     """Return some requests with the `ROOT_COLUMNS`. Those of all clients are traced at once."""
     return _with_roots_from(_roots_of_requests(recording), requests)
 
 
-def with_roots_of_messages(recording: Recording, messages: pl.DataFrame) -> pl.DataFrame:
+def with_roots_of_messages(recording: Events, messages: pl.DataFrame) -> pl.DataFrame:
     """Return simulated messages with the `ROOT_COLUMNS`.
 
     A queue only says that it gave a message up. If it did so when a consumer rejected the message,
@@ -131,13 +131,13 @@ def inner_failures(calls: pl.DataFrame, *, are_simulated: bool) -> pl.DataFrame:
     )
 
 
-def has_failed_sessions(recording: Recording) -> bool:
+def has_failed_sessions(recording: Events) -> bool:
     """Return whether a session of simulated agents failed."""
     failures = (coordination.Failed.event_name, coordination.PeerFailed.event_name)
     return not (recording.facts.files or recording.counts.keys().isdisjoint(failures))
 
 
-def fatal_sessions(recording: Recording, calls: pl.DataFrame) -> pl.DataFrame:
+def fatal_sessions(recording: Events, calls: pl.DataFrame) -> pl.DataFrame:
     """Return the failed sessions of agents as calls, each within the call that failed with it.
 
     No event says that a call waits for a session. One that did fails at the instant of its end.
@@ -157,7 +157,7 @@ def fatal_sessions(recording: Recording, calls: pl.DataFrame) -> pl.DataFrame:
     return pl.concat([calls.clear(), innermost.drop("since")], how="diagonal_relaxed")
 
 
-def calls_with_ids(recording: Recording, correlation_ids: pl.Series) -> pl.DataFrame:
+def calls_with_ids(recording: Events, correlation_ids: pl.Series) -> pl.DataFrame:
     """Return at least the calls with some ids. All calls take much more time and memory."""
     if recording._calls is not None and not recording.facts.files:
         return recording.calls
@@ -170,7 +170,7 @@ def calls_with_ids(recording: Recording, correlation_ids: pl.Series) -> pl.DataF
 
 
 @once_per_run
-def _roots_of_requests(recording: Recording) -> pl.DataFrame:
+def _roots_of_requests(recording: Events) -> pl.DataFrame:
     failed = recording._requests.filter(pl.col("outcome") != "ok")
     return with_root_errors(recording, failed).select("sequence", *ROOT_COLUMNS)
 
@@ -180,14 +180,14 @@ def _with_roots_from(known: pl.DataFrame, rows: pl.DataFrame) -> pl.DataFrame:
     return rows.with_columns(known.select(*ROOT_COLUMNS).rechunk()[places])
 
 
-def _may_have_inner_calls(recording: Recording, failed: pl.DataFrame) -> bool:
+def _may_have_inner_calls(recording: Events, failed: pl.DataFrame) -> bool:
     """Return whether failed calls can be nested; the lines of an access log are not."""
     if not recording.facts.files:
         return not failed.is_empty()
     return failed["correlation_id"].count() > 0 and recording.calls["parent"].count() > 0
 
 
-def _roots(recording: Recording, failed: pl.DataFrame, calls: pl.DataFrame | None) -> pl.DataFrame:
+def _roots(recording: Events, failed: pl.DataFrame, calls: pl.DataFrame | None) -> pl.DataFrame:
     """Return the `sequence` and the `ROOT_COLUMNS` of failed calls."""
     ids, is_complete = failed["correlation_id"], calls is not None
     whole, numbers = _in_whole_run(recording, failed["sequence"])
@@ -213,7 +213,7 @@ def _roots(recording: Recording, failed: pl.DataFrame, calls: pl.DataFrame | Non
 
 
 @once_per_run
-def _links_in_whole_run(recording: Recording) -> tuple[pl.DataFrame, pl.DataFrame]:
+def _links_in_whole_run(recording: Events) -> tuple[pl.DataFrame, pl.DataFrame]:
     """Return the `_simulated_links` of all calls, which are built once and then discarded."""
     calls = calls_of(recording)
     has_handovers = handovers.may_have_handovers(recording, calls)
@@ -221,7 +221,7 @@ def _links_in_whole_run(recording: Recording) -> tuple[pl.DataFrame, pl.DataFram
 
 
 def _simulated_links(
-    recording: Recording, calls: pl.DataFrame, *, has_handovers: bool
+    recording: Events, calls: pl.DataFrame, *, has_handovers: bool
 ) -> tuple[pl.DataFrame, pl.DataFrame]:
     """Return the failed calls, and the links from each to the call that made it fail."""
     near = _near_failures(calls)
@@ -257,7 +257,7 @@ def _near_failures(calls: pl.DataFrame) -> pl.DataFrame:
     return calls.filter(has_failed | is_within)
 
 
-def _in_whole_run(recording: Recording, events: pl.Series) -> tuple[Recording, pl.Series]:
+def _in_whole_run(recording: Events, events: pl.Series) -> tuple[Events, pl.Series]:
     """Return the run that a period or an excerpt was taken from, and the numbers of its events."""
     while recording._parts and (whole := getattr(recording._parts[0], "_whole", None)) is not None:
         recording, events = whole, sequences_in_whole(recording).gather(events)
@@ -265,7 +265,7 @@ def _in_whole_run(recording: Recording, events: pl.Series) -> tuple[Recording, p
 
 
 def _with_calls_of_sessions(
-    recording: Recording, calls: pl.DataFrame, links: pl.DataFrame, fatal: pl.DataFrame
+    recording: Events, calls: pl.DataFrame, links: pl.DataFrame, fatal: pl.DataFrame
 ) -> tuple[pl.DataFrame, pl.DataFrame]:
     """Add the calls that were made in some sessions, and the links to those that made them fail."""
     sessions = sessions_of(recording).ended.join(fatal, on="sequence", how="semi")

@@ -9,7 +9,7 @@ import polars as pl
 from foundation_lab.recording.traces.attributes import attribute_values
 
 if TYPE_CHECKING:
-    from foundation_lab.recording.recording import Recording
+    from foundation_lab.recording.events import Events
 
 SETTLE, RECEIVE, OTHER, PROCESS = range(4)
 """The steps of a delivery. A delivery is represented by its span with the highest step."""
@@ -35,7 +35,7 @@ _SOURCES: Final = {
 """The attributes below ``messaging.`` that state each fact; the first that a span has counts."""
 
 
-def messaging_facts(recording: Recording) -> pl.DataFrame:
+def messaging_facts(recording: Events) -> pl.DataFrame:
     """Return `sequence`, `step`, `destination` and `group` of the spans that state any of them."""
     keys = {fact: [f"messaging.{each}" for each in names] for fact, names in _SOURCES.items()}
     values = attribute_values(recording, [key for own in keys.values() for key in own])

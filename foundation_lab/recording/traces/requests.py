@@ -28,7 +28,7 @@ from foundation_lab.recording.traces.trees import NO_ROW, Trees, codes_of, rows_
 from foundation_lab.units.quantities import as_seconds
 
 if TYPE_CHECKING:
-    from foundation_lab.recording.recording import Recording
+    from foundation_lab.recording.events import Events
 
 TOLERANCE: Final = 2
 """Nanoseconds by which equal times may differ after rounding."""
@@ -124,13 +124,13 @@ class Table(NamedTuple):
     notes: list[str]
 
 
-def traces_of(recording: Recording, *, whole: bool = False) -> Traces:
+def traces_of(recording: Events, *, whole: bool = False) -> Traces:
     """Return the requests of a recording as objects; see `table_of`."""
     rows, originals, notes = table_of(recording, whole=whole)
     return Traces(requests_in(rows), originals, notes)
 
 
-def table_of(recording: Recording, *, whole: bool = False) -> Table:
+def table_of(recording: Events, *, whole: bool = False) -> Table:
     """Return the requests of a recording; with `whole`, also beyond `MAX_SPANS`.
 
     Raises:
@@ -170,7 +170,7 @@ def table_of(recording: Recording, *, whole: bool = False) -> Table:
     return Table(rows, originals, notes)
 
 
-def _grpc_calls(recording: Recording) -> pl.Series:
+def _grpc_calls(recording: Events) -> pl.Series:
     """Return the sequence numbers of the spans of gRPC, by the current or the older attribute."""
     names = ("rpc.system.name", "rpc.system")
     return attribute_values(recording, names).filter(pl.coalesce(names) == "grpc")["sequence"]

@@ -17,7 +17,7 @@ import polars as pl
 from foundation_lab.recording.traces.attributes import add_by_sequence, read_with_routes, with_nodes
 
 if TYPE_CHECKING:
-    from foundation_lab.recording.recording import Recording
+    from foundation_lab.recording.events import Events
 
 _SOURCES: Final = {
     "pod": ("k8s.pod.name",),
@@ -42,7 +42,7 @@ _LOOPBACK: Final = ["localhost", "127.0.0.1", "::1", "[::1]"]
 _OF_PEER: Final = ("stated", "peer_namespace", "system", "host", "port", "rpc_service")
 
 
-def identify_services(recording: Recording) -> pl.DataFrame:
+def identify_services(recording: Events) -> pl.DataFrame:
     """Return `service`, `instance`, `process` and `peer` for each of `Recording.calls`.
 
     The instance is the pod, or else the host. Only the spans of clients have a peer.

@@ -20,7 +20,7 @@ from foundation_lab.recording.traces.span_order import NANO, TICK
 from foundation_lab.recording.traces.trees import NO_ROW, Trees, codes_of, find_parents, or_null
 
 if TYPE_CHECKING:
-    from foundation_lab.recording.recording import Recording
+    from foundation_lab.recording.events import Events
     from foundation_lab.recording.traces.trees import Numbers
 
 _UNDER_WAY: Final = 0.05
@@ -42,7 +42,7 @@ _KIND: Final = pl.col("kind")
 _IS_ROOT: Final = pl.col("parent").is_null()
 
 
-def requests_among(recording: Recording, calls: pl.DataFrame) -> tuple[pl.DataFrame, list[str]]:
+def requests_among(recording: Events, calls: pl.DataFrame) -> tuple[pl.DataFrame, list[str]]:
     """Return the requests among some calls, each followed by those that it made, and remarks.
 
     The columns are fields of `Request`, and in `caller` a row or `NO_ROW`.
@@ -59,7 +59,7 @@ def requests_among(recording: Recording, calls: pl.DataFrame) -> tuple[pl.DataFr
     return _requests(_with_targets(spans), trees), notes
 
 
-def _spans(recording: Recording, calls: pl.DataFrame, trees: Trees) -> pl.DataFrame:
+def _spans(recording: Events, calls: pl.DataFrame, trees: Trees) -> pl.DataFrame:
     def is_of(*kinds: str) -> pl.Expr:
         return _KIND.is_in(kinds).fill_null(value=False)
 

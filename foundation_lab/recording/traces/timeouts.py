@@ -24,7 +24,7 @@ from foundation_lab.recording.unfinished_calls import with_unfinished_calls
 from foundation_lab.units.instants import latest
 
 if TYPE_CHECKING:
-    from foundation_lab.recording.recording import Recording
+    from foundation_lab.recording.events import Events
 
 _LABELS: Final = ("service", "kind", "operation")
 
@@ -34,9 +34,7 @@ _MAY_HAVE_GOT_DEADLINE = pl.col("outcome").eq_missing("timeout") & pl.col("error
 """Some policies do not name their error, which may be the deadline of a timer around them."""
 
 
-def interrupted_calls(
-    recording: Recording, calls: pl.DataFrame, links: pl.DataFrame
-) -> pl.DataFrame:
+def interrupted_calls(recording: Events, calls: pl.DataFrame, links: pl.DataFrame) -> pl.DataFrame:
     """Return the one call that each timer was waiting for when it expired.
 
     Args:
@@ -71,7 +69,7 @@ def _timers(calls: pl.DataFrame, links: pl.DataFrame) -> pl.DataFrame:
     return timeouts
 
 
-def _awaited_calls(recording: Recording, calls: pl.DataFrame) -> pl.DataFrame:
+def _awaited_calls(recording: Events, calls: pl.DataFrame) -> pl.DataFrame:
     """Return the calls for which a parent waits, and whether each `is_policy` or `is_cut_short`."""
     is_policy, is_cut_short = pl.lit(value=False), _WAS_CANCELLED
     if not recording.facts.files:

@@ -12,8 +12,8 @@ from foundation_lab.recording.objectives import names
 from foundation_lab.recording.objectives.declaring import entries_of
 
 if TYPE_CHECKING:
+    from foundation_lab.recording.events import Events
     from foundation_lab.recording.objectives.declaring import Limits
-    from foundation_lab.recording.recording import Recording
 
 CHECKS: Final = "checks"
 HANDSHAKES: Final = "ws_handshakes"
@@ -30,7 +30,7 @@ _OF_ERRORS: Final = ("error_rate", "success", "failed")
 
 
 def with_limits_on_checks(
-    run: Recording, at_most: Limits | None, at_least: Limits | None
+    run: Events, at_most: Limits | None, at_least: Limits | None
 ) -> tuple[Limits | None, Limits | None]:
     """Repeat each limit on errors that names no stream for the checks, unless they have their own.
 

@@ -30,7 +30,7 @@ from foundation_lab.units.model_time import SECONDS_IN
 if TYPE_CHECKING:
     from collections.abc import Collection, Iterable, Mapping
 
-    from foundation_lab.recording.recording import Recording
+    from foundation_lab.recording.events import Events
 
 _TAKEN: Final = ("start", "outcome", "error", "work", TIME_UNIT)
 """Fields with these names get the prefix ``event.``, to avoid clashing with the work columns."""
@@ -80,7 +80,7 @@ def own_work_among(
 
 
 @once_per_recording
-def own_work_of(recording: Recording) -> dict[str, OwnWork]:
+def own_work_of(recording: Events) -> dict[str, OwnWork]:
     """Return the kinds of work among the custom events in a recording."""
     schemas = {
         name: recording.schema(name)
@@ -96,13 +96,13 @@ def own_work_of(recording: Recording) -> dict[str, OwnWork]:
 
 
 @once_per_recording
-def outermost_work(recording: Recording) -> list[str]:
+def outermost_work(recording: Events) -> list[str]:
     """Return the work that a real application's users wait for: everything except nested spans."""
     every = own_work_of(recording) if recording.facts.is_of_application else {}
     return [name for name, work in every.items() if not is_nested(recording, work)]
 
 
-def is_nested(recording: Recording, work: OwnWork) -> bool:
+def is_nested(recording: Events, work: OwnWork) -> bool:
     """Return whether most spans of a name are inside other spans."""
     if work.start is None or "parent_span_id" not in recording.schema(work.start):
         return False
@@ -110,7 +110,7 @@ def is_nested(recording: Recording, work: OwnWork) -> bool:
     return parents.count() > parents.null_count()
 
 
-def states_outcomes(recording: Recording, work: OwnWork) -> bool:
+def states_outcomes(recording: Events, work: OwnWork) -> bool:
     """Return whether the events distinguish successes from failures."""
     if work.failure is not None:
         return True
@@ -155,7 +155,7 @@ def successes_among_errors(errors: Iterable[str]) -> list[str]:
     return [error for error in errors if of_word(error) == "ok"]
 
 
-def own_ends(recording: Recording, work: OwnWork) -> pl.DataFrame:
+def own_ends(recording: Events, work: OwnWork) -> pl.DataFrame:
     """Return a row with an `outcome` for every event that ends the work, timed or not."""
     counts, is_span = recording.counts, work.start is not None
     frames = [_ended(recording, work.end, is_span=is_span)] if work.end in counts else []
@@ -166,7 +166,7 @@ def own_ends(recording: Recording, work: OwnWork) -> pl.DataFrame:
     return with_outcomes(pl.concat(frames, how="diagonal_relaxed"), recording.facts.failures)
 
 
-def own_rows(recording: Recording, work: OwnWork) -> pl.DataFrame:
+def own_rows(recording: Events, work: OwnWork) -> pl.DataFrame:
     """Return the finished work with the fields of its events, and the spans still in flight."""
     rows = _without_untimed(recording, work, own_ends(recording, work))
     if work.start is None or "span_id" not in rows.columns:
@@ -184,7 +184,7 @@ def own_rows(recording: Recording, work: OwnWork) -> pl.DataFrame:
 # -- Private ---------------------------------------------------------------------------------------
 
 
-def _ended(recording: Recording, event: str, *, is_span: bool = False) -> pl.DataFrame:
+def _ended(recording: Events, event: str, *, is_span: bool = False) -> pl.DataFrame:
     events = recording.frame(StoredName(event))
     unit = recording.tables[event].units.get("duration", "s")
     duration = pl.col("duration").cast(pl.Float64) * SECONDS_IN.get(unit, 1.0)
@@ -224,7 +224,7 @@ def _ended(recording: Recording, event: str, *, is_span: bool = False) -> pl.Dat
     return rows.drop(used)
 
 
-def _without_untimed(recording: Recording, work: OwnWork, ends: pl.DataFrame) -> pl.DataFrame:
+def _without_untimed(recording: Events, work: OwnWork, ends: pl.DataFrame) -> pl.DataFrame:
     """Drop the events without a duration, unless the error rate needs them.
 
     Work that timed out often has no duration. If any such event is a failure, those that are
@@ -243,7 +243,7 @@ def _without_untimed(recording: Recording, work: OwnWork, ends: pl.DataFrame) ->
     return ends.filter(is_timed | has_failed | is_explicit)
 
 
-def _failed_spans(recording: Recording, event: str) -> pl.DataFrame:
+def _failed_spans(recording: Events, event: str) -> pl.DataFrame:
     """Return the spans that ended with an exception, whose type is in the `kind` field."""
     rows = _ended(recording, event)
     if rows.schema.get("kind") != pl.String:

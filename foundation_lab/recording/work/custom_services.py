@@ -11,7 +11,7 @@ from foundation_lab.telemetry.resource_facts import CUSTOM_SERVICE, UNDECLARED, 
 from foundation_lab.units.formatting import share_text
 
 if TYPE_CHECKING:
-    from foundation_lab.recording.recording import Recording
+    from foundation_lab.recording.events import Events
     from foundation_lab.recording.schema import Facts
 
 _NEGLIGIBLE_SHARE: Final = 0.05
@@ -37,7 +37,7 @@ def doubtful_utilisations(facts: Facts) -> dict[str, Note]:
 
 
 @once_per_run
-def undeclared_services(recording: Recording) -> frozenset[str]:
+def undeclared_services(recording: Events) -> frozenset[str]:
     """Return the names of the called services whose waiting and service cannot be separated.
 
     Such a service works for its callers in another process, such as its main loop, and does not

@@ -25,10 +25,10 @@ from foundation_lab.telemetry.events.queue import (
 from foundation_lab.telemetry.resource_facts import BUFFERED, SPAN_FIELDS, ResourceFacts
 
 if TYPE_CHECKING:
-    from foundation_lab.recording.recording import Recording
+    from foundation_lab.recording.events import Events
 
 
-def deliveries_of(run: Recording) -> pl.DataFrame:
+def deliveries_of(run: Events) -> pl.DataFrame:
     """Return the deliveries of a whole run, with these columns besides those of the event.
 
     - `available`: when the message began to wait.
@@ -65,7 +65,7 @@ def with_whole_waits(deliveries: pl.DataFrame) -> pl.DataFrame:
     return rows.with_columns(pl.col("wait").cum_sum().over("message_id", "attempt"))
 
 
-def handler_starts(run: Recording) -> pl.DataFrame:
+def handler_starts(run: Events) -> pl.DataFrame:
     """Return the deliveries of a run or period that reached a handler, `with_whole_waits`."""
     whole = whole_run(run)
     rows = with_whole_waits(deliveries_of(whole)).drop_nulls("handled")
@@ -75,11 +75,11 @@ def handler_starts(run: Recording) -> pl.DataFrame:
     return rows.join(own, own.columns, "semi", maintain_order="left")
 
 
-def _buffered_queues(run: Recording) -> list[ResourceFacts]:
+def _buffered_queues(run: Events) -> list[ResourceFacts]:
     return [one for one in run.facts.resources if one.kind == "consumers" and one.counts[BUFFERED]]
 
 
-def _with_stays(rows: pl.DataFrame, queues: list[ResourceFacts], run: Recording) -> pl.DataFrame:
+def _with_stays(rows: pl.DataFrame, queues: list[ResourceFacts], run: Events) -> pl.DataFrame:
     instant, key = ["service_id", "time"], ["service_id", "time", "sequence"]
     stays = pl.concat(map(_stays, queues))
     rows = rows.join(stays.unique(key), key, "left", maintain_order="left")
@@ -105,7 +105,7 @@ def _with_stays(rows: pl.DataFrame, queues: list[ResourceFacts], run: Recording)
     ).drop("end", "cut")
 
 
-def _unanswered(deliveries: pl.DataFrame, run: Recording) -> pl.DataFrame:
+def _unanswered(deliveries: pl.DataFrame, run: Events) -> pl.DataFrame:
     """Return the deliveries that no handler acknowledged or rejected, even too late."""
     columns = ["message_id", "time", "duration"]
     answers = pl.concat(run.frame(event, columns) for event in (Acknowledged, Rejected, Late))
@@ -123,7 +123,7 @@ def _stays(facts: ResourceFacts) -> pl.DataFrame:
     return stays.with_columns(service_id=pl.lit(facts.name))
 
 
-def _revoked(run: Recording) -> pl.Series:
+def _revoked(run: Events) -> pl.Series:
     """Return the sequence numbers of the deliveries that a shrinking consumer gave back."""
     columns = ["sequence", "message_id"]
     returns = run.frame(Redelivered, [*columns, "reason"]).filter(reason="resized")

@@ -31,7 +31,7 @@ from foundation_lab.tables.roles.failure_marks import (
 if TYPE_CHECKING:
     from collections.abc import Mapping
 
-    from foundation_lab.recording.recording import Recording
+    from foundation_lab.recording.events import Events
 
 CALLS: Final = "requests"
 """The `work` of imported calls."""
@@ -53,7 +53,7 @@ class Dispute(NamedTuple):
 
 
 @once_per_recording
-def disputes_in(run: Recording) -> Mapping[str, Dispute]:
+def disputes_in(run: Events) -> Mapping[str, Dispute]:
     """Return the dispute over each kind of work that has one, by the name of that kind."""
     disputes = {}
     for name, work in own_work_of(run).items():
@@ -73,7 +73,7 @@ def disputes_in(run: Recording) -> Mapping[str, Dispute]:
 
 
 def _dispute(
-    run: Recording, rows: pl.DataFrame, marks: list[Mark], harmless: list[str]
+    run: Events, rows: pl.DataFrame, marks: list[Mark], harmless: list[str]
 ) -> Dispute | None:
     """Compare the outcomes of some rows with the marks, and with the errors that are `harmless`."""
     if not (harmless or any(mark.bad for mark in marks)):
@@ -121,7 +121,7 @@ def _harmless_errors(rows: pl.DataFrame, *, is_span: bool) -> list[str]:
     return [error for error in errors if error.lower() in words]
 
 
-def _dispute_of_calls(run: Recording) -> Dispute | None:
+def _dispute_of_calls(run: Events) -> Dispute | None:
     """Return what the attributes and errors of imported calls say against their outcomes."""
     keys = [key for key in keys_matching(run, _MARKING_KEY) if key not in SCHEMA]
     # A 404 has an error without being a failure, and a period lacks the note that tells of them.

@@ -18,7 +18,7 @@ from foundation_lab.recording.work.kinds import REQUESTS, Work, work_named, work
 if TYPE_CHECKING:
     from collections.abc import Iterator, Sequence
 
-    from foundation_lab.recording.recording import Recording
+    from foundation_lab.recording.events import Events
 
 _REQUEST: Final = "foundation.request.finished"
 
@@ -36,7 +36,7 @@ def earlier_than(work: Work) -> Sequence[EarlierWork] | None:
     return _under_way(work_named(whole, kind), facts.since)  # derived work, such as journeys
 
 
-def under_way_at(run: Recording, time: float) -> dict[str, tuple[EarlierWork, ...]]:
+def under_way_at(run: Events, time: float) -> dict[str, tuple[EarlierWork, ...]]:
     """Return the work that spans a time, for each kind of which that can be known."""
     if not run.facts.files:
         found = {work.kind.name: _under_way(work, time) for work in work_of(run)}

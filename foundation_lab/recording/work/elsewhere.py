@@ -15,7 +15,7 @@ if TYPE_CHECKING:
 
     import polars as pl
 
-    from foundation_lab.recording.recording import Recording
+    from foundation_lab.recording.events import Events
 
 
 def cached_requests(compute: Callable[[Any], pl.DataFrame]) -> cached_property[pl.DataFrame]:
@@ -31,7 +31,7 @@ class _CachedRequests(CachedFrame):
         return found
 
 
-def warn_if_work_is_elsewhere(run: Recording, name: str) -> None:
+def warn_if_work_is_elsewhere(run: Events, name: str) -> None:
     """Warn if the reader of a property that has found no rows needs `Recording.work` instead."""
     # The package's own code reads these frames to find out what kind of work a run has.
     reader = sys._getframe(2).f_globals.get("__name__", "")

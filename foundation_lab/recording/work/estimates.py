@@ -14,20 +14,18 @@ from foundation_lab.units.formatting import first_few, printable
 if TYPE_CHECKING:
     from collections.abc import Sequence
 
+    from foundation_lab.recording.events import Events
     from foundation_lab.recording.followed_work import Estimate
-    from foundation_lab.recording.recording import Recording
     from foundation_lab.recording.schema import Facts
 
 NEEDS_FUNCTION: Final = "that needs the model function, as in `lab.run(model, until=...)`"
 """Why a simulation that the user holds is not drained."""
 
-_GUESSES: Final[WeakKeyDictionary[Recording, tuple[Facts, tuple[Estimate, ...]]]] = (
-    WeakKeyDictionary()
-)
+_GUESSES: Final[WeakKeyDictionary[Events, tuple[Facts, tuple[Estimate, ...]]]] = WeakKeyDictionary()
 """A cache, since every analysis needs the estimates and computing them reads all the work."""
 
 
-def estimates_in(run: Recording | Aggregates) -> tuple[Estimate, ...]:
+def estimates_in(run: Events | Aggregates) -> tuple[Estimate, ...]:
     """Return a simulated run's estimates, even if it was taken directly from the simulation."""
     facts = run.facts
     if facts.estimates or facts.is_drained or facts.followed or facts.files:
@@ -39,7 +37,7 @@ def estimates_in(run: Recording | Aggregates) -> tuple[Estimate, ...]:
     return _GUESSES[run][1]
 
 
-def _guessed(run: Recording | Aggregates) -> tuple[Estimate, ...]:
+def _guessed(run: Events | Aggregates) -> tuple[Estimate, ...]:
     reason = None if has_own_clock(run) else NEEDS_FUNCTION
     estimates = (suspect.estimate(reason) for suspect in suspects_in(run))
     return tuple(estimate for estimate in estimates if estimate.overdue)

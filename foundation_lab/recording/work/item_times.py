@@ -18,7 +18,7 @@ from foundation_lab.recording.work.rows import delays
 from foundation_lab.telemetry.events import queue, request
 
 if TYPE_CHECKING:
-    from foundation_lab.recording.recording import Recording
+    from foundation_lab.recording.events import Events
     from foundation_lab.recording.storage.frames import Numbers, Rows
     from foundation_lab.telemetry.event import Event
 
@@ -46,7 +46,7 @@ class Pieces(NamedTuple):
         return Ended(self.ended.times[own], self.ended.durations[own])
 
 
-def pieces_of(run: Recording, trail: from_aggregates.Trail) -> Pieces:
+def pieces_of(run: Events, trail: from_aggregates.Trail) -> Pieces:
     """Return the work of one kind in a run, from the recorder's columns if possible."""
     rows, found = run._in_memory, None
     if rows is not None:

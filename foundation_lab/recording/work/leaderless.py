@@ -37,7 +37,7 @@ from foundation_lab.telemetry.pattern import StoredName
 if TYPE_CHECKING:
     from collections.abc import Iterator
 
-    from foundation_lab.recording.recording import Recording
+    from foundation_lab.recording.events import Events
 
 NAME: Final = "leaderless"
 ELECTED: Final = "foundation.election.elected"
@@ -50,7 +50,7 @@ normal on a lossy network, and followers commonly wait at least this long before
 _SCHEMA: Final = CORE | {"lost_leader": pl.String}
 
 
-def periods(recording: Recording) -> pl.DataFrame:
+def periods(recording: Events) -> pl.DataFrame:
     """Return the `CORE` columns and the `lost_leader`; a cluster's last period may have no end."""
     rounds, away = _rounds(recording), absences(recording)
     found = [pl.DataFrame(schema=_SCHEMA)]
@@ -60,7 +60,7 @@ def periods(recording: Recording) -> pl.DataFrame:
     return pl.concat(found, how="diagonal")
 
 
-def first_wait(recording: Recording) -> float:
+def first_wait(recording: Events) -> float:
     """Return the time from the start of a cluster's first member until its first election.
 
     Of several clusters, the slowest counts. Without any election, it is the time so far.
@@ -73,7 +73,7 @@ def first_wait(recording: Recording) -> float:
     return float(max(waits, default=recording.horizon[1] - registered["time"][0]))
 
 
-def _rounds(run: Recording) -> pl.DataFrame:
+def _rounds(run: Events) -> pl.DataFrame:
     """Return the `leader`, `sent` and `to` of each round, and when a majority had `accepted` it."""
     columns = ["message_id", "time", "from", "to", "type"]
     sent = run.frame(coordination.MessageSent, columns)
@@ -99,7 +99,7 @@ def _rounds(run: Recording) -> pl.DataFrame:
     )
 
 
-def _clusters(run: Recording, rounds: pl.DataFrame) -> Iterator[tuple[list[str], pl.DataFrame]]:
+def _clusters(run: Events, rounds: pl.DataFrame) -> Iterator[tuple[list[str], pl.DataFrame]]:
     """Yield each group of members, with the `sequence`, `time` and `leader` of its elections."""
     if ELECTED not in run.counts:
         return

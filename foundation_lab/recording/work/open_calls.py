@@ -20,7 +20,7 @@ from foundation_lab.telemetry.events import queue
 from foundation_lab.telemetry.resource_facts import GRANTED, HOLDING, SPAN_FIELDS, WAITING
 
 if TYPE_CHECKING:
-    from foundation_lab.recording.recording import Recording
+    from foundation_lab.recording.events import Events
     from foundation_lab.telemetry.resource_facts import ResourceFacts
 
 _SERVING: Final = frozenset({"backend", "server"})
@@ -28,7 +28,7 @@ _SERVING: Final = frozenset({"backend", "server"})
 
 
 @once_per_recording
-def open_calls(recording: Recording) -> pl.DataFrame:
+def open_calls(recording: Events) -> pl.DataFrame:
     """Return the outermost calls that have not ended, the oldest first."""
     if (whole := whole_run(recording)) is not recording:
         since, until = recording.horizon
@@ -54,7 +54,7 @@ def _arrivals(resource: ResourceFacts) -> list[float]:
     return [*served, *start[np.isinf(end) & (phase == WAITING)].tolist()]
 
 
-def _outermost(recording: Recording, arrivals: dict[str, list[float]]) -> list[str]:
+def _outermost(recording: Events, arrivals: dict[str, list[float]]) -> list[str]:
     """Return the resources whose open calls each stand for a different request."""
     if not arrivals or queue.Delivered.event_name in recording.counts:
         return []  # the calls of consumers count as unfinished messages

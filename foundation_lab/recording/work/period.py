@@ -22,11 +22,11 @@ if TYPE_CHECKING:
 
     import polars as pl
 
+    from foundation_lab.recording.events import AnyRun, Events
     from foundation_lab.recording.followed_work import Estimate, StateName
-    from foundation_lab.recording.recording import Recording
 
 
-def period_between(run: Recording, start: float, end: float) -> Recording:
+def period_between(run: AnyRun, start: float, end: float) -> AnyRun:
     """Implement `Recording.between` for times that lie within the run."""
     first, last = run.horizon
     earlier = under_way_at(run, start)
@@ -65,7 +65,7 @@ def _followed(work: Work, interval: Interval) -> Iterator[FollowedWork]:
         yield FollowedWork(work.kind.name, group, items, standstill=standstill)
 
 
-def _estimates(run: Recording, interval: Interval) -> Iterator[Estimate]:
+def _estimates(run: Events, interval: Interval) -> Iterator[Estimate]:
     """Yield the run's estimates that affect a period, recounted for that period."""
     for estimate in estimates_in(run):
         rows = _inside(work_named(run, estimate.kind), interval)

@@ -27,7 +27,7 @@ from foundation_lab.telemetry.pattern import StoredName
 if TYPE_CHECKING:
     from collections.abc import Iterator
 
-    from foundation_lab.recording.recording import Recording
+    from foundation_lab.recording.events import Events
 
 _UNDECIDED: Final = -1
 """A rule returns 1 for an event inside the period, 0 for one outside, or this if it cannot tell."""
@@ -60,7 +60,7 @@ class Interval(NamedTuple):
         return (self.start <= values) & (values < self.end)
 
 
-def events_in(run: Recording, interval: Interval) -> pl.DataFrame:
+def events_in(run: Events, interval: Interval) -> pl.DataFrame:
     """Return the rows of `Recording.events` whose work started in an interval."""
     by_name = np.full(len(run), _UNDECIDED, np.int8)
     for events in _starts_of_named_work(run):
@@ -81,7 +81,7 @@ def events_in(run: Recording, interval: Interval) -> pl.DataFrame:
     return pl.concat(chosen, rechunk=True)
 
 
-def _starts_of_named_work(run: Recording) -> Iterator[pl.DataFrame]:
+def _starts_of_named_work(run: Events) -> Iterator[pl.DataFrame]:
     """Yield each event's `sequence` and the `start` of its work. Later frames take precedence."""
     if not kinds.has_clients(run):
         yield _starts_of_outermost_calls(run)
@@ -101,7 +101,7 @@ def _starts_of_named_work(run: Recording) -> Iterator[pl.DataFrame]:
             yield run.frame(StoredName(own.start), ["sequence", "time"]).rename({"time": "start"})
 
 
-def _starts_of_outermost_calls(run: Recording) -> pl.DataFrame:
+def _starts_of_outermost_calls(run: Events) -> pl.DataFrame:
     """Return each call with the start of its outermost call, which acts as the request."""
     calls = run.calls.select("sequence", "parent")
     found = [kinds.Work(kinds.REQUESTS, run).ended.select("sequence", "start")]
@@ -114,7 +114,7 @@ def _starts_of_outermost_calls(run: Recording) -> pl.DataFrame:
 class _Deliveries:
     """Propagates the decision for each delivery to the events that it caused in its trace."""
 
-    def __init__(self, run: Recording, by_name: np.ndarray) -> None:
+    def __init__(self, run: Events, by_name: np.ndarray) -> None:
         delivered = run.frame(queue.Delivered, ["sequence"])["sequence"].to_numpy()
         self._decisions = np.full(len(run), _UNDECIDED, np.int8)
         self._decisions[delivered] = by_name[delivered]
@@ -140,7 +140,7 @@ class _Deliveries:
 class _Traces:
     """Decides by correlation id, unless the id is used both inside and outside the period."""
 
-    def __init__(self, run: Recording, interval: Interval) -> None:
+    def __init__(self, run: Events, interval: Interval) -> None:
         key = "correlation_id"
         starts = run.frame(request.Started, [key, "time"]).rename({"time": "start"})
         if any(work.kind.name == kinds.SESSIONS.name for work in kinds.work_of(run)):

@@ -12,10 +12,10 @@ from foundation_lab.telemetry.fault_kinds import traits_of
 from foundation_lab.telemetry.pattern import StoredName
 
 if TYPE_CHECKING:
-    from foundation_lab.recording.recording import Recording
+    from foundation_lab.recording.events import Events
 
 
-def last_risk(run: Recording | Aggregates) -> float:
+def last_risk(run: Events | Aggregates) -> float:
     """Return the last time at which an injected fault could block work permanently."""
     injected, cleared = (_faults(run, each.event_name) for each in (fault.Injected, fault.Cleared))
     active = Counter(kind for kind, _ in injected) - Counter(kind for kind, _ in cleared)
@@ -25,7 +25,7 @@ def last_risk(run: Recording | Aggregates) -> float:
     return max(losses, default=-math.inf)
 
 
-def _faults(run: Recording | Aggregates, event: str) -> list[tuple[str, float]]:
+def _faults(run: Events | Aggregates, event: str) -> list[tuple[str, float]]:
     """Return the kind and time of fault events; aggregates keep only each service's last time."""
     if isinstance(run, Aggregates):
         return [

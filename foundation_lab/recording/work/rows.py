@@ -19,7 +19,7 @@ from foundation_lab.recording.work.stores import as_changes_of_slots
 from foundation_lab.telemetry.events import coordination, model, queue, request, simpy
 
 if TYPE_CHECKING:
-    from foundation_lab.recording.recording import Recording
+    from foundation_lab.recording.events import Events
 
 CORE: Final = {
     "sequence": pl.Int64,
@@ -50,7 +50,7 @@ _EXPORT_DELAY: Final = 5.0
 """The seconds for which OpenTelemetry's SDKs hold spans back by default. The last spans of a
 consumer may be missing from the files for that reason alone."""
 
-_UNANSWERED: Final[WeakKeyDictionary[Recording, pl.DataFrame]] = WeakKeyDictionary()
+_UNANSWERED: Final[WeakKeyDictionary[Events, pl.DataFrame]] = WeakKeyDictionary()
 
 
 def with_core(rows: pl.DataFrame) -> pl.DataFrame:
@@ -58,7 +58,7 @@ def with_core(rows: pl.DataFrame) -> pl.DataFrame:
     return conformed(rows, CORE).hstack([column for column in rows if column.name not in CORE])
 
 
-def unfinished_requests(recording: Recording) -> pl.DataFrame:
+def unfinished_requests(recording: Events) -> pl.DataFrame:
     """Return the requests of clients that have not ended."""
     if recording not in _UNANSWERED:
         _UNANSWERED[recording] = _unanswered_starts(recording)
@@ -67,7 +67,7 @@ def unfinished_requests(recording: Recording) -> pl.DataFrame:
     return conformed(pl.DataFrame(known), CORE | {"client": pl.String})
 
 
-def _unanswered_starts(recording: Recording) -> pl.DataFrame:
+def _unanswered_starts(recording: Events) -> pl.DataFrame:
     """Return the time, the client and the id of each request that has a start, but no end."""
     events = request.Started.event_name, request.Finished.event_name
     started, finished = (recording.counts.get(name, 0) for name in events)
@@ -103,7 +103,7 @@ def _unanswered_starts(recording: Recording) -> pl.DataFrame:
     return counted.filter(is_surplus).drop("ends").tail(max(started - finished, 0))
 
 
-def delays(recording: Recording, waiting: pl.DataFrame) -> pl.Series:
+def delays(recording: Events, waiting: pl.DataFrame) -> pl.Series:
     """Return the delay with which each of some messages was published, or its spans exported."""
     if queue.Published.event_name not in recording.counts:
         return pl.repeat(_EXPORT_DELAY, len(waiting), eager=True)
@@ -114,7 +114,7 @@ def delays(recording: Recording, waiting: pl.DataFrame) -> pl.Series:
     return waiting.join(published, on="message_id", how="left", maintain_order="left")["delay"]
 
 
-def messages(recording: Recording) -> pl.DataFrame:
+def messages(recording: Events) -> pl.DataFrame:
     """Return the messages of queues, each from its publication to its acknowledgement.
 
     A message that a queue refused has failed, and so has one that it gave up. The dead letter that
@@ -163,7 +163,7 @@ def with_failures(given_up: pl.DataFrame) -> pl.DataFrame:
     return given_up.with_columns(outcome=outcome, error="reason")
 
 
-def unread_queues(recording: Recording) -> tuple[str, ...]:
+def unread_queues(recording: Events) -> tuple[str, ...]:
     """Return the dead-letter queues that no consumer read."""
     if recording.facts.whole_run is not None and not recording.facts.files:
         return recording.facts.whole_run.unread_queues
@@ -174,7 +174,7 @@ def unread_queues(recording: Recording) -> tuple[str, ...]:
     return tuple(sorted(set(targets) - set(read)))
 
 
-def model_calls(recording: Recording) -> pl.DataFrame:
+def model_calls(recording: Events) -> pl.DataFrame:
     """Return the calls of language models; no event tells of one that is still open."""
     calls = recording.frame(model.Call)
     unwanted = ["node", "process", "cause", "question", "answer", "reason", "service_id"]
@@ -185,7 +185,7 @@ def model_calls(recording: Recording) -> pl.DataFrame:
     ).drop(unwanted, strict=False)
 
 
-def resource_uses(recording: Recording) -> pl.DataFrame:
+def resource_uses(recording: Events) -> pl.DataFrame:
     """Return the uses of SimPy resources after the warm-up, each from its request to its release.
 
     A store that is a pool counts as a resource.
@@ -223,7 +223,7 @@ def resource_uses(recording: Recording) -> pl.DataFrame:
     )
 
 
-def agent_messages(recording: Recording) -> pl.DataFrame:
+def agent_messages(recording: Events) -> pl.DataFrame:
     """Return the messages between agents, each from its sending until its receiver has handled it.
 
     Of a duplicated message, the first copy that is handled counts.

@@ -18,7 +18,7 @@ from foundation_lab.recording.traces.trees import NO_ROW, Numbers, codes_of
 from foundation_lab.telemetry import events
 
 if TYPE_CHECKING:
-    from foundation_lab.recording.recording import Recording
+    from foundation_lab.recording.events import Events
     from foundation_lab.telemetry.event import Event
 
 _PASSAGES: Final = {
@@ -32,7 +32,7 @@ _DECIMALS: Final = 8
 """Times are rounded before matching, because start times are computed from end times."""
 
 
-def service_calls(recording: Recording, *, with_transits: bool = False) -> pl.DataFrame:
+def service_calls(recording: Events, *, with_transits: bool = False) -> pl.DataFrame:
     """Return all finished calls with the columns of `Recording.calls`, null where unknown.
 
     A call to a pool, a resource manager or a client rate limiter lasts until it is admitted. A
@@ -53,7 +53,7 @@ def service_calls(recording: Recording, *, with_transits: bool = False) -> pl.Da
     return _with_balancers(recording, _join_attempts(recording, _join_delays(calls, is_delay)))
 
 
-def listed_service_calls(recording: Recording, *, with_transits: bool = False) -> pl.DataFrame:
+def listed_service_calls(recording: Events, *, with_transits: bool = False) -> pl.DataFrame:
     """Return `service_calls` for the services in `Recording.calls` whose outcomes are known."""
     calls = service_calls(recording, with_transits=with_transits)
     if recording.facts.files:
@@ -64,11 +64,11 @@ def listed_service_calls(recording: Recording, *, with_transits: bool = False) -
     return calls.filter(is_listed | ~has_role("gate", recording))
 
 
-def _ended_by(recording: Recording, event: type[Event]) -> pl.Expr:
+def _ended_by(recording: Events, event: type[Event]) -> pl.Expr:
     return pl.col("sequence").is_in(recording.frame(event, ["sequence"])["sequence"].implode())
 
 
-def _with_fallbacks(recording: Recording, calls: pl.DataFrame) -> pl.DataFrame:
+def _with_fallbacks(recording: Events, calls: pl.DataFrame) -> pl.DataFrame:
     """Set unrecorded values to null: a fallback's duration and a substitute call's outcome."""
     substitutes = recording.frame(events.fallback.Used).filter(source="call")["sequence"]
     return calls.with_columns(
@@ -77,7 +77,7 @@ def _with_fallbacks(recording: Recording, calls: pl.DataFrame) -> pl.DataFrame:
     )
 
 
-def _with_balancers(recording: Recording, calls: pl.DataFrame) -> pl.DataFrame:
+def _with_balancers(recording: Events, calls: pl.DataFrame) -> pl.DataFrame:
     """Copy the result of each host's call, if recorded, to the load balancer's pick."""
     picks = recording.frame(events.load_balancer.Picked)
     if picks.is_empty():
@@ -110,7 +110,7 @@ def _join_delays(calls: pl.DataFrame, is_delay: pl.Expr) -> pl.DataFrame:
     return _joined(calls, links, [pl.col("outcome") != "ok", ~is_delay])
 
 
-def _join_attempts(recording: Recording, calls: pl.DataFrame) -> pl.DataFrame:
+def _join_attempts(recording: Events, calls: pl.DataFrame) -> pl.DataFrame:
     """Merge the attempts of each retried or hedged call, and drop calls still in flight."""
     columns = ["sequence", "service_id", "attempt"]
     starts = pl.concat(
@@ -139,7 +139,7 @@ def _join_attempts(recording: Recording, calls: pl.DataFrame) -> pl.DataFrame:
     return _joined(calls, links, [outcome == "ok", pl.col("time"), outcome != "cancelled"])
 
 
-def _first_attempts(recording: Recording, steps: pl.DataFrame) -> Numbers:
+def _first_attempts(recording: Events, steps: pl.DataFrame) -> Numbers:
     """Trace each step back to the event that started its call, or return `NO_ROW`.
 
     A retry can be nested within one of its own attempts, so starts and ends are matched like

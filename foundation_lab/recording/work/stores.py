@@ -14,7 +14,7 @@ from foundation_lab.telemetry.store_facts import POOL, QUEUE, STAY_FIELDS
 if TYPE_CHECKING:
     from collections.abc import Sequence
 
-    from foundation_lab.recording.recording import Recording
+    from foundation_lab.recording.events import Events
     from foundation_lab.telemetry.store_facts import StoreFacts
 
 
@@ -42,7 +42,7 @@ def stays_of(stores: Sequence[StoreFacts]) -> pl.DataFrame:
     )
 
 
-def as_changes_of_slots(changes: pl.DataFrame, recording: Recording) -> pl.DataFrame:
+def as_changes_of_slots(changes: pl.DataFrame, recording: Events) -> pl.DataFrame:
     """Return the changes of a model, with those of each pool as if it were a resource.
 
     Its gets become requests, and the end of each loan becomes a release.
@@ -66,7 +66,7 @@ def as_changes_of_slots(changes: pl.DataFrame, recording: Recording) -> pl.DataF
     return pl.concat([requests, releases], how="diagonal_relaxed")
 
 
-def queued_items(recording: Recording) -> pl.DataFrame:
+def queued_items(recording: Events) -> pl.DataFrame:
     """Return the items in stores after the warm-up, each from its put until it was taken.
 
     A pool has loans instead. A store from which nothing was ever taken only collects results,

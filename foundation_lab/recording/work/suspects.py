@@ -23,7 +23,7 @@ from foundation_lab.units.instants import reached
 if TYPE_CHECKING:
     from collections.abc import Iterator
 
-    from foundation_lab.recording.recording import Recording
+    from foundation_lab.recording.events import Events
     from foundation_lab.recording.work.overdue import Counted, OpenWork
 
 _USUAL_AGE: Final = 3
@@ -75,7 +75,7 @@ class Suspect(NamedTuple):
         return Estimate(self.trail.kind, self.group, self.totals.open, unknown, reason)
 
 
-def suspects_in(run: Recording | Aggregates) -> list[Suspect]:
+def suspects_in(run: Events | Aggregates) -> list[Suspect]:
     """Return the groups with unusually old work or a backlog, by the heuristic or their totals."""
     had_fault = fault.Injected.event_name in run.counts
     length = run.facts.until - run.facts.since
@@ -99,7 +99,7 @@ def suspects_in(run: Recording | Aggregates) -> list[Suspect]:
 # -- Private ---------------------------------------------------------------------------------------
 
 
-def _is_cold(suspect: Suspect, run: Recording | Aggregates) -> bool:
+def _is_cold(suspect: Suspect, run: Events | Aggregates) -> bool:
     return suspect.trail is from_aggregates.MESSAGES and any(
         reached(suspect.totals.last_end, now=each.at_zero_until)
         for each in run.facts.resources
@@ -135,7 +135,7 @@ def _of_aggregates(run: Aggregates) -> Iterator[Suspect]:
                 yield Suspect(trail, group, totals, guesses[group])
 
 
-def _of_recording(run: Recording) -> Iterator[Suspect]:
+def _of_recording(run: Events) -> Iterator[Suspect]:
     for trail in from_aggregates.trails_with_open_work(run.counts):
         if trail.group is not None:
             yield from _of_groups(trail, item_times.pieces_of(run, trail), run)
@@ -148,7 +148,7 @@ def _of_recording(run: Recording) -> Iterator[Suspect]:
 
 
 def _of_groups(
-    trail: from_aggregates.Trail, work: item_times.Pieces, run: Recording
+    trail: from_aggregates.Trail, work: item_times.Pieces, run: Events
 ) -> Iterator[Suspect]:
     until = run.facts.until
     for group, still_open in work.open_in.items():
@@ -158,7 +158,7 @@ def _of_groups(
         yield Suspect(trail, group, totals, _guess(work, group, run))
 
 
-def _guess(work: item_times.Pieces, group: str, run: Recording) -> OpenWork:
+def _guess(work: item_times.Pieces, group: str, run: Events) -> OpenWork:
     """Return the verdict on the in-flight work of one group, without a drain phase."""
     due, ended = np.sort(work.due[work.open_in[group]]), work.ended_of(group)
     groups, waiting = len(work.open_in), overdue.requests_waiting(run.facts)

@@ -24,7 +24,7 @@ from foundation_lab.recording.traces.messaging import (
 )
 
 if TYPE_CHECKING:
-    from foundation_lab.recording.recording import Recording
+    from foundation_lab.recording.events import Events
 
 _KIND: Final = pl.col("kind")
 _STEP: Final = pl.col("step")
@@ -45,7 +45,7 @@ Filters and samplers skip messages, too; if they let 100 random ones pass, fewer
 thousand recordings have such a row."""
 
 
-def messages(recording: Recording) -> pl.DataFrame:
+def messages(recording: Events) -> pl.DataFrame:
     """Return a row for each delivery; see `_still_open` for those without an outcome.
 
     The `sequence`, `operation` and `outcome` are those of the consumer's span, which the messages
@@ -80,7 +80,7 @@ def _collect(rows: pl.LazyFrame) -> pl.DataFrame:
     return rows.collect(engine="streaming")  # an import may be larger than the memory
 
 
-def _links(recording: Recording) -> pl.DataFrame:
+def _links(recording: Events) -> pl.DataFrame:
     """Return the `sequence` of a span and the time `sent` for each message that it links to."""
     names = [name for name in IMPORTED if name in recording.counts]
     tables = [recording.lazy_table(name) for name in names if "sent" in recording.schema(name)]

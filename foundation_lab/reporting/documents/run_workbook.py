@@ -8,8 +8,8 @@ import msgspec
 
 from foundation_lab.analytics.objectives.slos.budget_table import budget_table
 from foundation_lab.experiments.impact.table import fault_frame
-from foundation_lab.recording.time_units import formatter_of
 from foundation_lab.prose import plain
+from foundation_lab.recording.time_units import formatter_of
 from foundation_lab.reporting.documents import overviews
 from foundation_lab.reporting.documents.cards import text_without_table, without_table
 from foundation_lab.reporting.documents.labels import labelled

@@ -21,13 +21,12 @@ from foundation_lab.analytics.streams.end_to_end import leading_streams
 from foundation_lab.analytics.streams.ledger import items_of
 from foundation_lab.documents.card import Card
 from foundation_lab.experiments.anomalies import anomalies as find_anomalies
-from foundation_lab.experiments.impact.table import fault_card
-from foundation_lab.recording.time_units import formatter_of
-from foundation_lab.experiments.impact.table import reaction_lines
+from foundation_lab.experiments.impact.table import fault_card, reaction_lines
 from foundation_lab.experiments.impact.wording import noun_of
 from foundation_lab.measures.measure import measure_stream
 from foundation_lab.prose import code, sentence, statement_of, statements_of
 from foundation_lab.recording.schema import COUNTEREXAMPLE
+from foundation_lab.recording.time_units import formatter_of
 from foundation_lab.recording.work.kinds import REQUESTS
 from foundation_lab.reporting.findings.components import lost_messages, other_trouble
 from foundation_lab.reporting.findings.problems import (

@@ -139,7 +139,7 @@ def test_stuck_sessions_are_judged_by_protocol_without_any_frame(monkeypatch):
     sim = stuck_sessions()
     sim.run(until=9)
     with monkeypatch.context() as patch:
-        patch.delattr(Recording, "frame")
+        patch.setattr(Recording, "frame", None)
         (suspect,) = suspects.suspects_in(sim.recording)
     work = sessions_in(sim.recording)
     assert suspect.guess == overdue.together(work.open_work.values())
@@ -149,5 +149,5 @@ def test_stuck_sessions_are_judged_by_protocol_without_any_frame(monkeypatch):
 def test_suspects_are_found_without_any_frame(monkeypatch):
     sim = hanging_clients()
     sim.run(until=9)
-    monkeypatch.delattr(Recording, "frame")
+    monkeypatch.setattr(Recording, "frame", None)
     assert [suspect.group for suspect in suspects.suspects_in(sim.recording)] == ["orders"]

@@ -7,7 +7,7 @@ through the import, which then leads back to the other columns.
 
 from __future__ import annotations
 
-from typing import Final, NamedTuple
+from typing import Any, Final, NamedTuple
 
 import polars as pl
 
@@ -79,7 +79,7 @@ def imported(rows: pl.DataFrame, query: Query, outcomes: pl.Series | None) -> Lo
     Raises:
         ValueError: The rows are no requests, or the importer refuses them.
     """
-    named = _named_columns(rows, query)
+    named: dict[str, Any] = _named_columns(rows, query)
     log = LogColumns.of(rows, **named)
     table = log.rows.with_columns(pl.int_range(pl.len()).alias(_ROW))
     time, has_unit = log.time, log.has_unit

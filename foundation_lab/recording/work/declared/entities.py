@@ -14,7 +14,7 @@ from foundation_lab.recording.work.declared.span_table import span_table
 from foundation_lab.telemetry.pattern import StoredName
 
 if TYPE_CHECKING:
-    from foundation_lab.recording.recording import Recording
+    from foundation_lab.recording.events import Events
     from foundation_lab.recording.work.custom_events import OwnWork
 
 HOW_TO_DECLARE: Final = (
@@ -23,7 +23,7 @@ HOW_TO_DECLARE: Final = (
 )
 
 
-def leading_work(recording: Recording) -> list[str]:
+def leading_work(recording: Events) -> list[str]:
     """Return the declared work that results show first.
 
     This applies only to plain SimPy. On a `Simulation`, spans and events are streams like any
@@ -34,7 +34,7 @@ def leading_work(recording: Recording) -> list[str]:
 
 
 @once_per_recording
-def declared_work(run: Recording) -> list[str]:
+def declared_work(run: Events) -> list[str]:
     """Return the names of the spans and events that stand for a model's entities.
 
     A nested span is only a stage of an entity. Work that never takes any model time is not an
@@ -47,7 +47,7 @@ def declared_work(run: Recording) -> list[str]:
 
 
 @once_per_recording
-def spans_of(run: Recording) -> pl.DataFrame:
+def spans_of(run: Events) -> pl.DataFrame:
     """Return the finished spans that a single recorded process ran from start to end.
 
     The columns are `name`, `span_id`, `process`, `start`, `time`, and the end event's `sequence`.
@@ -58,12 +58,12 @@ def spans_of(run: Recording) -> pl.DataFrame:
     return every.join(owners, on="sequence").sort("sequence")
 
 
-def _takes_time(run: Recording, work: OwnWork) -> bool:
+def _takes_time(run: Events, work: OwnWork) -> bool:
     ends = _end_events(run, work)
     if work.start is not None and run.counts[work.start] > sum(run.counts[each] for each in ends):
         return True  # some are still open
     return any((run.frame(StoredName(event), ["duration"]).to_series() > 0).any() for event in ends)
 
 
-def _end_events(run: Recording, work: OwnWork) -> list[str]:
+def _end_events(run: Events, work: OwnWork) -> list[str]:
     return [event for event in (work.end, work.failure) if event and event in run.counts]

@@ -11,10 +11,10 @@ from foundation_lab.recording.work.declared.span_table import span_table
 from foundation_lab.telemetry.events.request import Started
 
 if TYPE_CHECKING:
-    from foundation_lab.recording.recording import Recording
+    from foundation_lab.recording.events import Events
 
 
-def open_requests_or_spans(run: Recording) -> pl.DataFrame:
+def open_requests_or_spans(run: Events) -> pl.DataFrame:
     """Implement `Recording.open_requests`.
 
     A span is part of its parent's request, unless that has ended or has another correlation id.

@@ -17,10 +17,10 @@ if TYPE_CHECKING:
     from collections.abc import Iterator
 
     from foundation_lab.recording.entities.steps import Step
-    from foundation_lab.recording.recording import Recording
+    from foundation_lab.recording.events import Events
 
 
-def steps(recording: Recording, rows: pl.DataFrame) -> pl.DataFrame:
+def steps(recording: Events, rows: pl.DataFrame) -> pl.DataFrame:
     """Return the steps of finished spans, as `entities.steps.steps` does for processes.
 
     A nested span is the stage of all the time within it, except for waits for resources. Time
@@ -31,7 +31,7 @@ def steps(recording: Recording, rows: pl.DataFrame) -> pl.DataFrame:
     return as_frame(map(paths.of_span, chosen["index"]))
 
 
-def can_be_followed(recording: Recording, rows: pl.DataFrame) -> bool:
+def can_be_followed(recording: Events, rows: pl.DataFrame) -> bool:
     """Return whether finished work consists of spans that have steps."""
     known = spans_of(recording)["span_id"].implode()
     return "span_id" in rows.columns and bool(rows["span_id"].is_in(known).all())
@@ -40,7 +40,7 @@ def can_be_followed(recording: Recording, rows: pl.DataFrame) -> bool:
 class _SpanPaths(Paths):
     """Follows the critical path of one span at a time."""
 
-    def __init__(self, recording: Recording) -> None:
+    def __init__(self, recording: Events) -> None:
         super().__init__(recording)
         self._spans = spans = spans_of(recording)
         self._by_process = Timeline(spans["process"].to_numpy(), spans["start"].to_numpy())

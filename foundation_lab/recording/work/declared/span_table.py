@@ -12,7 +12,7 @@ from foundation_lab.telemetry.context import ABANDONED_FOR
 from foundation_lab.telemetry.pattern import StoredName
 
 if TYPE_CHECKING:
-    from foundation_lab.recording.recording import Recording
+    from foundation_lab.recording.events import Events
 
 _OF_START: Final = pl.Schema(
     {
@@ -32,7 +32,7 @@ _OF_END: Final = pl.Schema(
 
 
 @once_per_recording
-def span_table(run: Recording) -> pl.DataFrame:
+def span_table(run: Events) -> pl.DataFrame:
     """Return a row for each span, in the order of their starts.
 
     `opened`, `start` and `thread` are the sequence number, time and process of the start event.

@@ -34,14 +34,14 @@ from foundation_lab.units.instants import reached
 if TYPE_CHECKING:
     from collections.abc import Iterator
 
-    from foundation_lab.recording.recording import Recording
+    from foundation_lab.recording.events import Events
 
 _Share = tuple[int, float, float]
 """The row of a span, and the start and end of an interval that belongs to it."""
 
 
 @once_per_recording
-def span_tree(recording: Recording) -> SpanTree | None:
+def span_tree(recording: Events) -> SpanTree | None:
     """Return the spans of an application, or ``None`` for any other recording.
 
     A period shares the tree of its run. A saved period has none, since it lacks later children.

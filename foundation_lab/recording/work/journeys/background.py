@@ -21,11 +21,11 @@ from foundation_lab.recording.work.journeys.origins import origins_of, sequences
 from foundation_lab.telemetry.events import cache
 
 if TYPE_CHECKING:
-    from foundation_lab.recording.recording import Recording
+    from foundation_lab.recording.events import Events
     from foundation_lab.recording.storage.row_numbers import Numbers
 
 
-def background_calls(recording: Recording, awaited: pl.DataFrame) -> pl.DataFrame:
+def background_calls(recording: Events, awaited: pl.DataFrame) -> pl.DataFrame:
     """Return the outermost background calls, as parts, for the journeys that they extend.
 
     Args:
@@ -40,7 +40,7 @@ def background_calls(recording: Recording, awaited: pl.DataFrame) -> pl.DataFram
     return found.with_columns(name="service", opened="sequence").select(*parts.SCHEMA)
 
 
-def served_calls(recording: Recording) -> pl.DataFrame:
+def served_calls(recording: Events) -> pl.DataFrame:
     """Return the successful calls of journeys that did work, rather than pass it on.
 
     The columns are `origin`, `name`, `is_background` (also for calls within a background call) and
@@ -64,7 +64,7 @@ def served_calls(recording: Recording) -> pl.DataFrame:
     return parts.with_origins(recording, served.collect(), "sequence")
 
 
-def calls_in(recording: Recording, origins: Numbers) -> pl.DataFrame:
+def calls_in(recording: Events, origins: Numbers) -> pl.DataFrame:
     """Return the rows of `Recording.calls` in the given journeys, with an `origin` column."""
     is_wanted = np.zeros(len(recording) + 1, bool)
     is_wanted[origins] = True
@@ -80,7 +80,7 @@ def calls_in(recording: Recording, origins: Numbers) -> pl.DataFrame:
     return parts.with_origins(recording, calls, "sequence")
 
 
-def _is_detached(recording: Recording, calls: pl.DataFrame, parents: Numbers) -> Numbers:
+def _is_detached(recording: Events, calls: pl.DataFrame, parents: Numbers) -> Numbers:
     """Return which calls outlive their caller, although it did not give up on them."""
     sequence = calls["sequence"].to_numpy()
     gave_up = calls["outcome"].is_in(["timeout", "cancelled"]).to_numpy()
@@ -98,7 +98,7 @@ def _with_descendants(is_marked: Numbers, parents: Numbers) -> Numbers:
     return is_marked
 
 
-def _with_later_calls(recording: Recording, awaited: pl.DataFrame) -> Numbers:
+def _with_later_calls(recording: Events, awaited: pl.DataFrame) -> Numbers:
     """Return the origins of the journeys in which a call ended after all other parts."""
     never = len(recording)
     last_events = np.full(never + 1, never)

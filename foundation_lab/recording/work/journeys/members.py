@@ -15,7 +15,7 @@ from foundation_lab.recording.work.journeys.background import served_calls
 if TYPE_CHECKING:
     from collections.abc import Mapping
 
-    from foundation_lab.recording.recording import Recording
+    from foundation_lab.recording.events import Events
 
 BACKGROUND: Final = "background calls"
 """The kind of step for a service that a journey calls without waiting, and without a queue."""
@@ -37,9 +37,7 @@ class Reach(NamedTuple):
     hits: int = 0
 
 
-def reach_of(
-    recording: Recording, ended: pl.DataFrame, unfinished: pl.DataFrame
-) -> dict[str, Reach]:
+def reach_of(recording: Events, ended: pl.DataFrame, unfinished: pl.DataFrame) -> dict[str, Reach]:
     """Count the steps of each client's journeys, given the rows of those journeys."""
     journeys = pl.concat([rows["origin", "client", "outcome"] for rows in (ended, unfinished)])
     calls = served_calls(recording).join(journeys.filter(outcome="ok"), on="origin")
@@ -53,7 +51,7 @@ def reach_of(
     return found
 
 
-def reach_of_processes(recording: Recording) -> dict[str, Reach]:
+def reach_of_processes(recording: Events) -> dict[str, Reach]:
     """Count the resources that each kind of SimPy process is granted or puts items in."""
     rows = processes.processes(recording)
     rows = rows.filter(pl.col("client").is_in(processes.repeated_kinds(recording)))
@@ -69,7 +67,7 @@ def reach_of_processes(recording: Recording) -> dict[str, Reach]:
     return _counted(journeys, {"resources": steps})
 
 
-def unrelated_streams(recording: Recording) -> dict[str, set[tuple[str, str]]]:
+def unrelated_streams(recording: Events) -> dict[str, set[tuple[str, str]]]:
     """Return for each client the kind and name of the streams that none of its requests reach."""
     requests = parts.request_starts(recording)["origin", "client"]
     unrelated: dict[str, set[tuple[str, str]]] = {

@@ -21,7 +21,7 @@ from foundation_lab.telemetry.events import coordination, queue, request
 from foundation_lab.telemetry.pattern import StoredName, dotted
 
 if TYPE_CHECKING:
-    from foundation_lab.recording.recording import Recording
+    from foundation_lab.recording.events import Events
     from foundation_lab.recording.storage.row_numbers import Numbers
     from foundation_lab.telemetry.pattern import EventName
 
@@ -32,17 +32,17 @@ ANSWERS: Final = (queue.Acknowledged, queue.Rejected, queue.Late)
 
 _ON_BEHALF_OF_MESSAGE: Final = (queue.Delivered, queue.DeadLettered, queue.Dropped, queue.Redriven)
 
-_FOUND: Final[WeakKeyDictionary[Recording, Origins]] = WeakKeyDictionary()
+_FOUND: Final[WeakKeyDictionary[Events, Origins]] = WeakKeyDictionary()
 
 
-def origins_of(recording: Recording) -> Origins:
+def origins_of(recording: Events) -> Origins:
     """Return the origins of a recording's events, cached per recording."""
     if recording not in _FOUND:
         _FOUND[recording] = Origins(recording)
     return _FOUND[recording]
 
 
-def sequences(recording: Recording, *events: EventName) -> Numbers:
+def sequences(recording: Events, *events: EventName) -> Numbers:
     """Return the sequence numbers of the events with the given names."""
     if (rows := recording._in_memory) is not None:
         return np.concatenate(
@@ -55,7 +55,7 @@ def sequences(recording: Recording, *events: EventName) -> Numbers:
     return np.concatenate([np.empty(0, np.int64), *columns])
 
 
-def publications_of(recording: Recording, *events: EventName) -> tuple[Numbers, Numbers]:
+def publications_of(recording: Events, *events: EventName) -> tuple[Numbers, Numbers]:
     """Return the events with the given names, and the event that published each one's message."""
     if queue.Published.event_name not in recording.counts:
         return sequences(recording), sequences(recording)
@@ -72,7 +72,7 @@ class Origins:
         of_events: The origin of each event, or `NO_EVENT` if it has neither an id nor a message.
     """
 
-    def __init__(self, recording: Recording) -> None:
+    def __init__(self, recording: Events) -> None:
         self._recording = ref(recording)  # a strong reference would keep it in `_FOUND` forever
         self.of_events = np.append(_first_of_each_id(recording), [NO_EVENT])
         messages = self._add_messages_without_ids(recording)
@@ -105,7 +105,7 @@ class Origins:
         return int(self._anchors[event])
 
     @property
-    def _run(self) -> Recording:
+    def _run(self) -> Events:
         run = self._recording()
         assert run is not None  # noqa: S101  (only its recording leads to this object)
         return run
@@ -117,7 +117,7 @@ class Origins:
         links[anchors] = anchors
         return ends_of_chains(links)
 
-    def _add_messages_without_ids(self, recording: Recording) -> Numbers:
+    def _add_messages_without_ids(self, recording: Events) -> Numbers:
         """Make each message without an id the origin of its effects, and return the messages."""
         messages = sequences(recording, queue.Published)
         messages = messages[self.of_events[messages] == NO_EVENT]
@@ -131,7 +131,7 @@ class Origins:
         self.of_events = np.where(self.of_events == NO_EVENT, inherited, self.of_events)
         return np.asarray(messages)
 
-    def _first_events_of_sessions(self, recording: Recording) -> Numbers:
+    def _first_events_of_sessions(self, recording: Events) -> Numbers:
         """Return the first event with the id of each session, such as an agent becoming busy."""
         openings = sequences(recording, coordination.Started, coordination.Waited)
         return np.asarray(np.unique(self.of_events[openings]))
@@ -150,7 +150,7 @@ class Origins:
         return np.where(outer == NO_EVENT, events, outer)
 
 
-def _first_of_each_id(recording: Recording) -> Numbers:
+def _first_of_each_id(recording: Events) -> Numbers:
     """Map each event to the first event with its correlation id, or to `NO_EVENT`."""
     if (in_memory := recording._in_memory) is not None:
         return in_memory.first_of_each_id()

@@ -18,7 +18,7 @@ from foundation_lab.recording.work.rows import unread_queues, with_failures
 from foundation_lab.telemetry.events import coordination, queue, request
 
 if TYPE_CHECKING:
-    from foundation_lab.recording.recording import Recording
+    from foundation_lab.recording.events import Events
 
 SCHEMA: Final = {
     "origin": pl.Int64,
@@ -41,7 +41,7 @@ _END: Final = {name: SCHEMA[name] for name in ("sequence", "time", "duration", "
 _MESSAGE_ID: Final = {"message_id": pl.String}
 
 
-def requests(recording: Recording) -> pl.DataFrame:
+def requests(recording: Events) -> pl.DataFrame:
     """Return the requests of clients."""
     starts = request_starts(recording)
     ends = recording.frame(
@@ -57,7 +57,7 @@ def requests(recording: Recording) -> pl.DataFrame:
     return conformed(rows, SCHEMA, name=rows["client"])
 
 
-def request_starts(recording: Recording) -> pl.DataFrame:
+def request_starts(recording: Events) -> pl.DataFrame:
     """Return only the `origin`, `opened`, `start` and `client` of the `requests`."""
     opened, start, client = recording.frame(request.Started, ["sequence", "time", "client"])
     return with_origins(
@@ -65,7 +65,7 @@ def request_starts(recording: Recording) -> pl.DataFrame:
     )
 
 
-def messages(recording: Recording) -> pl.DataFrame:
+def messages(recording: Events) -> pl.DataFrame:
     """Return the queue messages, with an additional `message_id` column.
 
     A dead-lettered message has failed unless it was redriven. Dead letters that no consumer reads
@@ -98,7 +98,7 @@ def messages(recording: Recording) -> pl.DataFrame:
     return rows[[*SCHEMA, "message_id"]]
 
 
-def message_starts(recording: Recording) -> pl.DataFrame:
+def message_starts(recording: Events) -> pl.DataFrame:
     """Return only the `origin`, `opened`, `start`, `name` and `message_id` of the `messages`."""
     rows = recording.frame(queue.Published, ["message_id", "service_id", "sequence", "time"])
     rows.columns = ["message_id", "name", "opened", "start"]
@@ -107,7 +107,7 @@ def message_starts(recording: Recording) -> pl.DataFrame:
     return with_origins(recording, rows)
 
 
-def sessions(recording: Recording) -> pl.DataFrame:
+def sessions(recording: Events) -> pl.DataFrame:
     """Return the sessions of agents."""
     starts = coordination.Started.event_name, coordination.PeerStarted.event_name
     if recording.counts.keys().isdisjoint(starts):
@@ -116,7 +116,7 @@ def sessions(recording: Recording) -> pl.DataFrame:
     return conformed(rows, SCHEMA, name=rows["protocol"])
 
 
-def agent_messages(recording: Recording) -> pl.DataFrame:
+def agent_messages(recording: Events) -> pl.DataFrame:
     """Return the messages sent to agents outside sessions, each named after its receiver."""
     session_ids = recording.frame(coordination.MessageSent, ["session_id"]).to_series()
     if not session_ids.has_nulls() and (session_ids != "").all():
@@ -142,7 +142,7 @@ def agent_messages(recording: Recording) -> pl.DataFrame:
     )
 
 
-def with_origins(recording: Recording, rows: pl.DataFrame, event: str = "opened") -> pl.DataFrame:
+def with_origins(recording: Events, rows: pl.DataFrame, event: str = "opened") -> pl.DataFrame:
     """Add an `origin` column, looked up from the `event` column, and drop rows without one."""
     origins = pl.Series("origin", origins_of(recording).of_events[rows[event].to_numpy()])
     rows, is_known = rows.hstack([origins]), origins >= 0
@@ -155,7 +155,7 @@ def aligned(rows: pl.DataFrame, origins: pl.Series) -> pl.DataFrame:
     return pl.DataFrame([column.rechunk()[positions] for column in rows if column.name != "origin"])
 
 
-def redriven_letters(recording: Recording) -> pl.Series:
+def redriven_letters(recording: Events) -> pl.Series:
     """Return the ``dead_lettered`` events whose messages were later redriven."""
     redriven = recording.frame(queue.Redriven, ["message_id"])
     if redriven.is_empty():

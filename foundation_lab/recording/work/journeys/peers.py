@@ -19,7 +19,7 @@ from foundation_lab.recording.work.journeys.origins import NO_EVENT, origins_of,
 from foundation_lab.telemetry.events import coordination
 
 if TYPE_CHECKING:
-    from foundation_lab.recording.recording import Recording
+    from foundation_lab.recording.events import AnyRun
 
 _OF_SESSIONS: Final = (
     coordination.MessageSent,
@@ -31,7 +31,7 @@ _OF_SESSIONS: Final = (
 )
 
 
-def with_peer_journeys(run: Recording) -> Recording | None:
+def with_peer_journeys(run: AnyRun) -> AnyRun | None:
     """Return that view, unless the run has no such session."""
     openings = sequences(run, coordination.PeerStarted)
     if not len(openings := openings[origins_of(run).of_events[openings] == NO_EVENT]):

@@ -21,10 +21,10 @@ from foundation_lab.recording.work.journeys.origins import origins_of, sequences
 from foundation_lab.telemetry.events import queue, request
 
 if TYPE_CHECKING:
-    from foundation_lab.recording.recording import Recording
+    from foundation_lab.recording.events import Events
 
 
-def journeys(recording: Recording) -> pl.DataFrame:
+def journeys(recording: Events) -> pl.DataFrame:
     """Return the journeys in order of start time. Those still in flight have no `outcome`."""
     requests, messages = parts.requests(recording), parts.messages(recording)[[*parts.SCHEMA]]
     main = pl.concat([requests, messages])
@@ -54,7 +54,7 @@ def journeys(recording: Recording) -> pl.DataFrame:
     return _with_columns_of_work(recording, pl.DataFrame(columns))
 
 
-def untraced_workers(recording: Recording) -> list[str]:
+def untraced_workers(recording: Events) -> list[str]:
     """Return the processes that consume a request's messages but publish without its id.
 
     They call `Queue.receive` without `Delivery.context`, which makes journeys end too early.
@@ -75,7 +75,7 @@ def _failed(rows: pl.DataFrame) -> pl.DataFrame:
     return filtered(rows, rows["outcome"] != "ok")
 
 
-def _unhandled(recording: Recording, failed: pl.DataFrame, every: pl.DataFrame) -> pl.DataFrame:
+def _unhandled(recording: Events, failed: pl.DataFrame, every: pl.DataFrame) -> pl.DataFrame:
     """Return the failed sessions whose failure was not handled.
 
     A failure counts as handled if the request or delivery that started the session outlived it, and
@@ -134,7 +134,7 @@ def _lost_for_good(to_agents: pl.DataFrame, every: pl.DataFrame) -> pl.DataFrame
     )
 
 
-def _first_parts(recording: Recording, rows: pl.DataFrame) -> pl.DataFrame:
+def _first_parts(recording: Events, rows: pl.DataFrame) -> pl.DataFrame:
     origins, opened = rows["origin"].to_numpy(), rows["opened"].to_numpy()
     first_events = np.full(len(recording), len(recording))
     np.minimum.at(first_events, origins, opened)
@@ -143,7 +143,7 @@ def _first_parts(recording: Recording, rows: pl.DataFrame) -> pl.DataFrame:
     return pl.DataFrame([column.rechunk()[order] for column in rows])
 
 
-def _last_parts(recording: Recording, every: pl.DataFrame) -> pl.DataFrame:
+def _last_parts(recording: Events, every: pl.DataFrame) -> pl.DataFrame:
     """Return the `sequence` and `time` of the end of each journey that has no unfinished part."""
     never = len(recording)
     origins, ends = every["origin"].to_numpy(), every["sequence"].fill_null(never).to_numpy()
@@ -154,7 +154,7 @@ def _last_parts(recording: Recording, every: pl.DataFrame) -> pl.DataFrame:
     return filtered(every["origin", "sequence", "time"], is_last)
 
 
-def _origins_at_work(recording: Recording) -> np.ndarray:
+def _origins_at_work(recording: Events) -> np.ndarray:
     """Return the origins of the journeys for which a process was still running at the end."""
     if not recording.facts.busy_ids:
         return np.empty(0, np.int64)
@@ -163,7 +163,7 @@ def _origins_at_work(recording: Recording) -> np.ndarray:
     return np.asarray(origins_of(recording).of_events[firsts["sequence"].to_numpy()])
 
 
-def _with_columns_of_work(recording: Recording, rows: pl.DataFrame) -> pl.DataFrame:
+def _with_columns_of_work(recording: Events, rows: pl.DataFrame) -> pl.DataFrame:
     has_ended = pl.col("sequence").is_not_null()
     # For a single-part journey, use the request's duration, since subtracting times is inexact.
     is_plain = pl.col("sequence") == pl.col("answered")
@@ -185,7 +185,7 @@ def _with_columns_of_work(recording: Recording, rows: pl.DataFrame) -> pl.DataFr
     )
 
 
-def _ids_of(recording: Recording, events: pl.Series) -> pl.Series:
+def _ids_of(recording: Events, events: pl.Series) -> pl.Series:
     if (in_memory := recording._in_memory) is not None:
         return in_memory.spine(["correlation_id"], events.to_numpy()).to_series()
     return recording.lazy().select("correlation_id").collect().to_series().gather(events)
