@@ -1,0 +1,14 @@
+"""The shapes of charts. A plot selects data, and a shape decides how they look.
+
+A shape takes numbers in the units of the frames (seconds, rates per second and fractions), each
+with a unit from `units.values`. It chooses the displayed unit, axes, colours, legend and height,
+shortens names, and adds a note if it leaves something out.
+
+- `lines`: panels of curves over time or over a parameter. `curves` has their data types.
+- `grid`: rows of small panels over time.
+- `lanes`: states over time, with a row for each subject.
+- `dots`: estimates with intervals, in named rows.
+- `bars`: lengths in named rows, and histograms.
+- `heat_map`: counts over time, and tables of coloured cells.
+- `graph`: boxes and arrows.
+"""

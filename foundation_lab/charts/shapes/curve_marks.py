@@ -1,0 +1,243 @@
+"""Turns curves into marks, with the same colours and labels in all panels of a chart."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+from typing import TYPE_CHECKING, Any, Final
+
+import numpy as np
+
+from foundation_lab.charts.drawing.canvas import MAX_POINTS
+from foundation_lab.charts.drawing.labels import labels_of
+from foundation_lab.charts.drawing.marks import Band, Bars, Intervals, Line, Marker, Points, Steps
+from foundation_lab.charts.drawing.texts import LONGEST_NAME, LONGEST_TITLE, shortened
+from foundation_lab.charts.drawing.thinning import shape_of
+from foundation_lab.charts.palette import BLACK, SERIES_COLOURS, translucent
+from foundation_lab.charts.shapes.scale import finite, first, floats
+
+if TYPE_CHECKING:
+    from collections.abc import Callable, Iterator, Sequence
+
+    from foundation_lab.charts.drawing.marks import Dash, Symbol
+    from foundation_lab.charts.drawing.scales import Numbers
+    from foundation_lab.charts.shapes.curves import Curve, Panel
+    from foundation_lab.charts.shapes.scale import Data, Scale
+
+    CurveMark = Line | Points | Bars | Band
+
+_MOST_MARKERS: Final = 60
+"""With more values, their markers would merge into a thick line."""
+
+_MOST_KEYS: Final = 20
+"""The most colours that a legend lists. With so many, it takes about four lines."""
+
+_SYMBOLS: Final[tuple[Symbol, ...]] = (
+    "circle", "square", "diamond", "triangle-up", "triangle-down", "x", "triangle-left",
+)  # fmt: skip
+"""The markers tell estimates apart in grey, too. With the 10 colours, 70 curves look different."""
+
+_DASHES: Final[tuple[Dash, ...]] = ("dash", "dashdot", "dot")
+
+_NEAR: Final = 0.005
+"""The fraction of a panel's height that is about the width of a line."""
+
+_MOSTLY: Final = 0.75
+"""A line is hidden by another if this fraction of its points is that near to it."""
+
+
+class Pen:
+    """Draws the curves of one chart.
+
+    Args:
+        panels: All its panels.
+        positions: Converts `Curve.x` to positions on the horizontal axis.
+        notes: Receives a note on whatever is left out.
+        is_over_time: Whether the horizontal axis is one of time, and not of a parameter.
+        plural: What the groups of curves are, such as ``runs``.
+
+    Attributes:
+        colours: The colour of each group that has none of its own.
+    """
+
+    def __init__(
+        self,
+        panels: Sequence[Panel],
+        positions: Callable[[Data], Any],
+        notes: list[str],
+        *,
+        is_over_time: bool = True,
+        plural: str = "series",
+    ) -> None:
+        self._positions, self._notes, self._is_over_time = positions, notes, is_over_time
+        curves = [curve for panel in panels for curve in panel.curves]
+        groups: Sequence[str] = [*dict.fromkeys(_group(one) for one in curves if not one.colour)]
+        if is_over_time:
+            groups = first(groups, len(SERIES_COLOURS), plural, notes)
+        elif len(groups) > _MOST_KEYS:
+            notes.append(f"{len(groups)} curves, named in their tooltips")
+        self._numbers = {group: number for number, group in enumerate(groups)}
+        self.colours = {
+            group: SERIES_COLOURS[number % len(SERIES_COLOURS)]
+            for group, number in self._numbers.items()
+        }
+        longest = LONGEST_NAME if is_over_time else LONGEST_TITLE
+        self._labels = labels_of((curve.name for curve in curves), longest)
+        self._dashes = _dashes_of_covering(panels) if is_over_time else {}
+
+    def marks(self, panel: Panel, scale: Scale) -> Iterator[CurveMark]:
+        """Yield the marks of a panel, from the back to the front."""
+        for curve in panel.curves:
+            colour = curve.colour or self.colours.get(_group(curve))
+            if colour is None or not len(curve.x):
+                continue
+            label = self._labels[curve.name] or shortened(panel.quantity or panel.heading)
+            line = Line(
+                label,
+                self._positions(curve.x),
+                scale.at(curve.y),
+                colour,
+                width=curve.width or (1.5 if len(curve.x) > _MOST_MARKERS else 2),
+                dash=self._dashes.get(curve.name, curve.dash),
+                group=curve.group,
+                texts=curve.texts,
+                unit=scale.symbol,
+                in_legend=bool(curve.name) and len(self.colours) <= _MOST_KEYS,
+            )
+            if self._is_over_time:
+                yield from self._over_time(curve, line, scale)
+            else:
+                yield self._over_parameter(curve, line, scale, panel)
+
+    def _over_time(self, curve: Curve, line: Line, scale: Scale) -> Iterator[CurveMark]:
+        starts = np.asarray(line.x)
+        ends = starts if curve.ends is None else self._positions(curve.ends)
+        middles = starts + (ends - starts) / 2
+        if curve.interval is not None:
+            low, high = map(scale.at, curve.interval)
+            if curve.kind == "steps":
+                corners = np.column_stack([starts, ends]).ravel()
+                yield from _bands(line, corners, low.repeat(2), high.repeat(2))
+            else:
+                yield from _bands(line, middles, low, high)
+        if curve.kind == "line":
+            yield replace(line, x=middles, marker=_markers(floats(line.y)))
+        elif curve.kind == "steps":
+            steps = Steps(**vars(line))
+            yield steps if curve.ends is None else _held_to_their_ends(steps, ends)
+        elif curve.kind == "points":
+            yield self._cloud(line)
+        else:
+            widths = ends - starts
+            if widths.dtype.kind == "m":  # an axis of dates counts milliseconds
+                widths = widths / np.timedelta64(1, "ms")
+            yield Bars(line.name, middles, line.y, line.colour, width=widths, **_tooltip(line))
+        if curve.fitted is not None:
+            colour = line.colour if curve.name else BLACK
+            fitted = Line(f"{line.name} (fitted)", middles, scale.at(curve.fitted), colour)
+            yield replace(fitted, dash="dash", unit=line.unit, in_legend=False)
+
+    def _cloud(self, line: Line) -> Points:
+        """Return single observations as dots. Of too many, a sample shows density and peaks."""
+        x, y = np.asarray(line.x), floats(line.y)
+        kept = np.arange(len(y))
+        if len(y) > MAX_POINTS:
+            peaks = shape_of(y, MAX_POINTS // 10)
+            kept = np.union1d(peaks, np.linspace(0, len(y) - 1, MAX_POINTS - len(peaks), dtype=int))
+            if (note := "the dots are a sample") not in self._notes:
+                self._notes.append(note)
+        marker = Marker(3 if len(kept) > MAX_POINTS // 10 else 5)
+        dots = Points(line.name, x[kept], y[kept], translucent(line.colour, 0.6), **_tooltip(line))
+        texts = [line.texts[place] for place in kept.tolist()] if len(line.texts) else ()
+        return replace(dots, marker=marker, texts=texts)
+
+    def _over_parameter(self, curve: Curve, line: Line, scale: Scale, panel: Panel) -> CurveMark:
+        dots = Points(line.name, line.x, line.y, line.colour, **_tooltip(line))
+        if curve.kind == "points":
+            pale = translucent(line.colour, 0.3)
+            return replace(dots, colour=pale, marker=Marker(4), in_legend=False)
+        intervals = None
+        if curve.interval is not None:
+            low, high = map(scale.at, curve.interval)
+            if panel.is_log:  # the axis has no place for 0, so such an interval ends below all
+                ends = (end for each in panel.curves for end in (each.y, *(each.interval or ())))
+                drawn = scale.at(finite(*ends))
+                low = np.where(low <= 0, drawn[drawn > 0].min(initial=np.inf) / 2, low)
+            intervals = Intervals(low, high)
+        marker = Marker(9, _SYMBOLS[self._numbers.get(_group(curve), 0) % len(_SYMBOLS)])
+        if isinstance(line.x[0], str):  # there is nothing between two names
+            return replace(dots, marker=marker, y_intervals=intervals)
+        return replace(line, width=1.5, marker=marker, y_intervals=intervals)
+
+
+def _group(curve: Curve) -> str:
+    return curve.group or curve.name
+
+
+def _tooltip(line: Line) -> dict[str, Any]:
+    """Return the fields of a line that make its tooltip and its entry in the legend."""
+    return {name: getattr(line, name) for name in ("unit", "texts", "group", "in_legend")}
+
+
+def _markers(values: Numbers) -> Marker | None:
+    """Return markers for few values. Of many, only one between two gaps needs a marker."""
+    if len(values) <= _MOST_MARKERS:
+        return Marker(4)
+    is_known = np.pad(~np.isnan(values), 1)
+    is_alone = is_known[1:-1] & ~is_known[:-2] & ~is_known[2:]
+    return Marker((5 * is_alone).tolist()) if is_alone.any() else None
+
+
+def _bands(line: Line, x: Numbers, low: Numbers, high: Numbers) -> Iterator[Band]:
+    """Yield a band around each stretch of a line that has an interval."""
+    is_known = np.pad(np.isfinite(low) & np.isfinite(high), 1)
+    for start, end in np.flatnonzero(np.diff(is_known)).reshape(-1, 2):
+        band = Band(
+            "", x[start:end], low[start:end], high[start:end], translucent(line.colour, 0.2)
+        )
+        yield replace(band, group=line.group or line.name, shows_values=False)
+
+
+def _held_to_their_ends(steps: Steps, ends: Numbers) -> Steps:
+    """Return the steps of windows, with a last point and a gap wherever no value follows."""
+    x, y = np.asarray(steps.x), floats(steps.y)
+    is_adjacent = x[1:] - ends[:-1] < (ends - x)[:-1] / 2
+    is_followed = np.append(~np.isnan(y[1:]) & is_adjacent, [False])
+    last = np.flatnonzero(~np.isnan(y) & ~is_followed)
+    places = np.repeat(last + 1, 2)
+    sources = np.insert(np.arange(len(y)), places, last.repeat(2))
+    values = np.column_stack([y[last], np.full(len(last), np.nan)]).ravel()
+    return replace(
+        steps,
+        x=np.insert(x, places, ends[last].repeat(2)),
+        y=np.insert(y, places, values),
+        texts=[steps.texts[place] for place in sources] if len(steps.texts) else (),
+    )
+
+
+def _dashes_of_covering(panels: Sequence[Panel]) -> dict[str, Dash]:
+    """Return a dash for each plain line that would hide another one.
+
+    A service that only passes its calls on has nearly the same line as the one that it calls.
+    """
+    dashes: dict[str, Dash] = {}
+    for panel in panels:
+        plain = [
+            curve
+            for curve in panel.curves[: len(SERIES_COLOURS)]
+            if curve.kind in {"line", "steps"} and curve.name and not (curve.colour or curve.group)
+        ]
+        for place, curve in enumerate(plain):
+            if hidden := sum(_covers(curve, other) for other in plain[:place]):
+                dashes.setdefault(curve.name, _DASHES[(hidden - 1) % len(_DASHES)])
+    return dashes
+
+
+def _covers(curve: Curve, other: Curve) -> bool:
+    """Return whether a curve lies on another one for most of its length."""
+    y, other_y = (
+        np.where(np.isinf(each), np.nan, each) for each in map(floats, (curve.y, other.y))
+    )
+    if not np.nan_to_num(y).any() or not len(other_y):  # a line at 0 is no reason for dashes
+        return False
+    distances = np.abs(np.interp(floats(curve.x), floats(other.x), other_y) - y)
+    return bool((distances <= _NEAR * np.nanmax(np.abs(y))).mean() >= _MOSTLY)

@@ -1,0 +1,259 @@
+"""Rows of small panels over one time axis. Each has its units in its tick labels."""
+
+from __future__ import annotations
+
+import math
+from dataclasses import replace
+from functools import partial
+from typing import TYPE_CHECKING, Final, NamedTuple
+
+import numpy as np
+
+from foundation_lab.charts.drawing import chart
+from foundation_lab.charts.drawing.chart import Axis, Chart, Margins
+from foundation_lab.charts.drawing.labels import row_labels
+from foundation_lab.charts.drawing.marks import Band, Heat, Label, Line, Position, Share
+from foundation_lab.charts.drawing.scales import round_step
+from foundation_lab.charts.drawing.texts import LONGEST_TITLE, text_height, text_width
+from foundation_lab.charts.drawing.time_units import in_own_units
+from foundation_lab.charts.palette import RED, SOFT, translucent
+from foundation_lab.charts.shapes.curve_marks import Pen
+from foundation_lab.charts.shapes.curves import Panel
+from foundation_lab.charts.shapes.lines import scale_of
+from foundation_lab.charts.shapes.scale import finite
+from foundation_lab.charts.shapes.time import positions
+from foundation_lab.units.formatting import nice_width
+from foundation_lab.units.values import SECONDS
+
+if TYPE_CHECKING:
+    from collections.abc import Iterator, Sequence
+
+    from foundation_lab.charts.drawing.marks import Mark
+    from foundation_lab.charts.drawing.scales import Numbers
+    from foundation_lab.charts.shapes.curves import Span
+    from foundation_lab.charts.shapes.scale import Data
+    from foundation_lab.charts.shapes.time import Time
+    from foundation_lab.units.values import Formatter
+
+# Sizes in pixels
+_PANEL_HEIGHT: Final = 60
+_LANE_HEIGHT: Final = 6
+_HEAT_ROW_HEIGHT: Final = 15
+_ROOM_OF_TICKS: Final = 58
+_BETWEEN_HEAT_MAPS: Final = 24
+_NAME_SIZE: Final = 13
+_HEADING_SIZE: Final = 11
+_NAME_HEIGHT: Final = 20
+_TICKS_HEIGHT: Final = 22
+_USUAL_WIDTH: Final = 720
+"""Gutters are fractions of the width. At this one they have their size, and at 620 they fit."""
+
+_TIME_TICKS: Final = 5
+
+_ROOM: Final = 0.05
+"""The fraction of an axis that is added at each end, so that a line at 0 % or 100 % is whole."""
+
+_FARTHEST_LIMIT: Final = 3
+"""A limit above this multiple of the highest value would flatten the line, so it is not drawn."""
+
+_SHADES: Final = [
+    (share, translucent(RED, opacity)) for share, opacity in ((0, 0.1), (0.1, 0.4), (1, 1))
+]
+"""The colour deepens fastest at first, so that a small value still shows beside a large one."""
+
+
+class Strips(NamedTuple):
+    """A panel with a strip of coloured windows for each name, for when lines would be too many.
+
+    `values` has a row for each name, and a column for each window between the `edges`.
+    """
+
+    heading: str
+    unit: str
+    names: Sequence[str]
+    edges: Data
+    values: Numbers
+    floor: float = 0
+
+
+class Row(NamedTuple):
+    """Panels side by side, below a name."""
+
+    name: str
+    panels: Sequence[Panel] | Sequence[Strips]
+
+
+class Lane(NamedTuple):
+    """A thin row that shows the same spans in every column, such as those of a fault."""
+
+    name: str
+    spans: Sequence[Span]
+
+
+class _Cell(NamedTuple):
+    heading: str
+    y: Axis
+    marks: Sequence[Mark]
+    height: int
+
+
+def grid(
+    title: str,
+    time: Time,
+    period: tuple[float, float],
+    rows: Sequence[Row | Lane],
+    write: Formatter,
+    *,
+    finding: str = "",
+    notes: Sequence[str] = (),
+) -> Chart:
+    """Return rows of panels that span the same `period`, and zoom together."""
+    remarks = list(notes)
+    every = [panel for row in rows if isinstance(row, Row) for panel in row.panels]
+    pen = Pen([one for one in every if isinstance(one, Panel)], partial(positions, time), remarks)
+    columns = max(len(row.panels) for row in rows if isinstance(row, Row))
+    cells = [list(_cells(row, columns, time, pen, write)) for row in rows]
+    names = [name for one in every if isinstance(one, Strips) for name in row_labels(one.names)]
+    gutter = _BETWEEN_HEAT_MAPS if names else _ROOM_OF_TICKS
+    left = gutter + math.ceil(max(map(text_width, names), default=0))
+    margins = Margins(left=left, right=24, top=70, bottom=90)
+    gap = gutter / (_USUAL_WIDTH - margins.left - margins.right)
+    pitch = (1 + gap) / columns
+    height = sum(_above(own[0]) + own[0].height + _below(own[0]) for own in cells) - _TICKS_HEIGHT
+    x = replace(time.axis, range=tuple(positions(time, period)), most_ticks=_TIME_TICKS)
+
+    panels: list[chart.Panel] = []
+    marks: list[Mark] = []
+    labels, top = [], height
+    # All panels get the ticks of the leader, and a lane has none.
+    leader = [cell.y.is_visible for own in cells for cell in own].index(True)
+    for name, own in zip(row_labels([row.name for row in rows], LONGEST_TITLE), cells, strict=True):
+        top -= _above(own[0])
+        at = Position(Share(0), Share(1), right=6 - left, up=_above(own[0]) - _NAME_HEIGHT + 1)
+        labels.append(_text(name, at, len(panels), _NAME_SIZE))
+        for column, cell in enumerate(own):
+            number = len(panels)
+            panels.append(
+                chart.Panel(
+                    replace(x, title=x.title * (own is cells[-1]), is_visible=cell.y.is_visible),
+                    cell.y,
+                    across=(column * pitch, min((column + 1) * pitch - gap, 1)),
+                    upward=(max(top - cell.height, 0) / height, top / height),
+                    follows=None if number == leader else leader,
+                )
+            )
+            marks += [replace(mark, panel=number) for mark in cell.marks]
+            if cell.heading:
+                at = Position(Share(0), Share(1), up=2)
+                labels.append(replace(_text(cell.heading, at, number, _HEADING_SIZE), colour=SOFT))
+        top -= own[0].height + _below(own[0])
+    listed = {mark.name: mark for mark in reversed(marks) if mark.in_legend}
+    drawn = Chart(
+        title=title,
+        finding=finding,
+        notes=remarks,
+        panels=panels,
+        marks=[replace(mark, in_legend=listed.get(mark.name) is mark) for mark in marks],
+        guides=labels,
+        has_joint_tooltip=not names,
+        height=height + margins.top + margins.bottom,
+        margins=margins,
+    )
+    return in_own_units(drawn)
+
+
+def _cells(
+    row: Row | Lane, columns: int, time: Time, pen: Pen, write: Formatter
+) -> Iterator[_Cell]:
+    if isinstance(row, Lane):
+        hidden = Axis(range=(0, 1), is_visible=False, is_fixed=True, grid=None)
+        yield from [_Cell("", hidden, _shading(row.spans, time, 1, 0.7), _LANE_HEIGHT)] * columns
+        return
+    for column, panel in enumerate(row.panels):
+        if isinstance(panel, Panel):
+            yield _lines(panel, time, pen, write)
+        else:
+            yield _strips(panel, time, write, is_labelled=column == 0)
+
+
+def _lines(panel: Panel, time: Time, pen: Pen, write: Formatter) -> _Cell:
+    """Return a panel whose axis runs from 0 to a round value. Its heading names the limits."""
+    values = finite(*(curve.y for curve in panel.curves))
+    highest = float(values.max(initial=panel.floor))
+    limits = [limit for limit in panel.limits if limit.value <= _FARTHEST_LIMIT * highest]
+    highest = max([highest, *(limit.value for limit in limits)]) or 1
+    step = (round_step if panel.unit == SECONDS else nice_width)(highest, 5)
+    top = step * math.ceil(round(highest / step, 6))
+    scale = scale_of(replace(panel, like=top), in_model_time=write.in_model_time)
+    y = Axis(
+        range=tuple(scale.at([-_ROOM * top, (1 + _ROOM) * top]).tolist()),
+        ticks=scale.at([0, top / 2, top]).tolist(),
+        tick_labels=["0", *(write.value(tick, panel.unit) for tick in (top / 2, top))],
+        is_labelled=bool(len(values) or limits),
+        is_fixed=True,
+        most_ticks=3,
+    )
+    marks: list[Mark] = [
+        *_shading(panel.spans, time, top * scale.factor, 0.16),
+        *pen.marks(panel, scale),
+    ]
+    for limit in limits:
+        period = positions(time, limit.period) if limit.period else _extent(marks)
+        line = Line("limit", period, scale.at([limit.value] * 2), limit.colour, width=1)
+        marks.append(replace(line, dash="dash", shows_values=False))
+    heading = " · ".join(filter(None, [panel.heading, *(limit.text for limit in panel.limits)]))
+    return _Cell(heading, y, marks, _PANEL_HEIGHT)
+
+
+def _extent(marks: Sequence[Mark]) -> Numbers:
+    times = np.concatenate([mark.x for mark in marks if isinstance(mark, Line)])
+    return np.array([times.min(), times.max()])
+
+
+def _strips(panel: Strips, time: Time, write: Formatter, *, is_labelled: bool) -> _Cell:
+    names, places = row_labels(panel.names), np.arange(len(panel.names) + 1)
+    y = Axis(range=(len(names), 0), is_labelled=is_labelled, grid=None, is_fixed=True)
+    if is_labelled:
+        y = replace(y, ticks=(places[:-1] + 0.5).tolist(), tick_labels=names)
+    top = float(finite(panel.values.ravel()).max(initial=panel.floor))
+    texts = [
+        [f"{name}: {write.value(value, panel.unit)}" for value in row]
+        for name, row in zip(names, panel.values.tolist(), strict=True)
+    ]
+    heat = Heat(panel.heading, positions(time, panel.edges), places, panel.values, _SHADES)
+    heat = replace(heat, lowest=0, highest=top or 1, cell_texts=texts, in_legend=False)
+    heading = f"{panel.heading}\n0–{write.value(top, panel.unit)}"
+    return _Cell(heading, y, [heat], _HEAT_ROW_HEIGHT * len(names))
+
+
+def _shading(spans: Sequence[Span], time: Time, top: float, opacity: float) -> list[Band]:
+    """Return a mark for each kind of span. A box for each span in each panel would be slow."""
+    kinds: dict[tuple[str, str], list[float]] = {}
+    for span in spans:
+        kinds.setdefault((span.name, span.colour), []).extend([span.start] * 2 + [span.end] * 2)
+    return [
+        Band(
+            name,
+            positions(time, corners),
+            np.zeros(len(corners)),
+            np.tile([0, top, top, 0], len(corners) // 4),
+            translucent(colour, opacity),
+            in_legend=False,
+            shows_values=False,
+        )
+        for (name, colour), corners in kinds.items()
+    ]
+
+
+def _above(cell: _Cell) -> int:
+    if not cell.heading:
+        return _NAME_HEIGHT
+    return _NAME_HEIGHT + round(text_height(cell.heading, _HEADING_SIZE)) + 2
+
+
+def _below(cell: _Cell) -> int:
+    return _TICKS_HEIGHT if cell.y.is_visible else 4
+
+
+def _text(text: str, at: Position, panel: int, size: int) -> Label:
+    return Label(text, at, size=size, side="left", edge="bottom", panel=panel)

@@ -1,0 +1,80 @@
+"""States over time, as bars in a row for each subject."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, Final
+
+import polars as pl
+
+from foundation_lab.charts.drawing.canvas import Canvas
+from foundation_lab.charts.drawing.chart import Axis
+from foundation_lab.charts.drawing.labels import row_labels
+from foundation_lab.charts.drawing.marks import Bars
+from foundation_lab.charts.drawing.texts import LONGEST_ROW_NAME, span_text
+
+if TYPE_CHECKING:
+    from collections.abc import Mapping, Sequence
+
+    from foundation_lab.charts.drawing.chart import Chart
+    from foundation_lab.charts.shapes.time import Time
+
+MOST_LANES: Final = 30
+_LANE_HEIGHT: Final = 30
+
+
+def lanes(
+    title: str,
+    time: Time,
+    spans: pl.DataFrame,
+    colours: Mapping[str, str],
+    *,
+    finding: str = "",
+    notes: Sequence[str] = (),
+    incidents: bool = True,
+) -> Chart:
+    """Return a lane for each name. Of too many, those with the most spans are drawn.
+
+    Args:
+        title: The topic.
+        time: The horizontal axis.
+        spans: The columns `name`, `state`, `start` and `duration`, with times in seconds.
+        colours: The colour of each state, in the order of the legend.
+        finding: What the data say.
+        notes: What the chart rests on.
+        incidents: Whether to mark the faults and alerts of `time`.
+    """
+    sizes = spans.group_by("name", maintain_order=True).len()
+    busiest = set(sizes.sort("len", descending=True, maintain_order=True)["name"].head(MOST_LANES))
+    shown = [name for name in reversed(sizes["name"]) if name in busiest]  # from bottom to top
+    rows = Axis(
+        range=(-0.6, len(shown) - 0.4),
+        ticks=range(len(shown)),
+        tick_labels=row_labels(shown, LONGEST_ROW_NAME),
+        grid=None,
+        is_fixed=True,
+    )
+    canvas = Canvas(title, time, rows, panel_height=_LANE_HEIGHT * (len(shown) + 1))
+    canvas.finding = finding
+    canvas.notes += notes
+    if len(shown) < len(sizes):
+        canvas.notes.append(f"the {len(shown)} busiest of {len(sizes)} rows")
+    places = pl.DataFrame({"name": shown, "row": range(len(shown))})
+    for state, colour in colours.items():
+        own = spans.filter(state=state).join(places, on="name", maintain_order="left")
+        if own.is_empty():
+            continue
+        periods = own.select("name", "start", "duration").rows()
+        bars = Bars(
+            state,
+            own["row"].to_numpy(),
+            time.length(own["duration"]),
+            colour,
+            is_horizontal=True,
+            starts=time.of_seconds(own["start"]),
+            width=0.6,
+            rim=1,
+            texts=[span_text(f"{name} {state}", *period) for name, *period in periods],
+            shows_values=False,
+        )
+        canvas.add(bars)
+    return canvas.finish(incidents=incidents)
