@@ -16,8 +16,8 @@ from foundation_lab.cli.app import (
     Until,
     app,
     examples,
+    print_blocks,
     print_json,
-    print_table,
     refuse,
     say,
     show,
@@ -186,7 +186,6 @@ def _metrics(results: Results) -> list[str]:
 
 
 def _print(results: Results, metrics: list[str], figure: str | None, *, as_json: bool) -> None:
-    from foundation_lab.cli.printing.sweep_tables import render_tables
     from foundation_lab.experiments.comparison import tables
 
     several = len(results) > len(results.runs)
@@ -201,8 +200,8 @@ def _print(results: Results, metrics: list[str], figure: str | None, *, as_json:
         print_json(data | trust_as_json(results))
         return
     if results.clients and not several:
-        print_table(render_tables(tables.of_single_runs(results)))
+        print_blocks(tables.of_single_runs(results))
     else:
-        print_table(render_tables(tables.of_summary(results, metrics, cli=True)))
+        print_blocks(tables.for_terminal(results, metrics))
     if figure is not None:
         show(f"figure  {figure}")

@@ -16,8 +16,8 @@ from foundation_lab.cli.app import (
     Force,
     app,
     examples,
+    print_blocks,
     print_json,
-    print_table,
     refuse,
     say,
     show,
@@ -166,7 +166,6 @@ def check(
     forecast is wrong.
     """
     from foundation_lab import lab
-    from foundation_lab.cli.printing.sweep_tables import render_tables
 
     require_sample_rate(sample_rate)
     recording = read_traces(traces, [])
@@ -186,7 +185,7 @@ def check(
             rows = checked.frame.to_dicts()
             print_json({**texts, "rows": rows, **trust_as_json(checked.results)})
         else:
-            print_table(render_tables(checked.tables()))
+            print_blocks(checked._blocks())
     finish(checked.results, None, problems)
     if checked.is_wrong:
         raise typer.Exit(MISSED)

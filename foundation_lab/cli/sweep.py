@@ -26,8 +26,8 @@ from foundation_lab.cli.app import (
     WarmUp,
     app,
     examples,
+    print_blocks,
     print_json,
-    print_table,
     refuse,
     say,
     until_pipe_is_closed,
@@ -152,7 +152,6 @@ def sweep(
     with *. Without --vary or --variant, the settings come from the scenario's sweep section.
     """
     from foundation_lab import lab
-    from foundation_lab.cli.printing.sweep_tables import render_tables
     from foundation_lab.experiments.comparison import tables
     from foundation_lab.output.ownership import VIEW
     from foundation_lab.output.reservation import reserved
@@ -192,7 +191,7 @@ def sweep(
         frames = {"summary": results.summary().to_dicts(), "runs": results.frame.to_dicts()}
         print_json({**facts, "folder": str(options["out"]), **frames, **trust_as_json(results)})
     else:
-        print_table(render_tables(tables.of_summary(results, cli=True)))
+        print_blocks(tables.for_terminal(results))
     if output is not None and not results.interrupted:
         say(f"note: Page saved to {write_comparison(results, output)}")
     finish(results, options["out"], problems)
@@ -232,8 +231,6 @@ def find(
     Set at least one limit with --at-most or --at-least. Exits with code 1 if no value is found.
     """
     from foundation_lab import lab
-    from foundation_lab.cli.printing.sweep_tables import render_card
-    from foundation_lab.experiments.comparison import tables
 
     ((key, text),) = _pairs("Argument", [values]).items()
     if not (at_most or at_least):
@@ -269,7 +266,7 @@ def find(
             answer["range"] = found.range
         print_json({**answer, "steps": found.steps.to_dicts(), **trust_as_json(found.results)})
     else:
-        print_table(render_card(tables.of_search(found, cli=True)))
+        print_blocks(found._card_naming("--max-runs").blocks())
     finish(found.results, options["out"], problems)
     if not found:
         raise typer.Exit(MISSED)
@@ -312,8 +309,7 @@ def sensitivity(
     Measures success rate and latency unless you pass --metric.
     """
     from foundation_lab import lab
-    from foundation_lab.cli.printing.sweep_tables import render_tables
-    from foundation_lab.experiments.comparison import tables
+    from foundation_lab.experiments.sensitivity import table_of_effects
 
     texts = _pairs("Argument", ranges)
     given = runnable(scenario, model, overrides)
@@ -344,7 +340,7 @@ def sensitivity(
     if as_json:
         print_json(effects.to_dicts())
     else:
-        print_table(render_tables(tables.of_effects(effects)))
+        print_blocks([table_of_effects(effects)])
     _exit_for(problems)
 
 
@@ -383,7 +379,6 @@ def gate(
     overwritten.
     """
     from foundation_lab import lab
-    from foundation_lab.cli.printing.sweep_tables import render_tables
     from foundation_lab.output.ownership import GATE_SUMMARY
     from foundation_lab.output.reservation import reserved
 
@@ -422,7 +417,7 @@ def gate(
 
     # A reader that closes the pipe, such as `head`, must not turn a failure into a success.
     with until_pipe_is_closed():
-        print_table(render_tables(verdicts.tables()))
+        print_blocks(verdicts._blocks())
     if verdicts.results.interrupted:
         raise typer.Exit(INTERRUPTED)
     if not verdicts:
@@ -515,11 +510,10 @@ def write_comparison(
     results: Results, output: Output, client: str | None = None, tabulated: Sequence[str] = ()
 ) -> str:
     """Write the page of `Results.view`, marked as the table of `tabulated`; return its path."""
-    from foundation_lab.documents.view import write_view
-    from foundation_lab.experiments.comparison.page import comparison
+    from foundation_lab.experiments.comparison.view import SweepView
 
     with warnings_said():
-        write_view(comparison(results, (), client, tabulated), output)
+        SweepView(results, (), client, tabulated)._write(output)
     return str(output.path)
 
 

@@ -47,6 +47,11 @@ def render(title: str, content: Sequence[Block]) -> str:
     return blocks(heading(title, 1), _blocks(content, level=2))
 
 
+def without_title(content: Sequence[Block]) -> str:
+    """Return blocks for a larger document, such as the summary of a CI job."""
+    return _blocks(content, level=4)
+
+
 def _blocks(content: Sequence[Block], level: int) -> str:
     return blocks(*(_block(block, level) for block in without_figures(content)))
 

@@ -17,7 +17,7 @@ from foundation_lab.telemetry.masking import message_of
 from foundation_lab.units.formatting import count_text
 
 if TYPE_CHECKING:
-    from collections.abc import Sequence
+    from collections.abc import Iterable, Sequence
 
     from foundation_lab.experiments.outcome import Outcome
     from foundation_lab.experiments.results import Runs
@@ -118,6 +118,17 @@ def shortfall(all_runs: Sequence[Runs], consequence: str | None = None) -> str:
         setting, seed, outcome = failed[0]
         text += f" First error ({_run_text(setting, seed)}): {_error_text(outcome)}"
     return printable(text if text.endswith((".", "?")) else f"{text}.")
+
+
+def seeds_text(counts: Iterable[int]) -> str:
+    """Return the numbers of seeds that some settings have.
+
+    >>> seeds_text([20, 20]), seeds_text([33, 32])
+    ('20 seeds', '32 to 33 seeds')
+    """
+    ordered = sorted(counts)
+    most = count_text(ordered[-1], "seed")
+    return most if ordered[0] == ordered[-1] else f"{ordered[0]:,} to {most}"
 
 
 def _run_text(setting: Setting, seed: int) -> str:

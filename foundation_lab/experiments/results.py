@@ -19,17 +19,19 @@ from foundation_lab.analytics.arguments import require_confidence
 from foundation_lab.analytics.objectives import frame as objective_frame
 from foundation_lab.analytics.objectives.display import for_stdout
 from foundation_lab.analytics.result_frame import with_units
-from foundation_lab.documents.former_result import Result
+from foundation_lab.documents.result import Result
+from foundation_lab.documents.text import render
 from foundation_lab.errors import EventsNotKept, InvalidRecording, UnknownName
 from foundation_lab.experiments import saved
 from foundation_lab.experiments.cautions import cautions_of, sample_size
 from foundation_lab.experiments.cautions.failed_runs import bad_news
 from foundation_lab.experiments.cautions.objective_terms import on_objective_terms
 from foundation_lab.experiments.comparison import objectives, tables
+from foundation_lab.experiments.comparison.cells import IN_UNIT_OF_METRIC, KIND_OF_UNIT
 from foundation_lab.experiments.comparison.conclusion import cards_of
 from foundation_lab.experiments.comparison.grid import grid_of
 from foundation_lab.experiments.comparison.verdicts import Judged, findings
-from foundation_lab.experiments.failures import shortfall
+from foundation_lab.experiments.failures import seeds_text, shortfall
 from foundation_lab.experiments.forecasts.ranges import range_of
 from foundation_lab.experiments.forecasts.reliability import Trust, caution_lines, trust_of
 from foundation_lab.experiments.journeys import OPTION, wanted_for
@@ -75,12 +77,13 @@ if TYPE_CHECKING:
 
     from foundation_lab.analytics.objectives.table import ObjectiveTable
     from foundation_lab.charts.drawing.chart import Chart
+    from foundation_lab.documents.blocks import Block, Section
     from foundation_lab.documents.card import Card
+    from foundation_lab.experiments.comparison.view import SweepView
     from foundation_lab.experiments.forecasts.basis import Basis
     from foundation_lab.experiments.metrics import Limit, Limits
     from foundation_lab.experiments.outcome import Figure, Model, Outcome
     from foundation_lab.experiments.settings import Setting
-    from foundation_lab.reporting.views import View
 
 _SUMMARY: Final = {
     "metric": pl.String,
@@ -91,10 +94,6 @@ _SUMMARY: Final = {
     "significant": pl.Boolean,
     "missing": pl.Int64,
 }
-_IN_UNIT_OF_METRIC: Final = (
-    *("estimate", "low", "high", "lowest", "highest", "range_low", "range_high"),
-    *("difference", "difference_low", "difference_high"),
-)
 _RANGE: Final = dict.fromkeys(("range_low", "range_high"), pl.Float64)
 _TRUST: Final = {
     "busiest": pl.String,
@@ -309,7 +308,10 @@ class Results(Result):
             *sample_size.on_missing_intervals(self._by_label, requested),
             *sample_size.on_clustered_tails(self._by_label, self._metrics_in_question()),
         ]
-        on_end = ["The sweep was interrupted, so no objective counts as met."] * self.interrupted
+        on_end = []
+        if self.interrupted:
+            verdicts = ", so no objective counts as met" if self._has_objectives else ""
+            on_end.append(f"The sweep was {self._interruption}{verdicts}.")
         return [*on_end, *self._cautions_on_runs, *map(printable_note, on_intervals)]
 
     def trust(self) -> pl.DataFrame:
@@ -615,18 +617,17 @@ class Results(Result):
         *metrics: str | Iterable[str],
         client: str | None = None,
         baseline: int | Setting | None = None,
-    ) -> View:
+    ) -> SweepView:
         """Return an interactive comparison of the settings that works without a running kernel.
 
         The view opens with any failed runs, a headline and a table, which shows the objectives if
         there are any. `plot` follows, unless the settings are variants or a grid of more than 12.
         Call its `save` method to write an HTML page.
 
-        For a full grid of up to 400 settings, each varied parameter gets a slider. The selected
-        setting is shown next to the baseline, with its metrics, their curves along a slider, and
-        its percentiles. Grids of up to 12 settings, and sweeps that are not grids, get one row per
-        setting with each value's range across seeds. Runs that kept events also show their requests
-        over time, and their success rate in the last tenth of the run.
+        For a full grid of up to 400 settings, each varied parameter gets a slider, and the selected
+        setting's metrics are shown next to the baseline's. If the runs kept events, grids of up to
+        12 settings and sweeps that are not grids also show each setting's successful requests over
+        time, and the success rate in the last tenth of the run.
 
         "Better" and "worse" mark the differences that `summary` finds significant for the same
         metrics and baseline. Latency is marked "lower" or "higher" instead if the faster setting
@@ -735,17 +736,23 @@ class Results(Result):
         return len(self._rows)
 
     def __repr__(self) -> str:
-        return for_stdout("\n\n".join(card.text() for card in self._cards))
-
-    @property
-    def headline(self) -> str:
-        """The settings that meet the objectives, the main difference, or missing or broken runs."""
-        return self._card.headline
-
-    def _repr_html_(self) -> str:
-        return tables.cell_of(self)
+        return for_stdout(render(tables.blocks_of(self._cards)))
 
     # -- Private -------------------------------------------------------------------------------
+
+    def _blocks(self) -> list[Block]:
+        return tables.for_notebook(self)
+
+    def _report(self) -> list[Section]:
+        return self._usual_view._report()
+
+    @property
+    def _title(self) -> str:
+        return self._usual_view._title
+
+    @cached_property
+    def _usual_view(self) -> SweepView:
+        return self._view()
 
     @cached_property
     def _cards(self) -> list[Card]:
@@ -798,7 +805,7 @@ class Results(Result):
         settings = count_text(len(self.runs), "setting")
         parts = [f"{runs} of {settings}"]
         if self.interrupted:
-            parts.append("interrupted")
+            parts.append(self._interruption)
         if self.precise is False:
             parts.append("precision not reached")
         parts += self.notes
@@ -809,6 +816,13 @@ class Results(Result):
         ]
         parts += filter(None, [note_on_work(self._outcomes)])
         return f"{code(self.name)}: {'; '.join(parts)}"
+
+    @property
+    def _interruption(self) -> str:
+        """Words on the seeds that really ran."""
+        ran = seeds_text(len(runs.outcomes) for runs in self.runs)
+        planned = max(len(runs.seeds) for runs in self.runs)
+        return f"interrupted after {ran} per setting, of {planned:,} planned"
 
     def _repeat(self, examine: Callable[[Any], Any]) -> Any:
         """Return what a function finds in each run; see `analytics.runs.Sweep`."""
@@ -833,18 +847,15 @@ class Results(Result):
         metrics: Sequence[str] = (),
         client: str | None = None,
         baseline: int | Setting | None = None,
-        *,
-        is_report: bool = False,
-    ) -> View:
-        """Return `view`, or the page of `lab.report`."""
-        from foundation_lab.experiments.comparison.page import comparison  # noqa: PLC0415  (slow)
+    ) -> SweepView:
+        from foundation_lab.experiments.comparison.view import SweepView  # noqa: PLC0415  (slow)
 
         settings = [runs.setting for runs in self.runs]
         if baseline is None:
             unchanged = [place for place, runs in enumerate(self.runs) if runs.is_unchanged]
             baseline = unchanged[0] if unchanged and grid_of(settings) else 0
         place = _position("baseline", self._as_shown(baseline), settings)
-        return comparison(self, metrics, client, baseline=place, is_report=is_report)
+        return SweepView(self, metrics, client, baseline=place)
 
     def _as_shown(self, wanted: int | Setting) -> int | Setting:
         return self._masked(wanted) if isinstance(wanted, Mapping) else wanted
@@ -942,8 +953,8 @@ class Results(Result):
         for row, mark in zip(rows, self._marks(metrics, base, confidence), strict=False):
             row["significant"] = mark
         table = self._table(places, rows, _SUMMARY | _RANGE if self.trusts else _SUMMARY)
-        kinds = [tables.KIND_OF_UNIT[metric.unit] for metric in metrics for _ in self.runs]
-        units = dict.fromkeys(_IN_UNIT_OF_METRIC, kinds) | {"met_low": "share", "met_high": "share"}
+        kinds = [KIND_OF_UNIT[metric.unit] for metric in metrics for _ in self.runs]
+        units = dict.fromkeys(IN_UNIT_OF_METRIC, kinds) | {"met_low": "share", "met_high": "share"}
         return with_units(table, units, key="metric")
 
     def _marks(self, metrics: Sequence[Metric], base: Runs, confidence: float) -> list[bool | None]:

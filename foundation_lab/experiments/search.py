@@ -22,21 +22,33 @@ import polars as pl
 from foundation_lab._interface.suggestions import explains_options
 from foundation_lab.analytics.arguments import require_confidence
 from foundation_lab.analytics.objectives.indicators.waiters import too_few_granted
-from foundation_lab.documents.former_result import Result
-from foundation_lab.experiments.bounds import figure_in
+from foundation_lab.documents.card import Card
+from foundation_lab.documents.cells import OutOf, Worded
+from foundation_lab.documents.result import Result
+from foundation_lab.documents.table import Column
+from foundation_lab.experiments.bounds import figure_in, rows_in
 from foundation_lab.experiments.cautions import cautions_of
 from foundation_lab.experiments.cautions.coverage import lost_work, uncovered_losses
 from foundation_lab.experiments.cautions.failed_runs import bad_news
 from foundation_lab.experiments.cautions.missed_objectives import on_missed_objectives
-from foundation_lab.experiments.comparison import tables
+from foundation_lab.experiments.comparison.cells import (
+    IN_UNIT_OF_METRIC,
+    Range,
+    Value,
+    formatter_of,
+    unit_of,
+    with_frame,
+)
+from foundation_lab.experiments.comparison.tables import runs_table
 from foundation_lab.experiments.experiment import Experiment, next_seeds
 from foundation_lab.experiments.failures import shortfall
-from foundation_lab.experiments.forecasts.ranges import FASTER, SLOWER, at_end
+from foundation_lab.experiments.forecasts.ranges import FASTER, SLOWER, at_end, meaning, range_of
 from foundation_lab.experiments.forecasts.reliability import Trust, caution_lines
 from foundation_lab.experiments.metrics import (
     Limit,
     Limits,
     Metric,
+    note_on_limits,
     why_no_limit_is_met,
 )
 from foundation_lab.experiments.models.source import Runnable
@@ -53,10 +65,12 @@ from foundation_lab.prose import Note, code, printable_note, sentence
 from foundation_lab.recording.aggregates.intervals import Interval
 from foundation_lab.units.formatting import count_text
 from foundation_lab.units.quantities import whole
+from foundation_lab.units.values import COUNT, TEXT
 
 if TYPE_CHECKING:
     from foundation_lab.charts.drawing.chart import Chart
-    from foundation_lab.documents.card import Card
+    from foundation_lab.documents.blocks import Block
+    from foundation_lab.documents.table import Table
 
 FIRST_RUNS: Final = 5
 """The runs of a value during bisection. The answer needs at least `SEEDS`."""
@@ -131,11 +145,10 @@ class Found(Result):
     _skipped_first: str = ""
     _remedy: str = ""
 
+    _title = "Search"
+
     def __bool__(self) -> bool:
         return self._has_answer
-
-    def __repr__(self) -> str:
-        return self._card.text()
 
     @cached_property  # unlike a property, it lets a program assign a `frame` of its own
     def frame(self) -> pl.DataFrame:
@@ -163,7 +176,9 @@ class Found(Result):
             consequence = "their values count as misses, although they might meet the limits"
             clauses.append(shortfall(self.results.runs, consequence))
         if self.results.interrupted:
-            clauses.append("the search was interrupted")
+            clauses.append(
+                f"the search was interrupted after {count_text(len(self.results), 'run')}"
+            )
         tried = [as_text(runs.setting[self.name]) for runs in self.results.runs]
         for words, was_run in (("too close to call", True), ("not tried within `max_runs`", False)):
             if values := [
@@ -189,12 +204,50 @@ class Found(Result):
                 remarks.append(f"Collapsed: {trust.collapsed_text}.")
         return [*map(printable, remarks), *self._cautions_on_answer()]
 
-    def _repr_html_(self) -> str:
-        return self._card.html()
+    def _blocks(self) -> list[Block]:
+        return [*self._card.blocks(), runs_table(self.results)]
 
     @property
     def _card(self) -> Card:
-        return tables.of_search(self)
+        return self._card_naming("max_runs")
+
+    def _card_naming(self, option: str) -> Card:
+        """Return the steps and the answer, with the caller's name for `max_runs`."""
+        results, cautions = self.results, self.cautions
+        lacks_remedy = bool(self.too_close) and not self._remedy
+        footer = [
+            f"{count_text(len(results), 'run')}, assuming that later values are never worse",
+            Note("", f"a larger `{option}` may resolve the close cases") if lacks_remedy else "",
+            *results.notes,
+            meaning(results.runs[0].basis) if results.trusts else "",
+        ]
+        remarks = [remark for remark in self.remarks if remark not in cautions]
+        remarks += filter(None, [note_on_limits(results.limits, results._outcomes)])
+        table, advisories = self._table(), results._advisories
+        return Card(self.headline, table, footer, cautions, findings=remarks, advisories=advisories)
+
+    def _table(self) -> Table:
+        rows = rows_in(self.steps)
+        metrics = [self.results._metric(row["metric"]) for row in rows]
+        units, values = list(map(unit_of, metrics)), self.steps["value"]
+        ranges = list(map(self._forecast_range, values, metrics)) if self.results.trusts else []
+        columns = [
+            Column("value", [Worded(each, as_text(each)) for each in values], TEXT),
+            Column("metric", self.steps["metric"], TEXT),
+            Column("estimate", list(map(Value.of, metrics, rows)), units),
+            Column("range_low", ranges, units, "range"),
+            Column("met", [OutOf(r["met"], r["runs"]) for r in rows], COUNT, "runs within limit"),
+            Column("verdict", self.steps["verdict"], TEXT),
+        ]
+        by_column, write = (
+            dict.fromkeys(IN_UNIT_OF_METRIC, units),
+            formatter_of(self.results._outcomes),
+        )
+        return with_frame(columns, self.steps, by_column, write=write, name="search")
+
+    def _forecast_range(self, value: Any, metric: Metric) -> Range | None:
+        tried = (runs for runs in self.results.runs if runs.setting[self.name] == value)
+        return next((Range(metric, *range_of(metric, runs.finished)) for runs in tried), None)
 
     def _chart(self, *metrics: str, **options: Any) -> Chart:
         """Return the chart that `lab.plot` draws."""

@@ -9,13 +9,17 @@ import numpy as np
 import polars as pl
 
 from foundation_lab._interface.suggestions import explains_options
+from foundation_lab.analytics.result_frame import units_of, with_units
+from foundation_lab.documents.table import Table
 from foundation_lab.errors import DoubtfulResult, MissingExtra, SimulationFailed, warn
 from foundation_lab.experiments.arguments import scalar
+from foundation_lab.experiments.comparison.cells import KIND_OF_UNIT
 from foundation_lab.experiments.experiment import Experiment, next_seeds
 from foundation_lab.experiments.metrics import names_in
 from foundation_lab.experiments.settings import printable, require_few_enough
 from foundation_lab.recording.aggregates import intervals
 from foundation_lab.units.quantities import as_seconds, whole
+from foundation_lab.units.values import NUMBER, PER_SECOND, SECONDS, SHARE
 
 if TYPE_CHECKING:
     from collections.abc import Mapping, Sequence
@@ -34,9 +38,15 @@ CONFIDENCE: Final = 0.95
 _DIGITS: Final = 12
 """The decimal places of a coordinate; with more, rounding errors would look like steps."""
 
+_EFFECTS: Final = ("effect", "low", "high", "signed", "spread")
+_UNITS: Final = {"seconds": SECONDS, "rate": PER_SECOND, "share": SHARE}
+_MEANING: Final = (
+    "the effect is the mean absolute change over a parameter's range, with its 95 % confidence "
+    "interval from low to high"
+)
 _SCHEMA: Final = {
     **dict.fromkeys(("metric", "setting"), pl.String),
-    **dict.fromkeys(("effect", "low", "high", "signed", "spread"), pl.Float64),
+    **dict.fromkeys(_EFFECTS, pl.Float64),
     "steps": pl.Int64,
 }
 
@@ -113,11 +123,20 @@ def sensitivity(
         raise SimulationFailed(f"All runs failed. First error: {results.frame['error'][0]}")
     for message in _left_out(results):
         warn(printable(message), RunsFailed)
-    rows = []
+    rows, kinds = [], []
     for metric in results.metrics():
+        kinds += [KIND_OF_UNIT[metric.unit]] * len(bounds)
         of_metric = [_row(metric, name, ends, steps) for name, ends in bounds.items()]
         rows += sorted(of_metric, key=lambda row: row["effect"] or 0, reverse=True)
-    return pl.DataFrame(rows, schema=_SCHEMA)
+    return with_units(pl.DataFrame(rows, schema=_SCHEMA), dict.fromkeys(_EFFECTS, kinds), "metric")
+
+
+def table_of_effects(effects: pl.DataFrame) -> Table:
+    """Return the result of `sensitivity` for the terminal, with a group of rows for each metric."""
+    kept = units_of(effects)
+    kinds = kept.kinds["effect"] if kept else ()
+    units = dict.fromkeys(_EFFECTS, tuple(_UNITS.get(kind, NUMBER) for kind in kinds))
+    return Table.of_frame(effects, units, notes=[_MEANING], is_grouped=True)
 
 
 def _range(name: str, ends: Any) -> Range:

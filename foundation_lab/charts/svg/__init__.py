@@ -6,5 +6,4 @@ Start with `frame`, which draws the contents of a panel at any size.
 - `elements`: basic shapes, colours and text escaping.
 - `panels`, `time_axis`: the HTML axes, bands and legends of views and of a report's charts,
   which `views.inline` assembles.
-- `paths`: compact curves for the sliders of a sweep.
 """

@@ -3,11 +3,11 @@
 Start with `verdicts`, which decides whether a setting is better or worse than the baseline.
 
 - `objectives`: the settings × objectives table, which `analytics.objectives` displays.
-- `conclusion`: the summary at the top of the view.
+- `conclusion`: the headline and the main table.
 - `skipped_work`: finds background jobs that a setting no longer sends.
-- `tables`: formatted tables for terminals and notebooks.
+- `tables`, `cells`: the tables of all estimates and all runs.
 - `chart_selection`: chooses between curves (`plot`) and a forest plot (`forest`).
-- `page`: builds the view.
+- `view`: puts these together, as a view and as a report.
 - `grid`, `sliders`: add sliders to the view when the settings form a grid.
-- `time_series`: draws the charts that the sliders control.
+- `time_series`: draws each setting's requests over time.
 """

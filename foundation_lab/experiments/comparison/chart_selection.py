@@ -7,8 +7,8 @@ from typing import TYPE_CHECKING, Final
 
 from foundation_lab.analytics.arguments import require_confidence
 from foundation_lab.charts.drawing.canvas import empty_chart
-from foundation_lab.charts.drawing.row_panels import COLUMNS, MOST_ROWS
 from foundation_lab.charts.drawing.texts import as_title
+from foundation_lab.charts.shapes.dots import COLUMNS, MOST_LABELLED_ROWS
 from foundation_lab.errors import UnknownName
 from foundation_lab.experiments.comparison.conclusion import (
     LEAST_FOR_A_CURVE,
@@ -97,7 +97,7 @@ def _suits_a_forest(results: Results, options: Options) -> bool:
     asks_for_axes = any(option is not None for option in (options.x, options.log_x, options.log_y))
     has_number = any(parameter.numbers for parameter in varied(results.runs))
     has_curve = has_number and len(results.runs) >= LEAST_FOR_A_CURVE
-    return 1 < len(results.runs) <= MOST_ROWS and not has_curve and not asks_for_axes
+    return 1 < len(results.runs) <= MOST_LABELLED_ROWS and not has_curve and not asks_for_axes
 
 
 def _most_telling(columns: Sequence[Judged]) -> list[Judged]:

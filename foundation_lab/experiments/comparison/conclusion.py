@@ -3,15 +3,15 @@
 from __future__ import annotations
 
 from dataclasses import replace
-from typing import TYPE_CHECKING, Any, Final
+from typing import TYPE_CHECKING, Final
 
 from foundation_lab.analytics.objectives import display
 from foundation_lab.documents.card import Card
-from foundation_lab.documents.cells import Strong
-from foundation_lab.documents.frame_cards import MOST_ROWS
-from foundation_lab.documents.layout import TextTable
+from foundation_lab.documents.cells import OutOf, Remarked
+from foundation_lab.documents.table import Column, Table
 from foundation_lab.experiments.cautions.failed_runs import worst_problem
 from foundation_lab.experiments.cautions.run_length import is_saturated, overloaded_work
+from foundation_lab.experiments.comparison.cells import MOST_SETTINGS, Value, formatter_of, unit_of
 from foundation_lab.experiments.comparison.objectives import on_close_calls, targets_on
 from foundation_lab.experiments.comparison.parameters import are_alternatives, varied
 from foundation_lab.experiments.comparison.skipped_work import on_skipped_work
@@ -25,18 +25,17 @@ from foundation_lab.experiments.comparison.verdicts import (
     title_of,
 )
 from foundation_lab.experiments.metrics import names_of_journeys
-from foundation_lab.prose import Legend, Note, code, plain, sentence
+from foundation_lab.prose import Note, code, plain, sentence
 from foundation_lab.recording.objectives.names import quantile_of, split
 from foundation_lab.units.formatting import count_text, first_few, joined
+from foundation_lab.units.values import COUNT, TEXT
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Iterator, Sequence
+    from collections.abc import Iterator, Sequence
 
     from foundation_lab.experiments.comparison.verdicts import Judged
     from foundation_lab.experiments.metrics import Metric
     from foundation_lab.experiments.results import Results
-
-    _EstimateText = Callable[[Metric, dict[str, Any]], str]
 
 MOST_COLUMNS: Final = 4
 """The metrics that fit side by side in a terminal."""
@@ -44,11 +43,13 @@ MOST_COLUMNS: Final = 4
 _MOST_NAMED: Final = 4
 """The names in a list, before the number of the others."""
 
+BRACKETS: Final = "brackets show 95 % confidence intervals"
+
 _ONLY_SUCCESSES: Final = "latency excludes failures"
 _POOLED: Final = "estimates from all runs"
-_MARKED: Final = Legend("marked values differ significantly from the first row")
+_MARKED: Final = "marked values differ significantly from the first row"
 _TESTS: Final = "tests are paired by seed"
-_POSSIBLY: Final = Legend(
+_POSSIBLY: Final = (
     "“possibly” marks a difference from the first row that is significant alone (p < 0.05), "
     "but not after correcting for all metrics and settings"
 )
@@ -62,15 +63,14 @@ def cards_of(
     columns: Sequence[Judged],
     *,
     cli: bool = False,
-    text: _EstimateText | None = None,
+    with_intervals: bool = False,
 ) -> list[Card]:
     """Return the table of objectives, if there are any, and the verdicts on some metrics.
 
-    The first card has the cautions, and missing or broken runs take over its headline. `text`
-    formats a row of `Results.summary` for the table, in place of the bare estimate.
+    The first card has the cautions, and missing or broken runs take over its headline.
     """
     problem, finding = _problem(results), main_finding(results, columns)
-    metrics = _card_of_metrics(results, columns, text, cli=cli)
+    metrics = _card_of_metrics(results, columns, with_intervals=with_intervals, cli=cli)
     metrics = replace(metrics, advisories=results._advisories)
     table, skipped = results._objectives, on_skipped_work(results)
     if not table.targets:
@@ -204,7 +204,7 @@ def _card_of_objectives(results: Results) -> Card:
 
 
 def _card_of_metrics(
-    results: Results, columns: Sequence[Judged], text: _EstimateText | None, *, cli: bool
+    results: Results, columns: Sequence[Judged], *, with_intervals: bool, cli: bool
 ) -> Card:
     """Return a table of the metrics that differ most, without a headline."""
     ranked = sorted(columns, key=lambda column: not column.differs)
@@ -217,8 +217,8 @@ def _card_of_metrics(
     differing = [_subject(column) for column in hidden if column.differs]
     return Card(
         "",
-        _table(results, shown, text) if shown else TextTable(),
-        footer=list(_footer(results, shown, cli=cli)),
+        _table(results, shown, with_intervals=with_intervals) if shown else Table(),
+        footer=[*_footer(results, shown, cli=cli), *[BRACKETS] * with_intervals],
         findings=[f"also different: {listed(differing)}"] if differing else [],
     )
 
@@ -291,47 +291,54 @@ def _level(results: Results, columns: Sequence[Judged]) -> str:
     return joined([f"{_subject(column)} was {_value(column, 0)}" for column in named[:2]])
 
 
-def _table(results: Results, columns: Sequence[Judged], text: _EstimateText | None) -> TextTable:
+def _table(results: Results, shown: Sequence[Judged], *, with_intervals: bool) -> Table:
+    """Return a row for each setting. A workbook also has its values, and the other estimates."""
+    labelled = Column("setting", results.labels, TEXT)
+    values = results._varied_columns(list(range(len(results.runs))), ["setting"])
+    columns = [labelled, *(Column(each.name, each, is_displayed=False) for each in values)]
+    for column in shown:
+        cells = _cells(results, column, with_intervals=with_intervals)
+        heading = plain(_subject(column))
+        columns.append(Column(column.metric.name, cells, unit_of(column.metric), heading))
+    names = {column.metric.name for column in shown}
+    for metric in (each for each in results.metrics() if each.name not in names):
+        estimates = results.summary(metric.name)["estimate"]
+        columns.append(Column(metric.name, estimates, unit_of(metric), is_displayed=False))
     # A function may return `met` itself, which the table of objectives does not show.
-    has_objectives = any("met" in run.figures and not run.verdicts for run in results._outcomes)
-    has_objectives &= columns[0].rows[0]["met"] is not None
-    metrics = [plain(_subject(column)) for column in columns] + ["limits met"] * has_objectives
-    cells, rows = [_cells(results, column, text) for column in columns], []
-    for place, label in enumerate(results.labels[:MOST_ROWS]):
-        counts = columns[0].rows[place]
-        met = [f"{counts['met']} of {counts['runs']}"] * has_objectives
-        rows.append([label, *(own[place] for own in cells), *met])
-    return TextTable(["setting", *metrics], rows)
+    returns_met = any("met" in run.figures and not run.verdicts for run in results._outcomes)
+    if returns_met and shown[0].rows[0]["met"] is not None:
+        counts = [OutOf(row["met"], row["runs"]) for row in shown[0].rows]
+        columns.append(Column("limits met", counts, COUNT))
+    return Table(columns, formatter_of(results._outcomes), name="sweep").head(MOST_SETTINGS)
 
 
-def _cells(results: Results, column: Judged, text: _EstimateText | None) -> list[str]:
+def _cells(results: Results, column: Judged, *, with_intervals: bool) -> list[Value | Remarked]:
     """Return a column's values, with a mark for each difference, whichever its direction."""
-    cells: list[str] = []
+    cells: list[Value | Remarked] = []
     for place, tentative in enumerate(tentative_verdicts(column, results)):
-        value = text(column.metric, column.rows[place]) if text else _value(column, place)
+        metric, row = column.metric, column.rows[place]
+        value = Value.of(metric, row) if with_intervals else Value(metric, row["estimate"])
         if place in column.marked:
-            cells.append(Strong(f"{value} ({column.verdicts[place]})"))
+            cells.append(Remarked(value, f" ({column.verdicts[place]})", is_strong=True))
         else:
-            cells.append(f"{value} (possibly {tentative})" if tentative else value)
+            cells.append(Remarked(value, f" (possibly {tentative})") if tentative else value)
     return cells
 
 
 def _on_marks(results: Results, columns: Sequence[Judged]) -> list[str]:
     """Return the meaning of each kind of mark that the table has."""
     is_marked = any(column.differs for column in columns)
-    if not any(any(tentative_verdicts(column, results)[:MOST_ROWS]) for column in columns):
+    if not any(any(tentative_verdicts(column, results)[:MOST_SETTINGS]) for column in columns):
         return [_MARKED] * is_marked
     return [
         _POSSIBLY,
-        *[Legend("the other marks are significant after that correction")] * is_marked,
+        *["the other marks are significant after that correction"] * is_marked,
     ]
 
 
 def _footer(results: Results, columns: Sequence[Judged], *, cli: bool) -> Iterator[str]:
-    if len(results.runs) > MOST_ROWS:
-        yield Note(
-            f"the first {MOST_ROWS} settings are shown", "see `results.summary()` for the rest"
-        )
+    if len(results.runs) > MOST_SETTINGS:
+        yield Note("", "`results.summary()` has all settings")
     if all(runs.are_all_the_same for runs in results.runs):
         yield SAME_RUNS
     elif all(len(runs.outcomes) <= 1 for runs in results.runs):

@@ -151,8 +151,8 @@ class FaultSweep(Result):
     def _card(self) -> Card:
         return wording.card_of(self)
 
-    def _chart(self, *, title: str | None = None) -> Chart:
+    def _chart(self) -> Chart:
         """Return the heat map, which `lab.plot` draws."""
         from foundation_lab.experiments.fault_sweep.plot import heat_map  # noqa: PLC0415  (slow)
 
-        return heat_map(self, title)
+        return heat_map(self)

@@ -14,12 +14,18 @@ from typing import TYPE_CHECKING, Any, Final, NamedTuple
 import polars as pl
 
 from foundation_lab.analytics.streams.account import ONLY_SUCCESSFUL
-from foundation_lab.documents.titled_tables import Table, Tables
+from foundation_lab.documents.card import Card
+from foundation_lab.documents.cells import Worded
+from foundation_lab.documents.result import Result
+from foundation_lab.documents.table import Column, Table
+from foundation_lab.experiments.comparison.cells import Range, Value, unit_of, with_frame
 from foundation_lab.experiments.forecasts.ranges import meaning, range_of
 from foundation_lab.experiments.settings import printable
 from foundation_lab.units.formatting import count_text, share_text
+from foundation_lab.units.values import TEXT
 
 if TYPE_CHECKING:
+    from foundation_lab.charts.drawing.chart import Chart
     from foundation_lab.experiments.results import Results
 
 FIGURES: Final = ("p50", "p95", "success")
@@ -64,7 +70,7 @@ class Period(NamedTuple):
 
 
 @dataclass(repr=False, eq=False)
-class Checked:
+class Checked(Result):
     """The result of `lab.check`. It is truthy if a forecast was tested and none was wrong.
 
     Attributes:
@@ -82,6 +88,8 @@ class Checked:
     unknown: dict[str, Period]
     is_throttled: bool = False
     users: int | None = None
+
+    _title = "Forecast check"
 
     @cached_property
     def frame(self) -> pl.DataFrame:
@@ -178,50 +186,43 @@ class Checked:
             )
         return [*map(printable, cautions), *self.results.cautions]
 
-    def table(self) -> list[dict[str, str]]:
-        """Return the rows of `frame` as dicts of formatted strings, keyed by column heading."""
-        rows = []
-        for row in self.frame.iter_rows(named=True):
-            (metric,) = self.results.metrics(f"{row['workload']}.{row['metric']}")
-            load = "" if row["load"] is None else f", {row['load']:.2g} times the load"
-            rows.append(
-                {
-                    "workload": row["workload"] + load,
-                    "metric": row["metric"],
-                    "nothing changes": metric.text(row["unchanged"]),
-                    "forecast": metric.text(row["forecast"]),
-                    "range": metric.range_text(row["range_low"], row["range_high"]),
-                    "truth": metric.text(row["truth"]),
-                    "verdict": row["verdict"],
-                }
-            )
-        return rows
-
-    def tables(self) -> Tables:
-        """Return the verdict, and a table of forecast and observed values for each workload."""
-        by_workload: dict[str, list[dict[str, str]]] = {}
-        for row in self.table():
-            by_workload.setdefault(row.pop("workload"), []).append(row)
-        tables = [Table.of(title, rows) for title, rows in by_workload.items()]
-        (trust,) = self.results.trusts
-        notes = [f"The busiest resource in the model is: {trust.busiest_text}."]
-        notes += [f"Collapsed: {trust.collapsed_text}."] if trust.collapsed else []
-        notes += [ONLY_SUCCESSFUL, meaning(self.results.runs[0].basis)]
-        return Tables(tables, self.headline, [*notes, *self.cautions])
-
     def __bool__(self) -> bool:
         return self._is_complete and HOLDS in self.frame["verdict"] and not self.is_wrong
 
-    def __repr__(self) -> str:
-        lines = [
-            f"{row['workload']}, {row['metric']}: forecast {row['forecast']} ({row['range']}), "
-            f"truth {row['truth']}, nothing changes {row['nothing changes']}: {row['verdict']}"
-            for row in self.table()
-        ]
-        return "\n".join([*lines, self.headline, *self.cautions])
+    @property
+    def _card(self) -> Card:
+        (trust,) = self.results.trusts
+        findings = [f"the busiest resource in the model is: {trust.busiest_text}"]
+        findings += [f"collapsed: {trust.collapsed_text}"] if trust.collapsed else []
+        footer = [ONLY_SUCCESSFUL, meaning(self.results.runs[0].basis)]
+        return Card(self.headline, self._table(), footer, self.cautions, findings=findings)
 
-    def _repr_html_(self) -> str:
-        return self.tables().html()
+    def _table(self) -> Table:
+        frame = self.frame
+        metrics = [self.results._metric(name) for name in frame["workload"] + "." + frame["metric"]]
+        units = list(map(unit_of, metrics))
+        workloads = [
+            Worded(name, name if load is None else f"{name}, {load:.2g} times the load")
+            for name, load in frame.select("workload", "load").rows()
+        ]
+
+        def values(name: str, label: str | None = None) -> Column:
+            return Column(name, list(map(Value, metrics, frame[name])), units, label)
+
+        ranges = list(map(Range, metrics, frame["range_low"], frame["range_high"]))
+        columns = [
+            Column("workload", workloads, TEXT),
+            Column("metric", frame["metric"], TEXT),
+            values("unchanged", "nothing changes"),
+            values("forecast"),
+            Column("range_low", ranges, units, "range"),
+            values("truth"),
+            Column("verdict", frame["verdict"], TEXT),
+        ]
+        return with_frame(columns, frame, {"range_high": units}, name="validation", is_grouped=True)
+
+    def _chart(self, *metrics: str, **options: Any) -> Chart:
+        return self.results._chart(*metrics, **options)
 
     @property
     def _is_complete(self) -> bool:

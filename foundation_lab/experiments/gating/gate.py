@@ -19,10 +19,10 @@ from foundation_lab.analytics.display import Redirecting
 from foundation_lab.analytics.objectives.judge import TOO_LONG, Reading, objection
 from foundation_lab.analytics.objectives.slos.table import label_of
 from foundation_lab.analytics.streams.account import ONLY_SUCCESSFUL
-from foundation_lab.documents.card import Card, advisory_lines
-from foundation_lab.documents.former_result import Result
-from foundation_lab.documents.layout import TextTable
-from foundation_lab.documents.titled_tables import Table, Tables
+from foundation_lab.documents.card import Card
+from foundation_lab.documents.cells import Code, OutOf, Strong, Worded
+from foundation_lab.documents.result import Result
+from foundation_lab.documents.table import Column, Table
 from foundation_lab.errors import (
     TEST_WATCHERS,
     DoubtfulResult,
@@ -37,6 +37,7 @@ from foundation_lab.experiments.cautions.coverage import (
 )
 from foundation_lab.experiments.cautions.failed_runs import on_doubtful_metrics, on_implausible_runs
 from foundation_lab.experiments.cautions.objective_terms import on_objective_terms
+from foundation_lab.experiments.comparison.cells import formatter_of, unit_of, unit_of_name
 from foundation_lab.experiments.forecasts.ranges import SLOWER, meaning
 from foundation_lab.experiments.gating import summaries
 from foundation_lab.experiments.gating.each_client import ClientLimit, is_general, limits_for_each
@@ -74,9 +75,11 @@ from foundation_lab.recording.work.checks import with_limits_on_checks
 from foundation_lab.recording.work.kinds import JOURNEYS
 from foundation_lab.telemetry.real_threads import module_of
 from foundation_lab.units.formatting import count_text, first_few
+from foundation_lab.units.values import COUNT, NUMBER, TEXT
 
 if TYPE_CHECKING:
     from foundation_lab.charts.drawing.chart import Chart
+    from foundation_lab.documents.blocks import Block
 
 _MOST_SEEDS: Final = 5
 """The seeds that are named in a cell or a sentence; one is enough to repeat a run."""
@@ -399,6 +402,10 @@ class Objective(NamedTuple):
         return "missed" if any(each.is_decided for each in self.misses.values()) else "no verdict"
 
     @property
+    def _values(self) -> list[float]:
+        return [float(each.value) for each in self.observations.values() if each.value is not None]
+
+    @property
     def observed(self) -> str:
         """The lowest and highest value, and the first reason why a run has none."""
         every = self.observations.values()
@@ -432,6 +439,8 @@ class Verdicts(Result, Redirecting):
     _losses: tuple[Note, ...] = field(default=(), init=False)
     _is_recorded: bool = field(default=False, init=False)
     _overrides: tuple[str, ...] | None = field(default=None, init=False)
+
+    _title = "Gate"
 
     @property
     def name(self) -> str:
@@ -538,13 +547,6 @@ class Verdicts(Result, Redirecting):
         """The caveats, followed by notes on what the result is based on."""
         return [*self.cautions, *self._setting(), *self._footer()]
 
-    def _displayed_notes(self) -> list[str]:
-        return [*self.notes, *advisory_lines(self._advisories)]
-
-    @property
-    def _advisories(self) -> list[str]:
-        return list(self.results._advisories)
-
     def _setting(self) -> list[str]:
         if self._is_recorded or self._overrides is None:
             return []
@@ -565,24 +567,6 @@ class Verdicts(Result, Redirecting):
             notes.append(f"{of_range} With the slower services, {runs} would not pass.")
         return notes
 
-    def tables(self) -> Tables:
-        """Return the result formatted for a terminal or notebook, with one row per objective."""
-        rows = (
-            {
-                "objective": self._label(each),
-                "verdict": each.verdict,
-                "runs met": f"{len(each.observations) - len(each.misses)} "
-                f"of {len(each.observations)}",
-                "observed": each.observed,
-                "seeds not met": first_few(each.misses, _MOST_SEEDS),
-            }
-            for each in self.objectives
-        )
-        if self._is_recorded:
-            rows = ({key: row[key] for key in ("objective", "verdict", "observed")} for row in rows)
-        tables = [Table.of("Objectives", rows)] if self.objectives else []
-        return Tables(tables, self.headline, [*self.errors, *self._displayed_notes()])
-
     def objective_table(self) -> pl.DataFrame:
         """Return one row per objective and limit, as in `Results.objective_table`."""
         return self.results.objective_table()
@@ -599,32 +583,63 @@ class Verdicts(Result, Redirecting):
         all_met = all(each.verdict == "met" for each in self.objectives)
         return bool(self.objectives) and all_met and not (self.errors or self._losses)
 
-    def __repr__(self) -> str:
-        lines = [self.headline]
-        for each in self.objectives:
-            missed = first_few(each.misses, _MOST_SEEDS)
-            noun = "seed" if len(each.misses) == 1 else "seeds"
-            seeds = f" (not met with {noun} {missed})" if missed and not self._is_recorded else ""
-            lines.append(f"{self._label(each)}: {each.verdict}, {each.observed}{seeds}")
-        return printable("\n".join([*lines, *self.errors, *self._displayed_notes()]))
+    # -- Private -------------------------------------------------------------------------------
 
-    def _repr_html_(self) -> str:
-        return self._card.html()
+    def _blocks(self) -> list[Block]:
+        return [*self._card.blocks(), self._table_of_seeds()]
 
     @property
     def _card(self) -> Card:
-        table = next((table.layout() for table in self.tables().tables), TextTable())
         return Card(
             self.headline,
-            table,
-            self._footer(),
-            self.cautions,
-            self._setting(),
-            self.errors,
-            self._advisories,
+            self._table(),
+            footer=[*self._setting(), *self._footer()],
+            cautions=self.cautions,
+            findings=self.errors,
+            advisories=self.results._advisories,
         )
 
-    # -- Private -------------------------------------------------------------------------------
+    def _table(self) -> Table:
+        """Return a row for each objective. A workbook has the observed range as numbers."""
+        every, has_seeds = self.objectives, not self._is_recorded
+        units = [self._units.get(each.name, NUMBER) for each in every]
+        labels = [Worded(each.name, Code(self._label(each))) for each in every]
+        verdicts = [Strong(each.verdict) if each.misses else each.verdict for each in every]
+        runs = [len(each.observations) for each in every]
+        met = [OutOf(n - len(each.misses), n) for each, n in zip(every, runs, strict=True)]
+        missed = [first_few(each.misses, _MOST_SEEDS) for each in every]
+        columns = [
+            Column("objective", labels, TEXT),
+            Column("verdict", verdicts, TEXT),
+            Column("runs", runs, COUNT, is_displayed=False),
+            Column("runs met", met, COUNT, is_displayed=has_seeds),
+            Column("min", [min(o._values, default=None) for o in every], units, is_displayed=False),
+            Column("max", [max(o._values, default=None) for o in every], units, is_displayed=False),
+            Column("observed", [each.observed for each in every], TEXT),
+            Column("seeds not met", missed, TEXT, is_displayed=has_seeds and any(missed)),
+        ]
+        return Table(columns, formatter_of(self._complete.values()), name="gate")
+
+    def _table_of_seeds(self) -> Table:
+        """Return a row for each objective and seed, for a workbook."""
+        rows = [
+            (objective.name, seed, None if each.value is None else float(each.value), each.met)
+            for objective in self.objectives
+            for seed, each in objective.observations.items()
+        ]
+        observed = [self._units.get(name, NUMBER) for name, *_ in rows]
+        units = {"objective": TEXT, "seed": None, "observed": observed, "met": None}
+        write = formatter_of(self._complete.values())
+        return Table.of(units, rows, write=write, name="runs", is_displayed=False)
+
+    @cached_property
+    def _units(self) -> dict[str, str]:
+        """The unit of each objective and limit, by its name."""
+        declared = (each for run in self._complete.values() for each in run.verdicts)
+        units = {each.objective: unit_of_name(each.name) for each in declared}
+        return units | {
+            limit.text(metric): unit_of(metric) for limit, metric in self.results._limited
+        }
 
     @cached_property
     def _complete(self) -> dict[int, Outcome]:

@@ -3,12 +3,11 @@
 from __future__ import annotations
 
 from collections import Counter
+from dataclasses import replace
 from typing import TYPE_CHECKING, Final
 from xml.etree import ElementTree as ET
 
-from foundation_lab.documents.cells import Code, Strong
-from foundation_lab.documents.layout import TextTable
-from foundation_lab.documents.markdown import blocks, code, code_block, inline, table
+from foundation_lab.documents.markdown import blocks, code, inline, without_title
 from foundation_lab.experiments.settings import printable
 from foundation_lab.output.ownership import GATE_MARK
 
@@ -21,15 +20,9 @@ _NOT_IN_XML: Final = {0xFFFE: r"\ufffe", 0xFFFF: r"\uffff"}
 
 def markdown(verdicts: Verdicts) -> str:
     """Return a heading, a table of the objectives, and the errors and notes."""
-    parts = [GATE_MARK, f"### {code(verdicts.name)} {inline(verdicts.conclusion)}"]
-    for objectives in verdicts.tables().tables:
-        rows = []
-        for row in objectives.rows:
-            verdict = row["verdict"] if row["verdict"] == "met" else Strong(row["verdict"])
-            marked = row | {"objective": Code(row["objective"]), "verdict": verdict}
-            rows.append(list(marked.values()))
-        parts.append(table(TextTable(objectives.headings, rows)))
-    return blocks(*parts, code_block("\n".join(verdicts.tables().notes))) + "\n"
+    heading = f"### {code(verdicts.name)} {inline(verdicts.conclusion)}"
+    content = without_title(replace(verdicts._card, headline="").blocks())
+    return blocks(GATE_MARK, heading, content) + "\n"
 
 
 def junit(verdicts: Verdicts) -> str:

@@ -9,8 +9,8 @@ import polars as pl
 
 from foundation_lab._interface.suggestions import refuse_unknown_keywords
 from foundation_lab.analytics.result_frame import with_units
-from foundation_lab.documents.former_result import Result
-from foundation_lab.experiments.comparison.tables import KIND_OF_UNIT
+from foundation_lab.documents.result import Result
+from foundation_lab.experiments.comparison.cells import KIND_OF_UNIT
 from foundation_lab.experiments.selection.wording import card_of
 
 if TYPE_CHECKING:
@@ -33,6 +33,8 @@ _SCHEMA: Final = {
 
 class Best(Result):
     """The settings that could be the best for one metric, as returned by `Results.best`."""
+
+    _title = "Best setting"
 
     def __init__(self, ranking: Ranking) -> None:
         self._ranking = ranking
@@ -89,19 +91,9 @@ class Best(Result):
         return with_units(ranking.results._table(list(ranking.rows), rows, _SCHEMA), units)
 
     @property
-    def headline(self) -> str:
-        """A one-sentence summary of the result."""
-        return self._card.headline
-
-    @property
     def cautions(self) -> list[str]:
         """Caveats about excluded settings, failures and small samples."""
         return list(self._card.cautions)
-
-    @property
-    def footer(self) -> str:
-        """The runs and the confidence level behind the result."""
-        return self._card.footer_line
 
     def plot(
         self, *, title: str | None = None, labels: Mapping[str, str] | None = None
@@ -116,15 +108,9 @@ class Best(Result):
 
         return figure_of(self._chart(title=title, labels=labels))
 
-    def __repr__(self) -> str:
-        return self._card.text()
-
-    def _repr_html_(self) -> str:
-        return self._card.html()
-
     @cached_property
     def _card(self) -> Card:
-        return card_of(self._ranking)
+        return card_of(self._ranking, self.frame)
 
     def _chart(self, **options: Any) -> Chart:
         """Return the chart of `plot`, which `lab.plot` draws too."""

@@ -5,9 +5,9 @@ from __future__ import annotations
 from dataclasses import replace
 from typing import TYPE_CHECKING, Final
 
-from foundation_lab.charts.drawing.row_panels import MOST_ROWS
 from foundation_lab.charts.drawing.texts import as_title
 from foundation_lab.charts.palette import GREEN, GREY, RED
+from foundation_lab.charts.shapes.dots import MOST_LABELLED_ROWS
 from foundation_lab.experiments.comparison.forest import Column, Style, forest_chart
 from foundation_lab.experiments.comparison.plot import Options, named
 from foundation_lab.experiments.selection.ranking import BEST, COULD_BE_BEST, EXCLUDED, WORSE
@@ -33,7 +33,7 @@ def chart_of(
 ) -> Chart:
     """Return the chart of `Best.plot`."""
     results = ranking.results
-    places = list(ranking.rows)[:MOST_ROWS]
+    places = list(ranking.rows)[:MOST_LABELLED_ROWS]
     chart = forest_chart(
         replace(results, runs=[results.runs[place] for place in places]),
         [Column(ranking.metric, list(map(ranking.verdict, places)), _STYLES)],

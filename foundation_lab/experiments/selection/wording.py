@@ -7,33 +7,42 @@ from itertools import islice
 from typing import TYPE_CHECKING, Final
 
 from foundation_lab.documents.card import Card
-from foundation_lab.documents.cells import Strong
-from foundation_lab.documents.frame_cards import MOST_ROWS
-from foundation_lab.documents.layout import TextTable
+from foundation_lab.documents.cells import Strong, Worded
+from foundation_lab.documents.table import Column, Table
 from foundation_lab.experiments.cautions import sample_size
+from foundation_lab.experiments.comparison.cells import (
+    IN_UNIT_OF_METRIC,
+    MOST_SETTINGS,
+    Difference,
+    Value,
+    formatter_of,
+    unit_of,
+    with_frame,
+)
 from foundation_lab.experiments.comparison.conclusion import listed, metric_words
 from foundation_lab.experiments.comparison.skipped_work import on_skipped_work
 from foundation_lab.experiments.selection.direction import is_duration
 from foundation_lab.experiments.settings import SEEDS
 from foundation_lab.prose import Note, code, plain, printable_note, sentence
 from foundation_lab.units.formatting import count_text, share_text
+from foundation_lab.units.values import SHARE, TEXT
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Iterator
 
-    from foundation_lab.experiments.metrics import Metric
+    import polars as pl
+
     from foundation_lab.experiments.selection.ranking import Ranking
-    from foundation_lab.recording.aggregates.intervals import Interval
 
 _MOST_EXPLAINED: Final = 5
 """The excluded or beaten settings that get a sentence each. The frame has all exclusions."""
 
 
-def card_of(ranking: Ranking) -> Card:
-    """Return a ranking formatted for display."""
+def card_of(ranking: Ranking, frame: pl.DataFrame) -> Card:
+    """Return a ranking and its `Best.frame` in words."""
     return Card(
         sentence(_answer(ranking) + _qualification(ranking)),
-        _table(ranking),
+        _table(ranking, frame),
         footer=list(_footer(ranking)),
         cautions=list(map(printable_note, filter(None, _cautions(ranking)))),
         findings=[*islice(_evidence(ranking), _MOST_EXPLAINED), *_next_steps(ranking)],
@@ -85,7 +94,9 @@ def _evidence(ranking: Ranking) -> Iterator[str]:
             continue
         loser, winner = (_names(ranking, [each]) for each in (place, standing.beaten_by))
         if len(standing.evidence) == 1:
-            reason = f"their paired difference is {_difference(metric, *standing.evidence)}"
+            estimate, low, high, _ = standing.evidence[0]
+            interval = "" if low == high else f" [{metric.range_text(low, high)}]"
+            reason = f"their paired difference is {metric.text(estimate, signed=True)}{interval}"
         else:
             own, other = (metric.range_text(each.low, each.high) for each in standing.evidence)
             reason = f"their own confidence intervals do not overlap ({own}, against {other})"
@@ -95,7 +106,7 @@ def _evidence(ranking: Ranking) -> Iterator[str]:
 def _next_steps(ranking: Ranking) -> Iterator[str]:
     """Yield what it would take to separate each candidate from the leader."""
     leader = _names(ranking, ranking.candidates[:1])
-    seeds = max(len(runs.seeds) for runs in ranking.results.runs)
+    seeds = max(len(runs.outcomes) for runs in ranking.results.runs)
     needed, tied, too_close = [], [], []
     for place, standing in zip(ranking.candidates[1:], ranking.contenders, strict=True):
         if standing.more_seeds is not None:
@@ -123,33 +134,29 @@ def _next_steps(ranking: Ranking) -> Iterator[str]:
         )
 
 
-def _table(ranking: Ranking) -> TextTable:
-    metric, labels = ranking.metric, ranking.results.labels
+def _table(ranking: Ranking, frame: pl.DataFrame) -> Table:
+    metric, results, rows = ranking.metric, ranking.results, frame.to_dicts()
+    unit, heading = unit_of(metric), plain(metric_words(metric))
     rates = ranking.eligibility.success_rates
     shows_success = bool(rates) and ranking.eligibility.success != metric
-    rows = []
-    for place, standing in list(ranking.rows.items())[:MOST_ROWS]:
-        verdict, rival = ranking.verdict(place), standing.beaten_by
-        if rival is not None and rival != ranking.candidates[0]:
-            verdict += f" than {labels[rival]}"
-        success = share_text(rates[place]) if place in rates else ""
-        rows.append(
-            [
-                labels[place],
-                metric.text(ranking.estimates[place].estimate),
-                _difference(metric, standing.difference),
-                *[success] * shows_success,
-                Strong(verdict) if place in ranking.candidates else verdict,
-            ]
-        )
-    numeric = [plain(metric_words(metric)), "difference", *["success rate"] * shows_success]
-    return TextTable(["setting", *numeric, "verdict"], rows, numeric)
+    columns = [
+        Column("setting", [results.labels[place] for place in ranking.rows], TEXT),
+        Column("estimate", [Value(metric, row["estimate"]) for row in rows], unit, heading),
+        Column("difference", [Difference(metric, row) for row in rows], unit),
+        Column("success", frame["success"] if shows_success else (), SHARE, "success rate"),
+        Column("verdict", [_verdict(ranking, place) for place in ranking.rows], TEXT),
+    ]
+    units = dict.fromkeys(IN_UNIT_OF_METRIC, unit) | {"success": SHARE}
+    write = formatter_of(results._outcomes)
+    return with_frame(columns, frame, units, write=write, name="ranking").head(MOST_SETTINGS)
 
 
-def _difference(metric: Metric, difference: Interval) -> str:
-    estimate, low, high, _ = difference
-    text = "" if estimate is None else metric.text(estimate, signed=True)
-    return text if low == high else f"{text} [{metric.range_text(low, high)}]"
+def _verdict(ranking: Ranking, place: int) -> Worded:
+    words = verdict = ranking.verdict(place)
+    rival = ranking.rows[place].beaten_by
+    if rival is not None and rival != ranking.candidates[0]:
+        words += f" than {ranking.results.labels[rival]}"
+    return Worded(verdict, Strong(words) if place in ranking.candidates else words)
 
 
 def _cautions(ranking: Ranking) -> Iterator[str]:
@@ -207,8 +214,8 @@ def _on_limits(ranking: Ranking) -> Iterator[str]:
 
 def _footer(ranking: Ranking) -> Iterator[str]:
     yield ranking.results._scope
-    if len(ranking.results.runs) > MOST_ROWS:
-        yield Note(f"the first {MOST_ROWS} settings are shown", "`.frame` has all of them")
+    if len(ranking.results.runs) > MOST_SETTINGS:
+        yield Note("", "`.frame` has all settings")
     if any(each.difference.low is not None for each in ranking.standings.values()):
         confidence = f"{100 * ranking.confidence:g} %"
         yield f"differences from the first row are paired by seed, at {confidence} joint confidence"

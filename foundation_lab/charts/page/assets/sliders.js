@@ -1,23 +1,18 @@
-// The sliders of a sweep. Python has written the texts and paths of all settings; this swaps them.
+// The sliders of a sweep. The page has the table of every setting, and this reveals one.
 (function () {
   "use strict";
   const all = (root, selector) => [...root.querySelectorAll(selector)];
 
-  function connect(view, { values, settings, paths }) {
+  function connect(view, values) {
     const sliders = all(view, "input"), chosen = all(view, ".sliders b");
-    const draw = (selector, numbers) => all(view, selector).forEach((path, n) => path.setAttribute("d", paths[numbers[n]]));
-    function show(along) {
-      const at = sliders.map((slider) => +slider.value);
-      const setting = settings[at.reduce((place, own, n) => place * values[n].length + own, 0)];
-      sliders.forEach((slider, n) => { chosen[n].textContent = slider.ariaValueText = values[n][at[n]]; });
-      all(view, "[data-text]").forEach((element, n) => { [element.textContent, element.className] = setting.texts[n]; });
-      draw("[data-chart]", setting.charts);
-      draw("[data-curve]", setting.curves[along]);
-      all(view, ".along").forEach((axis, n) => { axis.hidden = n % sliders.length !== along; });
-      for (const band of all(view, ".here")) band.style.left = `${(100 * (at[along] + 0.5)) / values[along].length}%`;
+    function show() {
+      // The settings are in the order of a grid whose last dimension changes fastest.
+      const place = sliders.reduce((sum, slider, n) => sum * values[n].length + +slider.value, 0);
+      sliders.forEach((slider, n) => { chosen[n].textContent = slider.ariaValueText = values[n][slider.value]; });
+      all(view, ".setting").forEach((setting, n) => { setting.hidden = n !== place; });
     }
-    sliders.forEach((slider, n) => { slider.oninput = slider.onfocus = () => show(n); });
-    show(0);
+    for (const slider of sliders) slider.oninput = show;
+    show();
   }
 
   // The script of all views runs first, and unpacks those of a notebook.

@@ -1,0 +1,208 @@
+"""The result of `Results.view`, which is also the report on a sweep."""
+
+from __future__ import annotations
+
+import json
+from dataclasses import replace
+from functools import cached_property, partial
+from typing import TYPE_CHECKING, Any, Final
+
+from foundation_lab.analytics.plots.objective_plot import objective_chart
+from foundation_lab.documents.blocks import Figure, Paragraph, Role, Section
+from foundation_lab.documents.files import Document, write
+from foundation_lab.documents.result import Result
+from foundation_lab.documents.table import Table
+from foundation_lab.errors import UnknownName
+from foundation_lab.experiments.comparison import tables
+from foundation_lab.experiments.comparison.chart_selection import chart_of_columns
+from foundation_lab.experiments.comparison.conclusion import cards_of, is_trouble
+from foundation_lab.experiments.comparison.grid import grid_of
+from foundation_lab.experiments.comparison.parameters import varied
+from foundation_lab.experiments.comparison.plot import Options
+from foundation_lab.experiments.comparison.sliders import MOST_SETTINGS, sliders
+from foundation_lab.experiments.comparison.time_series import successes_over_time
+from foundation_lab.experiments.comparison.verdicts import by_stream, judge
+from foundation_lab.experiments.settings import VARIANT
+from foundation_lab.output.ownership import VIEW
+from foundation_lab.output.reservation import reserved
+from foundation_lab.prose import code
+from foundation_lab.units.values import TEXT
+
+if TYPE_CHECKING:
+    from collections.abc import Iterator, Mapping, Sequence
+    from pathlib import Path
+
+    import polars as pl
+
+    from foundation_lab.charts.drawing.chart import Chart
+    from foundation_lab.documents.blocks import Block
+    from foundation_lab.documents.card import Card
+    from foundation_lab.experiments.results import Results, Runs
+    from foundation_lab.output.reservation import Output
+
+_SMALL_GRID: Final = 12
+"""The settings of a grid that are also drawn one by one, which then fill about one screen."""
+
+
+class SweepView(Result):
+    """An interactive comparison of a sweep's settings, as returned by `Results.view`.
+
+    Args:
+        results: The sweep.
+        names, client, tabulated: What to compare; see `verdicts.judge`.
+        baseline: The position of the setting with which the others are compared.
+    """
+
+    def __init__(
+        self,
+        results: Results,
+        names: Sequence[str] = (),
+        client: str | None = None,
+        tabulated: Sequence[str] = (),
+        baseline: int = 0,
+    ) -> None:
+        if client is not None and client not in results.clients:
+            raise UnknownName.among("client", client, results.clients)
+        grid = grid_of([runs.setting for runs in results.runs])
+        order = sorted(range(len(results.runs)), key=lambda place: place != baseline)
+        if baseline:  # all parts expect it at the front
+            results = replace(results, runs=[results.runs[place] for place in order])
+        self._results, self._names, self._client = results, names, client
+        self._tabulated = tabulated or names
+        self._grid = grid and grid.reordered(order)
+        self._columns = judge(
+            results, names, client, tabulated, with_table=bool(grid and not client)
+        )
+        self._main = self._columns if names or client else by_stream(results, self._columns)
+
+    @property
+    def frame(self) -> pl.DataFrame:
+        """`Results.summary` for the metrics and the baseline of this view."""
+        return self._results.summary(self._tabulated)
+
+    def save(self, path: str | Path) -> Path:
+        """Write the view as one file that works offline, and return its path.
+
+        The extension selects the format, as for `lab.report`.
+
+        Raises:
+            FileExistsError: If the file exists and is not a saved view.
+        """
+        with reserved(path, VIEW) as output:
+            self._write(output)
+        return output.path
+
+    def _write(self, output: Output) -> None:
+        write(Document(self._title, self._report()), output, generator="foundation-lab view")
+
+    @cached_property
+    def _cards(self) -> list[Card]:
+        return cards_of(self._results, self._main)
+
+    @property
+    def _card(self) -> Card:
+        return self._cards[0]
+
+    @property
+    def _title(self) -> str:
+        if self._has_parameters:
+            return self._plot.title
+        name = self._results.name
+        subject = f"{name}, requests of {self._client}" if self._client else name
+        return f"{subject}: which change helped?" if varied(self._results.runs) else subject
+
+    def _chart(self) -> Chart:
+        return self._plot
+
+    def _blocks(self) -> list[Block]:
+        details = tables.details_of(self._results, self._tabulated)
+        return [
+            self._verdict(""),
+            *self._figures(with_plot=not self._is_large_grid),
+            Section(tables.ALL_METRICS, details, is_folded=True),
+        ]
+
+    def _report(self) -> list[Section]:
+        figures = list(self._figures(with_plot=True))
+        if (objectives := self._results._objectives).targets:
+            figures.insert(0, Figure(partial(objective_chart, objectives, is_whole=True)))
+        details = tables.details_of(self._results, self._tabulated, sheet="settings")
+        return [
+            self._verdict("Verdict"),
+            Section("", figures, anchor="view"),
+            Section("All metrics", details, anchor="metrics"),
+        ]
+
+    @cached_property
+    def _plot(self) -> Chart:
+        draws_all = bool(self._names or self._results.chosen)
+        return chart_of_columns(
+            self._results, self._main, Options(), draws_all=draws_all, client=self._client
+        )
+
+    @property
+    def _has_parameters(self) -> bool:
+        return any(each.name != VARIANT for each in varied(self._results.runs))
+
+    @property
+    def _is_large_grid(self) -> bool:
+        return self._grid is not None and _SMALL_GRID < len(self._results.runs) <= MOST_SETTINGS
+
+    def _verdict(self, title: str) -> Section:
+        blocks, is_bad = tables.blocks_of(self._cards), is_trouble(self._results, self._main)
+        return Section(title, blocks, anchor="answer", tone="bad" if is_bad else "neutral")
+
+    def _figures(self, *, with_plot: bool) -> Iterator[Block]:
+        """Yield the charts and the sliders, and what the labels of the settings leave unsaid."""
+        results = self._results
+        if with_plot and self._has_parameters:
+            yield Figure(lambda: self._plot if self._plot.marks else None)
+        if self._grid is not None and len(results.runs) <= MOST_SETTINGS:
+            yield Figure(partial(sliders, self._grid, results, self._columns))
+        elif self._grid is not None:
+            yield Paragraph([f"sliders need at most {MOST_SETTINGS} settings"], Role.FOOTER)
+        if self._grid is None or len(results.runs) <= _SMALL_GRID:
+            yield Figure(partial(successes_over_time, results, self._client))
+        yield _variants(results)
+        yield Paragraph([_on_fixed_arguments(results)], Role.FOOTER)
+
+
+def _variants(results: Results) -> Table:
+    """Return what each variant changes, which its name does not say."""
+    baseline = _scenario(results.runs[0])
+    rows = {
+        runs.setting[VARIANT]: ", ".join(_changes(baseline, _scenario(runs)))
+        for runs in reversed(results.runs)  # a variant's first setting is closest to the baseline
+        if runs.setting.get(VARIANT)
+    }
+    changed = [row for row in reversed(rows.items()) if row[1]]
+    return Table.of({"variant": TEXT, "changes": None}, changed, name="variants")
+
+
+def _scenario(runs: Runs) -> Any:
+    return json.loads(getattr(runs.model, "json", None) or "{}")
+
+
+def _changes(old: Mapping[str, Any], new: Mapping[str, Any]) -> Iterator[str]:
+    """Yield the keys of a scenario that differ, with their new values if these are simple."""
+    for key, value in new.items():
+        before = old.get(key)
+        if value == before:
+            continue
+        if isinstance(value, dict) and isinstance(before, dict):
+            yield from _changes(before, value)
+        elif isinstance(value, dict) and "kind" in value:
+            yield f"{key}={value['kind']}"
+        elif isinstance(value, dict | list):
+            yield key
+        else:
+            yield f"{key}={json.dumps(value)}"
+
+
+def _on_fixed_arguments(results: Results) -> str:
+    """Return a clause on the arguments of a model function that no setting changes."""
+    call = results.runs[0].call
+    names = {name for runs in results.runs for name in runs.setting}
+    arguments = call.arguments.items() if call else ()
+    fixed = [code(f"{name}={text}") for name, text in arguments if name not in names]
+    return f"all runs have {', '.join(fixed)}" if fixed else ""
