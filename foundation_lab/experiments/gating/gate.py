@@ -19,6 +19,7 @@ from foundation_lab.analytics.display import Redirecting
 from foundation_lab.analytics.objectives.judge import TOO_LONG, Reading, objection
 from foundation_lab.analytics.objectives.slos.table import label_of
 from foundation_lab.analytics.streams.account import ONLY_SUCCESSFUL
+from foundation_lab.documents.blocks import Listing
 from foundation_lab.documents.card import Card
 from foundation_lab.documents.cells import Code, OutOf, Strong, Worded
 from foundation_lab.documents.result import Result
@@ -586,7 +587,9 @@ class Verdicts(Result, Redirecting):
     # -- Private -------------------------------------------------------------------------------
 
     def _blocks(self) -> list[Block]:
-        return [*self._card.blocks(), self._table_of_seeds()]
+        headline, _, table, *notes = self._card.blocks()
+        errors = Listing("\n".join(self.errors))  # the model's own words stay as they are
+        return [headline, table, errors, *notes, self._table_of_seeds()]
 
     @property
     def _card(self) -> Card:
@@ -595,7 +598,6 @@ class Verdicts(Result, Redirecting):
             self._table(),
             footer=[*self._setting(), *self._footer()],
             cautions=self.cautions,
-            findings=self.errors,
             advisories=self.results._advisories,
         )
 

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from collections import Counter
-from dataclasses import replace
 from typing import TYPE_CHECKING, Final
 from xml.etree import ElementTree as ET
 
@@ -21,8 +20,8 @@ _NOT_IN_XML: Final = {0xFFFE: r"\ufffe", 0xFFFF: r"\uffff"}
 def markdown(verdicts: Verdicts) -> str:
     """Return a heading, a table of the objectives, and the errors and notes."""
     heading = f"### {code(verdicts.name)} {inline(verdicts.conclusion)}"
-    content = without_title(replace(verdicts._card, headline="").blocks())
-    return blocks(GATE_MARK, heading, content) + "\n"
+    _, *below_headline = verdicts._blocks()
+    return blocks(GATE_MARK, heading, without_title(below_headline)) + "\n"
 
 
 def junit(verdicts: Verdicts) -> str:
